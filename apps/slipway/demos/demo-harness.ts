@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
-import { IN_FLIGHT_STATUSES } from "../src/model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../src/model/deployment-status.ts";
 import { PRODUCTION } from "../src/model/environment-names.ts";
 import type { DeploymentDetail, EnvironmentView } from "../src/operations/views.ts";
-import { readServerInfo } from "../src/platform/data-lock.ts";
+import { readSlipwayProcessInfo } from "../src/platform/data-lock.ts";
 import { findOwnedProcesses } from "../src/processes/orphans.ts";
 import { SlipwayClient } from "../src/web/api/client.ts";
 import { type DemoApp, writeApp } from "./demo-app.ts";
@@ -131,13 +131,13 @@ export class DemoHarness implements AsyncDisposable {
   }
 
   get client(): SlipwayClient {
-    const { pid } = readServerInfo(this.data) ?? {};
+    const { pid } = readSlipwayProcessInfo(this.data) ?? {};
     return new SlipwayClient({ url: this.control, ...(pid === undefined ? {} : { pid }) });
   }
 
   /** The URL of the control API. It changes on every start. */
   get control(): string {
-    const { control } = readServerInfo(this.data) ?? {};
+    const { control } = readSlipwayProcessInfo(this.data) ?? {};
     if (control === undefined) throw new Error("Slipway is not running.");
     return control;
   }
@@ -210,7 +210,7 @@ export class DemoHarness implements AsyncDisposable {
   async ended(id: string): Promise<DeploymentDetail> {
     return this.until(`${id} has finished.`, async () => {
       const detail = await this.client.deployment(id);
-      return IN_FLIGHT_STATUSES.includes(detail.status) ? undefined : detail;
+      return DEPLOYING_STATUSES.includes(detail.status) ? undefined : detail;
     });
   }
 

@@ -2,9 +2,9 @@
 
 import { fileURLToPath } from "node:url";
 
-import { ExitCode } from "../src/cli/command-context.ts";
+import { CliExitCode } from "../src/cli/command-context.ts";
 import type { RunDemos } from "../src/cli/commands/demo.ts";
-import { errorReason } from "../src/model/error-reason.ts";
+import { errorSummary } from "../src/model/error-reason.ts";
 import { UsageError } from "../src/platform/config.ts";
 import { isInNetns, netnsMissing, runInNetns } from "../test-servers/network-namespace.ts";
 import { connectors } from "./connectors/connectors.ts";
@@ -25,19 +25,19 @@ export const runDemos: RunDemos = async (context, name, seed) => {
   const print = (line: string): void => context.print(line);
   if (name === undefined) {
     for (const demo of demos) print(`${demo.name.padEnd(20)} ${demo.promise}`);
-    return ExitCode.ok;
+    return CliExitCode.ok;
   }
   const chosen = name === ALL ? DEMOS : demos.filter((demo) => demo.name === name);
   if (chosen.length === 0)
     throw new UsageError(`Unknown demo "${name}". To list the demos, run: ${context.command("demo")}`);
   // If a network namespace is not available, the demo reports that itself.
   if (chosen[0]?.needsOwnNetwork && !isInNetns() && netnsMissing() === undefined)
-    return (await runInNetns([MAIN, "demo", name])) as ExitCode;
+    return (await runInNetns([MAIN, "demo", name])) as CliExitCode;
   return runAll(chosen, print);
 };
 
 /** Runs the demos in order. Each demo stops its applications and deletes its directory even after Ctrl-C. */
-async function runAll(demos: readonly Demo[], print: (line: string) => void): Promise<ExitCode> {
+async function runAll(demos: readonly Demo[], print: (line: string) => void): Promise<CliExitCode> {
   const { promise: interrupted, resolve } = Promise.withResolvers<void>();
   let isInterrupted = false;
   const interrupt = (): void => {
@@ -46,16 +46,16 @@ async function runAll(demos: readonly Demo[], print: (line: string) => void): Pr
   };
   const log = (line: string): void => void (isInterrupted || print(line));
   for (const signal of END_SIGNALS) process.on(signal, interrupt);
-  let code: ExitCode = ExitCode.ok;
+  let code: CliExitCode = CliExitCode.ok;
   for (const demo of demos) {
     if (isInterrupted) break;
     try {
       await runDemo(demo, log, interrupted);
     } catch (error) {
-      log(`  ✗ ${errorReason(error)}`);
-      code = ExitCode.failed;
+      log(`  ✗ ${errorSummary(error)}`);
+      code = CliExitCode.failed;
     }
   }
   for (const signal of END_SIGNALS) process.off(signal, interrupt);
-  return isInterrupted ? ExitCode.interrupted : code;
+  return isInterrupted ? CliExitCode.interrupted : code;
 }

@@ -17,11 +17,11 @@ if (/:\/\/[^:]*:.*@|\0--token|\0env\0(.*\0)?set\0/s.test(process.argv.join("\0")
 // has already enabled the cache.
 enableCompileCache();
 const { toCliProcess } = await import("./cli/command-context.ts");
-const { runCommandLine } = await import("./cli/program.ts");
+const { runSlipwayCli } = await import("./cli/program.ts");
 
 /** The time allowed for flushing the remaining output. */
 const EXIT_MS = 500;
 
-process.exitCode = await runCommandLine(process.argv.slice(2), toCliProcess(process));
+process.exitCode = await runSlipwayCli(process.argv.slice(2), toCliProcess(process));
 // All important work has finished. Do not wait for remaining timers or connections, such as those of a deployed program.
 setTimeout(() => process.exit(), EXIT_MS).unref();

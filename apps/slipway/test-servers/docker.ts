@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { ContainerEngine } from "../src/runtimes/container-engine/container-engine.ts";
+import { DockerApiClient } from "../src/runtimes/container-engine/container-engine.ts";
 import { isInNetns, netnsMissing } from "./network-namespace.ts";
 import type { Podman } from "./podman.ts";
 
@@ -52,7 +52,7 @@ export async function startDocker(): Promise<Docker> {
     if (daemon.kill("SIGTERM")) await once(daemon, "exit");
     rmSync(folder, { recursive: true, force: true, maxRetries: 5 });
   };
-  const engine = new ContainerEngine(socket);
+  const engine = new DockerApiClient(socket);
   const deadline = performance.now() + START_MS_MAX;
   while ((await engine.call("GET", "/version").catch(() => undefined)) === undefined) {
     if (daemon.exitCode !== null || performance.now() > deadline) {

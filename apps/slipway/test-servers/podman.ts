@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { ContainerEngine } from "../src/runtimes/container-engine/container-engine.ts";
+import { DockerApiClient } from "../src/runtimes/container-engine/container-engine.ts";
 
 const START_MS_MAX = 60_000;
 const LOOK_MS = 50;
@@ -68,7 +68,7 @@ export async function startPodman({ bridge = false }: { readonly bridge?: boolea
     service = started;
     let output = "";
     started.stderr.on("data", (data) => (output = `${output}${data}`.slice(-2_000)));
-    const engine = new ContainerEngine(socket);
+    const engine = new DockerApiClient(socket);
     const deadline = performance.now() + START_MS_MAX;
     while ((await engine.call("GET", "/version").catch(() => undefined)) === undefined) {
       if (started.exitCode !== null || performance.now() > deadline)

@@ -4,7 +4,7 @@
  */
 import {
   BinaryWriter,
-  checkTables,
+  verifyTables,
   encodeRecord,
   StateMachine,
   Tables,
@@ -131,7 +131,7 @@ function run(input: Uint8Array): void {
     }
   }
   world.send(messages);
-  const { problems } = checkTables(world.tables);
+  const { problems } = verifyTables(world.tables);
   require(problems.length === 0, "the tables are inconsistent", problems);
   world.tables.freeze();
   while (!world.tables.encodeFrozen(1_000));

@@ -7,7 +7,12 @@ import { inspect } from "node:util";
 
 import { BinaryWriter, encodeRecord, type RecordBody } from "@holdfast/engine";
 import { encodeMessage, formatInvocationId, MessageType } from "@holdfast/protocol";
-import { createAdmin, createIngress, FastPathConnection, type HttpHandler } from "@holdfast/server/internals";
+import {
+  createAdminApi,
+  createIngress,
+  FastPathConnection,
+  type HttpHandler,
+} from "@holdfast/server/internals";
 
 import { adminSettings } from "../../../packages/server/src/admin/testing/admin-harness.ts";
 import {
@@ -59,7 +64,7 @@ async function startApis(): Promise<readonly Api[]> {
   const onDefect = (error: unknown): void => void internalErrors.push(error);
   const handlers = [
     createIngress(engine, ingressSettings, onDefect),
-    createAdmin(engine, adminSettings, onDefect),
+    createAdminApi(engine, adminSettings, onDefect),
   ];
   return handlers.map((handler) => {
     const options = {

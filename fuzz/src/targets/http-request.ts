@@ -7,11 +7,11 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError } from "@holdfast/protocol";
 import {
-  decodeUtf8,
+  tryDecodeUtf8,
   headerFilter,
   exceededJsonLimit,
   FastPathParser,
-  readPath,
+  parseUrlPath,
   findUnsafeKey,
 } from "@holdfast/server/internals";
 
@@ -88,7 +88,7 @@ function pathOf(url: string): string {
 }
 
 function checkPath(url: string): void {
-  const path = tryDecode([HoldfastError], () => readPath(url));
+  const path = tryDecode([HoldfastError], () => parseUrlPath(url));
   if (path === undefined) return;
   require(path.segments.length > 0, "the path has no segments", url);
   for (const segment of path.segments)
@@ -101,7 +101,7 @@ function checkPath(url: string): void {
 
 /** The fast checks of the text must agree with slow checks of the parsed value. */
 function checkJson(input: Uint8Array): void {
-  const text = decodeUtf8(input);
+  const text = tryDecodeUtf8(input);
   if (text === undefined) return;
   let value: unknown;
   try {

@@ -8,13 +8,13 @@ import { crc32 } from "node:zlib";
 
 import { type LogBatch, LogCorruptError, LogVersionError } from "@holdfast/storage";
 import {
-  decodeFrame,
+  decodeLogFrame,
   decodeFrameHeader,
   decodeSegmentHeader,
-  encodeFrame,
+  encodeLogFrame,
   encodeSegmentHeader,
-  frameBytes,
-  readBatches,
+  logFrameSize,
+  readLogBatches,
   recoverLog,
   scanLog,
   SEGMENT_HEADER_BYTES,
@@ -60,7 +60,7 @@ function segmentOf(
   isSealed: boolean,
   secret: Uint8Array,
 ): Uint8Array {
-  const size = batches.reduce((sum, { payload }) => sum + frameBytes(payload.length), SEGMENT_HEADER_BYTES);
+  const size = batches.reduce((sum, { payload }) => sum + logFrameSize(payload.length), SEGMENT_HEADER_BYTES);
   const capacity = size + 4 * SECTOR_BYTES;
   const nonce = Uint8Array.of(sequence, ...secret);
   const bytes = new Uint8Array(capacity);
@@ -86,12 +86,12 @@ function segmentOf(
       durable: position - 1,
       payloadBytes: payload.length,
     } as const;
-    encodeFrame(bytes, offset, frame, nonce, crc32);
-    offset += frameBytes(payload.length);
+    encodeLogFrame(bytes, offset, frame, nonce, crc32);
+    offset += logFrameSize(payload.length);
   }
   const position = durable + batches.length;
   const seal = { kind: "seal", position, epoch: sequence, durable: position, payloadBytes: 0 } as const;
-  if (isSealed) encodeFrame(bytes, offset, seal, nonce, crc32);
+  if (isSealed) encodeLogFrame(bytes, offset, seal, nonce, crc32);
   return bytes;
 }
 
@@ -147,7 +147,7 @@ function run(input: Uint8Array): void {
     }));
     const from = segments[0]?.firstPosition ?? 1;
     const options = { disk, directory: "log", crc32, segments, from, to: recovery.tail, head: () => from };
-    return [...readBatches(options)];
+    return [...readLogBatches(options)];
   });
   if (read === undefined || isForged) return;
   for (const { position, payload } of read) {
@@ -162,7 +162,7 @@ function checkHeaders(bytes: Uint8Array): void {
   const nonce = bytes.slice(40, 48);
   decodeSegmentHeader(bytes, crc32);
   decodeFrameHeader(bytes, 0, nonce, crc32);
-  decodeFrame(bytes, 0, nonce, crc32);
+  decodeLogFrame(bytes, 0, nonce, crc32);
 }
 
 const oneSegment = [

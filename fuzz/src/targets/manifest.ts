@@ -1,7 +1,7 @@
 /** Fuzzes the parsing of endpoint manifests and their use by the engine. */
 import { BinaryWriter, encodeRecord, StateMachine, Tables, type RecordBody } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
-import { checkInput, parseManifest } from "@holdfast/server/internals";
+import { checkInput, parseEndpointManifest } from "@holdfast/server/internals";
 
 import { tryDecode, require, type Target } from "../engine/target.ts";
 
@@ -12,7 +12,7 @@ const BODIES = ['{"name":"Ada"}', "[]", "null", '"text"', "1.5"].map((text) => B
 /** Checks that any accepted manifest can be registered, called, retried, stored and read back from the log. */
 function run(input: Uint8Array): void {
   const text = Buffer.from(input).toString("utf8");
-  const manifest = tryDecode([HoldfastError], () => parseManifest(URL, text));
+  const manifest = tryDecode([HoldfastError], () => parseEndpointManifest(URL, text));
   if (manifest === undefined) return;
   register(manifest);
   for (const service of manifest.services)

@@ -9,8 +9,8 @@ import {
   parseRestateManifest,
   RestateSession,
   type Clock,
-  type HttpExchange,
-  type ExchangeListener,
+  type EndpointStream,
+  type HttpExchangeEvents,
 } from "@holdfast/server/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
@@ -63,8 +63,8 @@ function receive(chunks: readonly Uint8Array[], protocolVersion: number): Receiv
   const messages: SdkMessage[] = [];
   let lost: string | undefined;
   let isCancelled = false;
-  let told: ExchangeListener | undefined;
-  const exchange: HttpExchange = {
+  let told: HttpExchangeEvents | undefined;
+  const exchange: EndpointStream = {
     write: () => true,
     end: () => {},
     pause: () => {},
@@ -74,7 +74,7 @@ function receive(chunks: readonly Uint8Array[], protocolVersion: number): Receiv
   const transport = {
     isReachable: true,
     close: () => {},
-    open: (_request: unknown, listener: ExchangeListener) => {
+    open: (_request: unknown, listener: HttpExchangeEvents) => {
       told = listener;
       return exchange;
     },

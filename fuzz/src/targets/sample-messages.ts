@@ -4,7 +4,7 @@ import {
   ErrorBehavior,
   formatInvocationId,
   MessageType,
-  type Message,
+  type ProtocolMessage,
 } from "@holdfast/protocol";
 
 const bytes = Uint8Array.of(34, 97, 34);
@@ -20,7 +20,7 @@ const call = {
 } as const;
 export const INVOCATION_ID: string = formatInvocationId(new Uint8Array(24).fill(7));
 
-export const START: Message & { readonly type: typeof MessageType.Start } = {
+export const START: ProtocolMessage & { readonly type: typeof MessageType.Start } = {
   type: MessageType.Start,
   invocationId: INVOCATION_ID,
   knownEntries: 1,
@@ -39,7 +39,7 @@ export const START: Message & { readonly type: typeof MessageType.Start } = {
 };
 
 /** From the engine to the SDK. */
-export const engineMessages: readonly Message[] = [
+export const engineMessages: readonly ProtocolMessage[] = [
   START,
   { type: MessageType.Input, headers: [["a", "b"]], value: bytes },
   { type: MessageType.RunCompletion, completionId: 1, result },
@@ -61,7 +61,7 @@ export const engineMessages: readonly Message[] = [
 ];
 
 /** From the SDK to the engine. */
-export const sdkMessages: readonly Message[] = [
+export const sdkMessages: readonly ProtocolMessage[] = [
   { type: MessageType.Run, completionId: 1, name: "step", callSite: "a.ts:1" },
   { type: MessageType.ProposeRunCompletion, completionId: 1, result },
   { type: MessageType.RunAttemptFailed, completionId: 1, failure, failures: 1, nextDelayMs: 50 },

@@ -3,9 +3,14 @@ import { isDeepStrictEqual } from "node:util";
 
 import { DecodeError } from "@holdfast/engine";
 import * as engine from "@holdfast/engine/internals";
-import { PackedWrites } from "@holdfast/engine/packed-writes";
+import { PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 import type { RowWrite } from "@holdfast/storage";
-import { ENTRY_INDEX_BITS, parseChunkKey, STORE_TABLES, unpackWrites } from "@holdfast/storage/internals";
+import {
+  JOURNAL_INDEX_BITS,
+  parseJournalChunkKey,
+  STORE_TABLES,
+  unpackRowWrites,
+} from "@holdfast/storage/internals";
 
 import { ByteSource } from "../engine/byte-source.ts";
 import { tryDecode, require, type Target } from "../engine/target.ts";
@@ -32,10 +37,10 @@ const rows: readonly Row[] = [
   row("an invocation", engine.decodeInvocation, engine.encodeInvocation),
   row("a journal chunk", engine.decodeJournalChunk, engine.encodeJournalChunk),
   row("an object", engine.decodeObjectRow, engine.encodeObjectRow),
-  row("an inbox entry", engine.decodeInbox, engine.encodeInbox),
+  row("an inbox entry", engine.decodeInboxRow, engine.encodeInboxRow),
   row("a timer", engine.decodeTimer, engine.encodeTimer),
   row("a deployment", engine.decodeDeployment, engine.encodeDeployment),
-  row("the meta row", engine.decodeMeta, engine.encodeMeta),
+  row("the meta row", engine.decodePartitionMetaRow, engine.encodePartitionMetaRow),
   { what: "a chunk's key", check: (value) => checkChunkKey(Buffer.from(value).toString("latin1")) },
   { what: "packed writes", check: checkPacked },
 ];
@@ -45,9 +50,9 @@ const rows: readonly Row[] = [
  * index.
  */
 function checkChunkKey(key: string): void {
-  let name: ReturnType<typeof parseChunkKey>;
+  let name: ReturnType<typeof parseJournalChunkKey>;
   try {
-    name = parseChunkKey(key);
+    name = parseJournalChunkKey(key);
   } catch (error) {
     require(error instanceof Error &&
       error.message.startsWith("Invalid journal chunk key"), "unexpected error", error);
@@ -56,14 +61,16 @@ function checkChunkKey(key: string): void {
   require(name.id !== "" && key.startsWith(`${name.id}/`), "the key does not start with the id", key);
   require(Number.isInteger(name.first) &&
     name.first >= 0 &&
-    name.first < 2 ** ENTRY_INDEX_BITS, "the journal index in the key is invalid", key);
+    name.first < 2 ** JOURNAL_INDEX_BITS, "the journal index in the key is invalid", key);
 }
 
 function checkPacked(value: Uint8Array): void {
   const source = new ByteSource(value);
   const writes: RowWrite[] = [];
   while (!source.isEmpty && writes.length < 2_000) writes.push(writeOf(source));
-  const back = [...PackedWrites.of(writes).blocks()].flatMap((block) => [...unpackWrites(block)]);
+  const back = [...PackedCheckpointWrites.of(writes).blocks()].flatMap((block) => [
+    ...unpackRowWrites(block),
+  ]);
   const same = back.every((write, index) => sameWrite(write, writes[index]));
   require(back.length === writes.length && same, "the writes changed after packing and unpacking", writes);
 }

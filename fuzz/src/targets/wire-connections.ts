@@ -5,9 +5,14 @@
 import { EventEmitter } from "node:events";
 import type { Socket } from "node:net";
 
-import { FrameDecoder, FrameType, FrameWriter, type Message } from "@holdfast/protocol";
+import { FrameDecoder, FrameType, FrameWriter, type ProtocolMessage } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
-import { toDefinitions, NativeConnection, HandlerTable, systemEnvironment } from "@holdfast/sdk/internals";
+import {
+  toRuntimeDefinitions,
+  SdkNativeConnection,
+  HandlerRegistry,
+  defaultSessionEnvironment,
+} from "@holdfast/sdk/internals";
 import { EngineConnection, type Clock } from "@holdfast/server/internals";
 
 import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
@@ -38,8 +43,8 @@ class Output {
   }
 }
 
-const programs = new HandlerTable(
-  toDefinitions([
+const programs = new HandlerRegistry(
+  toRuntimeDefinitions([
     service("Echo", { echo: async (ctx, value: unknown) => ctx.run("step", () => Promise.resolve(value)) }),
     object("Counter", {
       add: async (ctx, amount: number) => {
@@ -53,14 +58,17 @@ const programs = new HandlerTable(
 
 function sdkEnd(): End {
   const output = new Output();
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write: (bytes) => output.write(bytes),
       end: () => (output.isEnded = true),
       destroy: () => (output.isEnded = true),
     },
     programs,
-    environment: systemEnvironment({ log: () => {}, callSites: false }, { timers: { set: () => () => {} } }),
+    environment: defaultSessionEnvironment(
+      { log: () => {}, callSites: false },
+      { timers: { set: () => () => {} } },
+    ),
     frameBytesMax: FRAME_BYTES_MAX,
     sessionsMax: 4,
     onProblem: () => {},
@@ -133,7 +141,7 @@ function settled(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
 }
 
-const frames = (messages: readonly Message[]): Uint8Array => {
+const frames = (messages: readonly ProtocolMessage[]): Uint8Array => {
   const writer = new FrameWriter();
   for (const message of messages) writer.appendMessage(1, message);
   return writer.take();

@@ -2,15 +2,15 @@
 import { isDeepStrictEqual } from "node:util";
 
 import {
-  decodeCredit,
+  decodeCreditFrame,
   decodeJournalMessage,
   decodeMessage,
-  decodeCloseReason,
+  decodeSessionEndReason,
   encodeMessage,
   FrameDecoder,
   FrameWriter,
   ProtocolError,
-  type Frame,
+  type TransportFrame,
 } from "@holdfast/protocol";
 
 import { ByteSource, lengthPrefixed } from "../engine/byte-source.ts";
@@ -36,8 +36,8 @@ function run(input: Uint8Array): void {
 
 /** Checks that a decoded message survives a round trip. */
 function checkBody(type: number, body: Uint8Array): void {
-  tryDecode([ProtocolError], () => decodeCloseReason(body));
-  tryDecode([ProtocolError], () => decodeCredit(body));
+  tryDecode([ProtocolError], () => decodeSessionEndReason(body));
+  tryDecode([ProtocolError], () => decodeCreditFrame(body));
   tryDecode([ProtocolError], () => decodeJournalMessage(type, body));
   const message = tryDecode([ProtocolError], () => decodeMessage(type, body));
   if (message === undefined) return;
@@ -78,11 +78,11 @@ function checkStream(cut: number, stream: Uint8Array): void {
   }
 }
 
-type Decoded = { frames: Frame[]; mistake: string | undefined; isBetweenFrames: boolean };
+type Decoded = { frames: TransportFrame[]; mistake: string | undefined; isBetweenFrames: boolean };
 
 function decodeAll(chunks: readonly Uint8Array[], tooLarge: "throw" | "skip"): Decoded {
   const decoder = new FrameDecoder({ maxBodyBytes: BODY_BYTES_MAX, tooLarge });
-  const frames: Frame[] = [];
+  const frames: TransportFrame[] = [];
   try {
     for (const chunk of chunks)
       for (const frame of decoder.push(chunk)) frames.push({ ...frame, body: frame.body.slice() });

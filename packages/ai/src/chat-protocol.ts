@@ -2,7 +2,7 @@
 import type { UIMessage, UIMessageChunk } from "ai";
 
 /** The user's response to a tool call: an approval decision, or the result of a tool that runs in the browser. */
-export interface ToolResponse {
+export interface UserToolResponse {
   readonly toolCallId: string;
   readonly approved?: boolean | undefined;
   readonly reason?: string | undefined;
@@ -11,11 +11,11 @@ export interface ToolResponse {
 }
 
 /** The responses to the tool calls in the last step of an answer. */
-export interface ToolResponses {
+export interface UserToolResponses {
   readonly messageId: string;
   /** The `countMessageSteps` of the message that the user has seen. A provider may reuse a tool call ID in a later step. */
   readonly steps: number;
-  readonly responses: readonly ToolResponse[];
+  readonly responses: readonly UserToolResponse[];
 }
 
 /** Starts an answer. Submissions with the same `id` share one invocation. */
@@ -30,7 +30,7 @@ export type ChatSubmission = { readonly id: string } & (
       /** Earlier messages on the page whose submission has failed. */
       readonly unsent?: readonly UIMessage[];
       /** The tool results that the page shows in the previous answer. */
-      readonly results?: ToolResponses;
+      readonly results?: UserToolResponses;
       /** True if the page has not changed the message since it loaded or submitted it. */
       readonly isRetry?: boolean;
       /** The IDs of the user messages that the page has loaded, shown or submitted, and does not show now. */
@@ -40,16 +40,16 @@ export type ChatSubmission = { readonly id: string } & (
       /** The ID of the first message on the page, unless that is `message`. */
       readonly firstId?: string;
     }
-  | (ToolResponses & {
+  | (UserToolResponses & {
       /** Continues the last answer. */
       readonly type: "respond";
-      /** The `textLength` of the message that the user has seen. */
+      /** The `uiMessageTextLength` of the message that the user has seen. */
       readonly textLength?: number;
     })
 );
 
 /** A request to the route. */
-export type ChatAction =
+export type ChatRouteRequest =
   | { readonly type: "messages" }
   | { readonly type: "latest" }
   | { readonly type: "submit"; readonly submission: ChatSubmission }
@@ -89,19 +89,19 @@ export function countMessageSteps({ parts }: UIMessage): number {
     .length;
 }
 
-export function textLength({ parts }: UIMessage): number {
+export function uiMessageTextLength({ parts }: UIMessage): number {
   return parts.reduce((sum, part) => sum + (part.type === "text" ? part.text.length : 0), 0);
 }
 
 /** True if a stored entry is the given user message, without changes. */
-export function matchesStoredEntry(entry: UIMessage | undefined, message: UIMessage): boolean {
+export function isStoredChatMessage(entry: UIMessage | undefined, message: UIMessage): boolean {
   return (
     entry?.id === message.id &&
-    JSON.stringify(toStoredMessage(entry)) === JSON.stringify(toStoredMessage(message))
+    JSON.stringify(toStoredChatMessage(entry)) === JSON.stringify(toStoredChatMessage(message))
   );
 }
 
-export function toStoredMessage({ id, role, parts, metadata }: UIMessage): UIMessage {
+export function toStoredChatMessage({ id, role, parts, metadata }: UIMessage): UIMessage {
   return metadata === undefined ? { id, role, parts } : { id, role, parts, metadata };
 }
 

@@ -1,18 +1,18 @@
 /** Serves a chat to browsers, which therefore need no credentials for the ingress. */
-import { limitOption, warnOfUnknownOptions, type HandlerRef, type StreamEvent } from "@holdfast/protocol";
+import { readLimitOption, warnOfUnknownOptions, type HandlerRef, type StreamEvent } from "@holdfast/protocol";
 import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
 import {
-  matchesStoredEntry,
+  isStoredChatMessage,
   chatStreamName,
-  type ChatAction,
+  type ChatRouteRequest,
   type ChatStreamError,
   type ChatSubmission,
 } from "./chat-protocol.ts";
 import type { ChatDefinition } from "./chat.ts";
-import { isSubmissionStored, toMessages } from "./history.ts";
-import { parseChatAction } from "./validate-request.ts";
+import { isChatInputStored, toUiMessages } from "./history.ts";
+import { parseChatRouteRequest } from "./validate-request.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */
 export interface ChatClient {
@@ -59,11 +59,11 @@ export function chatRoute(options: ChatRouteOptions): (request: Request) => Prom
   );
   const { authorize } = options;
   const bodyBytesMax =
-    limitOption(options.bodyBytesMax, "chatRoute: bodyBytesMax", "bytes") ?? BODY_BYTES_MAX;
+    readLimitOption(options.bodyBytesMax, "chatRoute: bodyBytesMax", "bytes") ?? BODY_BYTES_MAX;
   if (typeof authorize !== "function") throw new TypeError("chatRoute requires an authorize function.");
   return async (request) => {
     try {
-      const action = parseChatAction(await readBody(request, bodyBytesMax));
+      const action = parseChatRouteRequest(await readBody(request, bodyBytesMax));
       const isAllowed: unknown = await authorize(request, action.chatId);
       if (isAllowed !== true) throw rejection(403, "You do not have access to this chat.");
       return await perform(options, action.chatId, action).catch((error: unknown) =>
@@ -82,19 +82,19 @@ export async function chatMessages(
   chat: ChatDefinition,
   chatId: string,
 ): Promise<UIMessage[]> {
-  return toMessages(await readEntries(client, chat, chatId));
+  return toUiMessages(await readEntries(client, chat, chatId));
 }
 
 async function perform(
   { client, chat }: ChatRouteOptions,
   chatId: string,
-  action: ChatAction,
+  action: ChatRouteRequest,
 ): Promise<Response> {
   const submit = async (submission: ChatSubmission): Promise<string> => {
     if (submission.type === "replace") {
       // A retry follows the answer that is in flight, so that the page can show it and stop it.
       const { invocationId, message } = await call(client, chat.latest, chatId);
-      if (invocationId !== undefined && matchesStoredEntry(message, submission.message)) return invocationId;
+      if (invocationId !== undefined && isStoredChatMessage(message, submission.message)) return invocationId;
     }
     const args = [chatId, submission, { idempotencyKey: submission.id }];
     return (await client.send(chat.answer, ...(args as never))).invocationId;
@@ -105,7 +105,7 @@ async function perform(
     case "latest":
       return Response.json(await call(client, chat.latest, chatId));
     case "queued":
-      return Response.json(!isSubmissionStored(action.submission, await readEntries(client, chat, chatId)));
+      return Response.json(!isChatInputStored(action.submission, await readEntries(client, chat, chatId)));
     case "submit":
       return Response.json({ invocationId: await submit(action.submission) });
     case "stop":
@@ -138,7 +138,7 @@ async function readEntries(client: ChatClient, chat: ChatDefinition, chatId: str
 function follow(
   { client, chat }: Pick<ChatRouteOptions, "client" | "chat">,
   chatId: string,
-  { invocationId, after }: ChatAction & { type: "follow" },
+  { invocationId, after }: ChatRouteRequest & { type: "follow" },
 ): Response {
   const name = chatStreamName(chat.answer.service, chatId);
   const closed = new AbortController();

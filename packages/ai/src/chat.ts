@@ -15,30 +15,30 @@ import { convertToModelMessages, type UIMessage } from "ai";
 
 import { chatStreamName, type ChatTail, type ChatSubmission } from "./chat-protocol.ts";
 import {
-  appendMessages,
-  storeResponse,
-  HISTORY_KEY,
-  OPEN_RESPONSE_KEY,
-  type InFlightResponse,
-  readHistoryPage,
-  recoverHistory,
-  UNFINISHED_RESPONSE_KEY,
+  appendChatMessages,
+  storeChatResponse,
+  CHAT_HISTORY_KEY,
+  IN_FLIGHT_CHAT_RESPONSE_KEY,
+  type InFlightChatResponse,
+  readChatHistoryPage,
+  recoverChatHistory,
+  RETRYABLE_CHAT_RESPONSE_KEY,
 } from "./chat-state.ts";
-import { DurableGeneration, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
-import { newHistoryEntries, toMessages, findStoredResponse, warnOfHistoryMismatch } from "./history.ts";
+import { DurableLlmCall, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
+import { newChatEntries, toUiMessages, findStoredChatReply, warnOfChatMismatch } from "./history.ts";
 import { messageToChunks } from "./message-chunks.ts";
-import { checkMessageSize, TOO_LARGE_CODE } from "./message-size.ts";
-import { toAiSdkError } from "./provider-error.ts";
+import { checkChatMessageSize, CHAT_TOO_LARGE_CODE } from "./message-size.ts";
+import { mapAiSdkError } from "./provider-error.ts";
 import {
-  isResponseUnfinished,
-  prepareRetry,
-  findResponseRetry,
-  type ResponseRetry,
-  type UnfinishedResponse,
+  isChatResponseRetryable,
+  prepareChatRetry,
+  findChatResponseRetry,
+  type ChatRetryStartPoint,
+  type RetryableChatResponse,
 } from "./response-retry.ts";
-import { ResponseWriter, writeChunk } from "./response-writer.ts";
+import { ChatResponseWriter, writeUiChunk } from "./response-writer.ts";
 import { checkChatSettings } from "./unsupported-settings.ts";
-import { parseSubmission } from "./validate-request.ts";
+import { parseChatSubmission } from "./validate-request.ts";
 
 /** The settings of `streamText`, without the prompt, and the options of the steps. */
 export type ChatSettings = Omit<StreamTextSettings, "prompt" | "messages"> & StepsOptions;
@@ -87,22 +87,23 @@ export function chat(
     answer: (ctx: ObjectContext, submission: ChatSubmission) =>
       generateResponse(ctx, name, settingsOf, options, submission),
     recover: async (ctx: ObjectContext) => {
-      if ((await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY)) !== undefined) await recoverHistory(ctx);
+      if ((await ctx.state.get<InFlightChatResponse>(IN_FLIGHT_CHAT_RESPONSE_KEY)) !== undefined)
+        await recoverChatHistory(ctx);
     },
     entries: shared(READ, (ctx: SharedContext, from: number) =>
-      readHistoryPage(ctx.state.list<UIMessage>(HISTORY_KEY), from),
+      readChatHistoryPage(ctx.state.list<UIMessage>(CHAT_HISTORY_KEY), from),
     ),
     latest: shared(READ, async (ctx: SharedContext): Promise<ChatTail> => {
-      const history = ctx.state.list<UIMessage>(HISTORY_KEY);
+      const history = ctx.state.list<UIMessage>(CHAT_HISTORY_KEY);
       // An answer can complete between two reads. In the other order, a page would get neither its invocation nor its result.
-      const open = await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY);
+      const open = await ctx.state.get<InFlightChatResponse>(IN_FLIGHT_CHAT_RESPONSE_KEY);
       const version = await history.length();
       let index = open?.index ?? Math.max(0, version - 1);
       const [message] = await history.read({ from: index, limit: 1 });
       let question = message;
       while (question?.role === "assistant" && index > 0)
         [question] = await history.read({ from: --index, limit: 1 });
-      const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_RESPONSE_KEY);
+      const unfinished = await ctx.state.get<RetryableChatResponse>(RETRYABLE_CHAT_RESPONSE_KEY);
       return {
         invocationId: open?.invocationId,
         message,
@@ -111,7 +112,7 @@ export function chat(
         isUnfinished: unfinished?.version === version,
       };
     }),
-    // An answer sets `OPEN_RESPONSE_KEY` before it checks for the event, and `cancel` reads it after the event. One of them sees the other.
+    // An answer sets `IN_FLIGHT_CHAT_RESPONSE_KEY` before it checks for the event, and `cancel` reads it after the event. One of them sees the other.
     stop: shared({}, async (ctx: SharedContext) => {
       ctx.emit(STOPPED, chatStreamName(name, ctx.key));
       // A cancelled answer cannot store its tool calls if its code is failing.
@@ -119,7 +120,7 @@ export function chat(
       await ctx.call(definition.cancel, ctx.key);
     }),
     cancel: shared({}, async (ctx: SharedContext) => {
-      const open = await ctx.state.get<InFlightResponse>(OPEN_RESPONSE_KEY);
+      const open = await ctx.state.get<InFlightChatResponse>(IN_FLIGHT_CHAT_RESPONSE_KEY);
       if (open !== undefined) ctx.cancel(open.invocationId);
     }),
   });
@@ -133,30 +134,33 @@ async function generateResponse(
   { cancellation }: ExecutionOptions,
   input: ChatSubmission,
 ): Promise<void> {
-  const submission = parseSubmission(input);
+  const submission = parseChatSubmission(input);
   const stream = chatStreamName(name, ctx.key);
-  const entries = await recoverHistory(ctx);
-  const unfinished = await ctx.state.get<UnfinishedResponse>(UNFINISHED_RESPONSE_KEY);
+  const entries = await recoverChatHistory(ctx);
+  const unfinished = await ctx.state.get<RetryableChatResponse>(RETRYABLE_CHAT_RESPONSE_KEY);
   const show = (message: UIMessage): void => {
-    for (const chunk of messageToChunks(message)) writeChunk(ctx.stream(stream), chunk);
+    for (const chunk of messageToChunks(message)) writeUiChunk(ctx.stream(stream), chunk);
   };
   let stored: UIMessage | undefined;
-  let retry: ResponseRetry | undefined;
+  let retry: ChatRetryStartPoint | undefined;
   try {
-    stored = findStoredResponse(submission, entries);
-    if (stored !== undefined && !isResponseUnfinished(stored.id, entries, unfinished)) return show(stored);
-    retry = stored === undefined ? findResponseRetry(submission, entries, unfinished) : prepareRetry(stored);
+    stored = findStoredChatReply(submission, entries);
+    if (stored !== undefined && !isChatResponseRetryable(stored.id, entries, unfinished)) return show(stored);
+    retry =
+      stored === undefined
+        ? findChatResponseRetry(submission, entries, unfinished)
+        : prepareChatRetry(stored);
     if (retry === undefined) {
       const isLastUnfinished = unfinished?.version === entries.length;
-      appendMessages(ctx, entries, newHistoryEntries(submission, entries, isLastUnfinished));
-    } else if (retry.isChanged) appendMessages(ctx, entries, [retry.message]);
+      appendChatMessages(ctx, entries, newChatEntries(submission, entries, isLastUnfinished));
+    } else if (retry.isChanged) appendChatMessages(ctx, entries, [retry.message]);
   } catch (error) {
     if (error instanceof TerminalError) ctx.stream(stream).write({ type: "error", errorText: error.message });
     throw error;
   }
-  warnOfHistoryMismatch(submission, entries);
-  ctx.state.clear(UNFINISHED_RESPONSE_KEY);
-  const messages = toMessages(entries);
+  warnOfChatMismatch(submission, entries);
+  ctx.state.clear(RETRYABLE_CHAT_RESPONSE_KEY);
+  const messages = toUiMessages(entries);
   const continued = retry?.message ?? (submission.type === "respond" ? messages.at(-1) : undefined);
   const base: UIMessage = continued ?? { id: ctx.uuid(), role: "assistant", parts: [] };
   // A page that has submitted the user's message again does not have the stored answer, so the stream starts with it.
@@ -164,28 +168,29 @@ async function generateResponse(
   else if (retry?.isShortened === true) ctx.stream(stream).write({ type: "reset-step" });
   const index =
     stored === undefined ? entries.length - 1 : entries.findLastIndex(({ role }) => role === "user");
-  const open: InFlightResponse = { invocationId: ctx.invocationId, index, messageId: base.id };
-  ctx.state.set(OPEN_RESPONSE_KEY, open);
-  let writer: ResponseWriter | undefined;
+  const open: InFlightChatResponse = { invocationId: ctx.invocationId, index, messageId: base.id };
+  ctx.state.set(IN_FLIGHT_CHAT_RESPONSE_KEY, open);
+  let writer: ChatResponseWriter | undefined;
   try {
     if ((await ctx.waitFor(STOPPED, stream, { timeout: "0s" })).ok) throw new CancelledError();
     const { modelStep = {}, toolSteps = {}, ...settings } = await settingsOf(ctx, messages);
     checkChatSettings(settings);
     const { tools = {} } = settings;
-    writer = new ResponseWriter(ctx, stream, tools, base);
+    writer = new ChatResponseWriter(ctx, stream, tools, base);
     const prompt = await convertToModelMessages(messages, { tools });
-    const call = new DurableGeneration(ctx, { modelStep, toolSteps }, writer);
+    const call = new DurableLlmCall(ctx, { modelStep, toolSteps }, writer);
     await call.streamText({ ...settings, messages: prompt }).stream.pipeTo(new WritableStream());
     const message = await writer.finish();
-    checkMessageSize(message);
-    storeResponse(ctx, entries, message);
+    checkChatMessageSize(message);
+    storeChatResponse(ctx, entries, message);
   } catch (thrown) {
-    const error = toAiSdkError(thrown);
+    const error = mapAiSdkError(thrown);
     // Other errors fail only the attempt, so they must leave nothing in the journal.
     if (!(error instanceof TerminalError)) throw error;
     const close = async (c: ObjectContext): Promise<void> => {
-      storeResponse(c, entries, await writer?.interrupt(c, error), base.id);
-      if (error.code === TOO_LARGE_CODE) c.stream(stream).write({ type: "error", errorText: error.message });
+      storeChatResponse(c, entries, await writer?.interrupt(c, error), base.id);
+      if (error.code === CHAT_TOO_LARGE_CODE)
+        c.stream(stream).write({ type: "error", errorText: error.message });
     };
     // In a handler that is not strict, `ctx.cleanup` would log a warning.
     await (cancellation === "strict" ? ctx.cleanup(close) : close(ctx));

@@ -27,11 +27,11 @@ import {
   type ToolSet,
 } from "ai";
 
-import { FileDownloads } from "./file-downloads.ts";
-import { callModel, streamModel, type Model, type ModelPart } from "./model-call.ts";
-import { toAiSdkError, toModelError, UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
-import { toStorable, withoutBigints } from "./tool-output.ts";
-import { checkSettings } from "./unsupported-settings.ts";
+import { PromptFileDownloads } from "./file-downloads.ts";
+import { callModel, streamModel, type WrappedModel, type ModelPart } from "./model-call.ts";
+import { mapAiSdkError, toModelError, TOOL_UNKNOWN_TEXT } from "./provider-error.ts";
+import { toStorableToolOutput, withoutBigints } from "./tool-output.ts";
+import { checkAiCallSettings } from "./unsupported-settings.ts";
 
 export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -62,7 +62,7 @@ export type StreamTextSettings = Parameters<typeof streamText<ToolSet>>[0];
 export type ToolCall = { readonly toolCallId: string; readonly toolName: string; readonly input: unknown };
 
 /** Receives the progress of one call. Only `execution` is called inside a step. */
-export interface GenerationObserver {
+export interface ModelCallObserver {
   beforeModel?(): void;
   /** Starts an execution of a model step. `parts` grows as the response arrives. */
   execution?(step: StepContext, parts: readonly ModelPart[]): (part: ModelPart) => void;
@@ -84,10 +84,10 @@ const steps = new WeakMap<object, StepContext>();
 export function durable(ctx: Context, options: DurableOptions = {}): DurableAi {
   warnOfUnknownOptions(options, { stream: true, modelStep: true, toolSteps: true }, "durable");
   const { stream: name } = options;
-  const execution: GenerationObserver["execution"] = (step) => (part) => {
+  const execution: ModelCallObserver["execution"] = (step) => (part) => {
     if (name !== undefined && part.type === "text-delta") step.stream(name).write(part.delta);
   };
-  const call = (): DurableGeneration => new DurableGeneration(ctx, options, { execution });
+  const call = (): DurableLlmCall => new DurableLlmCall(ctx, options, { execution });
   return {
     generateText: ((settings: StreamTextSettings) => call().generateText(settings)) as typeof generateText,
     streamText: ((settings: StreamTextSettings) => call().streamText(settings)) as typeof streamText,
@@ -106,17 +106,17 @@ export function stepOf(toolOptions: { readonly toolCallId: string }): StepContex
 }
 
 /** One call of `generateText` or `streamText`. */
-export class DurableGeneration {
+export class DurableLlmCall {
   readonly #ctx: Context;
   readonly #options: StepsOptions;
-  readonly #observer: GenerationObserver;
+  readonly #observer: ModelCallObserver;
   /** An error that must end the call. The AI SDK catches the errors of tools and callbacks, and continues. */
   #error: Error | undefined;
   /** True if the call is part of the cleanup after a cancellation. */
   readonly #isCleanup: boolean;
   readonly #stepName: string;
 
-  constructor(ctx: Context, options: StepsOptions, observer: GenerationObserver) {
+  constructor(ctx: Context, options: StepsOptions, observer: ModelCallObserver) {
     this.#ctx = ctx;
     this.#options = options;
     this.#observer = observer;
@@ -131,12 +131,12 @@ export class DurableGeneration {
   }
 
   readonly #report = (error: unknown): void => {
-    this.#error ??= error instanceof Error ? (toAiSdkError(error) as Error) : new Error(String(error));
+    this.#error ??= error instanceof Error ? (mapAiSdkError(error) as Error) : new Error(String(error));
   };
 
   async generateText(settings: StreamTextSettings): Promise<unknown> {
     const result = await generateText(this.#settings(settings) as never).catch((error: unknown) =>
-      Promise.reject(this.#fatal ?? toAiSdkError(error)),
+      Promise.reject(this.#fatal ?? mapAiSdkError(error)),
     );
     if (this.#fatal !== undefined) throw this.#fatal;
     return result;
@@ -151,7 +151,7 @@ export class DurableGeneration {
       part: Part,
       controller: TransformStreamDefaultController<Part>,
     ): Promise<never> | undefined => {
-      if (part.type === "error") return fail(this.#fatal ?? toAiSdkError(part.error));
+      if (part.type === "error") return fail(this.#fatal ?? mapAiSdkError(part.error));
       if (part.type === "finish" && this.#fatal !== undefined) return fail(this.#fatal);
       // An error that fails only the attempt must not be recorded as the result of a tool.
       const isRetried =
@@ -218,7 +218,7 @@ export class DurableGeneration {
   }
 
   #settings(settings: StreamTextSettings): StreamTextSettings {
-    checkSettings(settings);
+    checkAiCallSettings(settings);
     const { model, tools, prepareStep, output } = settings;
     // A call without tools can share its options with a call that has tools.
     if (tools !== undefined)
@@ -229,7 +229,7 @@ export class DurableGeneration {
           );
     const prefix = this.#ctx.uuid();
     let ids = 0;
-    const downloads = new FileDownloads(settings.experimental_download, () =>
+    const downloads = new PromptFileDownloads(settings.experimental_download, () =>
       usesAdapterRevision2(this.#ctx),
     );
     const result = {
@@ -253,12 +253,12 @@ export class DurableGeneration {
       result.output = {
         ...output,
         parseCompleteOutput: (...args) =>
-          output.parseCompleteOutput(...args).catch((error: unknown) => Promise.reject(toAiSdkError(error))),
+          output.parseCompleteOutput(...args).catch((error: unknown) => Promise.reject(mapAiSdkError(error))),
       };
     return result;
   }
 
-  #model(provided: LanguageModel, downloads: FileDownloads): Model {
+  #model(provided: LanguageModel, downloads: PromptFileDownloads): WrappedModel {
     const provider = globalThis.AI_SDK_DEFAULT_PROVIDER ?? gateway;
     const model = typeof provided === "string" ? provider.languageModel(provided) : provided;
     return wrapLanguageModel({
@@ -312,7 +312,7 @@ export class DurableGeneration {
         if (step === undefined) return result();
         steps.set(own, step);
         try {
-          return toStorable(await result());
+          return toStorableToolOutput(await result());
         } catch (error) {
           if (!(error instanceof NestedOperationError)) throw error;
           throw new NestedOperationError(
@@ -330,7 +330,7 @@ export class DurableGeneration {
         // An execution that timed out or lost its connection can have completed its side effect.
         const error =
           thrown instanceof StepExhaustedError
-            ? new StepExhaustedError(`${UNKNOWN_OUTCOME_TEXT} ${thrown.message}`, { cause: thrown.cause })
+            ? new StepExhaustedError(`${TOOL_UNKNOWN_TEXT} ${thrown.message}`, { cause: thrown.cause })
             : thrown;
         if (error instanceof CancelledError || error instanceof PauseError) this.#report(error);
         else this.#observer.afterTool?.({ type: "tool-error", ...call, error });

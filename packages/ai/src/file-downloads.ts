@@ -7,7 +7,7 @@
 import { createDownload, type Experimental_DownloadFunction as Download } from "ai";
 
 import type { ModelParams } from "./model-call.ts";
-import { toAiSdkError } from "./provider-error.ts";
+import { mapAiSdkError } from "./provider-error.ts";
 
 type Requests = Parameters<Download>[0];
 type Prompt = ModelParams["prompt"];
@@ -28,7 +28,7 @@ const IMAGE_SIGNATURES = {
 } as const;
 const SIGNATURE_BYTES = 12;
 
-export class FileDownloads {
+export class PromptFileDownloads {
   readonly #custom: Download | undefined;
   readonly #download: Download;
   readonly #mayDefer: () => boolean;
@@ -64,7 +64,7 @@ export class FileDownloads {
         const files = new Map(requests.map(({ url }, index) => [url.href, results[index]]));
         return { ...params, prompt: withFiles(params.prompt, files), abortSignal };
       } catch (error) {
-        throw abortSignal.aborted ? error : toAiSdkError(error);
+        throw abortSignal.aborted ? error : mapAiSdkError(error);
       }
     };
   }

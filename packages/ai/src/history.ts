@@ -8,21 +8,21 @@ import { isToolUIPart, type UIMessage } from "ai";
 
 import {
   countMessageSteps,
-  matchesStoredEntry,
-  toStoredMessage,
+  isStoredChatMessage,
+  toStoredChatMessage,
   type ChatSubmission,
-  type ToolResponse,
-  type ToolResponses,
+  type UserToolResponse,
+  type UserToolResponses,
 } from "./chat-protocol.ts";
-import { checkMessageSize } from "./message-size.ts";
-import { UNKNOWN_OUTCOME_TEXT } from "./provider-error.ts";
+import { checkChatMessageSize } from "./message-size.ts";
+import { TOOL_UNKNOWN_TEXT } from "./provider-error.ts";
 import { warnOnce } from "./warn.ts";
 
 type Part = UIMessage["parts"][number];
 type Entry = UIMessage & { readonly replaces?: string };
 type PromptSubmission = Exclude<ChatSubmission, { readonly type: "respond" }>;
 
-export function toMessages(entries: readonly Entry[]): UIMessage[] {
+export function toUiMessages(entries: readonly Entry[]): UIMessage[] {
   const messages: UIMessage[] = [];
   const indexes = new Map<string, number>();
   for (const { replaces, ...entry } of entries) {
@@ -38,7 +38,7 @@ export function toMessages(entries: readonly Entry[]): UIMessage[] {
  *
  * @param isUnfinished True if the last answer has failed or was stopped.
  */
-export function newHistoryEntries(
+export function newChatEntries(
   submission: ChatSubmission,
   entries: readonly UIMessage[],
   isUnfinished: boolean,
@@ -54,19 +54,19 @@ export function newHistoryEntries(
     const parts = last.parts.map((part) =>
       isPending(part) ? applyToolResponse(part, submission.responses) : part,
     );
-    checkMessageSize({ ...last, parts });
+    checkChatMessageSize({ ...last, parts });
     return [{ ...last, parts }];
   }
   const { id } = submission.message;
   // A submission can fail after the server has accepted it.
   const unsent = (submission.unsent ?? []).filter(
-    (each) => !entries.some((entry) => matchesStoredEntry(entry, each)),
+    (each) => !entries.some((entry) => isStoredChatMessage(entry, each)),
   );
-  const messages = [...unsent, submission.message].map(toStoredMessage);
+  const messages = [...unsent, submission.message].map(toStoredChatMessage);
   // The idempotency key catches a repeated message only until its retention ends.
   if (submission.type === "append" && entries.some((entry) => entry.id === id))
     throw conflictError("This message has already been submitted");
-  const history = toMessages(entries);
+  const history = toUiMessages(entries);
   checkLaterMessages(submission, history);
   const added = afterRemovals(submission, history, isUnfinished, messages);
   // Providers reject a prompt that has a tool call without a result.
@@ -114,7 +114,7 @@ function afterRemovals(
 }
 
 /** Warns if the model receives other messages than the page shows. `entries` includes the submission. */
-export function warnOfHistoryMismatch(submission: ChatSubmission, entries: readonly UIMessage[]): void {
+export function warnOfChatMismatch(submission: ChatSubmission, entries: readonly UIMessage[]): void {
   if (submission.type === "respond") return;
   const { firstId, removedIds } = submission;
   if (firstId !== undefined && !entries.some(({ id }) => id === firstId))
@@ -122,14 +122,14 @@ export function warnOfHistoryMismatch(submission: ChatSubmission, entries: reado
       "A chat is ignoring the initial messages of a page, because its history does not have them. Pass them to the model in instructions or prepareStep instead.",
     );
   const removed = new Set(removedIds);
-  if (removed.size > 0 && toMessages(entries).some(({ id }) => removed.has(id)))
+  if (removed.size > 0 && toUiMessages(entries).some(({ id }) => removed.has(id)))
     warnOnce(
       "A page has removed a message that has an answer or a tool call. The message stays in the chat's history. To replace it, edit it or an earlier message.",
     );
 }
 
 /** Adds the results of the tools that have run in the browser. */
-function withResults(message: UIMessage, results: ToolResponses | undefined): UIMessage {
+function withResults(message: UIMessage, results: UserToolResponses | undefined): UIMessage {
   if (results?.messageId !== message.id || results.steps !== countMessageSteps(message)) return message;
   const { responses } = results;
   const hasResult = (part: Part): boolean =>
@@ -141,7 +141,7 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
     ...message,
     parts: message.parts.map((part) => (hasResult(part) ? applyToolResponse(part, responses) : part)),
   };
-  checkMessageSize(completed);
+  checkChatMessageSize(completed);
   return completed;
 }
 
@@ -149,14 +149,14 @@ function withResults(message: UIMessage, results: ToolResponses | undefined): UI
  * Returns the stored answer to a message that a page has submitted again. A page does so if it has not received the answer.
  * Throws if another tab has replaced the message.
  */
-export function findStoredResponse(
+export function findStoredChatReply(
   submission: ChatSubmission,
   entries: readonly UIMessage[],
 ): UIMessage | undefined {
   if (submission.type !== "replace" && submission.type !== "regenerate") return undefined;
-  const messages = toMessages(entries);
-  const index = messages.findIndex((message) => matchesStoredEntry(message, submission.message));
-  const isReplaced = index === -1 && entries.some((entry) => matchesStoredEntry(entry, submission.message));
+  const messages = toUiMessages(entries);
+  const index = messages.findIndex((message) => isStoredChatMessage(message, submission.message));
+  const isReplaced = index === -1 && entries.some((entry) => isStoredChatMessage(entry, submission.message));
   if (isReplaced && submission.isRetry === true) throw conflictError("This message was edited or removed");
   if (submission.type === "regenerate") return undefined;
   const [response, next] = index === -1 ? [] : messages.slice(index + 1);
@@ -165,11 +165,11 @@ export function findStoredResponse(
 }
 
 /** False if a submission has a user's message that the history lacks. */
-export function isSubmissionStored(submission: ChatSubmission, entries: readonly UIMessage[]): boolean {
+export function isChatInputStored(submission: ChatSubmission, entries: readonly UIMessage[]): boolean {
   if (submission.type === "respond") return true;
   const { type, message } = submission;
   return entries.some((entry) =>
-    type === "append" ? entry.id === message.id : matchesStoredEntry(entry, message),
+    type === "append" ? entry.id === message.id : isStoredChatMessage(entry, message),
   );
 }
 
@@ -181,8 +181,8 @@ export function failOpenToolCalls(message: UIMessage, cause: string): UIMessage 
     // An approved call starts immediately, so a later message is never the reason that it has no result.
     const errorText =
       approval?.approved === true
-        ? `The answer was interrupted. ${UNKNOWN_OUTCOME_TEXT}`
-        : `${cause} ${approval === undefined ? UNKNOWN_OUTCOME_TEXT : "The tool call did not run."}`;
+        ? `The answer was interrupted. ${TOOL_UNKNOWN_TEXT}`
+        : `${cause} ${approval === undefined ? TOOL_UNKNOWN_TEXT : "The tool call did not run."}`;
     return { ...call, state: "output-error", errorText } as Part;
   };
   return { ...message, parts: message.parts.map(close) };
@@ -202,7 +202,7 @@ function isPending(part: Part): boolean {
 }
 
 /** Takes only the decision or the result from the browser. The tool and its input come from the history. */
-function applyToolResponse(part: Part, responses: readonly ToolResponse[]): Part {
+function applyToolResponse(part: Part, responses: readonly UserToolResponse[]): Part {
   if (!isToolUIPart(part)) return part;
   const response = responses.find(({ toolCallId }) => toolCallId === part.toolCallId);
   const needsDecision = part.state === "approval-requested";

@@ -14,18 +14,18 @@ const OMITTED = {
   url: "data:,",
 } as const;
 
-export const TOO_LARGE_CODE = "chat-answer-too-large";
+export const CHAT_TOO_LARGE_CODE = "chat-answer-too-large";
 
-export function checkMessageSize(message: UIMessage): void {
+export function checkChatMessageSize(message: UIMessage): void {
   if (byteSize(message) <= BYTES_MAX) return;
   throw new TerminalError("The answer exceeds 8 MiB. Ask for less data, or make the tools return less.", {
-    code: TOO_LARGE_CODE,
+    code: CHAT_TOO_LARGE_CODE,
     status: 413,
   });
 }
 
 /** Replaces the largest fields of message parts or chunks with a note, until the rest can be stored. */
-export function truncateLargeParts<Part extends object>(parts: readonly Part[]): Part[] {
+export function truncateChatMessageParts<Part extends object>(parts: readonly Part[]): Part[] {
   const result = [...parts];
   let excess = byteSize(parts) - BYTES_MAX;
   if (excess <= 0) return result;

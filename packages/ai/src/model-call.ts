@@ -1,14 +1,14 @@
 /** Calls a model inside a step, and reduces its response to the part that is recorded. */
 import type { wrapLanguageModel } from "ai";
 
-export type Model = ReturnType<typeof wrapLanguageModel>;
-export type ModelParams = Parameters<Model["doStream"]>[0];
-export type ModelResult = Awaited<ReturnType<Model["doGenerate"]>>;
+export type WrappedModel = ReturnType<typeof wrapLanguageModel>;
+export type ModelParams = Parameters<WrappedModel["doStream"]>[0];
+export type ModelResult = Awaited<ReturnType<WrappedModel["doGenerate"]>>;
 export type ModelPart =
-  Awaited<ReturnType<Model["doStream"]>>["stream"] extends ReadableStream<infer Part> ? Part : never;
+  Awaited<ReturnType<WrappedModel["doStream"]>>["stream"] extends ReadableStream<infer Part> ? Part : never;
 
 /** Returns the response without the request and the raw body. */
-export async function callModel(model: Model, params: ModelParams): Promise<ModelResult> {
+export async function callModel(model: WrappedModel, params: ModelParams): Promise<ModelResult> {
   const { request: _request, response, ...result } = await model.doGenerate(params);
   checkFinished(result.finishReason.unified);
   const { body: _body, headers: _headers, ...metadata } = response ?? {};
@@ -17,7 +17,7 @@ export async function callModel(model: Model, params: ModelParams): Promise<Mode
 
 /** Reads a streamed response into `parts`, and passes each part to `onPart` when it arrives. */
 export async function streamModel(
-  model: Model,
+  model: WrappedModel,
   params: ModelParams & { readonly abortSignal: AbortSignal },
   parts: ModelPart[],
   onPart: (part: ModelPart) => void,

@@ -21,7 +21,7 @@ interface ProviderError {
 }
 
 /** Tells the model and the user not to assume that a tool call without a result had no effect. */
-export const UNKNOWN_OUTCOME_TEXT = "The outcome of the tool call is unknown, and it may have taken effect.";
+export const TOOL_UNKNOWN_TEXT = "The outcome of the tool call is unknown, and it may have taken effect.";
 
 const RETRIED_STATUSES: ReadonlySet<number> = new Set([408, 409, 429]);
 
@@ -58,7 +58,7 @@ export function toModelError(thrown: unknown): Error {
 }
 
 /** Converts an error that the AI SDK raised outside a step. A replay has the same responses, so it would fail the same way. */
-export function toAiSdkError(error: unknown): unknown {
+export function mapAiSdkError(error: unknown): unknown {
   if (error instanceof TerminalError || error instanceof PauseError || !AISDKError.isInstance(error))
     return error;
   return new TerminalError(error.message, { code: error.name });

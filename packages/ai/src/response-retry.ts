@@ -1,13 +1,18 @@
 /** Continues an answer that is not waiting for the user after its completed tool calls, so that they do not run again. */
 import { isToolUIPart, type UIMessage } from "ai";
 
-import { countMessageSteps, textLength, type ChatSubmission, type ToolResponse } from "./chat-protocol.ts";
+import {
+  countMessageSteps,
+  uiMessageTextLength,
+  type ChatSubmission,
+  type UserToolResponse,
+} from "./chat-protocol.ts";
 import { isOpenToolCall } from "./history.ts";
 
 /** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
-export type UnfinishedResponse = { readonly messageId: string; readonly version: number };
+export type RetryableChatResponse = { readonly messageId: string; readonly version: number };
 
-export interface ResponseRetry {
+export interface ChatRetryStartPoint {
   /** The message to continue. */
   readonly message: UIMessage;
   /** True if the text of the last step was removed from the message. */
@@ -17,21 +22,21 @@ export interface ResponseRetry {
 }
 
 /** Returns undefined unless the submission comes from a page that shows the last answer as it is stored. */
-export function findResponseRetry(
+export function findChatResponseRetry(
   submission: ChatSubmission,
   entries: readonly UIMessage[],
-  unfinished: UnfinishedResponse | undefined,
-): ResponseRetry | undefined {
+  unfinished: RetryableChatResponse | undefined,
+): ChatRetryStartPoint | undefined {
   if (submission.type !== "respond") return undefined;
   const { messageId: id, steps, responses } = submission;
   const last = entries.at(-1);
-  const isFinished = !isResponseUnfinished(id, entries, unfinished);
+  const isFinished = !isChatResponseRetryable(id, entries, unfinished);
   if (isFinished && (last?.id !== id || last.role !== "assistant")) return undefined;
   // An answer without content is not stored.
   const message: UIMessage = last?.id === id ? last : { id, role: "assistant", parts: [] };
   const { parts } = message;
   const calls = parts.slice(lastStepStart(message)).filter(isToolUIPart);
-  const isStored = ({ toolCallId, approved, output }: ToolResponse): boolean =>
+  const isStored = ({ toolCallId, approved, output }: UserToolResponse): boolean =>
     approved === undefined &&
     calls.some(
       (call) =>
@@ -40,10 +45,11 @@ export function findResponseRetry(
     );
   if (countMessageSteps(message) !== steps || parts.some(isOpenToolCall) || !responses.every(isStored))
     return undefined;
-  if (!isFinished) return prepareRetry(message);
+  if (!isFinished) return prepareChatRetry(message);
   // A page that has lost its connection has only a part of the answer, and its user has not asked for more.
   const results = calls.filter(({ state }) => state !== "output-denied");
-  if (submission.textLength !== textLength(message) || responses.length !== results.length) return undefined;
+  if (submission.textLength !== uiMessageTextLength(message) || responses.length !== results.length)
+    return undefined;
   if (calls.length > 0) return { message, isShortened: false, isChanged: false };
   // The empty step marks the text as complete, so that a retry of the continuation keeps it.
   return {
@@ -53,16 +59,16 @@ export function findResponseRetry(
   };
 }
 
-export function isResponseUnfinished(
+export function isChatResponseRetryable(
   id: string,
   entries: readonly UIMessage[],
-  unfinished: UnfinishedResponse | undefined,
+  unfinished: RetryableChatResponse | undefined,
 ): boolean {
   return unfinished?.messageId === id && unfinished.version === entries.length;
 }
 
 /** Some providers reject a prompt that ends with the assistant's text, so the interrupted model call starts again. */
-export function prepareRetry(message: UIMessage): ResponseRetry {
+export function prepareChatRetry(message: UIMessage): ChatRetryStartPoint {
   const { parts } = message;
   const start = lastStepStart(message);
   const isShortened = start < parts.length && !parts.slice(start).some(isToolUIPart);

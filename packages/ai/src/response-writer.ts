@@ -18,10 +18,10 @@ import {
 } from "ai";
 
 import type { ChatStreamItem } from "./chat-protocol.ts";
-import { applyChunks, CALLS_KEY } from "./chat-state.ts";
-import type { GenerationObserver, ToolCall } from "./durable-call.ts";
+import { applyUiChunks, CHAT_TOOL_CALLS_KEY } from "./chat-state.ts";
+import type { ModelCallObserver, ToolCall } from "./durable-call.ts";
 import { failOpenToolCalls } from "./history.ts";
-import { truncateLargeParts } from "./message-size.ts";
+import { truncateChatMessageParts } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
 import { toJsonValue } from "./tool-output.ts";
 
@@ -35,13 +35,13 @@ const TOOL_CALL = /^tool-(input-(available|error)|output-|approval-)/;
 type Execution = { readonly signal: AbortSignal; readonly parts: readonly ModelPart[] };
 
 /**
- * The model calls of this process whose result no answer has received yet. They are not stored in `ResponseWriter`, because a later
+ * The model calls of this process whose result no answer has received yet. They are not stored in `ChatResponseWriter`, because a later
  * attempt can adopt a step that is still running. The limit bounds the entries of answers that ended elsewhere.
  */
 const executions = new Map<string, Execution>();
 const EXECUTIONS_MAX = 1_000;
 
-export class ResponseWriter implements GenerationObserver {
+export class ChatResponseWriter implements ModelCallObserver {
   #ctx: ObjectContext;
   readonly #stream: string;
   readonly #tools: ToolSet;
@@ -51,7 +51,7 @@ export class ResponseWriter implements GenerationObserver {
   #pending: UIMessageChunk[] = [];
   /** The chunks that `beforeTool` and `afterTool` have written since the last model step, by type and call ID. */
   readonly #written = new Map<string, UIMessageChunk>();
-  /** True until the list `CALLS_KEY` has the start of the current step. */
+  /** True until the list `CHAT_TOOL_CALLS_KEY` has the start of the current step. */
   #isStepNew = false;
   #hasCalledModel = false;
   #isInModelStep = false;
@@ -89,13 +89,13 @@ export class ResponseWriter implements GenerationObserver {
       if (part.type === "text-delta" && part.id === textId && part.delta.length < FRAGMENT_LENGTH)
         writer.write(part.delta);
       else if (part.type === "tool-input-delta")
-        writeChunk(writer, { type: part.type, toolCallId: part.id, inputTextDelta: part.delta });
+        writeUiChunk(writer, { type: part.type, toolCallId: part.id, inputTextDelta: part.delta });
       else if (part.type === "tool-input-start" || part.type === "tool-call") {
         // Starting the part here keeps it in its place between the text parts.
         const id = part.type === "tool-call" ? part.toolCallId : part.id;
-        if (!calls.has(id)) writeChunk(writer, this.#toChunk({ ...part, type: "tool-input-start", id }));
+        if (!calls.has(id)) writeUiChunk(writer, this.#toChunk({ ...part, type: "tool-input-start", id }));
         calls.add(id);
-      } else writeChunk(writer, tokenChunk(part));
+      } else writeUiChunk(writer, tokenChunk(part));
     };
   }
 
@@ -148,7 +148,7 @@ export class ResponseWriter implements GenerationObserver {
   /** Returns the message of an answer that is complete, or that is waiting for the user. */
   finish(): Promise<UIMessage> {
     this.#flush();
-    return applyChunks(this.#base, this.#chunks);
+    return applyUiChunks(this.#base, this.#chunks);
   }
 
   /** Returns the message of an answer that was stopped or has failed. All further writes use `cleanup`. */
@@ -166,7 +166,7 @@ export class ResponseWriter implements GenerationObserver {
       this.#chunks.push({ type: "start-step" }, ...kept);
     }
     executions.delete(this.#executionKey);
-    const message = await applyChunks(this.#base, this.#chunks);
+    const message = await applyUiChunks(this.#base, this.#chunks);
     const closed = failOpenToolCalls(message, `The answer ${isStopped ? "was stopped" : "failed"}.`);
     for (const [index, part] of closed.parts.entries())
       if (part !== message.parts[index] && isToolUIPart(part) && part.state === "output-error")
@@ -208,11 +208,11 @@ export class ResponseWriter implements GenerationObserver {
       const start = this.#isStepNew ? [{ type: "start-step" } as const] : [];
       // Record the tool call, in case this invocation cannot store its message.
       this.#ctx.state
-        .list<UIMessageChunk>(CALLS_KEY)
-        .append(...start, ...truncateLargeParts([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
+        .list<UIMessageChunk>(CHAT_TOOL_CALLS_KEY)
+        .append(...start, ...truncateChatMessageParts([JSON.parse(JSON.stringify(chunk)) as UIMessageChunk]));
       this.#isStepNew = false;
     }
-    writeChunk(this.#ctx.stream(this.#stream), chunk);
+    writeUiChunk(this.#ctx.stream(this.#stream), chunk);
   }
 }
 
@@ -233,7 +233,7 @@ function tokenChunk(part: ModelPart): TokenChunk | undefined {
   return chunk;
 }
 
-export function writeChunk(writer: StreamWriter<ChatStreamItem>, chunk: UIMessageChunk | undefined): void {
+export function writeUiChunk(writer: StreamWriter<ChatStreamItem>, chunk: UIMessageChunk | undefined): void {
   if (chunk === undefined) return;
   const json = JSON.stringify(chunk);
   if (json.length <= FRAGMENT_LENGTH) return writer.write(JSON.parse(json) as ChatStreamItem);

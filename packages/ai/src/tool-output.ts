@@ -31,7 +31,7 @@ function stringify(value: unknown): { readonly json: string; readonly hasBigint:
 }
 
 /** Converts class instances, which a step cannot record, to the JSON that the model would receive. */
-export function toStorable(output: unknown): unknown {
+export function toStorableToolOutput(output: unknown): unknown {
   try {
     return convert(output);
   } catch {

@@ -3,16 +3,16 @@ import type { StreamEvent } from "@holdfast/protocol";
 import type { ChatRequestOptions, ChatTransport, UIMessage, UIMessageChunk } from "ai";
 
 import {
-  matchesStoredEntry,
-  type ChatAction,
+  isStoredChatMessage,
+  type ChatRouteRequest,
   type ChatStreamItem,
   type ChatTail,
   type ChatStreamError,
   type ChatSubmission,
   countMessageSteps,
-  textLength,
-  type ToolResponse,
-  type ToolResponses,
+  uiMessageTextLength,
+  type UserToolResponse,
+  type UserToolResponses,
 } from "./chat-protocol.ts";
 import { messageToChunks } from "./message-chunks.ts";
 import { warnOnce } from "./warn.ts";
@@ -102,7 +102,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     const { known } = this.#chatState(chatId);
     for (const message of messages) {
       const versions = known.get(message.id) ?? [];
-      if (message.role === "user" && !versions.some((each) => matchesStoredEntry(each, message)))
+      if (message.role === "user" && !versions.some((each) => isStoredChatMessage(each, message)))
         known.set(message.id, [...versions, message]);
     }
     return messages;
@@ -122,7 +122,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
       // Keep only the loaded version that the page shows. Any other version can be an edit that is about to be submitted.
       if (
         versions === undefined ||
-        (versions.length > 1 && versions.some((each) => matchesStoredEntry(each, message)))
+        (versions.length > 1 && versions.some((each) => isStoredChatMessage(each, message)))
       )
         state.known.set(message.id, [message]);
     }
@@ -203,7 +203,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   /** Sends a request after the chat's earlier ones, so that messages and stops take effect in the page's order. */
-  #write<Result>(caller: Caller, action: ChatAction): Promise<Result> {
+  #write<Result>(caller: Caller, action: ChatRouteRequest): Promise<Result> {
     const state = this.#chatState(caller.chatId);
     state.writeCount++;
     const response = state.writes
@@ -294,7 +294,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
   }
 
   /** Every action is idempotent, so a request without a response can be retried. */
-  #json<Result>(caller: Caller, action: ChatAction): Promise<Result> {
+  #json<Result>(caller: Caller, action: ChatRouteRequest): Promise<Result> {
     let timeout: AbortSignal | undefined;
     let factor = 1;
     return retry(caller.abortSignal, async () => {
@@ -305,7 +305,7 @@ export class HoldfastChatTransport<Message extends UIMessage = UIMessage> implem
     });
   }
 
-  async #post(caller: Caller, action: ChatAction): Promise<Response> {
+  async #post(caller: Caller, action: ChatRouteRequest): Promise<Response> {
     const { chatId, headers: provided, abortSignal } = caller;
     for (const name of ["body", "metadata"] as const)
       if (caller[name] !== undefined)
@@ -473,7 +473,7 @@ function toSubmission(
     if (trigger === "submit-message" && messageId === undefined)
       return { id: `append:${message.id}`, type: "append", ...content };
     // An edit and a retry both pass a message ID. The server compares the message, but another tab may have edited its copy.
-    const isRetry = known.get(message.id)?.some((each) => matchesStoredEntry(each, message)) === true;
+    const isRetry = known.get(message.id)?.some((each) => isStoredChatMessage(each, message)) === true;
     const type = trigger === "submit-message" ? "replace" : "regenerate";
     return { id: `${type}:${randomId()}`, type, isRetry, isAttached, ...content };
   }
@@ -481,13 +481,13 @@ function toSubmission(
   return {
     id: `respond:${randomId()}`,
     type: "respond",
-    textLength: textLength(message),
+    textLength: uiMessageTextLength(message),
     ...toolResponses(message),
   };
 }
 
 /** Returns the tool results in the last step of the previous answer. The page may have added them without submitting them. */
-function lastToolResults(messages: readonly UIMessage[]): { readonly results?: ToolResponses } {
+function lastToolResults(messages: readonly UIMessage[]): { readonly results?: UserToolResponses } {
   const response = messages.findLast(({ role }) => role === "assistant");
   if (response === undefined) return {};
   const all = toolResponses(response);
@@ -496,9 +496,9 @@ function lastToolResults(messages: readonly UIMessage[]): { readonly results?: T
   return isSent ? { results: { ...all, responses } } : {};
 }
 
-function toolResponses(message: UIMessage): ToolResponses {
+function toolResponses(message: UIMessage): UserToolResponses {
   const stepStart = message.parts.findLastIndex(({ type }) => type === "step-start");
-  const responses = message.parts.slice(stepStart + 1).flatMap((part): ToolResponse[] => {
+  const responses = message.parts.slice(stepStart + 1).flatMap((part): UserToolResponse[] => {
     if (!("toolCallId" in part)) return [];
     const { toolCallId, state, approval, output, errorText } = part;
     if (state === "approval-responded")

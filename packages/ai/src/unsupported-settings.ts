@@ -31,7 +31,7 @@ const IGNORED_IN_CHAT: Advice = {
 };
 
 /** Throws for a setting that would break a replay, and warns about a setting that has no effect. */
-export function checkSettings(settings: Settings): void {
+export function checkAiCallSettings(settings: Settings): void {
   for (const [name, advice] of Object.entries(REJECTED))
     if (Reflect.get(settings, name) !== undefined)
       throw new UsageError(`The AI SDK setting ${name} cannot be replayed. ${advice}.`);

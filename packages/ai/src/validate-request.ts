@@ -1,25 +1,25 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { ChatAction, ChatSubmission } from "./chat-protocol.ts";
+import type { ChatRouteRequest, ChatSubmission } from "./chat-protocol.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 
 const ID = /^[\x21-\x7e]{1,200}$/;
 
-export function parseChatAction(body: unknown): ChatAction & { readonly chatId: string } {
+export function parseChatRouteRequest(body: unknown): ChatRouteRequest & { readonly chatId: string } {
   const action = fields(body, "The request");
   checkId(action["chatId"], "chatId");
   const { type, submission, after } = action;
-  if (type === "submit" || type === "queued") parseSubmission(submission);
+  if (type === "submit" || type === "queued") parseChatSubmission(submission);
   else if (type === "stop") checkId(action["id"], "id");
   else if (type === "follow") {
     checkId(action["invocationId"], "invocationId");
     if (after !== undefined) checkId(after, "after");
   } else check(type === "messages" || type === "latest", "The request has an unknown type");
-  return body as ChatAction & { readonly chatId: string };
+  return body as ChatRouteRequest & { readonly chatId: string };
 }
 
-export function parseSubmission(value: unknown): ChatSubmission {
+export function parseChatSubmission(value: unknown): ChatSubmission {
   const { id, type, message, unsent = [], results, removedIds = [] } = fields(value, "The submission");
   check(typeof id === "string" && /^[\x21-\x7e]{1,300}$/.test(id), "The submission has an invalid ID");
   if (type === "respond") readResponses(value);

@@ -2,21 +2,21 @@ import assert from "node:assert/strict";
 import { globSync, readFileSync } from "node:fs";
 import { test } from "node:test";
 
-import { ACTION_NAMES, capitalize } from "@holdfast/protocol";
+import { CALL_ACTION_NAMES, capitalize } from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
-import { commandTable, type CommandEntry } from "./command-table.ts";
-import { mutationOptions, confirmOption, type Command } from "./command.ts";
+import { cliCommandTable, type CliCommandInfo } from "./command-table.ts";
+import { mutationFlags, yesFlag, type CliCommand } from "./command.ts";
 import { ExitCode } from "./exit-code.ts";
-import { findCommand, commandName } from "./find-command.ts";
+import { findCliCommand, cliCommandName } from "./find-command.ts";
 import { commandHelp } from "./help-text.ts";
-import { filterOptions } from "./invocations/filter-options.ts";
+import { callFilterFlags } from "./invocations/filter-options.ts";
 import { noColor } from "./output/colors.ts";
-import { parseOptions } from "./parse-options.ts";
+import { parseCliOptions } from "./parse-options.ts";
 
-type Path = readonly CommandEntry[];
+type Path = readonly CliCommandInfo[];
 
-function paths(entries: readonly CommandEntry[] = commandTable, above: Path = []): readonly Path[] {
+function paths(entries: readonly CliCommandInfo[] = cliCommandTable, above: Path = []): readonly Path[] {
   return entries.flatMap((entry) => {
     const path = [...above, entry];
     return "subcommands" in entry ? paths(entry.subcommands, path) : [path];
@@ -38,13 +38,13 @@ test("every command loads and accepts its own examples", async () => {
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
     const command = await entry.load();
-    assert.ok(command.examples.length > 0, `${commandName(path)} has no example`);
+    assert.ok(command.examples.length > 0, `${cliCommandName(path)} has no example`);
     for (const { line } of command.examples) {
       const own = line.split(/ [|&]|; /).find((part) => part.includes(`holdfast ${path[0]?.name}`)) ?? "";
       const [, ...rest] = words(own.slice(own.indexOf("holdfast")).replace(/\)$/, ""));
-      const found = findCommand(rest);
-      assert.equal(commandName(found.path), commandName(path), line);
-      parseOptions(commandName(path), command, found.rest);
+      const found = findCliCommand(rest);
+      assert.equal(cliCommandName(found.path), cliCommandName(path), line);
+      parseCliOptions(cliCommandName(path), command, found.rest);
     }
   }
 });
@@ -55,9 +55,9 @@ test("help fits a terminal's width and describes every option", async () => {
     assert.ok(entry !== undefined && "load" in entry);
     const command = await entry.load();
     for (const spec of Object.values(command.options)) assert.ok(spec.help.length > 0);
-    const lines = commandHelp(commandName(path), entry.summary, command, noColor);
+    const lines = commandHelp(cliCommandName(path), entry.summary, command, noColor);
     const [long] = lines.filter((line) => line.length > 100 && !line.startsWith("  holdfast"));
-    assert.equal(long, undefined, `${commandName(path)}: ${long}`);
+    assert.equal(long, undefined, `${cliCommandName(path)}: ${long}`);
   }
 });
 
@@ -72,9 +72,9 @@ test("the documentation lists every error code of the CLI", () => {
 });
 
 /** Returns a command's arguments and options, without the options that the reference describes once for all commands. */
-function synopsis({ args, options }: Command): string[] {
-  const hasFilters = Object.keys(filterOptions).every((name) => name in options);
-  const common = { ...mutationOptions, ...confirmOption, ...(hasFilters ? filterOptions : {}) };
+function synopsis({ args, options }: CliCommand): string[] {
+  const hasFilters = Object.keys(callFilterFlags).every((name) => name in options);
+  const common = { ...mutationFlags, ...yesFlag, ...(hasFilters ? callFilterFlags : {}) };
   return [
     ...args.map(({ name, many, optional }) => {
       const text = name.toUpperCase() + (many === true ? "…" : "");
@@ -86,13 +86,13 @@ function synopsis({ args, options }: Command): string[] {
 }
 
 test("docs/reference/cli.md matches the command table", async () => {
-  const actions = ACTION_NAMES.map((action) => `invocations ${action}`);
+  const actions = CALL_ACTION_NAMES.map((action) => `invocations ${action}`);
   const rows = ["| Command | Description |", "|---|---|"];
   for (const path of visible) {
-    if (actions.includes(commandName(path))) continue;
+    if (actions.includes(cliCommandName(path))) continue;
     const entry = path.at(-1);
     assert.ok(entry !== undefined && "load" in entry);
-    const usage = [commandName(path), ...synopsis(await entry.load())].join(" ");
+    const usage = [cliCommandName(path), ...synopsis(await entry.load())].join(" ");
     rows.push(`| \`${usage}\` | ${capitalize(entry.summary)}. |`);
   }
   assertGenerated("docs/reference/cli.md", rows.join("\n"), "commands");
@@ -100,13 +100,13 @@ test("docs/reference/cli.md matches the command table", async () => {
 
 test("the documentation names every command and every exit code", () => {
   const text = readFileSync(new URL("../../../docs/reference/cli.md", import.meta.url), "utf8");
-  const missing = visible.map(commandName).filter((name) => !text.includes(`\`${name}`));
+  const missing = visible.map(cliCommandName).filter((name) => !text.includes(`\`${name}`));
   assert.deepEqual(
     missing,
     [],
     "docs/reference/cli.md has no row for these commands, which begins with | `command …` |",
   );
-  const options = Object.keys(filterOptions).filter((name) => !text.includes(`--${name}`));
+  const options = Object.keys(callFilterFlags).filter((name) => !text.includes(`--${name}`));
   assert.deepEqual(
     options,
     [],
@@ -118,13 +118,13 @@ test("the documentation names every command and every exit code", () => {
 });
 
 test("options may come before the command", () => {
-  const { path, rest } = findCommand(["--json", "--admin-url", "http://x", "deployments", "list", "-y"]);
-  assert.equal(commandName(path), "deployments list");
+  const { path, rest } = findCliCommand(["--json", "--admin-url", "http://x", "deployments", "list", "-y"]);
+  assert.equal(cliCommandName(path), "deployments list");
   assert.deepEqual(rest, ["--json", "--admin-url", "http://x", "-y"]);
 });
 
 test("arguments after a command belong to it, even if they match a command name", () => {
-  const { path, rest } = findCommand(["call", "list", "help"]);
-  assert.equal(commandName(path), "call");
+  const { path, rest } = findCliCommand(["call", "list", "help"]);
+  assert.equal(cliCommandName(path), "call");
   assert.deepEqual(rest, ["list", "help"]);
 });

@@ -1,62 +1,62 @@
 /** The table of all commands. Each command is loaded on demand, so that the CLI does not load commands that it will not run. */
-import { ACTION_HELP, ACTION_NAMES } from "@holdfast/protocol";
+import { INVOCATION_ACTION_HELP, CALL_ACTION_NAMES } from "@holdfast/protocol";
 
-import type { Command } from "./command.ts";
+import type { CliCommand } from "./command.ts";
 
-export type CommandEntry = {
+export type CliCommandInfo = {
   readonly name: string;
   readonly summary: string;
   /** True for internal commands that the CLI starts itself. They are not shown in the help. */
   readonly isHidden?: boolean;
   /** True if the command runs when its group is given without a subcommand. */
   readonly isDefault?: boolean;
-} & ({ readonly load: () => Promise<Command> } | { readonly subcommands: readonly CommandEntry[] });
+} & ({ readonly load: () => Promise<CliCommand> } | { readonly subcommands: readonly CliCommandInfo[] });
 
-export type CommandGroup = { readonly title: string; readonly entries: readonly CommandEntry[] };
+export type CommandGroup = { readonly title: string; readonly entries: readonly CliCommandInfo[] };
 
 /** Returns the entry of a command that its module exports under the command's name. */
 function command<Name extends string>(
   name: Name,
   summary: string,
-  loadModule: () => Promise<Record<NoInfer<Name>, Command>>,
-): CommandEntry {
+  loadModule: () => Promise<Record<NoInfer<Name>, CliCommand>>,
+): CliCommandInfo {
   return { name, summary, load: async () => (await loadModule())[name] };
 }
 
 /** Returns the entries of several commands of one module, in the order of `summaries`. */
 function commands<Name extends string>(
-  loadModule: () => Promise<Record<NoInfer<Name>, Command>>,
+  loadModule: () => Promise<Record<NoInfer<Name>, CliCommand>>,
   summaries: Readonly<Record<Name, string>>,
-): readonly CommandEntry[] {
+): readonly CliCommandInfo[] {
   return (Object.keys(summaries) as Name[]).map((name) => command(name, summaries[name], loadModule));
 }
 
-const listCommands: readonly CommandEntry[] = commands(() => import("./commands/lists.ts"), {
+const listCommands: readonly CliCommandInfo[] = commands(() => import("./commands/lists.ts"), {
   list: "list the lists and their sizes",
   read: "print the items of a list",
   delete: "delete a list",
 });
 
-const streamCommands: readonly CommandEntry[] = commands(() => import("./commands/streams.ts"), {
+const streamCommands: readonly CliCommandInfo[] = commands(() => import("./commands/streams.ts"), {
   list: "list streams and their sizes",
   delete: "delete the items of streams",
   read: "print the items of a stream as they are written",
 });
 
-const eventCommands: readonly CommandEntry[] = commands(() => import("./commands/events.ts"), {
+const eventCommands: readonly CliCommandInfo[] = commands(() => import("./commands/events.ts"), {
   send: "send an event to its subscribers and to the invocations that are waiting for it",
   list: "list retained events and the handlers that received them",
   redeliver: "deliver retained events to one subscriber",
   delete: "delete retained events, also from batches that have not started",
 });
 
-const webhookQueue: readonly CommandEntry[] = commands(() => import("./commands/webhook-queue.ts"), {
+const webhookQueue: readonly CliCommandInfo[] = commands(() => import("./commands/webhook-queue.ts"), {
   list: "list the deliveries that are waiting for verification or were rejected",
   retry: "verify rejected deliveries again",
   delete: "delete queued deliveries",
 });
 
-const deployments: readonly CommandEntry[] = commands(() => import("./commands/deployments.ts"), {
+const deployments: readonly CliCommandInfo[] = commands(() => import("./commands/deployments.ts"), {
   list: "list deployments, newest first, and whether invocations still use them",
   register: "register the services at a URL so that they can be called",
   describe: "show a deployment and its services",
@@ -67,7 +67,7 @@ const deployments: readonly CommandEntry[] = commands(() => import("./commands/d
   remove: "remove a deployment that is no longer in use",
 });
 
-const incidents: readonly CommandEntry[] = [
+const incidents: readonly CliCommandInfo[] = [
   {
     name: "list",
     summary: "list open incidents, their impact and suggested fixes (default)",
@@ -81,7 +81,7 @@ const incidents: readonly CommandEntry[] = [
   }),
 ];
 
-const services: readonly CommandEntry[] = [
+const services: readonly CliCommandInfo[] = [
   ...commands(() => import("./commands/services.ts"), {
     list: "list registered services",
     describe: "show a service, its handlers and options, and example calls",
@@ -104,7 +104,7 @@ const services: readonly CommandEntry[] = [
   }),
 ];
 
-const invocations: readonly CommandEntry[] = [
+const invocations: readonly CliCommandInfo[] = [
   command("list", "list invocations, newest first", () => import("./commands/invocations/list.ts")),
   command(
     "count",
@@ -131,20 +131,20 @@ const invocations: readonly CommandEntry[] = [
     "wait for the outcome of an invocation",
     () => import("./commands/invocations/attach.ts"),
   ),
-  ...ACTION_NAMES.map((name) => ({
+  ...CALL_ACTION_NAMES.map((name) => ({
     name,
-    summary: ACTION_HELP[name].summary,
+    summary: INVOCATION_ACTION_HELP[name].summary,
     load: async () => (await import("./commands/invocations/action.ts")).actionCommand(name),
   })),
 ];
 
-const jobs: readonly CommandEntry[] = commands(() => import("./commands/jobs.ts"), {
+const jobs: readonly CliCommandInfo[] = commands(() => import("./commands/jobs.ts"), {
   list: "list bulk jobs, newest first",
   describe: "show the progress and failures of a bulk job",
   stop: "stop a bulk job",
 });
 
-const journals: readonly CommandEntry[] = [
+const journals: readonly CliCommandInfo[] = [
   {
     name: "export",
     summary: "export the journals of in-flight invocations to a file",
@@ -152,15 +152,15 @@ const journals: readonly CommandEntry[] = [
   },
 ];
 
-const log: readonly CommandEntry[] = commands(() => import("./commands/log.ts"), {
+const log: readonly CliCommandInfo[] = commands(() => import("./commands/log.ts"), {
   copy: "move a server's data from a data directory to a shared log, or back",
 });
 
-const partitions: readonly CommandEntry[] = commands(() => import("./commands/partitions.ts"), {
+const partitions: readonly CliCommandInfo[] = commands(() => import("./commands/partitions.ts"), {
   grow: "spread the data of a stopped server over more partitions",
 });
 
-const state: readonly CommandEntry[] = commands(() => import("./commands/state.ts"), {
+const state: readonly CliCommandInfo[] = commands(() => import("./commands/state.ts"), {
   list: "list the keys with the longest queues, or all keys of a service",
   queue: "show the invocation that holds a key's lock, and those waiting for it",
   get: "show the state of a key, or a single entry",
@@ -169,14 +169,14 @@ const state: readonly CommandEntry[] = commands(() => import("./commands/state.t
   clear: "remove some or all state entries",
 });
 
-const promises: readonly CommandEntry[] = commands(() => import("./commands/promises.ts"), {
+const promises: readonly CliCommandInfo[] = commands(() => import("./commands/promises.ts"), {
   list: "list pending promises and awakeables, or the promises of a workflow run",
   peek: "show whether a promise is pending, resolved or rejected",
   resolve: "resolve a promise with a value",
   reject: "reject a promise with an error message",
 });
 
-const cluster: readonly CommandEntry[] = [
+const cluster: readonly CliCommandInfo[] = [
   {
     name: "list",
     summary: "show the leader and the lag of each follower (default)",
@@ -190,11 +190,11 @@ const cluster: readonly CommandEntry[] = [
   },
 ];
 
-const alerts: readonly CommandEntry[] = commands(() => import("./commands/alerts.ts"), {
+const alerts: readonly CliCommandInfo[] = commands(() => import("./commands/alerts.ts"), {
   test: "send a test alert to each receiver, and show the responses",
 });
 
-const schedules: readonly CommandEntry[] = commands(() => import("./commands/schedules.ts"), {
+const schedules: readonly CliCommandInfo[] = commands(() => import("./commands/schedules.ts"), {
   list: "list schedules with their next occurrence and last outcome",
   describe: "show a schedule, its next occurrences and its history",
   create: "create a schedule from a cron expression or an interval",
@@ -206,19 +206,19 @@ const schedules: readonly CommandEntry[] = commands(() => import("./commands/sch
   delete: "delete a schedule",
 });
 
-const rules: readonly CommandEntry[] = commands(() => import("./commands/rules.ts"), {
+const rules: readonly CliCommandInfo[] = commands(() => import("./commands/rules.ts"), {
   list: "list limit rules and their current usage",
   set: "set a concurrency or rate limit for a scope or handler",
   delete: "delete a limit rule",
 });
 
-const tags: readonly CommandEntry[] = commands(() => import("./commands/tags.ts"), {
+const tags: readonly CliCommandInfo[] = commands(() => import("./commands/tags.ts"), {
   list: "list the tags that are added to new invocations",
   set: "define a tag from a field in a service's input",
   delete: "stop adding a tag to new invocations",
 });
 
-const subscriptions: readonly CommandEntry[] = commands(() => import("./commands/kafka/subscriptions.ts"), {
+const subscriptions: readonly CliCommandInfo[] = commands(() => import("./commands/kafka/subscriptions.ts"), {
   list: "list subscriptions with their lag and last error",
   create: "call a handler for each record of a Kafka topic",
   describe: "show the offsets and failed records of a subscription",
@@ -226,7 +226,7 @@ const subscriptions: readonly CommandEntry[] = commands(() => import("./commands
   delete: "stop reading a topic",
 });
 
-const kafkaClusters: readonly CommandEntry[] = commands(() => import("./commands/kafka/clusters.ts"), {
+const kafkaClusters: readonly CliCommandInfo[] = commands(() => import("./commands/kafka/clusters.ts"), {
   list: "list the Kafka clusters",
   create: "define the brokers and credentials of a Kafka cluster",
   update: "replace the properties of a Kafka cluster",
@@ -352,4 +352,4 @@ export const commandGroups: readonly CommandGroup[] = [
   },
 ];
 
-export const commandTable: readonly CommandEntry[] = commandGroups.flatMap(({ entries }) => entries);
+export const cliCommandTable: readonly CliCommandInfo[] = commandGroups.flatMap(({ entries }) => entries);

@@ -1,11 +1,11 @@
 /** Defines the shape of a command: the data for its help and parser, and the function that runs it. */
 import type { Client } from "@holdfast/client";
 
-import type { Environment } from "./environment.ts";
+import type { CliEnv } from "./environment.ts";
 import type { ExitCode } from "./exit-code.ts";
-import type { Output } from "./output/output.ts";
+import type { CliOutput } from "./output/output.ts";
 
-export type OptionSpec =
+export type CliOptionSpec =
   | { readonly type: "boolean"; readonly short?: string; readonly help: string }
   | {
       readonly type: "string";
@@ -19,10 +19,10 @@ export type OptionSpec =
       readonly alias?: string;
     };
 
-export type OptionSpecs = Readonly<Record<string, OptionSpec>>;
+export type CliOptionSpecs = Readonly<Record<string, CliOptionSpec>>;
 
 /** Defines an option that takes one value. `value` is its placeholder in the help. */
-export function stringOption(value: string, help: string): Extract<OptionSpec, { readonly type: "string" }> {
+export function stringFlag(value: string, help: string): Extract<CliOptionSpec, { readonly type: "string" }> {
   return { type: "string", value, help };
 }
 
@@ -30,7 +30,7 @@ export function stringOption(value: string, help: string): Extract<OptionSpec, {
 export function listOption(
   value: string,
   help: string,
-): ReturnType<typeof stringOption> & { readonly multiple: true } {
+): ReturnType<typeof stringFlag> & { readonly multiple: true } {
   return { type: "string", value, help, multiple: true };
 }
 
@@ -42,13 +42,13 @@ export function definedFields<Fields extends object>(
 }
 
 /** Returns the alias that applies to the option among `specs`, if any. */
-export function optionAlias(spec: OptionSpec, specs: OptionSpecs): string | undefined {
+export function optionAlias(spec: CliOptionSpec, specs: CliOptionSpecs): string | undefined {
   const alias = spec.type === "string" ? spec.alias : undefined;
   return alias === undefined || Object.hasOwn(specs, alias) ? undefined : alias;
 }
 
 /** Types of the parsed options. A missing flag is false, a missing list is empty, any other missing value is undefined. */
-export type OptionValues<Specs extends OptionSpecs> = {
+export type OptionValues<Specs extends CliOptionSpecs> = {
   readonly [Name in keyof Specs]: Specs[Name] extends { readonly type: "boolean" }
     ? boolean
     : Specs[Name] extends { readonly multiple: true }
@@ -71,19 +71,19 @@ export type ArgumentSpec = {
 
 export type CommandExample = { readonly line: string; readonly help: string };
 
-export type CommandContext<Specs extends OptionSpecs = OptionSpecs> = {
+export type CliCommandContext<Specs extends CliOptionSpecs = CliOptionSpecs> = {
   readonly options: OptionValues<Specs>;
   readonly args: readonly string[];
-  readonly out: Output;
-  readonly environment: Environment;
-  /** The client of a command that has `connectionOptions`. Reading either property validates the URLs. */
+  readonly out: CliOutput;
+  readonly environment: CliEnv;
+  /** The client of a command that has `connectFlags`. Reading either property validates the URLs. */
   readonly client: Client;
   readonly admin: Client["admin"];
   /** Prints the help for the named command, or for all commands. */
   readonly help: (names: readonly string[]) => Promise<void>;
 };
 
-export interface Command<Specs extends OptionSpecs = OptionSpecs> {
+export interface CliCommand<Specs extends CliOptionSpecs = CliOptionSpecs> {
   /** An additional help paragraph, for when the summary in the command table is not enough. */
   readonly description?: string;
   readonly args: readonly ArgumentSpec[];
@@ -91,41 +91,41 @@ export interface Command<Specs extends OptionSpecs = OptionSpecs> {
   readonly examples: readonly CommandExample[];
   /** True if the command loads the client itself, because it usually runs without a server. */
   readonly isLocal?: boolean;
-  run(context: CommandContext<Specs>): Promise<ExitCode | void>;
+  run(context: CliCommandContext<Specs>): Promise<ExitCode | void>;
 }
 
 /** Defines a command. The types of its options are inferred. By default, it has no arguments, options or examples. */
-export function defineCommand<const Specs extends OptionSpecs>(
-  command: Pick<Command<Specs>, "run"> & Partial<Command<Specs>>,
-): Command {
-  return { args: [], options: {}, examples: [], ...command } as unknown as Command;
+export function defineCommand<const Specs extends CliOptionSpecs>(
+  command: Pick<CliCommand<Specs>, "run"> & Partial<CliCommand<Specs>>,
+): CliCommand {
+  return { args: [], options: {}, examples: [], ...command } as unknown as CliCommand;
 }
 
-export const globalOptions = {
+export const globalCliFlags = {
   json: { type: "boolean", help: "print JSON: one document, or one line per item" },
   help: { type: "boolean", short: "h", help: "show this help" },
   "no-color": { type: "boolean", help: "disable colored output" },
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
-export const connectionOptions = {
-  "admin-url": stringOption("URL", "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070"),
-  "ingress-url": stringOption("URL", "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080"),
-} as const satisfies OptionSpecs;
+export const connectFlags = {
+  "admin-url": stringFlag("URL", "admin API URL; default HOLDFAST_ADMIN_URL or http://localhost:9070"),
+  "ingress-url": stringFlag("URL", "ingress URL; default HOLDFAST_INGRESS_URL or http://localhost:8080"),
+} as const satisfies CliOptionSpecs;
 
 /** Options for commands that change something on a server. */
-export const mutationOptions = {
+export const mutationFlags = {
   because: {
     type: "string",
     value: "TEXT",
     alias: "reason",
     help: "the reason for the change, recorded in the audit log",
   },
-  ...connectionOptions,
-} as const satisfies OptionSpecs;
+  ...connectFlags,
+} as const satisfies CliOptionSpecs;
 
-export type ConnectionOptionValues = OptionValues<typeof connectionOptions>;
+export type ConnectionOptionValues = OptionValues<typeof connectFlags>;
 
 /** The option for commands that ask for confirmation before an irreversible action. */
-export const confirmOption = {
+export const yesFlag = {
   yes: { type: "boolean", short: "y", help: "skip the confirmation prompt" },
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;

@@ -19,8 +19,12 @@ import {
 import { until } from "@holdfast/testkit";
 
 import { QueryHarness } from "../../server/src/sql/testing/query-harness.ts";
-import { toJournalLine, fetchJournals, journalMessages } from "./replay-check/journal-source.ts";
-import { FieldRedactor, watchOmittedFields } from "./replay-check/redacted-fields.ts";
+import {
+  formatJournalExportLine,
+  fetchJournals,
+  parseExportedJournal,
+} from "./replay-check/journal-source.ts";
+import { FieldRedactor, watchRedactedFieldReads } from "./replay-check/redacted-fields.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 async function setUp(t, options = {}) {
@@ -167,10 +171,10 @@ test("the error that a failure handler receives reaches neither interceptors nor
   assert.doesNotMatch(headers.join(), /4111-1111/);
 
   const [line] = await Array.fromAsync(fetchJournals(client, {}));
-  const messages = journalMessages(line).map((message) => new FieldRedactor(["card"]).from(message));
+  const messages = parseExportedJournal(line).map((message) => new FieldRedactor(["card"]).from(message));
   const onRead = t.mock.fn();
-  watchOmittedFields(messages, onRead);
-  const exported = toJournalLine(line, messages);
+  watchRedactedFieldReads(messages, onRead);
+  const exported = formatJournalExportLine(line, messages);
   assert.match(exported, /acme/);
   assert.doesNotMatch(exported, /4111-1111/);
   assert.ok(onRead.mock.callCount() > 0);

@@ -1,26 +1,26 @@
 /** Defines the process resources that a command may use, so that tests can replace them. */
 import { cwd } from "node:process";
 
-export type OutputStream = {
+export type CliOutputStream = {
   /** `done` is called when the reader can accept more data. */
   write(text: string | Uint8Array, done?: (error?: Error | null) => void): unknown;
   readonly isTTY?: boolean;
   readonly columns?: number;
 };
 
-export type InputStream = NodeJS.ReadableStream & { readonly isTTY?: boolean };
+export type CliInputStream = NodeJS.ReadableStream & { readonly isTTY?: boolean };
 
-export type Environment = {
+export type CliEnv = {
   readonly variables: Readonly<Record<string, string | undefined>>;
-  readonly stdin: InputStream;
-  readonly stdout: OutputStream;
-  readonly stderr: OutputStream;
+  readonly stdin: CliInputStream;
+  readonly stdout: CliOutputStream;
+  readonly stderr: CliOutputStream;
   readonly directory: string;
   /** Milliseconds since the Unix epoch. */
   now(): number;
 };
 
-export function processEnvironment(): Environment {
+export function processCliEnvironment(): CliEnv {
   return {
     variables: process.env,
     get stdin() {
@@ -34,10 +34,7 @@ export function processEnvironment(): Environment {
 }
 
 /** Returns true if the address belongs to the server that the variables configure, or is the default address. */
-export function isConfiguredServer(
-  adminUrl: string | undefined,
-  variables: Environment["variables"],
-): boolean {
+export function isConfiguredAdminUrl(adminUrl: string | undefined, variables: CliEnv["variables"]): boolean {
   if (adminUrl === undefined) return true;
   const { hostname = "", port } = URL.parse(adminUrl) ?? {};
   // Another local port may be a tunnel to another server.

@@ -10,14 +10,14 @@ import {
   describeError,
   escapeLine,
   escapeLines,
-  withCauses,
-  redactAddresses,
+  appendCauses,
+  redactUrlsInText,
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
-import { isConfiguredServer, type Environment } from "./environment.ts";
+import { isConfiguredAdminUrl, type CliEnv } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
-import { noColor, type Paint } from "./output/colors.ts";
+import { noColor, type Colorizer } from "./output/colors.ts";
 
 /** An error prepared for display. With --json, this object is printed on stderr. */
 export type ErrorReport = {
@@ -33,7 +33,7 @@ export type ErrorReport = {
 
 /** The inputs that determine which token a command sends. See `resolveAdminToken`. */
 type TokenSources = {
-  readonly variables: Environment["variables"];
+  readonly variables: CliEnv["variables"];
   /** The address of the admin API, if an option specifies it. */
   readonly adminUrl?: string | undefined;
 };
@@ -47,8 +47,8 @@ export function toErrorReport(error: unknown, tokens: TokenSources = { variables
   const { message, hint } = failure;
   return {
     ...failure,
-    message: redactAddresses(message),
-    ...(hint === undefined ? {} : { hint: redactAddresses(hint) }),
+    message: redactUrlsInText(message),
+    ...(hint === undefined ? {} : { hint: redactUrlsInText(hint) }),
   };
 }
 
@@ -64,7 +64,7 @@ function fromError(error: unknown, tokens: TokenSources): ErrorReport {
 }
 
 /** Returns the lines to print: what happened, what to do, and the code to search for. */
-export function errorReportLines(failure: ErrorReport, paint: Paint = noColor): string[] {
+export function errorReportLines(failure: ErrorReport, paint: Colorizer = noColor): string[] {
   const { error, message, hint, docs, details, invocationId } = failure;
   const lines = labeled(paint("red", "Error:"), message);
   for (const line of detailLines(details)) lines.push(`       ${line}`);
@@ -118,7 +118,7 @@ function tokenHint(source: string, { variables, adminUrl }: TokenSources): strin
   }
   if (source !== "admin") return undefined;
   if (isSet("HOLDFAST_TOKEN")) return rejected("HOLDFAST_TOKEN");
-  if (!isConfiguredServer(adminUrl ?? (variables["HOLDFAST_ADMIN_URL"] || undefined), variables))
+  if (!isConfiguredAdminUrl(adminUrl ?? (variables["HOLDFAST_ADMIN_URL"] || undefined), variables))
     return "The admin API requires a token. Set HOLDFAST_TOKEN. The CLI does not use HOLDFAST_ADMIN_TOKEN for this address, only for the local port in HOLDFAST_ADMIN_PORT.";
   if (isSet("HOLDFAST_ADMIN_TOKEN")) return rejected("HOLDFAST_ADMIN_TOKEN");
   return "The admin API requires a token. Set HOLDFAST_TOKEN or HOLDFAST_ADMIN_TOKEN.";
@@ -170,7 +170,7 @@ function fromSystemError(error: unknown): ErrorReport {
   }
   return {
     error: "unexpected",
-    message: withCauses(error.stack ?? error.message, error),
+    message: appendCauses(error.stack ?? error.message, error),
     hint: "This is a bug in the Holdfast CLI. Please report it, and include the command that you ran.",
     exitCode: ExitCode.failed,
   };

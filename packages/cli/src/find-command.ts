@@ -1,21 +1,21 @@
 import { usageError } from "./cli-error.ts";
-import { commandTable, type CommandEntry } from "./command-table.ts";
-import { connectionOptions, globalOptions, type OptionSpecs } from "./command.ts";
+import { cliCommandTable, type CliCommandInfo } from "./command-table.ts";
+import { connectFlags, globalCliFlags, type CliOptionSpecs } from "./command.ts";
 
-export type FoundCommand = {
+export type CliCommandMatch = {
   /** The entries from the outermost group down to the command. Empty if no command was given. */
-  readonly path: readonly CommandEntry[];
+  readonly path: readonly CliCommandInfo[];
   /** All other arguments, in order. */
   readonly rest: readonly string[];
 };
 
-const leadingOptions: OptionSpecs = { ...globalOptions, ...connectionOptions };
+const leadingOptions: CliOptionSpecs = { ...globalCliFlags, ...connectFlags };
 
 /** Separates the arguments that name a command from the rest. Options may come before or after the command. */
-export function findCommand(argv: readonly string[]): FoundCommand {
-  const path: CommandEntry[] = [];
+export function findCliCommand(argv: readonly string[]): CliCommandMatch {
+  const path: CliCommandInfo[] = [];
   const rest: string[] = [];
-  let candidates: readonly CommandEntry[] = commandTable;
+  let candidates: readonly CliCommandInfo[] = cliCommandTable;
   let next = 0;
   while (next < argv.length && candidates.length > 0) {
     const word = argv[next] ?? "";
@@ -34,7 +34,7 @@ export function findCommand(argv: readonly string[]): FoundCommand {
   return { path, rest: [...rest, ...argv.slice(next)] };
 }
 
-export function commandName(path: readonly CommandEntry[]): string {
+export function cliCommandName(path: readonly CliCommandInfo[]): string {
   return path.map(({ name }) => name).join(" ");
 }
 
@@ -45,8 +45,8 @@ function takesValue(word: string): boolean {
 }
 
 function unknownCommand(
-  path: readonly CommandEntry[],
-  candidates: readonly CommandEntry[],
+  path: readonly CliCommandInfo[],
+  candidates: readonly CliCommandInfo[],
   word: string,
 ): Error {
   const visible = candidates.filter(({ isHidden }) => isHidden !== true).map(({ name }) => name);

@@ -3,13 +3,19 @@
 import { capitalize } from "@holdfast/protocol";
 import { displayWidth } from "@holdfast/ui/text";
 
-import { commandGroups, type CommandEntry } from "./command-table.ts";
-import { optionAlias, globalOptions, type ArgumentSpec, type Command, type OptionSpecs } from "./command.ts";
-import type { Paint } from "./output/colors.ts";
+import { commandGroups, type CliCommandInfo } from "./command-table.ts";
+import {
+  optionAlias,
+  globalCliFlags,
+  type ArgumentSpec,
+  type CliCommand,
+  type CliOptionSpecs,
+} from "./command.ts";
+import type { Colorizer } from "./output/colors.ts";
 
 const DESCRIPTION = "Holdfast runs ordinary async functions so that they survive crashes.";
 
-export function overviewHelp(version: string, paint: Paint): string[] {
+export function formatCliOverviewHelp(version: string, paint: Colorizer): string[] {
   const lines = [`${paint("bold", "holdfast")} ${version}`, DESCRIPTION, "", ...usage(paint, "<command>")];
   for (const { title, entries } of commandGroups)
     lines.push("", paint("bold", title), ...entryLines(entries, paint));
@@ -20,7 +26,7 @@ export function overviewHelp(version: string, paint: Paint): string[] {
   return lines;
 }
 
-export function groupHelp(name: string, entry: CommandEntry, paint: Paint): string[] {
+export function formatCommandGroupHelp(name: string, entry: CliCommandInfo, paint: Colorizer): string[] {
   const subcommands = "subcommands" in entry ? entry.subcommands : [];
   return [
     `${capitalize(entry.summary)}.`,
@@ -34,7 +40,7 @@ export function groupHelp(name: string, entry: CommandEntry, paint: Paint): stri
   ];
 }
 
-export function commandHelp(name: string, summary: string, command: Command, paint: Paint): string[] {
+export function commandHelp(name: string, summary: string, command: CliCommand, paint: Colorizer): string[] {
   const lines = [`${capitalize(summary)}.`];
   if (command.description !== undefined) lines.push("", ...wrapText(command.description, WIDTH));
   lines.push("", ...usage(paint, [name, ...command.args.map(argumentText)].join(" ")));
@@ -42,16 +48,16 @@ export function commandHelp(name: string, summary: string, command: Command, pai
     const rows = command.args.map(({ name: title, help }) => [`<${title}>`, help] as const);
     lines.push("", paint("bold", "Arguments"), ...formatPairs(rows, paint));
   }
-  const options: OptionSpecs = { ...command.options, ...globalOptions };
+  const options: CliOptionSpecs = { ...command.options, ...globalCliFlags };
   lines.push("", paint("bold", "Options"), ...formatPairs(optionRows(options), paint));
   lines.push("", paint("bold", "Examples"));
   for (const { line, help } of command.examples) lines.push(`  ${paint("dim", `# ${help}`)}`, `  ${line}`);
   return lines;
 }
 
-export function commandHelpJson(name: string, summary: string, command: Command): object {
+export function commandHelpJson(name: string, summary: string, command: CliCommand): object {
   const { description, args, options, examples } = command;
-  const all: OptionSpecs = { ...options, ...globalOptions };
+  const all: CliOptionSpecs = { ...options, ...globalCliFlags };
   return {
     name,
     summary,
@@ -66,11 +72,11 @@ export function commandHelpJson(name: string, summary: string, command: Command)
   };
 }
 
-function usage(paint: Paint, text: string): string[] {
+function usage(paint: Colorizer, text: string): string[] {
   return [`${paint("bold", "Usage")}  holdfast ${text} [options]`];
 }
 
-function entryLines(entries: readonly CommandEntry[], paint: Paint): string[] {
+function entryLines(entries: readonly CliCommandInfo[], paint: Colorizer): string[] {
   const visible = entries.filter(({ isHidden }) => isHidden !== true);
   return formatPairs(
     visible.map(({ name, summary }) => [name, summary] as const),
@@ -78,7 +84,7 @@ function entryLines(entries: readonly CommandEntry[], paint: Paint): string[] {
   );
 }
 
-function optionRows(options: OptionSpecs): ReadonlyArray<readonly [string, string]> {
+function optionRows(options: CliOptionSpecs): ReadonlyArray<readonly [string, string]> {
   return Object.entries(options).map(([name, spec]) => {
     const short = spec.short === undefined ? "    " : `-${spec.short}, `;
     const value = spec.type === "string" ? ` ${spec.value}` : "";
@@ -99,7 +105,10 @@ const WIDTH = 100;
 /** The minimum width of the left column. Most entries fit, so the sections of a help page line up. */
 const LEFT_MIN = 22;
 
-function formatPairs(rows: ReadonlyArray<readonly [left: string, right: string]>, paint: Paint): string[] {
+function formatPairs(
+  rows: ReadonlyArray<readonly [left: string, right: string]>,
+  paint: Colorizer,
+): string[] {
   const width = Math.max(LEFT_MIN, ...rows.map(([left]) => displayWidth(left)));
   const margin = " ".repeat(width + 4);
   return rows.flatMap(([left, right]) => {

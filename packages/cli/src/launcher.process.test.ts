@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { nodePackage } from "./init/install-packages.ts";
+import { nodeBinPackage } from "./init/install-packages.ts";
 
 const LAUNCHER = fileURLToPath(new URL("../bin/holdfast.mjs", import.meta.url));
 const VERSIONS =
@@ -28,7 +28,7 @@ test("the launcher suggests a command, even if the locally installed Node is als
   const secrets = ["--log=postgres://me:hush@db/log", "postgres://db?password=hush", "admin.token=hush"];
   const { code, stderr } = await launch(launcher, "call", "it's", ...secrets).ended;
   const quoted = process.platform === "win32" ? `"it's"` : "'it'\\''s'";
-  const command = `npx -p ${nodePackage(process)} -- holdfast call ${quoted} … … …`;
+  const command = `npx -p ${nodeBinPackage(process)} -- holdfast call ${quoted} … … …`;
   const [needs, help = ""] = stderr.split(/(?<=\.) (?=Install)/);
   assert.equal(needs, "holdfast requires Node 24.15 or later, but is running on Node 20.1.0.");
   assert.equal(help, `Install a supported version, or run: ${command}\n`);

@@ -4,8 +4,8 @@ import module from "node:module";
 // Enable Node's compile cache, which makes the next start several times faster. bin/holdfast.mjs has already enabled it, but
 // other programs may start this file directly.
 module.enableCompileCache?.();
-const { processEnvironment } = await import("./environment.ts");
-const { runCommandLine } = await import("./run-command-line.ts");
+const { processCliEnvironment } = await import("./environment.ts");
+const { runHoldfastCli } = await import("./run-command-line.ts");
 
 // The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server must
 // keep running in both cases. A SIGTERM listener indicates that this process runs a server.
@@ -18,4 +18,4 @@ for (const stream of [process.stdout, process.stderr]) {
   });
 }
 
-process.exitCode = await runCommandLine(process.argv.slice(2), processEnvironment());
+process.exitCode = await runHoldfastCli(process.argv.slice(2), processCliEnvironment());

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { CliError } from "./cli-error.ts";
-import { defineCommand, type Command } from "./command.ts";
+import { defineCommand, type CliCommand } from "./command.ts";
 import { toErrorReport } from "./error-report.ts";
-import { parseOptions } from "./parse-options.ts";
+import { parseCliOptions } from "./parse-options.ts";
 
-const sample: Command = defineCommand({
+const sample: CliCommand = defineCommand({
   args: [
     { name: "target", help: "what to call" },
     { name: "input", help: "JSON", optional: true },
@@ -25,7 +25,7 @@ function rejection(...words: readonly string[]): {
   readonly hint: string | undefined;
 } {
   try {
-    parseOptions("sample", sample, words);
+    parseCliOptions("sample", sample, words);
   } catch (error) {
     assert.ok(error instanceof CliError);
     const { message, hint, exitCode } = toErrorReport(error);
@@ -36,7 +36,7 @@ function rejection(...words: readonly string[]): {
 }
 
 test("flags, values, lists and arguments may appear in any order", () => {
-  const { options, args } = parseOptions("sample", sample, [
+  const { options, args } = parseCliOptions("sample", sample, [
     "--header",
     "a: b",
     "svc/handler",
@@ -53,7 +53,7 @@ test("flags, values, lists and arguments may appear in any order", () => {
 });
 
 test("omitted options are false, empty or undefined", () => {
-  const { options } = parseOptions("sample", sample, ["x"]);
+  const { options } = parseCliOptions("sample", sample, ["x"]);
   assert.deepEqual(
     { ...options },
     {
@@ -68,8 +68,8 @@ test("omitted options are false, empty or undefined", () => {
 });
 
 test("everything after -- is an argument, and so is a single hyphen", () => {
-  assert.deepEqual(parseOptions("sample", sample, ["x", "--", "-5"]).args, ["x", "-5"]);
-  assert.deepEqual(parseOptions("sample", sample, ["x", "-"]).args, ["x", "-"]);
+  assert.deepEqual(parseCliOptions("sample", sample, ["x", "--", "-5"]).args, ["x", "-5"]);
+  assert.deepEqual(parseCliOptions("sample", sample, ["x", "-"]).args, ["x", "-"]);
 });
 
 test("an unknown option gets the closest option as a suggestion", () => {
@@ -96,13 +96,13 @@ test("missing and extra arguments are named", () => {
 });
 
 test("with --help nothing else is checked", () => {
-  assert.equal(parseOptions("sample", sample, ["--nonsense", "--help"]).options["help"], true);
-  assert.equal(parseOptions("sample", sample, ["-h"]).options["help"], true);
+  assert.equal(parseCliOptions("sample", sample, ["--nonsense", "--help"]).options["help"], true);
+  assert.equal(parseCliOptions("sample", sample, ["-h"]).options["help"], true);
 });
 
 test("an alias sets its option, unless the command has another option with that name", () => {
   const parse = (options, ...words) =>
-    parseOptions("sample", { ...sample, args: [], options }, words).options;
+    parseCliOptions("sample", { ...sample, args: [], options }, words).options;
   const because = { type: "string", value: "TEXT", alias: "reason", help: "" };
   assert.equal(parse({ because }, "--reason", "outage").because, "outage");
   assert.equal(parse({ because }, "--because=outage").because, "outage");

@@ -4,18 +4,22 @@ import { parseArgs } from "node:util";
 import { usageError } from "./cli-error.ts";
 import {
   optionAlias,
-  globalOptions,
-  type Command,
-  type OptionSpec,
-  type OptionSpecs,
+  globalCliFlags,
+  type CliCommand,
+  type CliOptionSpec,
+  type CliOptionSpecs,
   type ParsedCommandLine,
 } from "./command.ts";
 
 type Token = ReturnType<typeof tokenize>[number];
 
 /** Parses a command's options and arguments. Throws a usage error if they are invalid. With --help, nothing is validated. */
-export function parseOptions(name: string, command: Command, argv: readonly string[]): ParsedCommandLine {
-  const declared: OptionSpecs = { ...globalOptions, ...command.options };
+export function parseCliOptions(
+  name: string,
+  command: CliCommand,
+  argv: readonly string[],
+): ParsedCommandLine {
+  const declared: CliOptionSpecs = { ...globalCliFlags, ...command.options };
   const specs = { ...declared };
   const namesByAlias = new Map<string, string>();
   for (const [option, spec] of Object.entries(declared)) {
@@ -42,7 +46,7 @@ export function parseOptions(name: string, command: Command, argv: readonly stri
   return { options, args };
 }
 
-function tokenize(specs: OptionSpecs, argv: readonly string[]) {
+function tokenize(specs: CliOptionSpecs, argv: readonly string[]) {
   const { tokens } = parseArgs({
     args: [...argv],
     options: Object.fromEntries(
@@ -59,16 +63,16 @@ function tokenize(specs: OptionSpecs, argv: readonly string[]) {
   return tokens;
 }
 
-function emptyValues(specs: OptionSpecs): Record<string, boolean | string | undefined | string[]> {
+function emptyValues(specs: CliOptionSpecs): Record<string, boolean | string | undefined | string[]> {
   return Object.fromEntries(Object.entries(specs).map(([name, spec]) => [name, emptyValue(spec)]));
 }
 
-function emptyValue(spec: OptionSpec): boolean | undefined | string[] {
+function emptyValue(spec: CliOptionSpec): boolean | undefined | string[] {
   if (spec.type === "boolean") return false;
   return spec.multiple === true ? [] : undefined;
 }
 
-function checkOption(specs: OptionSpecs, token: Token & { readonly kind: "option" }): void {
+function checkOption(specs: CliOptionSpecs, token: Token & { readonly kind: "option" }): void {
   const { name, rawName, value, inlineValue } = token;
   const spec = Object.hasOwn(specs, name) ? specs[name] : undefined;
   if (spec === undefined) throw unknownOption(specs, rawName);
@@ -88,7 +92,7 @@ function checkOption(specs: OptionSpecs, token: Token & { readonly kind: "option
   });
 }
 
-function unknownOption(specs: OptionSpecs, rawName: string): Error {
+function unknownOption(specs: CliOptionSpecs, rawName: string): Error {
   if (/^-\d/.test(rawName)) {
     return usageError(`${rawName} looks like an option`, {
       hint: "Put -- before arguments that start with a hyphen.",
@@ -101,7 +105,7 @@ function unknownOption(specs: OptionSpecs, rawName: string): Error {
   });
 }
 
-function checkArguments(name: string, command: Command, args: readonly string[]): void {
+function checkArguments(name: string, command: CliCommand, args: readonly string[]): void {
   const missing = command.args.find(({ optional }, index) => optional !== true && args[index] === undefined);
   if (missing !== undefined) {
     throw usageError(`holdfast ${name} requires <${missing.name}>: ${missing.help}`, {

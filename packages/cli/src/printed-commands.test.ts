@@ -4,8 +4,8 @@ import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { commandTable, type CommandEntry } from "./command-table.ts";
-import { optionAlias, globalOptions } from "./command.ts";
+import { cliCommandTable, type CliCommandInfo } from "./command-table.ts";
+import { optionAlias, globalCliFlags } from "./command.ts";
 
 const PACKAGES = join(import.meta.dirname, "../..");
 /** A command runs to the end of its string, sentence or clause, or to the next command. */
@@ -31,7 +31,7 @@ function commandsIn(source: string): string[] {
 
 async function mistakeIn(line: string): Promise<string | undefined> {
   const words = line.split(/\s+/).map((word) => word.replace(/['.,;:\\]+n?$/, ""));
-  let entries: readonly CommandEntry[] = commandTable;
+  let entries: readonly CliCommandInfo[] = cliCommandTable;
   for (const [place, word] of words.entries()) {
     // A placeholder, or an option of the program itself.
     if (!/^[a-z]/.test(word) && place === 0) return undefined;
@@ -41,7 +41,7 @@ async function mistakeIn(line: string): Promise<string | undefined> {
       entries = entry.subcommands;
       continue;
     }
-    const known = { ...globalOptions, ...(await entry.load()).options };
+    const known = { ...globalCliFlags, ...(await entry.load()).options };
     const named = words.flatMap((each) => /^--([a-z][a-z-]*)(?:=|$)/.exec(each)?.[1] ?? []);
     const aliases = Object.values(known).map((spec) => optionAlias(spec, known));
     const unknown = named.find((name) => !Object.hasOwn(known, name) && !aliases.includes(name));

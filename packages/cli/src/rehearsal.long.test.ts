@@ -15,9 +15,9 @@ import { EngineProcess, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { openEntries } from "../../server/src/hosts/standalone/testing/shared-logs.ts";
 import {
-  KAFKA_CLUSTERS,
-  kafkaProgress,
-  SUBSCRIPTIONS,
+  KAFKA_CLUSTER_STORE,
+  kafkaProgressDocs,
+  SUBSCRIPTION_DOCUMENTS,
 } from "../../server/src/ingress/kafka/testing/stored-subscription.ts";
 import { addressesOf, commandsWith, served } from "./testing/command-harness.ts";
 import { LOG_BACKENDS } from "./testing/log-backends.ts";
@@ -73,11 +73,11 @@ it("a rehearsal reports the systems that a start contacts, and neither contacts 
     await original.cli.text("schedules", "create", "daily", "mail/send", "--every", "1d");
     // The admin API would require a broker.
     await original.engine.propose({ kind: "keep-documents" }, [
-      KAFKA_CLUSTERS.change("main", {
+      KAFKA_CLUSTER_STORE.change("main", {
         properties: { "bootstrap.servers": kafka.address, "group.id": "shop" },
         createdAt: 1,
       }),
-      SUBSCRIPTIONS.change("sub_1", {
+      SUBSCRIPTION_DOCUMENTS.change("sub_1", {
         cluster: "main",
         topic: "orders",
         service: "mail",
@@ -85,7 +85,7 @@ it("a rehearsal reports the systems that a start contacts, and neither contacts 
         options: {},
         createdAt: 1,
       }),
-      kafkaProgress("sub_1").positions.change(0, { topicId: "t", next: "17" }),
+      kafkaProgressDocs("sub_1").positions.change(0, { topicId: "t", next: "17" }),
     ]);
     await original.cli.text("backup", directory.file("backup.tar"));
     await refused(11, "directory-locked", ...rehearsal({ data: original.data }));

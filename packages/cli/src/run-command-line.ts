@@ -1,16 +1,16 @@
 /** Runs the command line: finds the command, parses its options, runs it, and reports errors. */
-import type { CommandEntry } from "./command-table.ts";
-import type { Command, CommandContext, ConnectionOptionValues } from "./command.ts";
-import type { Environment } from "./environment.ts";
+import type { CliCommandInfo } from "./command-table.ts";
+import type { CliCommand, CliCommandContext, ConnectionOptionValues } from "./command.ts";
+import type { CliEnv } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
-import { findCommand, commandName, type FoundCommand } from "./find-command.ts";
-import { Output } from "./output/output.ts";
-import { parseOptions } from "./parse-options.ts";
+import { findCliCommand, cliCommandName, type CliCommandMatch } from "./find-command.ts";
+import { CliOutput } from "./output/output.ts";
+import { parseCliOptions } from "./parse-options.ts";
 
 /** Runs one command line and returns its exit code. Never throws. */
-export async function runCommandLine(argv: readonly string[], environment: Environment): Promise<ExitCode> {
+export async function runHoldfastCli(argv: readonly string[], environment: CliEnv): Promise<ExitCode> {
   const early = argsBeforeDashes(argv);
-  const out = new Output(environment, {
+  const out = new CliOutput(environment, {
     json: early.includes("--json"),
     noColour: early.includes("--no-color"),
   });
@@ -25,22 +25,22 @@ export async function runCommandLine(argv: readonly string[], environment: Envir
   }
 }
 
-async function dispatch(argv: readonly string[], environment: Environment, out: Output): Promise<ExitCode> {
-  const found = findCommand(argv[0] === "--version" || argv[0] === "-v" ? ["version"] : argv);
+async function dispatch(argv: readonly string[], environment: CliEnv, out: CliOutput): Promise<ExitCode> {
+  const found = findCliCommand(argv[0] === "--version" || argv[0] === "-v" ? ["version"] : argv);
   const named = found.path.at(-1);
   const entry = isHelpRequest(found) ? named : (defaultSubcommand(named) ?? named);
   if (entry === undefined || "subcommands" in entry) return showGroup(found, entry, out);
   const command = await entry.load();
-  const name = commandName(found.path);
-  const { options, args } = parseOptions(name, command, found.rest);
+  const name = cliCommandName(found.path);
+  const { options, args } = parseCliOptions(name, command, found.rest);
   if (options["help"] === true) {
     await showCommand(name, entry.summary, command, out);
     return ExitCode.ok;
   }
   const isRemote = "admin-url" in command.options && command.isLocal !== true;
   const connection = isRemote ? await import("./shared/connect-client.ts") : undefined;
-  let client: CommandContext["client"] | undefined;
-  const context: CommandContext = {
+  let client: CliCommandContext["client"] | undefined;
+  const context: CliCommandContext = {
     get client() {
       if (connection === undefined) throw new Error(`The command ${name} has no client`);
       return (client ??= connection.connectClient(options as ConnectionOptionValues, environment));
@@ -48,7 +48,7 @@ async function dispatch(argv: readonly string[], environment: Environment, out: 
     get admin() {
       return this.client.admin;
     },
-    options: options as CommandContext["options"],
+    options: options as CliCommandContext["options"],
     args,
     out,
     environment,
@@ -57,12 +57,12 @@ async function dispatch(argv: readonly string[], environment: Environment, out: 
   return (await command.run(context)) ?? ExitCode.ok;
 }
 
-function defaultSubcommand(entry: CommandEntry | undefined): CommandEntry | undefined {
+function defaultSubcommand(entry: CliCommandInfo | undefined): CliCommandInfo | undefined {
   if (entry === undefined || !("subcommands" in entry)) return undefined;
   return entry.subcommands.find(({ isDefault }) => isDefault === true);
 }
 
-function isHelpRequest({ rest }: FoundCommand): boolean {
+function isHelpRequest({ rest }: CliCommandMatch): boolean {
   return rest.some((word) => word === "--help" || word === "-h");
 }
 
@@ -71,16 +71,16 @@ function isHelpRequest({ rest }: FoundCommand): boolean {
  * subcommand nor --help.
  */
 async function showGroup(
-  found: FoundCommand,
-  entry: CommandEntry | undefined,
-  out: Output,
+  found: CliCommandMatch,
+  entry: CliCommandInfo | undefined,
+  out: CliOutput,
 ): Promise<ExitCode> {
   const isRequested = found.path.length === 0 || isHelpRequest(found);
   const unknown = found.rest.find((word) => word.startsWith("-") && !["--help", "-h"].includes(word));
   if (!isRequested && unknown === undefined) {
     const { usageError } = await import("./cli-error.ts");
     const names = entry !== undefined && "subcommands" in entry ? entry.subcommands : [];
-    throw usageError(`holdfast ${commandName(found.path)} requires a subcommand`, {
+    throw usageError(`holdfast ${cliCommandName(found.path)} requires a subcommand`, {
       hint: `Available commands: ${names.map(({ name }) => name).join(", ")}.`,
     });
   }
@@ -91,36 +91,41 @@ async function showGroup(
   return isRequested ? ExitCode.ok : ExitCode.usage;
 }
 
-async function showHelp(argv: readonly string[], out: Output): Promise<void> {
-  const { groupHelp, overviewHelp } = await import("./help-text.ts");
-  const { path } = findCommand(argv);
+async function showHelp(argv: readonly string[], out: CliOutput): Promise<void> {
+  const { formatCommandGroupHelp, formatCliOverviewHelp } = await import("./help-text.ts");
+  const { path } = findCliCommand(argv);
   const entry = path.at(-1);
   if (entry === undefined) {
     const { programVersion } = await import("./program-version.ts");
-    const { commandTable } = await import("./command-table.ts");
-    out.result({ version: programVersion, commands: summaries(commandTable) }, () => {
-      for (const line of overviewHelp(programVersion, out.paint)) out.print(line);
+    const { cliCommandTable } = await import("./command-table.ts");
+    out.result({ version: programVersion, commands: summaries(cliCommandTable) }, () => {
+      for (const line of formatCliOverviewHelp(programVersion, out.paint)) out.print(line);
     });
     return;
   }
-  const name = commandName(path);
+  const name = cliCommandName(path);
   if (!("subcommands" in entry)) {
     await showCommand(name, entry.summary, await entry.load(), out);
     return;
   }
   out.result({ name, summary: entry.summary, commands: summaries(entry.subcommands) }, () => {
-    for (const line of groupHelp(name, entry, out.paint)) out.print(line);
+    for (const line of formatCommandGroupHelp(name, entry, out.paint)) out.print(line);
   });
 }
 
-async function showCommand(name: string, summary: string, command: Command, out: Output): Promise<void> {
+async function showCommand(
+  name: string,
+  summary: string,
+  command: CliCommand,
+  out: CliOutput,
+): Promise<void> {
   const { commandHelpJson, commandHelp } = await import("./help-text.ts");
   out.result(commandHelpJson(name, summary, command), () => {
     for (const line of commandHelp(name, summary, command, out.paint)) out.print(line);
   });
 }
 
-function summaries(entries: readonly CommandEntry[]): object[] {
+function summaries(entries: readonly CliCommandInfo[]): object[] {
   return entries.filter(({ isHidden }) => isHidden !== true).map(({ name, summary }) => ({ name, summary }));
 }
 

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 import { event, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { processEnvironment } from "./environment.ts";
-import { runCommandLine } from "./run-command-line.ts";
+import { processCliEnvironment } from "./environment.ts";
+import { runHoldfastCli } from "./run-command-line.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 const said = event<string>("said");
@@ -148,12 +148,12 @@ describe("streams", () => {
     let output = "";
     const terminal = { write: (part) => [(output += part), printed.resolve()] };
     const environment = {
-      ...processEnvironment(),
+      ...processCliEnvironment(),
       variables: harness.variables,
       stdout: terminal,
       stderr: terminal,
     };
-    assert.equal(await runCommandLine(read, environment), 0);
+    assert.equal(await runHoldfastCli(read, environment), 0);
     assert.match(output, /^first.*\nWithdrawn: 1 item .*\n\{"at":.*1970.*\n.* ended: succeeded\n$/);
     assert.ok(!output.includes("\u001b"));
     const events = await lines(...read);

@@ -1,15 +1,15 @@
 import {
-  flowControlProblem,
+  scopeLimitKeyProblem,
   IngressHeader,
-  formatQueueing,
-  readQueueOptions,
+  formatQueueConfig,
+  parseQueueConfig,
   readFlowOptions,
   type AnyHandlerRef,
   type FlowControl,
   type QueueOptions,
 } from "@holdfast/protocol";
 
-import { runValidation } from "./errors.ts";
+import { validateOrThrowClientError } from "./errors.ts";
 
 /** The arguments of a call, split into address, input and options. */
 export interface CallArguments<Options> {
@@ -23,7 +23,10 @@ export interface CallArguments<Options> {
  * Splits the arguments that follow the handler reference into key, input and options. A key argument is expected only for
  * objects and workflows that do not derive their key from the input.
  */
-export function splitCallArgs<Options>(ref: AnyHandlerRef, args: readonly unknown[]): CallArguments<Options> {
+export function splitHandlerCallArgs<Options>(
+  ref: AnyHandlerRef,
+  args: readonly unknown[],
+): CallArguments<Options> {
   const { service, handler, kind } = (ref ?? {}) as Partial<AnyHandlerRef>;
   if (typeof service !== "string" || typeof handler !== "string") {
     throw new TypeError(
@@ -53,8 +56,12 @@ export function splitCallArgs<Options>(ref: AnyHandlerRef, args: readonly unknow
 type Verb = "call" | "send";
 
 /** Returns the path of a call or send. `segments` are the segments of its address. */
-export function callPath(verb: Verb, segments: readonly string[], flow: FlowControl = {}): readonly string[] {
-  const within = scopedPath(flow);
+export function ingressPath(
+  verb: Verb,
+  segments: readonly string[],
+  flow: FlowControl = {},
+): readonly string[] {
+  const within = scopeUrlPath(flow);
   if (within.length > 1) return [...within, verb, ...segments];
   return verb === "call" ? segments : [...segments, verb];
 }
@@ -63,25 +70,25 @@ export function callPath(verb: Verb, segments: readonly string[], flow: FlowCont
  * Returns the leading path segments, including the scope if there is one. Throws a TypeError if the scope or limit key is
  * invalid.
  */
-export function scopedPath(options: FlowControl): readonly string[] {
-  const flow = runValidation(() => readFlowOptions(options));
-  const problem = flowControlProblem(flow);
+export function scopeUrlPath(options: FlowControl): readonly string[] {
+  const flow = validateOrThrowClientError(() => readFlowOptions(options));
+  const problem = scopeLimitKeyProblem(flow);
   if (problem !== undefined) throw new TypeError(`${problem}.`);
   return flow.scope === undefined ? ["restate"] : ["restate", "scope", flow.scope];
 }
 
 /** Returns the headers for the limit key and the queue options. Throws a TypeError if the queue options are invalid. */
 export function flowControlHeaders(options: FlowControl & QueueOptions): Readonly<Record<string, string>> {
-  const { limitKey } = runValidation(() => readFlowOptions(options));
-  const queue = formatQueueOptions(options);
+  const { limitKey } = validateOrThrowClientError(() => readFlowOptions(options));
+  const queue = encodeQueueParam(options);
   return {
     ...(limitKey === undefined ? {} : { [IngressHeader.limitKey]: limitKey }),
     ...(queue === undefined ? {} : { [IngressHeader.queue]: queue }),
   };
 }
 
-export function formatQueueOptions(options: QueueOptions): string | undefined {
-  const queueing = readQueueOptions(options);
+export function encodeQueueParam(options: QueueOptions): string | undefined {
+  const queueing = parseQueueConfig(options);
   if (typeof queueing === "string") throw new TypeError(`${queueing}.`);
-  return queueing && formatQueueing(queueing);
+  return queueing && formatQueueConfig(queueing);
 }

@@ -2,59 +2,65 @@
 import {
   type AnyHandlerRef,
   type AnyWorkflowRef,
-  type ArgsOf,
-  CANCEL_STREAM_OPTIONS,
+  type HandlerArgsOf,
+  CANCEL_STREAM_OPTION_KEYS,
   type CancelStreamOptions,
   type Duration,
-  durationOption,
+  durationOptionToString,
   type EmitResponse,
   type EmitResult,
-  EVENT_OPTIONS,
+  EVENT_OPTION_KEYS,
   type EventList,
   type EventRef,
-  FLOW_CONTROL_OPTIONS,
+  FLOW_CONTROL_OPTION_KEYS,
   type FlowControl,
-  headersOption,
-  idempotencyKeyOption,
+  readHeadersOption,
+  readIdempotencyKeyOption,
   IngressHeader,
   type IngressHealth,
-  limitOption,
+  readLimitOption,
   type OptionNames,
-  type OutputOfRef,
+  type HandlerOutputOf,
   type PayloadOf,
   type PromiseNames,
   type WebhookQueuedResponse,
   type QueueOptions,
-  READ_STREAM_OPTIONS,
+  READ_STREAM_OPTION_KEYS,
   type ReadStreamOptions,
   reasonText,
   type SendEventOptions,
   type SendResponse,
-  STREAM_TOKEN_OPTIONS,
+  STREAM_TOKEN_OPTION_KEYS,
   type StreamEvent,
   type StreamTokenOptions,
   warnOfUnknownOptions,
-  warnOfWorkflowReplace,
+  warnOfWorkflowSingleton,
   encodeBase64,
   type EncodedEvent,
   encodeEvent,
   type EventToSend,
   requireEventListLength,
-  throwEventListError,
+  rethrowWithEventIndex,
   validateEventPayload,
 } from "@holdfast/protocol";
 
 import { defaultFetch } from "#default-fetch";
 
 import { AdminClient } from "./admin/admin-client.ts";
-import { splitCallArgs, callPath, flowControlHeaders, scopedPath } from "./call-address.ts";
-import { queuedDeliveryError, runValidation, asClientError } from "./errors.ts";
+import { splitHandlerCallArgs, ingressPath, flowControlHeaders, scopeUrlPath } from "./call-address.ts";
+import { webhookQueuedError, validateOrThrowClientError, throwAsClientError } from "./errors.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
-import { PromiseHandle, promisePath } from "./promise-handle.ts";
-import { ServerSelector } from "./server-selector.ts";
-import { cancelStream, createStreamToken, readStream } from "./streams.ts";
-import { bearerHeader, inputBody, Transport, utf8Header, type RequestOptions } from "./transport.ts";
-import { DECODED_VALUES, EXACT_VALUES } from "./value-format.ts";
+import { PromiseHandle, promiseUrlPath } from "./promise-handle.ts";
+import { ClientServerSelector } from "./server-selector.ts";
+import { cancelStream, requestStreamToken, readStream } from "./streams.ts";
+import {
+  bearerHeader,
+  encodeCallBody,
+  ClientTransport,
+  toUtf8Header,
+  type RequestOptions,
+} from "./transport.ts";
+import { DEFAULT_VALUE_CODEC, EXACT_NUMBER_JSON_CODEC } from "./value-format.ts";
 
 /** Options for `connect`. */
 export interface ConnectOptions {
@@ -128,7 +134,7 @@ const CONNECT_OPTIONS: OptionNames<ConnectOptions> = {
 };
 
 const CALL_OPTIONS: OptionNames<CallOptions> = {
-  ...FLOW_CONTROL_OPTIONS,
+  ...FLOW_CONTROL_OPTION_KEYS,
   idempotencyKey: true,
   headers: true,
   signal: true,
@@ -159,7 +165,7 @@ export function connect(options: ConnectOptions = {}): Client {
 export class Client {
   /** The admin API, for managing deployments, invocations and state. */
   readonly admin: AdminClient;
-  readonly #transport: Transport;
+  readonly #transport: ClientTransport;
 
   constructor(options: ConnectOptions) {
     this.#transport = createTransport(options.url ?? URL_DEFAULT, options.token, options);
@@ -174,16 +180,16 @@ export class Client {
    */
   async call<Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...ArgsOf<Ref>, options?: CallOptions]
-  ): Promise<OutputOfRef<Ref>> {
-    const { segments, input, options } = splitCallArgs<CallOptions>(handler, args);
+    ...args: [...HandlerArgsOf<Ref>, options?: CallOptions]
+  ): Promise<HandlerOutputOf<Ref>> {
+    const { segments, input, options } = splitHandlerCallArgs<CallOptions>(handler, args);
     warnOfUnknownOptions(options, CALL_OPTIONS, "call");
-    warnOfWorkflowReplace(handler, options);
+    warnOfWorkflowSingleton(handler, options);
     const value = await this.#transport.value(
-      callPath("call", segments, options),
+      ingressPath("call", segments, options),
       buildRequest(this.#transport, handler, input, options),
     );
-    return value as OutputOfRef<Ref>;
+    return value as HandlerOutputOf<Ref>;
   }
 
   /**
@@ -194,19 +200,19 @@ export class Client {
    */
   async send<Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...ArgsOf<Ref>, options?: SendOptions]
-  ): Promise<InvocationHandle<OutputOfRef<Ref>>> {
-    const { segments, input, options } = splitCallArgs<SendOptions>(handler, args);
+    ...args: [...HandlerArgsOf<Ref>, options?: SendOptions]
+  ): Promise<InvocationHandle<HandlerOutputOf<Ref>>> {
+    const { segments, input, options } = splitHandlerCallArgs<SendOptions>(handler, args);
     warnOfUnknownOptions(options, SEND_OPTIONS, "send");
-    warnOfWorkflowReplace(handler, options);
+    warnOfWorkflowSingleton(handler, options);
     const response = await this.#transport.json<SendResponse | WebhookQueuedResponse>(
-      callPath("send", segments, options),
+      ingressPath("send", segments, options),
       {
         ...buildRequest(this.#transport, handler, input, options),
-        query: { delay: durationOption(options?.delay) },
+        query: { delay: durationOptionToString(options?.delay) },
       },
     );
-    if (response.status === "Queued") throw queuedDeliveryError(response);
+    if (response.status === "Queued") throw webhookQueuedError(response);
     return new InvocationHandle(this.#transport, this.admin, response);
   }
 
@@ -229,8 +235,8 @@ export class Client {
     key: string,
     flow: FlowControl & QueueOptions = {},
   ): WorkflowHandle<Ref> {
-    warnOfUnknownOptions(flow, FLOW_CONTROL_OPTIONS, "workflow");
-    warnOfWorkflowReplace(workflow, flow);
+    warnOfUnknownOptions(flow, FLOW_CONTROL_OPTION_KEYS, "workflow");
+    warnOfWorkflowSingleton(workflow, flow);
     return new WorkflowHandle(this.#transport, workflow, key, flow);
   }
 
@@ -242,7 +248,7 @@ export class Client {
     scope: Pick<FlowControl, "scope"> = {},
   ): PromiseHandle<PayloadOf<Ref, Name>["input"], PayloadOf<Ref, Name>["output"]> {
     warnOfUnknownOptions(scope, { scope: true }, "promise");
-    return new PromiseHandle(this.#transport, promisePath(workflow.service, key, name, scope));
+    return new PromiseHandle(this.#transport, promiseUrlPath(workflow.service, key, name, scope));
   }
 
   /**
@@ -273,19 +279,19 @@ export class Client {
     name: string,
     options: ReadStreamOptions = {},
   ): AsyncGenerator<StreamEvent<Item>, void> {
-    warnOfUnknownOptions(options, READ_STREAM_OPTIONS, "stream");
+    warnOfUnknownOptions(options, READ_STREAM_OPTION_KEYS, "stream");
     return readStream(this.#transport, name, options);
   }
 
   /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
   async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
-    warnOfUnknownOptions(options, STREAM_TOKEN_OPTIONS, "streamToken");
-    return await createStreamToken(this.#transport, name, options);
+    warnOfUnknownOptions(options, STREAM_TOKEN_OPTION_KEYS, "streamToken");
+    return await requestStreamToken(this.#transport, name, options);
   }
 
   /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
   cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
-    warnOfUnknownOptions(options, CANCEL_STREAM_OPTIONS, "cancelStream");
+    warnOfUnknownOptions(options, CANCEL_STREAM_OPTION_KEYS, "cancelStream");
     return cancelStream(this.#transport, name, options);
   }
 
@@ -299,7 +305,7 @@ export class Client {
     payload: NoInfer<Input>,
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
-    warnOfUnknownOptions(options, EVENT_OPTIONS, "emit");
+    warnOfUnknownOptions(options, EVENT_OPTION_KEYS, "emit");
     return await emitEvent(this.#transport, { ...options, event, payload });
   }
 
@@ -312,7 +318,7 @@ export class Client {
   async emitAll<Inputs extends readonly unknown[]>(
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
-    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTIONS, "emitAll");
+    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTION_KEYS, "emitAll");
     return await emitEvents(this.#transport, events);
   }
 
@@ -325,20 +331,20 @@ export class Client {
 
 /** Builds the request options that calls and sends share. */
 function buildRequest(
-  transport: Transport,
+  transport: ClientTransport,
   handler: AnyHandlerRef,
   input: unknown,
   raw: CallOptions | undefined,
 ): RequestOptions {
   const options = raw ?? {};
-  const idempotencyKey = runValidation(() => idempotencyKeyOption(options.idempotencyKey));
+  const idempotencyKey = validateOrThrowClientError(() => readIdempotencyKeyOption(options.idempotencyKey));
   const isRepeatable = idempotencyKey !== undefined;
   return {
     method: "POST",
-    ...inputBody(transport, handler, input),
+    ...encodeCallBody(transport, handler, input),
     headers: {
-      ...headersOption(options.headers),
-      ...(isRepeatable ? { [IngressHeader.idempotencyKey]: utf8Header(idempotencyKey) } : {}),
+      ...readHeadersOption(options.headers),
+      ...(isRepeatable ? { [IngressHeader.idempotencyKey]: toUtf8Header(idempotencyKey) } : {}),
       ...flowControlHeaders(options),
     },
     signal: options.signal,
@@ -366,22 +372,22 @@ function createTransport(
   urls: string | readonly string[],
   token: string | undefined,
   options: ConnectOptions,
-): Transport {
+): ClientTransport {
   const send = options.fetch ?? defaultFetch;
   if (typeof send !== "function") throw new TypeError("connect: fetch must be a function.");
-  return new Transport({
-    servers: new ServerSelector(urls, send),
-    headers: { ...headersOption(options.headers), ...bearerHeader(token) },
-    overloadRetries: limitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
-    values: options.exactValues === true ? EXACT_VALUES : DECODED_VALUES,
+  return new ClientTransport({
+    servers: new ClientServerSelector(urls, send),
+    headers: { ...readHeadersOption(options.headers), ...bearerHeader(token) },
+    overloadRetries: readLimitOption(options.overloadRetries, "connect: overloadRetries", "count", 0),
+    values: options.exactValues === true ? EXACT_NUMBER_JSON_CODEC : DEFAULT_VALUE_CODEC,
   });
 }
 
 // Sends events over HTTP. As with calls, a request is retried on another server only if IDs make that safe.
 
-async function emitEvent(transport: Transport, event: EventToSend): Promise<EmitResponse> {
-  const { name, key, id, scope, value } = await encode(transport, event).catch(asClientError);
-  return transport.json([...scopedPath(scope === undefined ? {} : { scope }), "events", name], {
+async function emitEvent(transport: ClientTransport, event: EventToSend): Promise<EmitResponse> {
+  const { name, key, id, scope, value } = await encode(transport, event).catch(throwAsClientError);
+  return transport.json([...scopeUrlPath(scope === undefined ? {} : { scope }), "events", name], {
     method: "POST",
     query: { key: key || undefined, id },
     body: value,
@@ -390,8 +396,8 @@ async function emitEvent(transport: Transport, event: EventToSend): Promise<Emit
   });
 }
 
-async function emitEvents(transport: Transport, list: readonly EventToSend[]): Promise<EmitResult[]> {
-  const encoded = await encodeAll(transport, list).catch(asClientError);
+async function emitEvents(transport: ClientTransport, list: readonly EventToSend[]): Promise<EmitResult[]> {
+  const encoded = await encodeAll(transport, list).catch(throwAsClientError);
   // Base64 preserves the exact bytes, which the server would otherwise parse and serialize again.
   const events = encoded.map(({ value, ...address }) => ({ ...address, base64: encodeBase64(value) }));
   const { results } = await transport.json<{ results: EmitResult[] }>(["restate", "events"], {
@@ -402,7 +408,7 @@ async function emitEvents(transport: Transport, list: readonly EventToSend[]): P
   return results;
 }
 
-async function encode({ values }: Transport, event: EventToSend): Promise<EncodedEvent> {
+async function encode({ values }: ClientTransport, event: EventToSend): Promise<EncodedEvent> {
   const validated = validateEventPayload(event);
   return encodeEvent(
     { ...event, codec: event.codec ?? values },
@@ -410,11 +416,11 @@ async function encode({ values }: Transport, event: EventToSend): Promise<Encode
   );
 }
 
-async function encodeAll(transport: Transport, list: readonly EventToSend[]): Promise<EncodedEvent[]> {
+async function encodeAll(transport: ClientTransport, list: readonly EventToSend[]): Promise<EncodedEvent[]> {
   requireEventListLength(list.length);
   return await Promise.all(
     list.map((event, index) =>
-      encode(transport, event).catch((error: unknown) => throwEventListError(error, index)),
+      encode(transport, event).catch((error: unknown) => rethrowWithEventIndex(error, index)),
     ),
   );
 }

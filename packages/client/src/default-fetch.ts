@@ -5,4 +5,4 @@ export const defaultFetch: typeof fetch = (...args) => fetch(...args);
  * Whether the client can send a liveness probe to a server while calls are waiting for it. Browsers cannot: they open at
  * most six connections per server, and may hide a cross-origin response from the page.
  */
-export const canProbeLiveness = false as boolean;
+export const canClientProbeServer = false as boolean;

@@ -5,12 +5,12 @@ import {
   brandErrorClasses,
   HoldfastError,
   type ErrorSource,
-  type ProblemJson,
+  type ErrorBody,
   type CancelReason,
-  type StopDetails,
+  type CancellationDetails,
 } from "@holdfast/protocol";
 
-import type { ValueFormat } from "./value-format.ts";
+import type { ClientCodec } from "./value-format.ts";
 
 /** The fields of a HoldfastClientError. */
 export interface ClientErrorDetails {
@@ -78,9 +78,9 @@ export class InvocationFailedError extends HoldfastClientError {
     super(message, details);
     const { name, data } = this.details;
     this.errorName = typeof name === "string" ? name : "TerminalError";
-    this.data = data === undefined ? undefined : decodeEmbeddedValue(data);
+    this.data = data === undefined ? undefined : decodeValueInJson(data);
     this.metadata = details.metadata ?? {};
-    const { cancelReason, abandonedSteps = [] } = this.details as StopDetails;
+    const { cancelReason, abandonedSteps = [] } = this.details as CancellationDetails;
     this.cancelReason = cancelReason;
     this.abandonedSteps = abandonedSteps;
   }
@@ -90,7 +90,7 @@ brandErrorClasses({ HoldfastClientError, InvocationFailedError });
 
 export async function errorFromResponse(
   response: Response,
-  parse?: ValueFormat["parse"],
+  parse?: ClientCodec["parse"],
 ): Promise<HoldfastClientError> {
   const text = await response.text();
   const problem = parseErrorBody(text, parse);
@@ -133,8 +133,8 @@ const BODY_EXCERPT_MAX = 200;
 /** Parses the error in a response body. Returns undefined if the response did not come from Holdfast. */
 export function parseErrorBody(
   text: string,
-  parse: ValueFormat["parse"] = JSON.parse,
-): ProblemJson | undefined {
+  parse: ClientCodec["parse"] = JSON.parse,
+): ErrorBody | undefined {
   let body: unknown;
   try {
     body = parse(text);
@@ -143,32 +143,32 @@ export function parseErrorBody(
   }
   const isProblem =
     typeof body === "object" && body !== null && "error" in body && "message" in body && "source" in body;
-  return isProblem ? (body as ProblemJson) : undefined;
+  return isProblem ? (body as ErrorBody) : undefined;
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function decodeEmbeddedValue(stored: unknown, decode: ValueFormat["decode"] = decodeValue): unknown {
+export function decodeValueInJson(stored: unknown, decode: ClientCodec["decode"] = decodeValue): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }
 
 /** Throws the error that the server would have returned for the same event. */
-export function asClientError(error: unknown): never {
+export function throwAsClientError(error: unknown): never {
   if (!(error instanceof HoldfastError)) throw error;
   const { message, code, status, hint, details } = error;
   throw new HoldfastClientError(message, { code, status, hint, details, source: "ingress" });
 }
 
 /** Runs a validation that the client shares with the server, and reports a failure as the server would. */
-export function runValidation<Value>(read: () => Value): Value {
+export function validateOrThrowClientError<Value>(read: () => Value): Value {
   try {
     return read();
   } catch (error) {
-    return asClientError(error);
+    return throwAsClientError(error);
   }
 }
 
 /** A queued webhook delivery has no invocation yet, so `send` cannot return a handle. */
-export function queuedDeliveryError({ deliveryId }: { readonly deliveryId: string }): HoldfastClientError {
+export function webhookQueuedError({ deliveryId }: { readonly deliveryId: string }): HoldfastClientError {
   return new HoldfastClientError(
     `The server queued the delivery as ${deliveryId}, and will verify it later`,
     {

@@ -2,19 +2,19 @@
 import {
   type AnyWorkflowRef,
   type FlowControl,
-  type OutputOfRef,
+  type HandlerOutputOf,
   type PayloadOf,
   type PromiseNames,
   type SendResponse,
-  type SubmitArgs,
+  type WorkflowSubmitArgs,
   warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
 import type { AdminClient } from "./admin/admin-client.ts";
-import { callPath, flowControlHeaders, scopedPath } from "./call-address.ts";
+import { ingressPath, flowControlHeaders, scopeUrlPath } from "./call-address.ts";
 import { HoldfastClientError } from "./errors.ts";
-import { PromiseHandle, promisePath } from "./promise-handle.ts";
-import { inputBody, type Transport } from "./transport.ts";
+import { PromiseHandle, promiseUrlPath } from "./promise-handle.ts";
+import { encodeCallBody, type ClientTransport } from "./transport.ts";
 
 /** Options for `attach`. */
 export interface AttachOptions {
@@ -34,10 +34,10 @@ export class InvocationHandle<Output = unknown> {
   readonly status: SendResponse["status"];
   /** The start time of a delayed invocation, as an ISO 8601 string. */
   readonly executionTime: string | undefined;
-  readonly #transport: Transport;
+  readonly #transport: ClientTransport;
   readonly #admin: AdminClient;
 
-  constructor(transport: Transport, admin: AdminClient, response: SendResponse) {
+  constructor(transport: ClientTransport, admin: AdminClient, response: SendResponse) {
     this.invocationId = response.invocationId;
     this.status = response.status;
     this.executionTime = response.executionTime;
@@ -69,11 +69,11 @@ export class InvocationHandle<Output = unknown> {
 /** A handle to one run of a workflow. */
 export class WorkflowHandle<Ref extends AnyWorkflowRef> {
   readonly key: string;
-  readonly #transport: Transport;
+  readonly #transport: ClientTransport;
   readonly #workflow: Ref;
   readonly #flow: FlowControl;
 
-  constructor(transport: Transport, workflow: Ref, key: string, flow: FlowControl) {
+  constructor(transport: ClientTransport, workflow: Ref, key: string, flow: FlowControl) {
     this.key = key;
     this.#flow = flow;
     this.#transport = transport;
@@ -84,29 +84,29 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
    * Starts the workflow unless a run with this key already exists. The response's `status` indicates whether a new run was
    * started.
    */
-  submit(...args: SubmitArgs<Ref>): Promise<SendResponse> {
+  submit(...args: WorkflowSubmitArgs<Ref>): Promise<SendResponse> {
     warnOfUnknownOptions(args.at(1), {}, "submit");
     const { service, handler } = this.#workflow;
-    return this.#transport.json(callPath("send", [service, this.key, handler], this.#flow), {
+    return this.#transport.json(ingressPath("send", [service, this.key, handler], this.#flow), {
       method: "POST",
       headers: flowControlHeaders(this.#flow),
-      ...inputBody(this.#transport, this.#workflow, args[0]),
+      ...encodeCallBody(this.#transport, this.#workflow, args[0]),
       isRepeatable: true,
     });
   }
 
   /** Waits for the result. Throws InvocationFailedError if the workflow failed. */
-  async attach(options: AttachOptions = {}): Promise<OutputOfRef<Ref>> {
+  async attach(options: AttachOptions = {}): Promise<HandlerOutputOf<Ref>> {
     warnOfUnknownOptions(options, { signal: true }, "attach");
     const value = await this.#transport.value(this.#segments("attach"), { signal: options.signal });
-    return value as OutputOfRef<Ref>;
+    return value as HandlerOutputOf<Ref>;
   }
 
   /**
    * Returns the result without waiting, or `undefined` if the workflow has not completed. Throws InvocationFailedError if
    * the workflow failed.
    */
-  output(): Promise<{ readonly value: OutputOfRef<Ref> } | undefined> {
+  output(): Promise<{ readonly value: HandlerOutputOf<Ref> } | undefined> {
     return fetchOutput(this.#transport, this.#segments("output"));
   }
 
@@ -116,17 +116,17 @@ export class WorkflowHandle<Ref extends AnyWorkflowRef> {
   ): PromiseHandle<PayloadOf<Ref, Name>["input"], PayloadOf<Ref, Name>["output"]> {
     return new PromiseHandle(
       this.#transport,
-      promisePath(this.#workflow.service, this.key, name, this.#flow),
+      promiseUrlPath(this.#workflow.service, this.key, name, this.#flow),
     );
   }
 
   #segments(verb: "attach" | "output"): readonly string[] {
-    return [...scopedPath(this.#flow), "workflow", this.#workflow.service, this.key, verb];
+    return [...scopeUrlPath(this.#flow), "workflow", this.#workflow.service, this.key, verb];
   }
 }
 
 async function fetchOutput<Output>(
-  transport: Transport,
+  transport: ClientTransport,
   segments: readonly string[],
 ): Promise<{ readonly value: Output } | undefined> {
   try {

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ServerSelector } from "./server-selector.ts";
-import { Transport } from "./transport.ts";
-import { DECODED_VALUES } from "./value-format.ts";
+import { ClientServerSelector } from "./server-selector.ts";
+import { ClientTransport } from "./transport.ts";
+import { DEFAULT_VALUE_CODEC } from "./value-format.ts";
 
 /** Returns a transport to a fake server that rejects the first `rejections` requests. */
 function rejecting(rejections: number, { source = "ingress", seconds = "0", overloadRetries = 2 } = {}) {
@@ -15,10 +15,10 @@ function rejecting(rejections: number, { source = "ingress", seconds = "0", over
           { error: "overloaded", message: "", source },
           { status: 429, headers: { "retry-after": seconds } },
         );
-  const transport = new Transport({
-    servers: new ServerSelector("http://server.test", send),
+  const transport = new ClientTransport({
+    servers: new ClientServerSelector("http://server.test", send),
     headers: {},
-    values: DECODED_VALUES,
+    values: DEFAULT_VALUE_CODEC,
     overloadRetries,
   });
   return { seen, call: (signal?: AbortSignal) => transport.json(["a", "b"], { method: "POST", signal }) };

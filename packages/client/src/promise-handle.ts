@@ -6,9 +6,9 @@ import {
   type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { scopedPath } from "./call-address.ts";
-import { HoldfastClientError, decodeEmbeddedValue } from "./errors.ts";
-import type { RequestOptions, Transport } from "./transport.ts";
+import { scopeUrlPath } from "./call-address.ts";
+import { HoldfastClientError, decodeValueInJson } from "./errors.ts";
+import type { RequestOptions, ClientTransport } from "./transport.ts";
 
 /** The state of a promise: its value, its failure, or "pending". */
 export type PromisePeek<Value> =
@@ -26,23 +26,23 @@ export interface PromiseSettled<Value> {
 
 const NOT_READY = 470;
 
-export function promisePath(
+export function promiseUrlPath(
   workflow: string,
   key: string,
   name: string,
   scope: Pick<FlowControl, "scope">,
 ): readonly string[] {
-  return [...scopedPath(scope), "promises", workflow, key, name];
+  return [...scopeUrlPath(scope), "promises", workflow, key, name];
 }
 
 /** A durable promise of a workflow run. */
 export class PromiseHandle<Input, Value> {
-  readonly #transport: Transport;
+  readonly #transport: ClientTransport;
   readonly #segments: readonly string[];
   readonly #query: NonNullable<RequestOptions["query"]>;
 
   /** @param segments The path of the promise. */
-  constructor(transport: Transport, segments: readonly string[], query: RequestOptions["query"] = {}) {
+  constructor(transport: ClientTransport, segments: readonly string[], query: RequestOptions["query"] = {}) {
     this.#transport = transport;
     this.#segments = segments;
     this.#query = query;
@@ -100,7 +100,7 @@ function existingOutcome(error: unknown): PromiseState | undefined {
   return error.details["existing"] as PromiseState | undefined;
 }
 
-function toPeek<Value>({ values }: Transport, state: PromiseState): PromisePeek<Value> {
+function toPeek<Value>({ values }: ClientTransport, state: PromiseState): PromisePeek<Value> {
   switch (state.status) {
     case "pending":
       return { ok: false, reason: "pending" };
@@ -109,7 +109,7 @@ function toPeek<Value>({ values }: Transport, state: PromiseState): PromisePeek<
         ok: true,
         value: (state.value === undefined
           ? undefined
-          : decodeEmbeddedValue(state.value, values.decode)) as Value,
+          : decodeValueInJson(state.value, values.decode)) as Value,
       };
     case "rejected":
       return { ok: false, reason: "rejected", ...state.failure };

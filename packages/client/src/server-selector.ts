@@ -4,7 +4,7 @@
  */
 import { IngressHeader, explainTlsError } from "@holdfast/protocol";
 
-import { canProbeLiveness } from "#default-fetch";
+import { canClientProbeServer } from "#default-fetch";
 
 import { HoldfastClientError, parseErrorBody } from "./errors.ts";
 
@@ -17,7 +17,7 @@ const UNAVAILABLE = new Set([502, 503, 504]);
 /** Error codes that mean the server rejected the request before starting anything. */
 const NOT_ACCEPTED_CODES = new Set(["not-ready", "shutting-down"]);
 
-export interface ServerRequest {
+export interface FailoverHttpRequest {
   /** Everything that follows the server's base URL, including the query string. */
   readonly path: string;
   readonly init: RequestInit;
@@ -28,7 +28,7 @@ export interface ServerRequest {
 /** The state of the liveness probes for a server that has pending requests. */
 type Watch = { readonly death: AbortController; waiting: number; stop: () => void };
 
-export class ServerSelector {
+export class ClientServerSelector {
   readonly #urls: readonly string[];
   readonly #fetch: typeof fetch;
   #current = 0;
@@ -45,7 +45,7 @@ export class ServerSelector {
    * work, tries the next one, unless that could execute the request twice. Throws HoldfastClientError if there is no
    * response.
    */
-  async send(request: ServerRequest, urls: readonly string[] = this.#inOrder()): Promise<Response> {
+  async send(request: FailoverHttpRequest, urls: readonly string[] = this.#inOrder()): Promise<Response> {
     const [url = "", ...others] = urls;
     try {
       const response = await this.#sendToServer(url, request);
@@ -85,10 +85,10 @@ export class ServerSelector {
    * Sends a request to one server. A machine that fails does not close its connections, so the server is probed periodically
    * if there is another server to fail over to. All pending requests share one probe.
    */
-  async #sendToServer(url: string, { path, init }: ServerRequest): Promise<Response> {
+  async #sendToServer(url: string, { path, init }: FailoverHttpRequest): Promise<Response> {
     // Browsers throw if `fetch` is called as a method of another object.
     const send = this.#fetch;
-    if (this.#urls.length === 1 || !canProbeLiveness) return send(url + path, init);
+    if (this.#urls.length === 1 || !canClientProbeServer) return send(url + path, init);
     const watch = this.#watches.get(url) ?? this.#watch(url);
     const signals = [watch.death.signal, init.signal].filter((signal) => signal instanceof AbortSignal);
     watch.waiting += 1;

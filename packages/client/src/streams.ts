@@ -1,9 +1,9 @@
 /** Reads streams over HTTP, creates their tokens and cancels their writers. */
 import {
   decodeStreamEvent,
-  STREAM_END_ID,
+  STREAM_END_EVENT_ID,
   STREAM_HEARTBEAT_MS,
-  durationOption,
+  durationOptionToString,
   type AbortSignalLike,
   type CancelStreamOptions,
   type CancelStreamResponse,
@@ -13,10 +13,10 @@ import {
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
-import { scopedPath } from "./call-address.ts";
+import { scopeUrlPath } from "./call-address.ts";
 import { HoldfastClientError } from "./errors.ts";
 import { sleep } from "./overload-retry.ts";
-import type { Transport } from "./transport.ts";
+import type { ClientTransport } from "./transport.ts";
 
 const EVENT_STREAM = "text/event-stream";
 const NO_CONTENT = 204;
@@ -31,7 +31,7 @@ const FIRST_RETRIES_MAX = 4;
  * from it, so no event is yielded twice.
  */
 export async function* readStream<Item>(
-  transport: Transport,
+  transport: ClientTransport,
   name: string,
   options: ReadStreamOptions,
 ): AsyncGenerator<StreamEvent<Item>, void, undefined> {
@@ -63,7 +63,7 @@ export async function* readStream<Item>(
           after = id;
           if (data !== undefined)
             yield decodeStreamEvent<Item>(parseStreamEvent(data), { name, scope }, codec);
-          if (id === STREAM_END_ID) return;
+          if (id === STREAM_END_EVENT_ID) return;
         }
       }
     } catch (error) {
@@ -144,12 +144,12 @@ function requireBody({ body, headers, status }: Response): ReadableStream<Uint8A
   });
 }
 
-export async function createStreamToken(
-  transport: Transport,
+export async function requestStreamToken(
+  transport: ClientTransport,
   name: string,
   { scope, expiresIn, cancel, invocationId: invocation }: StreamTokenOptions,
 ): Promise<string> {
-  const lifetime = durationOption(expiresIn);
+  const lifetime = durationOptionToString(expiresIn);
   const { token } = await transport.json<StreamTokenResponse>([...streamPath(name, scope), "token"], {
     method: "POST",
     query: { "expires-in": lifetime, cancel, invocation },
@@ -159,7 +159,7 @@ export async function createStreamToken(
 }
 
 export async function cancelStream(
-  transport: Transport,
+  transport: ClientTransport,
   name: string,
   { scope, invocationId: invocation, token }: CancelStreamOptions,
 ): Promise<number> {
@@ -172,7 +172,7 @@ export async function cancelStream(
 }
 
 function streamPath(name: string, scope: string | undefined): readonly string[] {
-  return [...scopedPath(scope ? { scope } : {}), "streams", name];
+  return [...scopeUrlPath(scope ? { scope } : {}), "streams", name];
 }
 
 async function resolveToken(source: CancelStreamOptions["token"]): Promise<string | undefined> {

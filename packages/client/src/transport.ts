@@ -8,14 +8,14 @@ import {
 
 import { errorFromResponse, HoldfastClientError } from "./errors.ts";
 import { retryOverloaded } from "./overload-retry.ts";
-import type { ServerSelector } from "./server-selector.ts";
-import type { ValueFormat } from "./value-format.ts";
+import type { ClientServerSelector } from "./server-selector.ts";
+import type { ClientCodec } from "./value-format.ts";
 
-export interface TransportOptions {
-  readonly servers: ServerSelector;
+export interface ClientTransportOptions {
+  readonly servers: ClientServerSelector;
   /** See the option of `connect`. */
   readonly overloadRetries?: number | undefined;
-  readonly values: ValueFormat;
+  readonly values: ClientCodec;
   /** Headers to send with every request. */
   readonly headers: Readonly<Record<string, string>>;
 }
@@ -35,18 +35,18 @@ export interface RequestOptions {
   readonly isRepeatable?: boolean;
 }
 
-export class Transport {
-  readonly values: ValueFormat;
-  readonly #options: TransportOptions;
+export class ClientTransport {
+  readonly values: ClientCodec;
+  readonly #options: ClientTransportOptions;
 
-  constructor(options: TransportOptions) {
+  constructor(options: ClientTransportOptions) {
     this.#options = options;
     this.values = options.values;
   }
 
   /** Returns a copy that adds these headers to every request. */
-  with(headers: Readonly<Record<string, string>>): Transport {
-    return new Transport({ ...this.#options, headers: { ...this.#options.headers, ...headers } });
+  with(headers: Readonly<Record<string, string>>): ClientTransport {
+    return new ClientTransport({ ...this.#options, headers: { ...this.#options.headers, ...headers } });
   }
 
   /** Sends a request. Throws HoldfastClientError if the response is unsuccessful or there is no response. */
@@ -98,7 +98,7 @@ export class Transport {
     body: object,
     query?: RequestOptions["query"],
   ): Promise<Body> {
-    const bytes = jsonBody(body);
+    const bytes = encodeAdminJsonBody(body);
     return this.json(segments, { method, body: bytes, ...(query === undefined ? {} : { query }) });
   }
 }
@@ -130,8 +130,8 @@ export function bearerHeader(token: string | undefined): Record<string, string> 
 }
 
 /** Returns the body of a call to the handler. A raw handler receives the input's bytes without encoding. */
-export function inputBody(
-  { values }: Transport,
+export function encodeCallBody(
+  { values }: ClientTransport,
   { isRaw }: AnyHandlerRef,
   input: unknown,
 ): Pick<RequestOptions, "body" | "contentType"> {
@@ -166,12 +166,12 @@ function encodeQuery(query: NonNullable<RequestOptions["query"]>): string {
  * Encodes a string as UTF-8 with one character per byte, as headers require. The server decodes idempotency keys and reasons
  * as UTF-8.
  */
-export function utf8Header(text: string): string {
+export function toUtf8Header(text: string): string {
   return String.fromCharCode(...new TextEncoder().encode(text));
 }
 
 /** Encodes the body of an admin request. Throws `request-invalid` for a value that JSON would turn into null. */
-export function jsonBody(body: object): Uint8Array {
+export function encodeAdminJsonBody(body: object): Uint8Array {
   stringifyFiniteJson(
     body,
     (details, hint) =>

@@ -3,12 +3,12 @@ import {
   decodeValue,
   encodeValue,
   parseExactJson,
-  scheduleJson,
+  toScheduleJson,
   stringifyExactJson,
   ValueDecodeError,
 } from "@holdfast/protocol";
 
-export interface ValueFormat {
+export interface ClientCodec {
   /** Parses a response that may contain values in their stored form. */
   readonly parse: (text: string) => unknown;
   /** `what` names the value in an UnstorableValueError. */
@@ -17,14 +17,14 @@ export interface ValueFormat {
   readonly scheduleJson: (options: { readonly input?: unknown }) => object;
 }
 
-export const DECODED_VALUES: ValueFormat = {
+export const DEFAULT_VALUE_CODEC: ClientCodec = {
   parse: JSON.parse,
   encode: encodeValue,
   decode: decodeValue,
-  scheduleJson,
+  scheduleJson: toScheduleJson,
 };
 
-export const EXACT_VALUES: ValueFormat = {
+export const EXACT_NUMBER_JSON_CODEC: ClientCodec = {
   parse: parseExactJson,
   encode: (value) => new TextEncoder().encode(value === undefined ? "" : stringifyExactJson(value)),
   decode(bytes) {

@@ -8,7 +8,7 @@ import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { after, afterEach, before, describe, test } from "node:test";
 
-import { releaseId, localizeTimes } from "@holdfast/protocol";
+import { toReleaseId, localizeTimes } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { BEHIND_APPROVAL, CUSTOMERS, UNPAID_ORDERS } from "../../server/src/admin/testing/shop-week/week.ts";
@@ -67,7 +67,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>>
       await openPayments(you);
       await you.sees(/^Released /, you.page.getByRole("region", { name: "Timeline" }));
       await you.button("Review a rollback…");
-      await you.sees(`instead of ${releaseId(2)}.`, dialog(you));
+      await you.sees(`instead of ${toReleaseId(2)}.`, dialog(you));
     },
   ],
   "Whose orders are affected?": [
@@ -131,7 +131,7 @@ const QUESTIONS: Record<string, ReadonlyArray<(you: Operator) => Promise<void>>>
       await openPayments(you);
       await you.button("Review a rollback…");
       await you.sees(
-        `New calls to billing go to ${releaseId(1)} (${morning.deployments["billing-1"]}`,
+        `New calls to billing go to ${toReleaseId(1)} (${morning.deployments["billing-1"]}`,
         dialog(you),
       );
       await you.sees(

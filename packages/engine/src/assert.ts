@@ -16,6 +16,6 @@ export function must<T>(value: T | undefined, why: string): T {
   return value;
 }
 
-export function unreachable(value: never, what: string): never {
+export function assertNever(value: never, what: string): never {
   throw new AssertionFailedError(`${what}: ${JSON.stringify(value)}`);
 }

@@ -8,7 +8,7 @@ import type { CancelReason, Result } from "@holdfast/protocol";
  * |-----------------------|-------------------|-----------------------------------------------------------------------
  * | cancel, kill          | an invocation     | cancels or kills the subject, which `source` called
  * | kill-created          | an invocation     | kills the subject if `source` created it
- * | read-journal          | `journalTaskSubject`  | adds `kill-created` tasks for the entries of `source` from index `number`
+ * | read-journal          | `readJournalTaskKey`  | adds `kill-created` tasks for the entries of `source` from index `number`
  * | call, attach, promise | an invocation     | completes its operation `number`, which is waiting for `source`
  * | leave                 | an invocation     | removes the operation `number` of `source` from the subject's waiters
  * | clear-timer           | a timer key       | removes the timer of a sleep
@@ -17,7 +17,7 @@ import type { CancelReason, Result } from "@holdfast/protocol";
  *
  * The `number` of a `cancel` or `probe` task is the completion id of the call. It is 0 for a call without a cancellation rule.
  */
-export const TASK_KINDS = [
+export const DEFERRED_TASK_KINDS = [
   "cancel",
   "kill",
   "kill-created",
@@ -33,14 +33,14 @@ export const TASK_KINDS = [
 
 /** One unit of deferred work. */
 export type Task = {
-  readonly kind: (typeof TASK_KINDS)[number];
+  readonly kind: (typeof DEFERRED_TASK_KINDS)[number];
   readonly subject: string;
   readonly source: string;
   readonly number: number;
 };
 
 /** The data that all tasks of a page share. */
-export type TaskContext = {
+export type TaskPageSharedData = {
   /** The invocation whose cancellation or kill the tasks propagate. */
   readonly stopped?: string | undefined;
   /** The invocation that requested the cancellation. */
@@ -50,13 +50,13 @@ export type TaskContext = {
 };
 
 /** The context of a task that runs without being stored in a page. */
-export type DirectTaskContext = TaskContext & { readonly reason?: CancelReason | undefined };
+export type ImmediateTaskContext = TaskPageSharedData & { readonly reason?: CancelReason | undefined };
 
 /** The maximum number of tasks in a page. Stored logs depend on this value. */
 export const TASKS_PER_PAGE_MAX = 500;
 
 /** A page in a stack of tasks. A timer of the kind `tasks` has the key of the top page. */
-export type TaskPage = TaskContext & {
+export type DeferredTaskPage = TaskPageSharedData & {
   /** The key of the next page, or "" at the bottom of the stack. */
   readonly below: string;
   /** The last task runs first. A task that was withdrawn leaves a gap. */
@@ -96,4 +96,4 @@ export type DeadlockCandidate = {
 /** A queued deadlock search. Only the first one in the queue has a state. */
 export type DeadlockSearchRow = DeadlockCandidate & { search?: WaitSearch };
 
-export type CounterRow = { count: number };
+export type DeferredCountRow = { count: number };

@@ -33,13 +33,13 @@ export type StartAttemptEffect = {
    */
   readonly start: StartMessage;
 };
-export type DeliverEffect = {
+export type DeliverNotificationEffect = {
   readonly kind: "deliver";
   readonly id: string;
   readonly attempt: number;
   readonly entry: JournalEntry;
 };
-export type AckRunEffect = {
+export type AckStepResultEffect = {
   readonly kind: "ack-run";
   readonly id: string;
   readonly attempt: number;
@@ -70,7 +70,7 @@ export type StreamWrittenEffect = {
 };
 
 /** The messages for another partition that have a number below `tail` are durable. */
-export type FlushOutboxEffect = {
+export type FlushPartitionOutboxEffect = {
   readonly kind: "send-messages";
   readonly to: number;
   readonly tail: number;
@@ -79,10 +79,10 @@ export type FlushOutboxEffect = {
 };
 
 export type Effect =
-  | FlushOutboxEffect
+  | FlushPartitionOutboxEffect
   | StartAttemptEffect
-  | DeliverEffect
-  | AckRunEffect
+  | DeliverNotificationEffect
+  | AckStepResultEffect
   | AbortAttemptEffect
   | SetTimerEffect
   | ClearTimerEffect

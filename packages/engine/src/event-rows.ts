@@ -4,24 +4,31 @@
  */
 import type { EventBatchRule } from "@holdfast/protocol";
 
-import type { CancelEventClock, CancelOnKey, CancelEventOrigin } from "./cancel-on-key.ts";
+import type { CancelOnVectorClock, CancelOnFilter, CancelOnEventId } from "./cancel-on-key.ts";
 import type { HandlerTarget } from "./rows.ts";
 
 /** Identifies a topic. `key` is "" if the event has none. */
-export type TopicName = { readonly name: string; readonly key: string; readonly scope?: string | undefined };
+export type EventTopicId = {
+  readonly name: string;
+  readonly key: string;
+  readonly scope?: string | undefined;
+};
 
-export type NewEvent = TopicName & {
+export type EventInput = EventTopicId & {
   /** Events with the same name, scope and ID are duplicates. */
   readonly id?: string | undefined;
   readonly value: Uint8Array;
-  readonly origin?: CancelEventOrigin | undefined;
+  readonly origin?: CancelOnEventId | undefined;
 };
 
 /** The sender of a call or an event. Until it receives a cancellation, successors with its key and scope inherit its cutoffs. */
-export type SenderCancelInfo = CancelOnKey & { readonly scope?: string; readonly hasReceivedCancel: boolean };
+export type CancelOnSender = CancelOnFilter & {
+  readonly scope?: string;
+  readonly hasReceivedCancel: boolean;
+};
 
 /** See `tables/cancel-on-index.ts`. */
-export type CancelLinkRow = {
+export type CancelOnLinkRow = {
   previous: string;
   next: string;
   /** In the head: the invocation that a sweep visits next, and whether a later event needs another pass. */
@@ -36,15 +43,15 @@ export type EventRow = {
   /** The sender's ID, or one that is derived from the position. */
   readonly id: string;
   readonly value: Uint8Array;
-  readonly origin?: CancelEventOrigin;
+  readonly origin?: CancelOnEventId;
 };
 
-export type RetainedEventRow = EventRow & EventStatus;
+export type RetainedEventRow = EventRow & EventRowStatus;
 
-export type EventStatus = {
+export type EventRowStatus = {
   /** The handlers that the event was delivered to, as "service/handler". Only in the coordinator, from the eighth edition on. */
   recipients?: readonly string[];
-  /** Set while the event counts in `LostSubscription.missed`. */
+  /** Set while the event counts in `OrphanedEventName.missed`. */
   isMissed?: true;
   /** A deleted event has no payload and no wait sees it. Until it expires, it still identifies duplicates and cancels. */
   isDeleted?: true;
@@ -54,7 +61,7 @@ export type EventStatus = {
 export type EventPointer = readonly [row: string, position: number];
 
 /** An event name from which a release removed the last subscriber. See `events/lost-subscriptions.ts`. */
-export type LostSubscription = {
+export type OrphanedEventName = {
   readonly name: string;
   /** The former subscribers, as "service/handler". */
   subscribers: readonly string[];
@@ -98,13 +105,13 @@ export type EventWaiterRow = {
 };
 
 /** A recipient as it was resolved when the event was accepted. */
-export type SubscriberStart = {
+export type SubscriberCall = {
   readonly id: string;
   readonly target: HandlerTarget;
   readonly batch?: EventBatchRule;
-  readonly predecessor?: SenderCancelInfo;
+  readonly predecessor?: CancelOnSender;
   /** The clock of the sending handler's partition. */
-  readonly clock?: CancelEventClock;
+  readonly clock?: CancelOnVectorClock;
 };
 
 /** An accepted event whose subscribers have not all been started. */
@@ -112,10 +119,10 @@ export type PendingEventRow = EventRow & {
   readonly name: string;
   readonly key: string;
   /** The remaining subscribers, in reverse order. */
-  readonly starts: SubscriberStart[];
+  readonly starts: SubscriberCall[];
 };
 
-export type BatchedEvent = EventRow & { readonly name: string; readonly key: string };
+export type SubscriberEvent = EventRow & { readonly name: string; readonly key: string };
 
 /** The events that are waiting to start a handler together. */
 export type EventBatchRow = {
@@ -123,7 +130,7 @@ export type EventBatchRow = {
   readonly target: HandlerTarget;
   readonly timer: string;
   bytes: number;
-  events: BatchedEvent[];
+  events: SubscriberEvent[];
 };
 
 /** The counters of all events: one row. */
@@ -144,24 +151,24 @@ export type EventCountersRow = {
   /** The number of unfinished sweeps (see `lifecycle/cancel-on-event.ts`). Absent until an invocation has a cancel key. */
   cancelSweeps?: number;
   /** Absent until there are several partitions and a `cancelOn` event. */
-  cancelClock?: CancelEventClock;
+  cancelClock?: CancelOnVectorClock;
   /** The partitions that have not been sent the current `cancelClock`. */
   clockUnsentTo?: readonly number[];
   /** Maintained by the coordinator. Absent if empty. */
-  lostSubscriptions?: LostSubscription[];
+  lostSubscriptions?: OrphanedEventName[];
 };
 
-type EventFields = { readonly event: Omit<NewEvent, "value">; readonly bytes: Uint8Array };
+type EventFields = { readonly event: Omit<EventInput, "value">; readonly bytes: Uint8Array };
 
 /** Brings a handler's event to the coordinator, with the subscribers that the handler's partition has resolved. */
 export type EmitEventMessage = EventFields & {
   readonly kind: "emit";
-  readonly starts: readonly SubscriberStart[];
+  readonly starts: readonly SubscriberCall[];
 };
 
-export type EventMessage =
+export type EventRelayMessage =
   | EmitEventMessage
   | (EventFields & { readonly kind: "event"; readonly position: number })
   | { readonly kind: "delete-events"; readonly events: readonly EventPointer[] }
-  | { readonly kind: "cancel-clock"; readonly clock: CancelEventClock }
+  | { readonly kind: "cancel-clock"; readonly clock: CancelOnVectorClock }
   | { readonly kind: "event-pressure"; readonly isBusy: boolean };

@@ -6,7 +6,7 @@
 export const HASH_SEED_LOW = 0x9e3779b1;
 export const HASH_SEED_HIGH = 0x85ebca6b;
 
-export function mixHash(hash: number): number {
+export function finalizeHash(hash: number): number {
   let h = hash;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
   h = Math.imul(h ^ (h >>> 13), 0xc2b2ae35);
@@ -15,7 +15,7 @@ export function mixHash(hash: number): number {
 
 /** Combines two 32-bit lanes into a non-negative 53-bit integer, using the MurmurHash3 finalizer. */
 export function finishHash(low: number, high: number): number {
-  return (mixHash(high) & 0x1fffff) * 0x1_0000_0000 + mixHash(low);
+  return (finalizeHash(high) & 0x1fffff) * 0x1_0000_0000 + finalizeHash(low);
 }
 
 /** Returns a 53-bit hash of the bytes. */

@@ -1,22 +1,22 @@
-export { must, unreachable } from "./assert.ts";
-export type { CancelEventCutoff, CancelOnKey } from "./cancel-on-key.ts";
+export { must, assertNever } from "./assert.ts";
+export type { CancelEventStartPosition, CancelOnFilter } from "./cancel-on-key.ts";
 export {
-  checkPartitionLinks,
-  type PartitionLinkEnds,
+  checkLinkInvariants,
+  type PartitionLinkSnapshot,
   readPartitionLinks,
 } from "./check/check-partition-links.ts";
-export { checkTables, type TableCheckReport } from "./check/check-tables.ts";
+export { verifyTables, type TableCheckReport } from "./check/check-tables.ts";
 export { BinaryReader, BinaryWriter, DecodeError } from "./codec/binary.ts";
 export { decodeInvocation } from "./codec/invocation-codec.ts";
 export { journalInReverse, journalChunkKey } from "./codec/journal-codec.ts";
-export { decodePartitionMessage, readSentTime } from "./codec/partition-message-codec.ts";
+export { decodePartitionMessage, readPartitionMessageTime } from "./codec/partition-message-codec.ts";
 export { decodeRecords, encodeRecord, RecordVersionError } from "./codec/record-codec.ts";
 export type {
   ApplyOutcome,
-  DeliverEffect,
+  DeliverNotificationEffect,
   Effect,
   ApplyOutcomeDetail,
-  FlushOutboxEffect,
+  FlushPartitionOutboxEffect,
   StartAttemptEffect,
   StreamWrittenEffect,
 } from "./effect.ts";
@@ -25,31 +25,31 @@ export type {
   EventPointer,
   EventRecipient,
   ExpiredEventRow,
-  LostSubscription,
-  NewEvent,
-  SenderCancelInfo,
+  OrphanedEventName,
+  EventInput,
+  CancelOnSender,
   RetainedEventRow,
-  TopicName,
+  EventTopicId,
 } from "./event-rows.ts";
 export { deriveRandomSeed, hashBytes, hashText } from "./hash.ts";
 export { hashJson, matchesJsonHash } from "./json-hash.ts";
 export {
-  ACTION_KINDS,
+  OPERATOR_RECORD_KINDS,
   ACTION_RECORDS,
   type ActionFieldTypes,
-  type ActionRecord,
-  actionRecordFields,
-  type ActionRecords,
+  type OperatorRecord,
+  operatorRecordFields,
+  type OperatorRecords,
   type BreakDeadlockRecord,
   type DocumentChange,
   type EmitEventRecord,
   isConfigurationRecord,
   type LimitRuleChange,
   type LogRecord,
-  type MoveRecord,
+  type MoveInvocationRecord,
   type PlannedRestart,
   type RecordBody,
-  type ReleaseOptions,
+  type RegistrationReleaseOptions,
   type RestartCarryOver,
   type RestartJournalPart,
   type RestartRecord,
@@ -59,38 +59,38 @@ export {
 export {
   callRoutingKey,
   colocateId,
-  COORDINATOR,
+  COORDINATOR_ID,
   evenLayout,
-  remapKeyToPartition,
+  remapKeyToOwnSlot,
   type PartitionLayout,
   partitionOfId,
   PARTITIONS_MAX,
   type RoutableCall,
-  type Placement,
+  type OwnPartition,
   routeToPartition,
-  toRoutedId,
+  routeNewId,
 } from "./partition-placement.ts";
-export type { PartitionMessage, ReceivedMessage, ReceiveMessagesRecord } from "./partition-rows.ts";
+export type { PartitionMessage, ReceivedPeerMessage, PartitionMessagesRecord } from "./partition-rows.ts";
 export type { CountRunningRecord } from "./permit-rows.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
-export { previewRecord } from "./records/operator-actions.ts";
+export { previewAdminAction } from "./records/operator-actions.ts";
 export { hasReceivedEvent, knownEventRecipients } from "./records/retained-events.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
-export { buildRestartJournal, keepsOnlyInput, replaceCalleeIds } from "./records/restart-journal.ts";
-export { canReopenWait } from "./records/restart-waits.ts";
-export { checkedRestartJournal, checkRestart, isStopPropagating } from "./records/restart.ts";
-export { scheduledRunKey } from "./records/schedules-due.ts";
-export { checkAcceptsOutcomes } from "./records/store-step-outcome.ts";
+export { buildRestartJournal, isRestartFromBeginning, replaceCalleeIds } from "./records/restart-journal.ts";
+export { canRestartReopenWait } from "./records/restart-waits.ts";
+export { checkedRestartJournal, checkRestartAllowed, isCancelSpreading } from "./records/restart.ts";
+export { scheduledTargetKey } from "./records/schedules-due.ts";
+export { checkAcceptsManualOutcomes } from "./records/store-step-outcome.ts";
 export type {
   HandlerOutcomeCounts,
   ReleaseOutcomeCounts,
   ReleaseHistoryRow,
   StoredRelease,
 } from "./release-rows.ts";
-export type { ExpectedState, InheritedState, InheritedWrite } from "./restart-inheritance.ts";
+export type { InheritedStateRead, RestartStateBasis, InheritedWrite } from "./restart-inheritance.ts";
 export {
-  type AwaitingSet,
+  type AwaitedIds,
   type BucketRow,
   type DeploymentRow,
   type HandlerSettings,
@@ -98,75 +98,79 @@ export {
   IN_PROCESS_SCHEME,
   type InheritedCall,
   type Invocation,
-  type InvocationEvent,
+  type CallHistoryEvent,
   type InvocationSource,
   type InvocationStatus,
   type JournalEntry,
   type LimitRule,
   type LimitRuleContent,
   type ObjectRow,
-  type OpenOperation,
+  type OpenCommand,
   type PromiseRow,
   type RestartInheritance,
   type ServiceOverrides,
 } from "./rows.ts";
 export { isWaitingForCallees } from "./rules/calls/callee-wait-state.ts";
-export { needsLock, usesHoldfastSdk, waitTargets } from "./rules/calls/wait-chain-search.ts";
-export { hasWaiter } from "./rules/calls/waiters.ts";
-export type { ApplyObserver } from "./rules/core/apply-context.ts";
+export { needsLock, usesHoldfastSdk, blockerIds } from "./rules/calls/wait-chain-search.ts";
+export { isAwaitedHere } from "./rules/calls/waiters.ts";
+export type { StateMachineObserver } from "./rules/core/apply-context.ts";
 export {
-  cacheDigest,
+  setInputDigest,
   digestInput,
   type InputDigestOptions,
   type InputDigest,
 } from "./rules/core/input-digest.ts";
 export { type PausableWork, ROW_READ_COST, runToCompletion } from "./rules/core/pausable-work.ts";
 export {
-  endedByRequest,
+  wasTerminated,
   hasFailedPermanently,
   hasTimedOut,
   isInputRejection,
 } from "./rules/core/termination-reason.ts";
-export { budgetPerRecord } from "./rules/core/work-budget.ts";
+export { workBudgetPerRecord } from "./rules/core/work-budget.ts";
 export {
-  DEPLOYMENT_BUSY,
+  DEPLOYMENT_BUSY_CODE,
   DEPLOYMENT_UNAVAILABLE,
   deploymentThrottle,
   SESSION_CLOSED,
 } from "./rules/deployments/circuit-breaker.ts";
-export { checkCanContinueOn, findDeploymentByUrl } from "./rules/deployments/deployments.ts";
+export { checkCanRunOnDeployment, findDeploymentByUrl } from "./rules/deployments/deployments.ts";
 export {
   deployedRelease,
   hasSameServices,
   releaseHistory,
-  reportsOtherRelease,
+  isReportedReleaseDifferent,
 } from "./rules/deployments/releases.ts";
-export { rejectUnseededRestart, usesRestateSdk } from "./rules/deployments/restate-compatibility.ts";
-export { addSchemaInfo } from "./rules/deployments/schema-stamp.ts";
-export { addAttemptProgress, replayCheckStartMessage } from "./rules/dispatch/attempt-start.ts";
+export { rejectOldRestateRestart, usesRestateSdk } from "./rules/deployments/restate-compatibility.ts";
+export { addSchemaToStartMessage } from "./rules/deployments/schema-stamp.ts";
+export { addProgressToStartMessage, replayCheckStartMessage } from "./rules/dispatch/attempt-start.ts";
 export { countCapacityWaiters, isInBacklog, nextRetryTime } from "./rules/dispatch/backlog.ts";
 export { callGroupKey } from "./rules/dispatch/call-groups.ts";
-export { groupedRoutingKey } from "./rules/dispatch/call-partitioning.ts";
+export { callGroupRoutingKey } from "./rules/dispatch/call-partitioning.ts";
 export { pendingPermitRecounts } from "./rules/dispatch/permit-reports.ts";
-export { neverReachedHandler, START_REJECTED } from "./rules/dispatch/undelivered-attempts.ts";
+export { neverReachedHandler, INCOMPATIBLE_UNSENT_CODE } from "./rules/dispatch/undelivered-attempts.ts";
 export { eventOffsetAfter } from "./rules/events/event-topics.ts";
 export { hasDeferredCancel, isCancelSignal } from "./rules/journal/cancel-signal.ts";
-export { latestWorkflowRun, NEXT_RUN_PROMISE, nextRunReservation } from "./rules/journal/durable-promises.ts";
-export { type EventWaitFields, retainedEvent } from "./rules/journal/event-waits.ts";
+export {
+  latestWorkflowRun,
+  NEXT_RUN_ID_PROMISE,
+  runReservationId,
+} from "./rules/journal/durable-promises.ts";
+export { type EventWaiterFields, findRetainedEvent } from "./rules/journal/event-waits.ts";
 export { isNamedUndoStep, isUndoing, pendingStepNames } from "./rules/journal/journal-limits.ts";
 export { rejectIfRepliesPending } from "./rules/journal/late-replies.ts";
-export { parseStepFailures } from "./rules/journal/journal.ts";
+export { failureCountFromCause } from "./rules/journal/journal.ts";
 export { hasWorkflowStarted, promiseExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
-export { deadlockFailure, occupiesAwaitedSlot, type WaitSearchBudget } from "./rules/lifecycle/deadlock.ts";
+export { deadlockFailure, isSlotDeadlocked, type WaitSearchBudget } from "./rules/lifecycle/deadlock.ts";
 export {
   failureGroupId,
   mayHaveFailed,
-  newestFailure,
-  observedFailure,
+  lastAttemptFailure,
+  findCurrentFailure,
 } from "./rules/lifecycle/failure-cause.ts";
 export { failureHandlerId, isUnsupportedFailureHandler } from "./rules/lifecycle/failure-handlers.ts";
-export { eventInput } from "./rules/lifecycle/start-subscribers.ts";
+export { encodeSubscriberInput } from "./rules/lifecycle/start-subscribers.ts";
 export { isCallKeyReusable } from "./rules/lifecycle/submit.ts";
 export {
   findPauseRules,
@@ -178,17 +182,17 @@ export {
   bucketName,
   bucketOfRule,
   findBucketRule,
-  NO_SCOPE,
-  toScopeBucket,
+  UNSCOPED_BUCKET,
+  handlerToScopeBucket,
 } from "./rules/limits/limit-rules.ts";
 export { estimateQueueWait, type QueueWaitEstimate } from "./rules/limits/queue-wait-estimate.ts";
-export { isUnconfirmedCall } from "./rules/partitions/remote-tasks.ts";
+export { isUnackedRemoteCall } from "./rules/partitions/remote-tasks.ts";
 export { diffStateKeys, digestStateKeys, digestStateValue } from "./rules/restarts/state-validation.ts";
 export { isFailureReplaceable } from "./rules/restarts/failure-retention.ts";
 export {
-  callFingerprint,
-  findSuccessorId,
-  inFlightRestart,
+  restartCallIdentity,
+  findSuccessorRestartId,
+  currentRestartOrSelf,
   inheritedStepKeys,
   isAbortedRestart,
   latestRestartId,
@@ -196,29 +200,34 @@ export {
   stableCallFingerprint,
 } from "./rules/restarts/restart-identity.ts";
 export {
-  scheduleRunPeriods,
-  isOccurrenceCovered,
-  queuedRunPeriods,
+  coveredSchedulePeriods,
+  hasOccurrenceRun,
+  queuedOccurrencePeriods,
 } from "./rules/schedules/covered-occurrences.ts";
-export { scheduleProfile } from "./rules/schedules/schedule-profile.ts";
+export { buildScheduleRunProfile } from "./rules/schedules/schedule-profile.ts";
 export { newScheduleRow, scheduleSettings } from "./rules/schedules/schedules.ts";
-export { remoteOwnerOfStream, writtenStream } from "./rules/streams/remote-streams.ts";
-export { objectLists, readListItems, replayBytes, withListItems } from "./rules/streams/state-lists.ts";
+export { remoteOwnerOfStream, findStreamRef } from "./rules/streams/remote-streams.ts";
+export {
+  objectLists,
+  readListItems,
+  replayLoadBytes,
+  withListReadItems,
+} from "./rules/streams/state-lists.ts";
 export { isStreamEvictable, isStreamTrimOverdue, streamOutcome } from "./rules/streams/streams.ts";
 export type {
   ScheduleRunPeriod,
   DueOccurrence,
-  NotRunReason,
+  RunSkipReason,
   PlannedOccurrence,
   ScheduleChange,
   ScheduleHistoryRow,
-  ScheduleProfile,
+  BackfillProfile,
   ScheduleRow,
-  ScheduleTick,
+  DueOccurrences,
   ScheduleTiming,
 } from "./schedule-rows.ts";
-export { pageEntries } from "./stream-list-page.ts";
-export type { ListRow, SequenceEntry, StreamRow, WrittenStream } from "./stream-list-rows.ts";
+export { sequencePageEntries } from "./stream-list-page.ts";
+export type { ListRow, StreamPageEntry, StreamRow, WrittenStreamRef } from "./stream-list-rows.ts";
 export {
   type ApplySettings,
   defaultApplySettings,
@@ -226,35 +235,35 @@ export {
   LIMIT_RULES_MAX,
   RETENTION_NAMES,
   SCHEDULE_HISTORY_MAX,
-  SCHEDULE_RUNS_MAX,
+  SCHEDULE_ACTIVE_MAX,
 } from "./settings.ts";
 export { type ApplyResult, StateMachine } from "./state-machine.ts";
 export {
   EVENT_POSITIONS_PER_MS,
-  eventKey,
+  eventRowKey,
   EXPIRED_EVENT_PREFIX,
   splitTopicKey,
   topicKey,
 } from "./tables/event-tables.ts";
-export { invocationColumns } from "./tables/invocation-table.ts";
-export type { InvocationColumns } from "./tables/packed-writes.ts";
-export { aliasKey } from "./tables/partition-tables.ts";
-export { firstOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
+export { toIndexedColumns } from "./tables/invocation-table.ts";
+export type { InvocationSearchRow } from "./tables/packed-writes.ts";
+export { idAliasKey } from "./tables/partition-tables.ts";
+export { oldestOffset, splitStreamKey, streamKey } from "./tables/stream-list-tables.ts";
 export { indexSubscribers } from "./tables/configuration-indexes.ts";
-export { type RowSource, scanInPages } from "./tables/table.ts";
+export { type StoreReader, scanInPages } from "./tables/table.ts";
 export {
-  documentKey,
-  HANDLERS_BUCKET,
+  documentRowKey,
+  SERVICE_RULE_ROOT,
   inboxKey,
-  type JournalPart,
-  objectKey,
-  type ObjectName,
-  ROOT_BUCKET,
-  type ServiceRow,
-  splitObjectKey,
+  type JournalEntrySlice,
+  objectRowKey,
+  type ObjectRef,
+  SCOPES_BUCKET,
+  type ServiceEntry,
+  splitObjectRowKey,
   Tables,
-  timerDue,
-  toObjectKey,
+  timerDueAt,
+  toObjectRowKey,
 } from "./tables/tables.ts";
 export { currentWaitReason, deriveWaitReason } from "./tables/wait-reason.ts";
-export { getTag, hasTags, splitTag, type Tags, type TagValues } from "@holdfast/protocol";
+export { getTag, hasTags, splitTag, type Tags, type TagValueDistribution } from "@holdfast/protocol";

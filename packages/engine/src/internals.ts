@@ -3,16 +3,16 @@ export { decodeInvocation, encodeInvocation } from "./codec/invocation-codec.ts"
 export { decodeJournalChunk, encodeJournalChunk } from "./codec/journal-codec.ts";
 export {
   decodeDeployment,
-  decodeInbox,
-  decodeMeta,
+  decodeInboxRow,
+  decodePartitionMetaRow,
   decodeObjectRow,
   decodeTimer,
   encodeDeployment,
-  encodeInbox,
-  encodeMeta,
+  encodeInboxRow,
+  encodePartitionMetaRow,
   encodeObjectRow,
   encodeTimer,
 } from "./codec/row-codec.ts";
 export type { Invocation, JournalEntry, ObjectRow } from "./rows.ts";
-export { REPLY_BYTES_MAX } from "./settings.ts";
+export { RECEIVE_REPLY_BUDGET_BYTES } from "./settings.ts";
 export { sendToPartition } from "./rules/partitions/partition-outbox.ts";

@@ -3,9 +3,9 @@
  * serialize the same JSON differently, so whitespace, key order, escapes and number notation are ignored. Numbers are never
  * converted to doubles, so every digit is significant. The hashes are stored, so they must never change.
  */
-import { toLegacyEncoding } from "@holdfast/protocol";
+import { toUntypedValueBytes } from "@holdfast/protocol";
 
-import { finishHash, hashBytes, mixHash, HASH_SEED_HIGH, HASH_SEED_LOW } from "./hash.ts";
+import { finishHash, hashBytes, finalizeHash, HASH_SEED_HIGH, HASH_SEED_LOW } from "./hash.ts";
 
 /** The maximum nesting depth. Input that is nested more deeply is hashed as bytes, so that the stack cannot overflow. */
 const DEPTH_MAX = 256;
@@ -37,7 +37,9 @@ export function hashJson(bytes: Uint8Array): number {
  */
 export function matchesJsonHash(hash: number, value: Uint8Array, accepted?: readonly number[]): boolean {
   if (accepted !== undefined) return accepted.includes(hash);
-  return hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(toLegacyEncoding(value));
+  return (
+    hash === hashJson(value) || hash === hashBytes(value) || hash === hashBytes(toUntypedValueBytes(value))
+  );
 }
 
 /** Hashes the input in a single pass. There is one method per JSON type. Each returns the hash of the value, or `NOT_JSON`. */
@@ -237,7 +239,7 @@ function upperBits(hash: number): number {
 
 /** Combines two hashes. The result depends on their order. */
 function hashPair(first: number, second: number): number {
-  const low = mixHash(first ^ HASH_SEED_LOW) + (second | 0);
-  const high = mixHash(upperBits(first) ^ HASH_SEED_HIGH) + upperBits(second);
-  return finishHash(low ^ mixHash(high), high + mixHash(low));
+  const low = finalizeHash(first ^ HASH_SEED_LOW) + (second | 0);
+  const high = finalizeHash(upperBits(first) ^ HASH_SEED_HIGH) + upperBits(second);
+  return finishHash(low ^ finalizeHash(high), high + finalizeHash(low));
 }

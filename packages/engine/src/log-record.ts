@@ -7,17 +7,17 @@ import type {
   Failure,
   InvocationAction,
   ManualStepOutcome,
-  Message,
+  ProtocolMessage,
   RestartChoices,
   Result,
 } from "@holdfast/protocol";
 
 import type { DeadlockCandidate } from "./deferred-task-rows.ts";
-import type { EventPointer, NewEvent, EventRecipient } from "./event-rows.ts";
-import type { ReceiveMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
+import type { EventPointer, EventInput, EventRecipient } from "./event-rows.ts";
+import type { PartitionMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
 import type { CountRunningRecord } from "./permit-rows.ts";
 import type {
-  CallExtras,
+  OptionalCallFields,
   LimitRuleContent,
   RestartInheritance,
   JournalEntry,
@@ -25,7 +25,7 @@ import type {
   ServiceOverrides,
   HandlerTarget,
 } from "./rows.ts";
-import type { ScheduleChange, ScheduleTick } from "./schedule-rows.ts";
+import type { ScheduleChange, DueOccurrences } from "./schedule-rows.ts";
 import type { ApplySettings } from "./settings.ts";
 
 /**
@@ -35,7 +35,7 @@ import type { ApplySettings } from "./settings.ts";
 export type SessionMessage = {
   readonly type: number;
   readonly body: Uint8Array;
-  message: Message | undefined;
+  message: ProtocolMessage | undefined;
 };
 
 export type EngineStartedRecord = {
@@ -62,7 +62,7 @@ export type InvokeRecord = {
   readonly startAt: number;
   readonly source: InvocationSource;
   /** Absent, rather than empty, if the call has no extras. */
-  readonly extras?: CallExtras & {
+  readonly extras?: OptionalCallFields & {
     /** Required if the ID belongs to another partition: the key of the document that receives the outcome. */
     readonly replyTo?: string;
     /** The key of a document that must still exist when the outcome arrives. Otherwise, the outcome is discarded. */
@@ -180,19 +180,19 @@ type Typed<Fields extends ActionLayout["fields"]> = {
   readonly [Name in keyof Fields]: ActionFieldTypes[Fields[Name]];
 };
 
-export type ActionRecords = {
+export type OperatorRecords = {
   readonly [Kind in keyof typeof ACTION_RECORDS]: { readonly kind: Kind; readonly id: string } & Typed<
     (typeof ACTION_RECORDS)[Kind]["fields"]
   > &
     (Kind extends "restart" ? RestartExtras : unknown);
 };
-export type ActionRecord = ActionRecords[keyof ActionRecords];
+export type OperatorRecord = OperatorRecords[keyof OperatorRecords];
 
-export const ACTION_KINDS = Object.keys(ACTION_RECORDS) as ReadonlyArray<ActionRecord["kind"]>;
+export const OPERATOR_RECORD_KINDS = Object.keys(ACTION_RECORDS) as ReadonlyArray<OperatorRecord["kind"]>;
 
 /** Returns the fields of an action record, in storage order. */
-export function actionRecordFields(
-  record: ActionRecord,
+export function operatorRecordFields(
+  record: OperatorRecord,
 ): ReadonlyArray<{ readonly type: keyof ActionFieldTypes; readonly name: string; readonly value: unknown }> {
   const values: Readonly<Record<string, unknown>> = record;
   const { fields }: ActionLayout = ACTION_RECORDS[record.kind];
@@ -200,17 +200,17 @@ export function actionRecordFields(
 }
 
 /** Builds an action record by calling `valueOf` for each field, in storage order. */
-export function actionRecord(
-  kind: ActionRecord["kind"],
+export function buildOperatorRecord(
+  kind: OperatorRecord["kind"],
   id: string,
   valueOf: { readonly [Type in keyof ActionFieldTypes]: () => ActionFieldTypes[Type] },
-): ActionRecord {
+): OperatorRecord {
   const { fields }: ActionLayout = ACTION_RECORDS[kind];
   const values = Object.entries(fields).map(([name, type]) => [name, valueOf[type]()] as const);
-  return { kind, id, ...Object.fromEntries(values) } as ActionRecord;
+  return { kind, id, ...Object.fromEntries(values) } as OperatorRecord;
 }
 
-export type RestartRecord = ActionRecords["restart"];
+export type RestartRecord = OperatorRecords["restart"];
 
 /** The fields that later formats added to a restart record. */
 type RestartExtras = {
@@ -319,10 +319,10 @@ export type RegisterDeploymentRecord = {
   /** Allow handlers to be removed and a service to change its kind. */
   readonly breaking: boolean;
   readonly dryRun: boolean;
-  readonly release?: ReleaseOptions;
+  readonly release?: RegistrationReleaseOptions;
 };
 /** The release options of a registration. Stored as one JSON object. */
-export type ReleaseOptions = {
+export type RegistrationReleaseOptions = {
   readonly label?: string;
   /** See `StoredRelease`. */
   readonly checksCalls?: true;
@@ -407,7 +407,7 @@ export type PatchStateRecord = {
  * Pins an invocation to a deployment, provided that neither the journal nor the deployment's code has changed since the
  * replay check.
  */
-export type MoveRecord = {
+export type MoveInvocationRecord = {
   readonly kind: "move";
   readonly id: string;
   readonly deployment: string;
@@ -428,12 +428,15 @@ export type ChangeScheduleRecord = {
 };
 
 /** Fires the timers of the schedules that are due. */
-export type SchedulesDueRecord = { readonly kind: "schedules-due"; readonly ticks: readonly ScheduleTick[] };
+export type SchedulesDueRecord = {
+  readonly kind: "schedules-due";
+  readonly ticks: readonly DueOccurrences[];
+};
 
 /** An event from outside the handlers, with the handlers that subscribed to it when it was proposed. */
 export type EmitEventRecord = {
   readonly kind: "emit-event";
-  readonly event: NewEvent;
+  readonly event: EventInput;
   readonly recipients: readonly EventRecipient[];
 };
 
@@ -454,7 +457,7 @@ export type BreakDeadlockRecord = {
 };
 
 /** Removes the markers of expired events in this partition, unless a later event has replaced them. */
-export type DropExpiryMarkersRecord = {
+export type DropEventMarkersRecord = {
   readonly kind: "forget-events";
   readonly events: readonly EventPointer[];
 };
@@ -489,7 +492,7 @@ export function isConfigurationRecord(body: RecordBody): body is ConfigurationRe
   return Object.hasOwn(CONFIGURATION_KINDS, body.kind);
 }
 
-export type RecordBody = ActionRecord | OtherRecord;
+export type RecordBody = OperatorRecord | OtherRecord;
 
 type OtherRecord =
   | EngineStartedRecord
@@ -503,16 +506,16 @@ type OtherRecord =
   | TrimStreamsRecord
   | ConfigurationRecord
   | PatchStateRecord
-  | ReceiveMessagesRecord
+  | PartitionMessagesRecord
   | SetPlacementRecord
   | CountRunningRecord
-  | MoveRecord
+  | MoveInvocationRecord
   | ChangeScheduleRecord
   | SchedulesDueRecord
   | RestartSliceRecord
   | EmitEventRecord
   | DeleteEventsRecord
-  | DropExpiryMarkersRecord
+  | DropEventMarkersRecord
   | BreakDeadlockRecord
   | RedeliverEventRecord
   | StoreDocumentsRecord;

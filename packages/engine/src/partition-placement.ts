@@ -14,7 +14,7 @@ export const PARTITION_SLOTS = 1_024;
 /** Each partition has its own log, and released SDKs track at most 100 logs. */
 export const PARTITIONS_MAX = 64;
 /** The partition that makes the decisions that concern all partitions. */
-export const COORDINATOR = 0;
+export const COORDINATOR_ID = 0;
 
 /** How an installation divides its work. All of its partitions have the same layout. */
 export type PartitionLayout = {
@@ -28,7 +28,7 @@ export type PartitionLayout = {
 };
 
 /** A layout, and the number of one partition in it. */
-export type Placement = PartitionLayout & { readonly partition: number };
+export type OwnPartition = PartitionLayout & { readonly partition: number };
 
 export type RoutableCall = {
   readonly service: string;
@@ -67,7 +67,7 @@ export function partitionOfId(layout: PartitionLayout, id: string): number | und
 }
 
 /** Changes the slot of a partition key to the next one that belongs to this partition. */
-export function remapKeyToPartition(placement: Placement, key: Uint8Array): Uint8Array {
+export function remapKeyToOwnSlot(placement: OwnPartition, key: Uint8Array): Uint8Array {
   let slot = keySlot(key);
   while (placement.slots[slot] !== placement.partition) slot = (slot + 1) % PARTITION_SLOTS;
   key[0] = slot >> 2;
@@ -76,11 +76,11 @@ export function remapKeyToPartition(placement: Placement, key: Uint8Array): Uint
 }
 
 /** Moves a new ID to its place. Without a place, spreads the IDs over the partitions. */
-export function toRoutedId(layout: PartitionLayout, id: string, routingKey: string | undefined): string {
+export function routeNewId(layout: PartitionLayout, id: string, routingKey: string | undefined): string {
   const raw = parseInvocationId(id);
   if (raw === undefined) return id;
   if (routingKey === undefined)
-    remapKeyToPartition({ ...layout, partition: routeToPartition(layout, id) }, raw);
+    remapKeyToOwnSlot({ ...layout, partition: routeToPartition(layout, id) }, raw);
   else raw.set(hashPartitionKey(routingKey));
   return formatInvocationId(raw);
 }
@@ -91,12 +91,12 @@ export function colocateId(layout: PartitionLayout | undefined, id: string, othe
   raw?.set(parseInvocationId(other)?.subarray(0, PARTITION_KEY_BYTES) ?? []);
   const partition = layout && partitionOfId(layout, other);
   // This changes the key only if the other ID is an exception.
-  if (raw && layout && partition !== undefined) remapKeyToPartition({ ...layout, partition }, raw);
+  if (raw && layout && partition !== undefined) remapKeyToOwnSlot({ ...layout, partition }, raw);
   return raw === undefined ? id : formatInvocationId(raw);
 }
 
 function partitionOfKey({ slots }: PartitionLayout, key: Uint8Array): number {
-  return slots[keySlot(key)] ?? COORDINATOR;
+  return slots[keySlot(key)] ?? COORDINATOR_ID;
 }
 
 function keySlot(key: Uint8Array): number {

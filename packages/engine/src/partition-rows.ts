@@ -2,15 +2,15 @@
 import type { CancelReason, Result } from "@holdfast/protocol";
 
 import type { Task } from "./deferred-task-rows.ts";
-import type { EventMessage } from "./event-rows.ts";
-import type { Placement } from "./partition-placement.ts";
+import type { EventRelayMessage } from "./event-rows.ts";
+import type { OwnPartition } from "./partition-placement.ts";
 import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
 import type { ScheduleRunReport } from "./schedule-rows.ts";
-import type { RemoteStreamMessage } from "./stream-list-rows.ts";
+import type { PartitionStreamMessage } from "./stream-list-rows.ts";
 
-export type PlacementRow = {
-  readonly placement: Placement;
+export type PartitionPlacementRow = {
+  readonly placement: OwnPartition;
   /** The number of configuration changes that this partition has applied. */
   configVersion: number;
   /** The time of the last rule change that may have moved a handler's calls into or out of a group. */
@@ -30,7 +30,7 @@ export type PartitionLinkRow = {
 };
 
 /** The handler command that a `reply` completes. */
-export type RemoteRequester = {
+export type RemoteReplyTarget = {
   /** `join` is a call that a restart has kept. Its callee already exists. */
   readonly kind: "call" | "send" | "join" | "attach" | "output" | "reschedule";
   readonly id: string;
@@ -43,10 +43,10 @@ export type RemoteRequester = {
 };
 
 /** Submits a call or a send. The sender has validated it, so the receiver never rejects it. */
-export type InvokeMessage = {
+export type RemoteInvoke = {
   readonly kind: "invoke";
   /** Absent if the sender is not a handler. Such a message gets no `reply`. See `forwardSubmission`. */
-  readonly requester?: RemoteRequester | undefined;
+  readonly requester?: RemoteReplyTarget | undefined;
   readonly id: string;
   readonly target: HandlerTarget;
   /** The encoded Input command. */
@@ -73,7 +73,7 @@ export type InvokeMessage = {
 };
 
 /** The messages about invocations that a schedule, a subscription or the database outbox starts in another partition. */
-export type RemoteStartMessage =
+export type PartitionRemoteStartMessage =
   | {
       readonly kind: "start-outcome";
       readonly key: string;
@@ -91,7 +91,7 @@ export type RemoteStartMessage =
 /** Attaches to an invocation, reads its output or reschedules it, depending on the kind of the requester. */
 export type RemoteLookupMessage = {
   readonly kind: "lookup";
-  readonly requester: RemoteRequester;
+  readonly requester: RemoteReplyTarget;
   readonly id: string;
   /** If set, the message refers to the latest run of this workflow. */
   readonly workflow?: Pick<HandlerTarget, "service" | "key" | "scope"> | undefined;
@@ -99,9 +99,9 @@ export type RemoteLookupMessage = {
 };
 
 /** Responds to `invoke` or `lookup`. A call or an attach without a result has become a waiter of the invocation. */
-export type ReplyMessage = {
+export type PartitionReplyMessage = {
   readonly kind: "reply";
-  readonly requester: RemoteRequester;
+  readonly requester: RemoteReplyTarget;
   readonly id: string;
   /** The ID that the sender chose for the callee, if it differs from `id`. */
   readonly alias?: string | undefined;
@@ -109,7 +109,7 @@ export type ReplyMessage = {
 };
 
 /** Runs a task whose subject belongs to the receiver: a result, a cancellation, a kill, or the removal of a waiter. */
-export type RemoteTaskMessage = {
+export type PartitionTaskMessage = {
   readonly kind: "task";
   readonly task: Task;
   readonly by?: string | undefined;
@@ -126,7 +126,7 @@ export type DeadlockProbeMessage = {
   readonly visited: readonly string[];
 };
 
-export type SignalMessage = {
+export type RemoteSignal = {
   readonly kind: "signal";
   readonly id: string;
   readonly index?: number | undefined;
@@ -138,7 +138,7 @@ export type SignalMessage = {
 };
 
 /** A configuration change that the coordinator has accepted. */
-export type ConfigureMessage = {
+export type PartitionConfigMessage = {
   readonly kind: "configure";
   /** The encoded record. */
   readonly bytes: Uint8Array;
@@ -146,21 +146,21 @@ export type ConfigureMessage = {
 
 /** The fields `bytes` and `result` are stored in binary form. All other fields are stored as JSON, under these names. */
 export type PartitionMessage =
-  | EventMessage
-  | RemoteStreamMessage
-  | InvokeMessage
-  | RemoteStartMessage
+  | EventRelayMessage
+  | PartitionStreamMessage
+  | RemoteInvoke
+  | PartitionRemoteStartMessage
   | RemoteLookupMessage
-  | ReplyMessage
+  | PartitionReplyMessage
   | PermitReportMessage
   | PermitGrantMessage
-  | RemoteTaskMessage
+  | PartitionTaskMessage
   | DeadlockProbeMessage
-  | SignalMessage
-  | ConfigureMessage;
+  | RemoteSignal
+  | PartitionConfigMessage;
 
 /** A message as it appears in a record. `decoded` caches the contents of `bytes`. */
-export type ReceivedMessage = {
+export type ReceivedPeerMessage = {
   readonly bytes: Uint8Array;
   readonly decoded?: PartitionMessage | undefined;
   /** The ID that replaces the sender's choice, because it is reserved for the workflow's next run. An event has a list. */
@@ -168,15 +168,15 @@ export type ReceivedMessage = {
 };
 
 /** Applies messages from another partition, and removes the messages that it has acknowledged. */
-export type ReceiveMessagesRecord = {
+export type PartitionMessagesRecord = {
   readonly kind: "receive";
   readonly from: number;
   /** The number of the first message. The others follow without a gap. */
   readonly first: number;
-  readonly messages: readonly ReceivedMessage[];
+  readonly messages: readonly ReceivedPeerMessage[];
   /** The other partition has durably applied this partition's messages up to this number. */
   readonly acknowledged: number;
 };
 
 /** Makes an empty engine one partition of several. */
-export type SetPlacementRecord = { readonly kind: "set-placement"; readonly placement: Placement };
+export type SetPlacementRecord = { readonly kind: "set-placement"; readonly placement: OwnPartition };

@@ -7,30 +7,30 @@ import type { RateDebt } from "./rows.ts";
  * - "contended": another one is, so each released slot must be returned.
  * - "exceeded": more may be in use than a changed rule allows, so invocations in the backlog must queue again.
  */
-export type PermitMode = "free" | "contended" | "exceeded";
+export type LimitContentionLevel = "free" | "contended" | "exceeded";
 
 /** A partition's use of one handler's bucket. */
-export type PermitUse = {
+export type PermitUsage = {
   /** The slots that are held, including those of unused permits. */
   slots: number;
   /** The starts that can still happen without a new permit. */
   starts: number;
   /** The number of queued invocations that have no permit. */
   wanted: number;
-  mode: PermitMode;
+  mode: LimitContentionLevel;
 };
 
 export type BucketPermits = {
   unused: number;
   /** The starts that count toward a rate, and have not been reported. */
   started: number;
-  mode: PermitMode;
+  mode: LimitContentionLevel;
   /** The last reported use, as JSON. */
   reported: string;
 };
 
 /** A partition's permits for one service. */
-export type PermitsRow = {
+export type PartitionPermitsRow = {
   /** Identifies the service's rules. */
   readonly rules: string;
   /** The version of all rules when the service's rules changed. Permits and reports are valid for only one version. */
@@ -44,7 +44,7 @@ export type PermitsRow = {
 };
 
 /** An upper bound on what one partition uses in one handler's bucket. */
-export type PermitAccount = PermitUse & {
+export type PermitAccount = PermitUsage & {
   readonly partition: number;
   readonly bucket: string;
   /** The permits that are included in this account, and have not been sent. */
@@ -70,13 +70,13 @@ export type PermitReportMessage = {
   readonly version: number;
   /** True for the first report after a grant. An earlier report does not include the granted permits. */
   readonly isResponse: boolean;
-  readonly buckets: Readonly<Record<string, PermitUse & { readonly started: number }>>;
+  readonly buckets: Readonly<Record<string, PermitUsage & { readonly started: number }>>;
 };
 
 export type PermitGrantMessage = {
   readonly kind: "permit-grant";
   readonly service: string;
-  readonly buckets: Record<string, { readonly permits: number; readonly mode: PermitMode }>;
+  readonly buckets: Record<string, { readonly permits: number; readonly mode: LimitContentionLevel }>;
 };
 
 /** Counts a partition's running attempts toward the changed rules of a service. Only the server can list them. */

@@ -1,6 +1,6 @@
 /** The release history of a service: one row, stored as JSON. Field names are part of the store format. */
 
-import type { ReleaseCause } from "@holdfast/protocol";
+import type { ReleaseSwitchCause } from "@holdfast/protocol";
 
 /** Outcomes of invocations on one release. Cancelled and killed invocations are not counted. */
 export type ReleaseOutcomeCounts = {
@@ -22,7 +22,7 @@ export type HandlerOutcomeCounts = ReleaseOutcomeCounts & {
    */
   suspended: number;
   /**
-   * A snapshot of the counts, updated at each of the first `RELEASE_SAMPLE_SUCCESSES` successes and then frozen. A later outage
+   * A snapshot of the counts, updated at each of the first `RELEASE_BASELINE_SUCCESSES` successes and then frozen. A later outage
    * does not change it.
    */
   opening: ReleaseOutcomeCounts;
@@ -54,14 +54,14 @@ export type StoredRelease = {
 };
 
 /** Records that new calls were routed to release number `release`, starting at `at`. */
-export type StoredReleaseChange = {
+export type StoredReleaseSwitch = {
   readonly at: number;
   readonly release: number;
-  readonly cause: ReleaseCause;
+  readonly cause: ReleaseSwitchCause;
 };
 
 /**
  * The release history of a service. Both lists are sorted oldest first. The last change refers to the current release, which
  * is always in `releases`.
  */
-export type ReleaseHistoryRow = { releases: StoredRelease[]; changes: StoredReleaseChange[] };
+export type ReleaseHistoryRow = { releases: StoredRelease[]; changes: StoredReleaseSwitch[] };

@@ -11,7 +11,7 @@ export type RestartInheritance = {
   readonly takesSignals?: true;
   /** Unlike `calls`, these remain after the handler has reached them. */
   readonly kept?: readonly InheritedCommand[];
-  readonly state?: InheritedState;
+  readonly state?: RestartStateBasis;
 };
 
 /** A call or send of the earlier invocation. */
@@ -34,8 +34,8 @@ export type InheritedCall = {
 };
 
 /** The state that the kept work was based on. See `restarts/state-validation.ts`. */
-export type InheritedState = {
-  readonly expected: readonly ExpectedState[];
+export type RestartStateBasis = {
+  readonly expected: readonly InheritedStateRead[];
   /** True if the invocation continues although the state has changed. */
   readonly rereads: boolean;
   /** Set at the lock: the names of the entries that differ. */
@@ -55,7 +55,7 @@ export type InheritedWrite = InheritedCommand & {
   readonly isUncertain?: true;
 };
 
-export type ExpectedState =
+export type InheritedStateRead =
   /** `isUnread` marks an entry that was only written. Its change skips those writes, but does not outdate the invocation. */
   | { readonly kind: "value"; readonly name: string; readonly digest: string; readonly isUnread?: true }
   /** The ID 0 matches every list. A list that does not exist has the length 0. */

@@ -3,31 +3,31 @@
  * milliseconds since the Unix epoch, set by the proposer of the record.
  */
 import type {
-  AwaitingSet,
+  AwaitedIds,
   CancelReason,
   EndpointManifest,
   Failure,
   HandlerKind,
-  HandlerDurations,
-  HandlerFlags,
+  HandlerDurationOptions,
+  HandlerBooleanOptions,
   HandlerOptions,
   InvocationStatus,
   ManualStepOutcome,
   Queueing,
-  Rate,
+  RateLimit,
   Result,
   RuleLimits,
   RetryPolicy,
-  TagPath,
+  TagJsonPath,
   Tags,
   HandlerManifest,
 } from "@holdfast/protocol";
 
-import type { CancelOnKey } from "./cancel-on-key.ts";
+import type { CancelOnFilter } from "./cancel-on-key.ts";
 import type { BacklogPosition } from "./dispatch-backlog-rows.ts";
 import type { RestartInheritance, InheritedCall } from "./restart-inheritance.ts";
 import type { RetentionName } from "./settings.ts";
-import type { WrittenStream } from "./stream-list-rows.ts";
+import type { WrittenStreamRef } from "./stream-list-rows.ts";
 
 export type { RestartInheritance, InheritedCall };
 
@@ -61,10 +61,10 @@ export type JournalEntry = {
 };
 
 /** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
-export type CallOwnership = "owned" | "cleanup" | "cancelled";
+export type CallOwnershipMode = "owned" | "cleanup" | "cancelled";
 
 /** The wait of a failed invocation for its callees. See `lifecycle/callee-wait.ts`. */
-export type CalleeWait = {
+export type WaitForCalleesState = {
   readonly since: number;
   /** The number of open calls, or 0 once the wait is over. */
   readonly calls: number;
@@ -77,11 +77,11 @@ export type CalleeWait = {
 };
 
 /** A command that is waiting for its completion, keyed by completion id. Removed when the completion is appended. */
-export type OpenOperation = {
+export type OpenCommand = {
   /** A `remote` operation is waiting for a reply from another partition. */
   readonly kind: "run" | "sleep" | "call" | "promise" | "attach" | "event" | "remote" | "end-calls";
   /** Absent for a call without a cancellation rule, and for other operations. */
-  readonly mode?: CallOwnership;
+  readonly mode?: CallOwnershipMode;
   /** Name of the step or promise, id of the called or attached invocation, or key of the event's topic. */
   readonly detail: string;
   readonly since: number;
@@ -121,7 +121,7 @@ export type InvocationSource = {
 };
 
 /** An event of an invocation that is not in its journal. */
-export type InvocationEvent = {
+export type CallHistoryEvent = {
   readonly kind: "attempt-failed" | "paused" | "resumed" | "suspended" | "cancel-requested" | "restarted";
   readonly at: number;
   /** The journal length when the event occurred. */
@@ -148,20 +148,20 @@ export type IdlePeriod = {
  * Optional call fields. The `invoke` record stores them as one JSON object, and `submit` copies them to the invocation.
  * Every field must be optional and survive a JSON round trip. Field names are stored on disk.
  */
-export type CallExtras = {
+export type OptionalCallFields = {
   /** In an invocation row, this includes the defaults from the limit rules at the time of creation. */
   readonly queueing?: Queueing;
 };
 
 /** An operator's record of what a command really did. `value` is the step's result, in base64. */
-export type OperatorOutcome = {
+export type OperatorStepOutcome = {
   readonly command: number;
   readonly outcome: ManualStepOutcome;
   readonly value?: string;
 };
 
-/** Optional invocation fields, stored like `CallExtras`. Change them with `setExtras` in core/apply-context.ts. */
-export type InvocationExtras = CallExtras & {
+/** Optional invocation fields, stored like `OptionalCallFields`. Change them with `setExtras` in core/apply-context.ts. */
+export type InvocationExtras = OptionalCallFields & {
   /**
    * Input fields by which operators can search for the invocation (see `core/tags.ts`). Never empty. The store searches
    * their JSON.
@@ -180,7 +180,7 @@ export type InvocationExtras = CallExtras & {
   readonly claim?: QueueClaim;
   /** Set while the invocation is in the backlog. See `dispatch/backlog.ts`. */
   readonly backlog?: BacklogPosition;
-  /** Set while a new call that has left the backlog is in a limit queue. See `selectQueue`. */
+  /** Set while a new call that has left the backlog is in a limit queue. See `pickLimitQueue`. */
   readonly isReturned?: true;
   /** The number of initial attempts that did not reach a handler. See `dispatch/undelivered-attempts.ts`. */
   readonly unreachedAttempts?: number;
@@ -196,11 +196,11 @@ export type InvocationExtras = CallExtras & {
   readonly cancels?: number;
   /** The reason of the first cancellation, unless it was a request. It is kept after completion. */
   readonly cancelReason?: CancelReason;
-  readonly ending?: CalleeWait;
+  readonly ending?: WaitForCalleesState;
   /** Set from a step that only has the name of an undo step, until the first real undo step. See `isNamedUndoStep`. */
   readonly hasOrdinaryUndoName?: true;
   /** At most one for each command. They are removed with the journal. */
-  readonly outcomes?: readonly OperatorOutcome[];
+  readonly outcomes?: readonly OperatorStepOutcome[];
   /** Increases with every change of `outcomes`. */
   readonly outcomesVersion?: number;
   /** Set on a failure with a key, if its row and journal outlive `keptUntil`. See `restarts/failure-retention.ts`. */
@@ -230,17 +230,17 @@ export type InvocationExtras = CallExtras & {
   /** The journal index from which the signals of an unstarted restart are not copies. See `records/restart-signals.ts`. */
   readonly ownSignalsFrom?: number;
   /** The streams that the invocation has written to. */
-  readonly streams?: readonly WrittenStream[];
+  readonly streams?: readonly WrittenStreamRef[];
   /** The ids of the lists that the journal contains reads of. See `streams/state-lists.ts`. */
   readonly lists?: readonly number[];
   /** The size of the items of those reads, in bytes. A replay needs that much memory in addition to the journal. */
   readonly listBytes?: number;
-  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `eventStartPosition`. */
+  /** The position after which the invocation sees events, if `createdAt` does not determine it. See `callEventsStartPosition`. */
   readonly eventsAfter?: number;
-  /** With several partitions, the invocation also sees all events after this position. See `withEventsSeen`. */
+  /** With several partitions, the invocation also sees all events after this position. See `withSeenEventPosition`. */
   readonly eventsSeen?: number;
   /** Set if the handler had `cancelOn` when the invocation was accepted, and the invocation has a key. */
-  readonly cancelKey?: CancelOnKey;
+  readonly cancelKey?: CancelOnFilter;
   /** Set if a newer call replaced this one on acceptance. It keeps its idempotency key, so a duplicate replaces nothing. */
   readonly isReplaced?: true;
   /** With several partitions, the ingress principal who started the chain of calls. */
@@ -315,17 +315,17 @@ export type Invocation = {
    * The notifications whose arrival starts the next attempt. Set while the invocation is suspended. Also set while it is
    * backing off, if the handler is waiting for something besides the failed step.
    */
-  awaiting: AwaitingSet | undefined;
+  awaiting: AwaitedIds | undefined;
   /**
    * The last failure, with the number of consecutive failures that had the same code. Progress clears it. A recorded engine
    * crash is not overwritten by later attempts that could not reach the handler.
    */
-  lastFailure: InvocationEvent | undefined;
-  events: InvocationEvent[];
-  readonly open: Map<number, OpenOperation>;
+  lastFailure: CallHistoryEvent | undefined;
+  events: CallHistoryEvent[];
+  readonly open: Map<number, OpenCommand>;
   readonly waiters: Waiter[];
   /**
-   * The signal indexes of the settled awakeables. Also contains `CANCEL_SIGNAL` while a repeated cancellation is being held
+   * The signal indexes of the settled awakeables. Also contains `CANCEL_SIGNAL_INDEX` while a repeated cancellation is being held
    * back (see `journal/cancel-signal.ts`).
    */
   readonly settledSignals: Set<number>;
@@ -396,7 +396,7 @@ export type ObjectRow = {
 export type InboxRow = { readonly id: string };
 
 /** The sequence numbers of an inbox: head <= n < tail, with gaps for invocations that left the queue early. */
-export type QueueRange = { head: number; tail: number; length: number };
+export type InboxRange = { head: number; tail: number; length: number };
 
 /**
  * The counters and queues of a limit bucket. A bucket is a scope, or the part of a scope that a limit key selects: `s`,
@@ -409,15 +409,15 @@ export type BucketRow = {
   /** The number of ready invocations in this bucket and its descendants. */
   waiting: number;
   /** The ready invocations of this bucket itself. Those in `begun` have had an attempt, and those in `fresh` have not. */
-  readonly begun: QueueRange;
-  readonly fresh: QueueRange;
+  readonly begun: InboxRange;
+  readonly fresh: InboxRange;
   /**
    * The round-robin order of the queues that have waiting invocations. A child bucket is listed by the last part of its
    * name, and this bucket's own inbox as "".
    */
   readonly turns: Set<string>;
   /** Additional queues like `fresh`: one for each non-default priority, and one for claims. Empty queues are removed. */
-  readonly lines: Map<string, QueueRange>;
+  readonly lines: Map<string, InboxRange>;
   /** The number of starts in this bucket's current round-robin turn. */
   startsInTurn: number;
   /**
@@ -437,13 +437,13 @@ export type BucketRow = {
   timer: string;
   /** These three fields describe work that continues in later records. See `limits/deferred-queue-work.ts`. */
   isDraining?: true | undefined;
-  sweep?: BucketSweep | undefined;
+  sweep?: BucketSweepProgress | undefined;
   /** In a service's bucket, the running invocations that have yet to be counted toward a changed rule. */
   uncounted?: string[] | undefined;
 };
 
 /** The progress of a pass over a bucket and its descendants. */
-export type BucketSweep = {
+export type BucketSweepProgress = {
   /** True if the pass reads each queued invocation, to move those that belong in a different queue. */
   readonly moves: boolean;
   /** The bucket that is being visited, and the next sequence number to read in each of its lines. */
@@ -454,7 +454,7 @@ export type BucketSweep = {
 };
 
 /** The rate allowance that has been used and not yet replenished, as of `at`. See `limits/rate-limits.ts`. */
-export type RateDebt = { readonly amount: number; readonly at: number; readonly rate: Rate };
+export type RateDebt = { readonly amount: number; readonly at: number; readonly rate: RateLimit };
 
 /** The ids of the in-flight calls in a `debounce` or `singleton` group. "" means none. */
 export type CallGroupRow = {
@@ -495,16 +495,16 @@ export type LimitRulesRow = {
 };
 
 /** The operator-defined tag paths of all services, in one row. */
-export type TagPathsRow = { paths: readonly TagPath[] };
+export type TagPathsRow = { paths: readonly TagJsonPath[] };
 
 /** A string stored on behalf of the server. The state machine does not read it. */
-export type DocumentRow = { text: string };
+export type StoredDocumentRow = { text: string };
 
 /**
  * The timers that wait for a record with a budget left (see `core/work-budget.ts`). Positions in this list are stored, so only
  * append to it.
  */
-export const SLICE_TIMER_KINDS = [
+export const CONTINUATION_TIMER_KINDS = [
   "limits",
   "limit-sweep",
   "tasks",
@@ -522,7 +522,7 @@ export const SLICE_TIMER_KINDS = [
   "ending",
   "event-cancels",
 ] as const;
-export type SliceTimerKind = (typeof SLICE_TIMER_KINDS)[number];
+export type WorkSliceTimerKind = (typeof CONTINUATION_TIMER_KINDS)[number];
 
 export type TimerRow = {
   /** A `promises` timer expires the promises of a workflow that has not started. */
@@ -535,7 +535,7 @@ export type TimerRow = {
     | "expiry"
     | "rate"
     | "deadline"
-    | SliceTimerKind;
+    | WorkSliceTimerKind;
   /**
    * The invocation id. For `promises`, the key of the workflow's row. For `schedule`, the schedule's name. For `rate`, the
    * bucket's key. For a slice, the subject of the operation.
@@ -575,7 +575,7 @@ export type ServiceOverrides = Pick<
 >;
 
 /** Counters and settings of the partition: one row. */
-export type MetaRow = {
+export type PartitionMetaRow = {
   /** The partition's clock: the latest time of any record. It never moves backward. */
   now: number;
   nextTimerSeq: number;
@@ -583,8 +583,8 @@ export type MetaRow = {
   settingsJson: string;
 };
 
-export type HandlerSettings = HandlerDurations &
-  HandlerFlags & {
+export type HandlerSettings = HandlerDurationOptions &
+  HandlerBooleanOptions & {
     readonly retryPolicy: RetryPolicy;
     /** True if the abort timeout was not set explicitly. In that case a running step may exceed it. */
     readonly isAbortDefault: boolean;
@@ -594,4 +594,4 @@ export type HandlerSettings = HandlerDurations &
     readonly manifest?: HandlerManifest | undefined;
   };
 
-export type { AwaitingSet, EndpointManifest, Failure, InvocationStatus };
+export type { AwaitedIds, EndpointManifest, Failure, InvocationStatus };

@@ -2,7 +2,7 @@
  * The stored rows of schedules. Each schedule has its own row, one timer, and a ring buffer of history rows, so the cost of
  * firing a schedule does not depend on how many schedules exist.
  */
-import type { Overlap, ScheduleSettings } from "@holdfast/protocol";
+import type { OverlapPolicy, ScheduleSettings } from "@holdfast/protocol";
 
 /** An occurrence of a schedule. `at` is the time at which it fires: `due` plus jitter. */
 export type PlannedOccurrence = { readonly due: number; readonly at: number };
@@ -31,7 +31,7 @@ export type ScheduleRunPeriod = {
  * The data that a backfill uses to decide whether another schedule might perform the same work. The profile is kept after
  * the schedule is deleted.
  */
-export type ScheduleProfile = {
+export type BackfillProfile = {
   readonly name: string;
   readonly isDeclared: boolean;
   readonly settings: Pick<ScheduleSettings, "service" | "handler" | "key"> & ScheduleTiming;
@@ -118,15 +118,15 @@ export type ScheduleRun = DueOccurrence & {
 export type ScheduleRunReport =
   | { readonly startedAs: string }
   | { readonly why: "exists" | "refused"; readonly detail: string }
-  | ScheduleRunEnd;
+  | ScheduleRunOutcome;
 
 /** `message` is the shortened message of the failure. */
-export type ScheduleRunEnd = {
+export type ScheduleRunOutcome = {
   readonly result: NonNullable<ScheduleHistoryRow["result"]>;
   readonly message: string;
 };
 
-export type NotRunReason =
+export type RunSkipReason =
   | "overlap"
   | "replaced"
   | "paused"
@@ -142,7 +142,7 @@ export type ScheduleHistoryRow = {
   readonly due: number;
   at: number;
   outcome: "ran" | "waiting" | "skipped" | "missed";
-  why?: NotRunReason;
+  why?: RunSkipReason;
   /** The id of the conflicting invocation, or the message of a rejection. */
   detail?: string;
   readonly by?: "run" | "backfill";
@@ -181,7 +181,7 @@ export type ScheduleChange =
   | {
       readonly op: "run" | "backfill";
       readonly times: readonly DueOccurrence[];
-      readonly overlap?: Overlap;
+      readonly overlap?: OverlapPolicy;
       /**
        * If set, occurrences that have already run or are waiting are omitted. Another backfill may have been applied since
        * the server checked for them.
@@ -190,7 +190,7 @@ export type ScheduleChange =
     };
 
 /** The occurrences that the server computed for a schedule whose timer is due. */
-export type ScheduleTick = {
+export type DueOccurrences = {
   readonly timer: string;
   /** Occurrences that are too late to run, or all remaining ones of an undeclared schedule. They come before `times`. */
   readonly late?: {

@@ -3,9 +3,9 @@
  * "engine-started" record carries these values and they are stored with the tables. A replay uses the values that were in
  * effect when a record was first applied, regardless of the current configuration.
  */
-import { mapDurationOptions, type HandlerDurations, type RetryPolicy } from "@holdfast/protocol";
+import { mapEachDurationOption, type HandlerDurationOptions, type RetryPolicy } from "@holdfast/protocol";
 
-import { STATE_MACHINE_EDITION } from "./versions.ts";
+import { STATE_MACHINE_VERSION } from "./versions.ts";
 
 export const RETENTION_NAMES = [
   "journalRetentionMs",
@@ -15,7 +15,7 @@ export const RETENTION_NAMES = [
 export type RetentionName = (typeof RETENTION_NAMES)[number];
 
 /** The durations and the retry policy are defaults, used if neither the handler nor the service sets its own. */
-export type ApplySettings = HandlerDurations & {
+export type ApplySettings = HandlerDurationOptions & {
   readonly retryPolicy: RetryPolicy;
   /** The retention periods that the operator has set, even if to their default values. See `restarts/failure-retention.ts`. */
   readonly explicitRetentions?: readonly RetentionName[];
@@ -62,7 +62,7 @@ export const defaultApplySettings: Required<ApplySettings> = {
     maxAttempts: 70,
     onMaxAttempts: "pause",
   },
-  ...mapDurationOptions(({ defaultMs }) => defaultMs),
+  ...mapEachDurationOption(({ defaultMs }) => defaultMs),
   explicitRetentions: [],
   journalEntriesMax: 1_000_000,
   journalBytesMax: 1024 * 1024 * 1024,
@@ -76,7 +76,7 @@ export const defaultApplySettings: Required<ApplySettings> = {
   attemptsMax: 100_000,
   rejectionsMax: 10,
   restateVersionMax: 7,
-  edition: STATE_MACHINE_EDITION,
+  edition: STATE_MACHINE_VERSION,
 };
 
 /** How long a failure stays restartable if no retention period is set. Stored logs depend on this value. */
@@ -86,13 +86,13 @@ export const FAILURE_RETENTION_MS = 7 * 24 * 3_600_000;
  * How long to extend the retention of an expired invocation whose awakeables are still forwarded to its restart. The
  * extension is repeated each time the retention ends.
  */
-export const SUCCESSOR_RETENTION_MS = 24 * 3_600_000;
+export const FORWARDING_CALL_RETENTION_MS = 24 * 3_600_000;
 
 /**
  * The maximum length of the key and the idempotency key in a handler's call, in characters. Keys are copied into every list,
  * index and message.
  */
-export const KEY_LENGTH_MAX = 65_536;
+export const CALL_KEY_LENGTH_MAX = 65_536;
 
 /**
  * The time for which a cancelled handler is assumed to be cleaning up, in milliseconds. After this period, the handler is
@@ -110,10 +110,10 @@ export const IDLE_PERIODS_MAX = 40;
  * The maximum number of consecutive retries and resumptions that a queue starts while a new call is waiting in it. Stored
  * logs depend on this value.
  */
-export const RESUME_STREAK_MAX = 4;
+export const CONSECUTIVE_RESUMES_MAX = 4;
 
 /** The number of closed buckets that can be skipped for one unit of a record's budget. Stored logs depend on this value. */
-export const BUCKET_SKIPS_PER_UNIT = 10;
+export const BUCKET_SKIPS_PER_WORK_UNIT = 10;
 
 /** The maximum number of limit rules. They are stored in one row, which is rewritten in full on every change. */
 export const LIMIT_RULES_MAX = 10_000;
@@ -124,17 +124,17 @@ export const LIMIT_RULES_MAX = 10_000;
  */
 export const DEADLOCK_SEARCH_MAX = 10_000;
 /** The maximum number of invocations named in a deadlock message. */
-export const DEADLOCK_NAMES_MAX = 8;
+export const DEADLOCK_MESSAGE_NAMES_MAX = 8;
 
 /**
  * Limits on the release history: releases per service, routing changes per service, and handlers with outcome counts per
  * release.
  */
-export const RELEASES_MAX = 50;
-export const RELEASE_CHANGES_MAX = 100;
+export const RELEASES_PER_SERVICE_MAX = 50;
+export const RELEASE_SWITCHES_MAX = 100;
 export const RELEASE_HANDLERS_MAX = 100;
 /** The number of successes after which a handler's `opening` snapshot of its outcome counts on a release is frozen. */
-export const RELEASE_SAMPLE_SUCCESSES = 100;
+export const RELEASE_BASELINE_SUCCESSES = 100;
 
 /** The number of entries in a schedule's history. The keys of their rows depend on this value. */
 export const SCHEDULE_HISTORY_MAX = 100;
@@ -144,7 +144,7 @@ export const SCHEDULE_PERIODS_MAX = 100;
  * The maximum number of in-flight runs per schedule. The same limit applies separately to waiting runs. Backfills have their
  * own allowance of the same size. The schedule's row lists all of these runs.
  */
-export const SCHEDULE_RUNS_MAX = 1_000;
+export const SCHEDULE_ACTIVE_MAX = 1_000;
 
 /** The record that completes an invocation appends to each of its streams, and a stream's row lists its in-flight writers. */
 export const STREAMS_PER_INVOCATION_MAX = 100;
@@ -162,7 +162,7 @@ export const PENDING_EVENTS_MAX = 10_000;
 export const EVENT_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The size at which the outbox for another partition stops accepting new work. */
-export const OUTBOX_MESSAGES_MAX = 100_000;
-export const OUTBOX_BYTES_MAX = 256 * 1024 * 1024;
+export const PARTITION_OUTBOX_MESSAGES_MAX = 100_000;
+export const PARTITION_OUTBOX_BYTES_MAX = 256 * 1024 * 1024;
 /** The size of the replies at which a `receive` record stops applying messages. */
-export const REPLY_BYTES_MAX = 16 * 1024 * 1024;
+export const RECEIVE_REPLY_BUDGET_BYTES = 16 * 1024 * 1024;

@@ -8,29 +8,29 @@ import { isConfigurationRecord, type LogRecord, type RecordBody } from "./log-re
 import { applyAttemptLost } from "./records/attempt-lost.ts";
 import { applyAttemptMessages } from "./records/attempt-messages/attempt-messages.ts";
 import { breakDeadlock } from "./records/break-deadlock.ts";
-import { changeSchedule } from "./records/change-schedule.ts";
-import { applyCompletePromise } from "./records/complete-promise.ts";
+import { applyChangeSchedule } from "./records/change-schedule.ts";
+import { applyCompletePromiseRecord } from "./records/complete-promise.ts";
 import { changeConfiguration } from "./records/configuration.ts";
-import { emitEvent } from "./records/emit-event.ts";
+import { applyEmitRecord } from "./records/emit-event.ts";
 import { applyEngineStarted } from "./records/engine-started.ts";
 import { applyInvoke } from "./records/invoke.ts";
 import { moveInvocation } from "./records/move-invocation.ts";
-import { applyAction } from "./records/operator-actions.ts";
-import { patchState } from "./records/patch-state.ts";
-import { receiveMessages } from "./records/receive-messages.ts";
+import { applyAdminAction } from "./records/operator-actions.ts";
+import { applyPatchState } from "./records/patch-state.ts";
+import { applyPartitionMessages } from "./records/receive-messages.ts";
 import { expireInvocations } from "./records/remove-invocations.ts";
 import { applyRestartSlice } from "./records/restart-slice.ts";
-import { deleteEvents, redeliverEvent, removeExpiryMarkers } from "./records/retained-events.ts";
+import { applyDeleteEvents, redeliverEvent, dropExpiredEventMarkers } from "./records/retained-events.ts";
 import { fireSchedules } from "./records/schedules-due.ts";
 import { sendSignal } from "./records/signal.ts";
-import { storeDocuments } from "./records/store-documents.ts";
+import { applyDocumentChanges } from "./records/store-documents.ts";
 import { fireTimers } from "./records/timers-fired.ts";
 import { trimStreams } from "./records/trim-streams.ts";
-import type { ApplyContext, ApplyObserver } from "./rules/core/apply-context.ts";
-import { budgetPerRecord } from "./rules/core/work-budget.ts";
-import { serveBacklog } from "./rules/dispatch/backlog-drain.ts";
+import type { ApplyContext, StateMachineObserver } from "./rules/core/apply-context.ts";
+import { workBudgetPerRecord } from "./rules/core/work-budget.ts";
+import { drainBacklogAfterRecord } from "./rules/dispatch/backlog-drain.ts";
 import { recountPermitUse, schedulePermitReports } from "./rules/dispatch/permit-reports.ts";
-import { syncLostSubscriptions } from "./rules/events/lost-subscriptions.ts";
+import { trackLostSubscriptions } from "./rules/events/lost-subscriptions.ts";
 import { syncDeclaredSchedules } from "./rules/schedules/declared-schedules.ts";
 import type { Tables } from "./tables/tables.ts";
 
@@ -42,7 +42,7 @@ export class StateMachine {
   readonly tables: Tables;
   readonly #context: ApplyContext;
 
-  constructor(tables: Tables, watcher?: ApplyObserver) {
+  constructor(tables: Tables, watcher?: StateMachineObserver) {
     this.tables = tables;
     this.#context = {
       tables,
@@ -62,16 +62,16 @@ export class StateMachine {
     context.at = Math.max(record.at, this.tables.meta.now);
     context.effects = [];
     context.backlogged = 0;
-    context.budget = budgetPerRecord(this.tables.settings);
+    context.budget = workBudgetPerRecord(this.tables.settings);
     if (context.at > this.tables.meta.now) this.tables.editMeta().now = context.at;
     this.tables.begin();
     const { services, subscribers } = this.tables;
     const outcome = applyBody(context, record.body);
     if (this.tables.services !== services) syncDeclaredSchedules(context);
-    if (this.tables.subscribers !== subscribers) syncLostSubscriptions(this.tables, subscribers);
+    if (this.tables.subscribers !== subscribers) trackLostSubscriptions(this.tables, subscribers);
     if (record.documents !== undefined && outcome.ok && outcome.detail?.unchanged !== true)
-      storeDocuments(this.tables, record.documents);
-    serveBacklog(context);
+      applyDocumentChanges(this.tables, record.documents);
+    drainBacklogAfterRecord(context);
     schedulePermitReports(context);
     this.tables.end();
     return { outcome, effects: context.effects };
@@ -95,13 +95,13 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
     case "signal":
       return sendSignal(context, body, body.result, body.cause);
     case "complete-promise":
-      return applyCompletePromise(context, body);
+      return applyCompletePromiseRecord(context, body);
     case "expire":
       return expireInvocations(context, body);
     case "trim-streams":
       return trimStreams(context, body);
     case "receive":
-      return receiveMessages(context, body);
+      return applyPartitionMessages(context, body);
     case "set-placement":
       context.tables.partitions.setPlacement(body.placement);
       return OK;
@@ -109,22 +109,22 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
       recountPermitUse(context, body);
       return OK;
     case "patch-state":
-      return patchState(context, body);
+      return applyPatchState(context, body);
     case "move":
       return moveInvocation(context, body);
     case "change-schedule":
-      return changeSchedule(context, body);
+      return applyChangeSchedule(context, body);
     case "schedules-due":
       fireSchedules(context, body.ticks);
       return OK;
     case "restart-slice":
       return applyRestartSlice(context, body);
     case "emit-event":
-      return emitEvent(context, body);
+      return applyEmitRecord(context, body);
     case "delete-events":
-      return deleteEvents(context, body);
+      return applyDeleteEvents(context, body);
     case "forget-events":
-      return removeExpiryMarkers(context, body);
+      return dropExpiredEventMarkers(context, body);
     case "redeliver-event":
       return redeliverEvent(context, body);
     case "break-deadlock":
@@ -132,6 +132,8 @@ function applyBody(context: ApplyContext, body: RecordBody): ApplyOutcome {
     case "keep-documents":
       return OK;
     default:
-      return isConfigurationRecord(body) ? changeConfiguration(context, body) : applyAction(context, body);
+      return isConfigurationRecord(body)
+        ? changeConfiguration(context, body)
+        : applyAdminAction(context, body);
   }
 }

@@ -3,13 +3,13 @@
  * an object for each entry would cause long garbage collections.
  */
 import { must } from "./assert.ts";
-import type { SequenceEntry } from "./stream-list-rows.ts";
+import type { StreamPageEntry } from "./stream-list-rows.ts";
 
 /** `values` grows by doubling, but reserves at most this many unused bytes. */
 const SPARE_BYTES_MAX = 4 * 1024;
 
-export type SequencePage = {
-  readonly kinds: Array<SequenceEntry["kind"]>;
+export type StreamPage = {
+  readonly kinds: Array<StreamPageEntry["kind"]>;
   readonly writers: string[];
   readonly tags: number[];
   /** The end of each entry's value in `values`. */
@@ -18,14 +18,14 @@ export type SequencePage = {
   values: Uint8Array;
 };
 
-export function createSequencePage(entries: readonly SequenceEntry[]): SequencePage {
+export function createStreamPage(entries: readonly StreamPageEntry[]): StreamPage {
   const values = new Uint8Array(entries.reduce((sum, { value }) => sum + value.length, 0));
-  const page: SequencePage = { kinds: [], writers: [], tags: [], ends: [], values };
-  for (const entry of entries) addPageEntry(page, entry);
+  const page: StreamPage = { kinds: [], writers: [], tags: [], ends: [], values };
+  for (const entry of entries) appendToSequencePage(page, entry);
   return page;
 }
 
-export function addPageEntry(page: SequencePage, { kind, writer, tag, value }: SequenceEntry): void {
+export function appendToSequencePage(page: StreamPage, { kind, writer, tag, value }: StreamPageEntry): void {
   const start = page.ends.at(-1) ?? 0;
   const end = start + value.length;
   if (end > page.values.length) {
@@ -41,9 +41,13 @@ export function addPageEntry(page: SequencePage, { kind, writer, tag, value }: S
 }
 
 /** Returns the entries with `from <= index < to`. */
-export function pageEntries(page: Readonly<SequencePage>, from = 0, to = page.ends.length): SequenceEntry[] {
+export function sequencePageEntries(
+  page: Readonly<StreamPage>,
+  from = 0,
+  to = page.ends.length,
+): StreamPageEntry[] {
   const { kinds, writers, tags, ends, values } = page;
-  const entries: SequenceEntry[] = [];
+  const entries: StreamPageEntry[] = [];
   for (let index = from; index < Math.min(to, ends.length); index++)
     entries.push({
       kind: must(kinds[index], "kind"),

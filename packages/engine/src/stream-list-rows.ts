@@ -1,7 +1,7 @@
 /** The rows of streams and lists. Both are sequences: entries that are only appended, and are stored in pages. */
 
 /** Positions in this list are stored, so only append to it. "succeeded", "failed" and "cancelled" are the outcomes of an invocation. */
-export const SEQUENCE_ENTRY_KINDS = [
+export const STREAM_ENTRY_KINDS = [
   "item",
   "recorded",
   "stopped",
@@ -12,8 +12,8 @@ export const SEQUENCE_ENTRY_KINDS = [
   "execution-failed",
 ] as const;
 
-export type SequenceEntry = {
-  readonly kind: (typeof SEQUENCE_ENTRY_KINDS)[number];
+export type StreamPageEntry = {
+  readonly kind: (typeof STREAM_ENTRY_KINDS)[number];
   /** In a stream, the invocation that the entry belongs to. "" in a list. */
   readonly writer: string;
   /**
@@ -26,7 +26,7 @@ export type SequenceEntry = {
 };
 
 /** Describes a page: the offset of its first entry, its size in bytes, and the times of its first and last entries. */
-export type SequencePageInfo = {
+export type StreamPageInfo = {
   readonly first: number;
   bytes: number;
   readonly firstAt: number;
@@ -40,7 +40,7 @@ export type Sequence = {
   next: number;
   bytes: number;
   /** The retained pages, oldest first. They cover all offsets from the first page's up to `next`. */
-  readonly pages: SequencePageInfo[];
+  readonly pages: StreamPageInfo[];
 };
 
 export type StreamRow = Sequence & {
@@ -60,7 +60,7 @@ export type StreamRow = Sequence & {
 };
 
 /** A stream that an invocation has written to, and the offset of the invocation's first entry. */
-export type WrittenStream = {
+export type WrittenStreamRef = {
   readonly key: string;
   readonly createdAt: number;
   readonly offset: number;
@@ -73,16 +73,16 @@ export type WrittenStream = {
 export type StepOutputEnd = "recorded" | "stopped" | "withdrawn";
 
 /** Reports where the first entry of a writer is. */
-export type WriterOffsetMessage = {
+export type StreamWriterJoinedMessage = {
   readonly kind: "stream-joined";
   readonly writer: string;
   readonly request: number;
-  readonly written: WrittenStream;
+  readonly written: WrittenStreamRef;
 };
 
 /** The messages between a writer's partition and a stream's partition. */
-export type RemoteStreamMessage =
-  | WriterOffsetMessage
+export type PartitionStreamMessage =
+  | StreamWriterJoinedMessage
   | ({ readonly key: string; readonly writer: string } & (
       | {
           readonly kind: "stream-write";

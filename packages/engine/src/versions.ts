@@ -2,9 +2,9 @@
 
 /**
  * Increment this whenever the state machine's result for some record changes. Also increment `STORE_VERSION` and
- * `SHARED_LOG_EDITION`, so that older programs reject the data before they modify it.
+ * `SHARED_LOG_VERSION`, so that older programs reject the data before they modify it.
  */
-export const STATE_MACHINE_EDITION = 8;
+export const STATE_MACHINE_VERSION = 8;
 /**
  * The first thing that a program checks in a data directory. It also changes with the tables, and with the encoding of rows
  * or records. `docs/internals/decisions/checkpoint-store.md` describes each format.
@@ -13,7 +13,7 @@ export const STORE_VERSION = 9;
 /** The newest encoding of a log record. See `codec/record-codec.ts`. */
 export const RECORD_FORMAT_VERSION = 6;
 /** Each entry of a shared log has this number. A server does not apply entries with a higher one. */
-export const SHARED_LOG_EDITION = 5;
+export const SHARED_LOG_VERSION = 5;
 
 /** The first edition with each behavior. Stored logs depend on the numbers, but not on the names. */
 const BEHAVIORS = {
@@ -104,10 +104,10 @@ const BEHAVIORS = {
   /** An invocation counts as unstarted until an attempt reaches a handler. */
   unreachedAttempts: 8,
 } as const;
-export type EditionBehavior = keyof typeof BEHAVIORS;
+export type GatedBehavior = keyof typeof BEHAVIORS;
 
 /** Old records are applied by the rules of their edition, because later records in their log depend on the old result. */
-export function hasBehavior({ edition = 1 }: { readonly edition?: number }, name: EditionBehavior): boolean {
+export function isBehaviorOn({ edition = 1 }: { readonly edition?: number }, name: GatedBehavior): boolean {
   // The first comparison keeps the lookup by name off the hot path.
-  return edition === STATE_MACHINE_EDITION || edition >= BEHAVIORS[name];
+  return edition === STATE_MACHINE_VERSION || edition >= BEHAVIORS[name];
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { parseAddress } from "./address.ts";
-import { openMysqlEntries } from "./mysql-entry-store.ts";
+import { parseMysqlUrl } from "./address.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 test("an address can list several hosts, and verifies TLS except on loopback", () => {
-  const { servers } = parseAddress(" mysql://me:a%40b,c@one:1,[::1],127.0.0.1:3/my%20db\n");
+  const { servers } = parseMysqlUrl(" mysql://me:a%40b,c@one:1,[::1],127.0.0.1:3/my%20db\n");
   assert.deepEqual(
     servers.map(({ host, port, user, password, database, ssl }) => [
       host,
@@ -39,7 +39,7 @@ test("an invalid address is rejected before any connection, without its password
     ["mysql://me:hunter2@db.invalid/log?replication=off", /"required" or "optional"/],
   ] as const)
     await assert.rejects(
-      openMysqlEntries(address),
+      openMysqlLogStore(address),
       ({ message }) => problem.test(message) && !message.includes("ter2"),
       address,
     );
@@ -52,12 +52,12 @@ test("the connection options of other clients are accepted, and never disable TL
     "db.invalid/log?requireSSL=false",
     "db.invalid/log?reconnect=true&connect_timeout=10",
   ])
-    assert.equal(parseAddress(`mysql://me@${rest}`).servers[0].ssl?.verifyIdentity, true, rest);
-  assert.throws(() => parseAddress("mysql://me@db.invalid/log?useSSL=false&requireSSL=true"), /contradict/);
+    assert.equal(parseMysqlUrl(`mysql://me@${rest}`).servers[0].ssl?.verifyIdentity, true, rest);
+  assert.throws(() => parseMysqlUrl("mysql://me@db.invalid/log?useSSL=false&requireSSL=true"), /contradict/);
 });
 
 test("the error for an unknown option has its name, but not its value", () => {
-  assert.throws(() => parseAddress("mysql://me@db.invalid/log?pass=hunter2"), {
+  assert.throws(() => parseMysqlUrl("mysql://me@db.invalid/log?pass=hunter2"), {
     name: "LogSetupError",
     message: /^the option "pass" is unknown(?!.*hunter2)/,
     hint: /remove it/,

@@ -5,11 +5,11 @@
 
 import { SetupError } from "./errors.ts";
 import {
-  isTlsOption,
+  isMysqlTlsOption,
   normalizeOptionName,
-  readTlsOptions,
-  TLS_USAGE,
-  type TlsOptions,
+  mysqlTlsOptions,
+  MYSQL_TLS_HELP,
+  type MysqlTlsOptions,
 } from "./tls-options.ts";
 
 /** One database server, with the options of the driver. */
@@ -20,10 +20,10 @@ export type MysqlServer = {
   readonly password: string;
   readonly database: string;
   readonly allowPublicKeyRetrieval: boolean;
-  readonly ssl?: TlsOptions;
+  readonly ssl?: MysqlTlsOptions;
 };
 
-export type MysqlAddress = { readonly servers: readonly MysqlServer[]; readonly options: URLSearchParams };
+export type ParsedMysqlUrl = { readonly servers: readonly MysqlServer[]; readonly options: URLSearchParams };
 
 const PARTS = /^([a-z]+:\/\/(?:[^/?#]*@)?)([^/?#]*)(.*)$/is;
 const PORT = 3_306;
@@ -45,7 +45,7 @@ const IGNORED: ReadonlySet<string> = new Set([
 const LOOPBACK = /^(localhost|::1|127(\.\d{1,3}){3})$/;
 
 /** `others` lists the options that the caller supports in addition to the TLS options, in the form "name=VALUE". */
-export function parseAddress(text: string, others: readonly string[] = []): MysqlAddress {
+export function parseMysqlUrl(text: string, others: readonly string[] = []): ParsedMysqlUrl {
   const [, login = "", hosts = "", rest = ""] = PARTS.exec(text.trim()) ?? [];
   // Without this check, part of the password could be parsed as the host, which is then resolved and shown in errors.
   if (/[@#]/.test(rest) || /%(?![0-9a-f]{2})/i.test(text))
@@ -61,12 +61,12 @@ export function parseAddress(text: string, others: readonly string[] = []): Mysq
   const options = urls[0]?.searchParams ?? new URLSearchParams();
   const names = new Set(others.map((option) => option.split("=")[0]));
   const unknown = [...options.keys()].find(
-    (name) => !names.has(name) && !isTlsOption(name) && !IGNORED.has(normalizeOptionName(name)),
+    (name) => !names.has(name) && !isMysqlTlsOption(name) && !IGNORED.has(normalizeOptionName(name)),
   );
   // The name is not part of the password, because no "@" follows it.
   if (unknown !== undefined)
     throw new SetupError(
-      `the option ${JSON.stringify(unknown)} is unknown; the supported options are ${[...others, TLS_USAGE].join(", ")}`,
+      `the option ${JSON.stringify(unknown)} is unknown; the supported options are ${[...others, MYSQL_TLS_HELP].join(", ")}`,
       "Correct the option, or remove it from the address.",
     );
   return { servers: urls.map(parseServer), options };
@@ -79,7 +79,7 @@ function parseServer(url: URL): MysqlServer {
   if (database === "")
     throw new Error("the database name is missing; expected mysql://user:password@host:3306/database");
   const host = url.hostname.replaceAll(/[[\]]/g, "");
-  const ssl = readTlsOptions(url.searchParams, LOOPBACK.test(host));
+  const ssl = mysqlTlsOptions(url.searchParams, LOOPBACK.test(host));
   return {
     host,
     port: Number(url.port || PORT),

@@ -4,46 +4,48 @@
  */
 
 import type { MysqlServer } from "./address.ts";
-import { isTemporaryError, LOCK_TIMEOUT, errorNumber, UnavailableError } from "./errors.ts";
-import { PrimarySession, type SqlRow, type SessionOptions, type SqlValue } from "./primary-session.ts";
+import { isTemporaryMysqlError, LOCK_TIMEOUT, mysqlErrno, UnavailableError } from "./errors.ts";
+import {
+  MysqlPrimary,
+  type MysqlResultRow,
+  type MysqlSessionOptions,
+  type MysqlValue,
+} from "./primary-session.ts";
 import { ReadOnlyError } from "./replication.ts";
 
 const [CONNECT_MS, REQUEST_MS] = [2_000, 5_000];
 /** The timeout of a request that transfers or deletes several megabytes. */
-export const LARGE_REQUEST_TIMEOUT_MS = 15_000;
+export const MYSQL_LARGE_TIMEOUT_MS = 15_000;
 
-export class Connection {
+export class MysqlLogConnection {
   localAddress = "127.0.0.1";
-  readonly #options: SessionOptions;
+  readonly #options: MysqlSessionOptions;
   readonly #servers: readonly MysqlServer[];
   /** The index of the server that is in use, or that the next session tries first. */
   #index = 0;
-  #session: PrimarySession | undefined;
+  #session: MysqlPrimary | undefined;
   /** Settles when the most recently queued request has finished. */
   #queue: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(options: SessionOptions, servers: readonly MysqlServer[]) {
+  constructor(options: MysqlSessionOptions, servers: readonly MysqlServer[]) {
     this.#options = options;
     this.#servers = servers;
   }
 
   /** Runs `request` after all earlier ones. All of its statements use one session, so they reach the same server. */
-  run<Result>(
-    request: (session: PrimarySession) => Promise<Result>,
-    timeoutMs = REQUEST_MS,
-  ): Promise<Result> {
+  run<Result>(request: (session: MysqlPrimary) => Promise<Result>, timeoutMs = REQUEST_MS): Promise<Result> {
     const result = this.#queue.then(() => this.#run(request, timeoutMs));
     this.#queue = result.catch(() => undefined);
     return result;
   }
 
-  write(sql: string, values: readonly SqlValue[], timeoutMs = REQUEST_MS): Promise<number> {
+  write(sql: string, values: readonly MysqlValue[], timeoutMs = REQUEST_MS): Promise<number> {
     return this.run((session) => session.write(sql, values), timeoutMs);
   }
 
   /** Returns the primary's current rows, which would survive a failover. */
-  select(sql: string, values: readonly SqlValue[] = []): Promise<readonly SqlRow[]> {
+  select(sql: string, values: readonly MysqlValue[] = []): Promise<readonly MysqlResultRow[]> {
     return this.run(async (session) => {
       const rows = await session.select(sql, values);
       await session.prove();
@@ -52,9 +54,9 @@ export class Connection {
   }
 
   /** Deletes rows in several transactions, because a large one would delay every commit after it. */
-  async deleteAll(from: string, values: readonly SqlValue[], rowsMax: number): Promise<void> {
+  async deleteAll(from: string, values: readonly MysqlValue[], rowsMax: number): Promise<void> {
     while (
-      (await this.write(`DELETE FROM ${from} LIMIT ${rowsMax}`, values, LARGE_REQUEST_TIMEOUT_MS)) === rowsMax
+      (await this.write(`DELETE FROM ${from} LIMIT ${rowsMax}`, values, MYSQL_LARGE_TIMEOUT_MS)) === rowsMax
     );
   }
 
@@ -64,14 +66,14 @@ export class Connection {
   }
 
   async #run<Result>(
-    request: (session: PrimarySession) => Promise<Result>,
+    request: (session: MysqlPrimary) => Promise<Result>,
     timeoutMs: number,
   ): Promise<Result> {
     const session = this.#session?.isClosed === false ? this.#session : await this.#connect();
     try {
       return await withTimeout(timeoutMs, request(session));
     } catch (error) {
-      const number = errorNumber(error);
+      const number = mysqlErrno(error);
       session.close();
       // A former primary that has lost contact with its replica still appears usable, but its commits wait.
       if (number === LOCK_TIMEOUT || error instanceof UnavailableError)
@@ -80,11 +82,11 @@ export class Connection {
     }
   }
 
-  async #connect(): Promise<PrimarySession> {
+  async #connect(): Promise<MysqlPrimary> {
     let reason: unknown;
     for (const server of [...this.#servers.slice(this.#index), ...this.#servers.slice(0, this.#index)]) {
       if (this.#isClosed) throw new UnavailableError("The connection to MySQL is closed");
-      const session = (this.#session = new PrimarySession(this.#options, server));
+      const session = (this.#session = new MysqlPrimary(this.#options, server));
       try {
         await withTimeout(CONNECT_MS, session.begin());
         this.#index = this.#servers.indexOf(server);
@@ -103,13 +105,13 @@ export class Connection {
 function rankError(error: unknown): number {
   if (error instanceof ReadOnlyError) return 0;
   const { fatal = false } = Object(error) as { readonly fatal?: boolean };
-  return error instanceof TimeoutError || (fatal && errorNumber(error) === undefined) ? 1 : 2;
+  return error instanceof TimeoutError || (fatal && mysqlErrno(error) === undefined) ? 1 : 2;
 }
 
 function describeError(error: unknown): unknown {
-  if (!isTemporaryError(error)) return error;
+  if (!isTemporaryMysqlError(error)) return error;
   const message =
-    errorNumber(error) === LOCK_TIMEOUT
+    mysqlErrno(error) === LOCK_TIMEOUT
       ? "MySQL writes are blocked: a commit is waiting for the replica or the disk, or another session has locked the log's tables"
       : (error as Error).message;
   return new UnavailableError(message, { cause: error });

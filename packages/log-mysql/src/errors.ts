@@ -7,7 +7,7 @@ export const [DISK_FULL, NULL_VALUE, DUPLICATE_KEY, TABLE_FULL, LOCK_TIMEOUT] = 
 
 export const [TABLE_ACCESS_DENIED, NO_SUCH_TABLE] = [1142, 1146];
 /** Vitess uses this number for most of its own errors, including a missing primary. */
-export const UNKNOWN_ERROR = 1105;
+export const MYSQL_UNKNOWN_ERRNO = 1105;
 
 const TEMPORARY: ReadonlySet<number> = new Set(
   Object.values({
@@ -17,7 +17,7 @@ const TEMPORARY: ReadonlySet<number> = new Set(
     readOnly: [1290, 1836, 1874],
     interrupted: [1317, 1927],
     groupChange: [3100, 3101, 3796, 3797, 3798],
-    proxyWithoutServer: [UNKNOWN_ERROR, 2002, 2003, 2006, 2013, 3168],
+    proxyWithoutServer: [MYSQL_UNKNOWN_ERRNO, 2002, 2003, 2006, 2013, 3168],
   }).flat(),
 );
 
@@ -38,11 +38,11 @@ export class UnavailableError extends Error {
 }
 
 /** Returns the error number of a rejected statement, or undefined if the database did not respond. */
-export function errorNumber(error: unknown): number | undefined {
+export function mysqlErrno(error: unknown): number | undefined {
   const { errno, sqlState } = Object(error) as { readonly errno?: unknown; readonly sqlState?: unknown };
   return typeof errno === "number" && sqlState !== undefined ? errno : undefined;
 }
 
-export function isTemporaryError(error: unknown): boolean {
-  return TEMPORARY.has(errorNumber(error) ?? 0);
+export function isTemporaryMysqlError(error: unknown): boolean {
+  return TEMPORARY.has(mysqlErrno(error) ?? 0);
 }

@@ -8,7 +8,7 @@ import { MariadbServer } from "@holdfast/testkit/mariadb";
 import { lacksMysql, PROGRAMS } from "@holdfast/testkit/mysql-pair";
 import { createConnection } from "mysql2/promise";
 
-import { openMysqlEntries } from "./mysql-entry-store.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 const MEMBERS = "performance_schema.replication_group_members";
 const bytes = Buffer.from("a");
@@ -66,7 +66,7 @@ test(
     const [first, second] = await startGroup(resources);
     const url = (await first.createDatabase("secret", "shop")).replace("@", `@127.0.0.1:${second.port},`);
     const open = async (query = "") =>
-      resources.adopt(await openMysqlEntries(url + query), (opened) => opened.close());
+      resources.adopt(await openMysqlLogStore(url + query), (opened) => opened.close());
     const hasApplied = async () => {
       const [{ executed }] = await first.query("SELECT @@gtid_executed AS executed");
       return (await second.query("SELECT GTID_SUBSET(?, @@gtid_executed) AS yes", [executed]))[0].yes === 1;

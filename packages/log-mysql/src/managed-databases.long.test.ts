@@ -8,11 +8,11 @@ import { after, before, describe, it } from "node:test";
 import { makeCertificate, TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
-import { openMysqlEntries } from "./mysql-entry-store.ts";
-import { tableDefinitions, tableNames } from "./tables.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
+import { mysqlCreateTableStatements, logTableNames } from "./tables.ts";
 
-async function append(...where: Parameters<typeof openMysqlEntries>): Promise<string | undefined> {
-  const store = await openMysqlEntries(...where);
+async function append(...where: Parameters<typeof openMysqlLogStore>): Promise<string | undefined> {
+  const store = await openMysqlLogStore(...where);
   try {
     assert.equal(await store.put((await store.range()).last + 1, Buffer.from("a")), "stored");
     return store.caution;
@@ -85,11 +85,11 @@ describe("with a restricted database", { skip: lacksMariadb() }, () => {
     await server.query("REVOKE CREATE, ALTER, INDEX, REFERENCES ON locked.* FROM locked@'127.0.0.1'");
     await assert.rejects(append(url), { name: "LogSetupError", hint: /mysql-schema\.md/ });
     for (const prefix of ["holdfast", "holdfast_p0"])
-      for (const [table, statement] of tableDefinitions(tableNames(prefix)))
+      for (const [table, statement] of mysqlCreateTableStatements(logTableNames(prefix)))
         await server.query(statement.replace(table, `locked.${table}`));
     const found: string[][] = [];
     await append(url, "", (suffixes) => found.push(suffixes.toSorted()));
-    await (await openMysqlEntries(url, "_p0")).close();
+    await (await openMysqlLogStore(url, "_p0")).close();
     await append(url, "", (suffixes) => found.push(suffixes.toSorted()));
     assert.deepEqual(found, [[""], ["", "_p0"]]);
   });

@@ -14,24 +14,30 @@ import { hash } from "node:crypto";
 
 import {
   scanForGaps,
-  type EntryRange,
-  type EntryStore,
+  type LogPositionRange,
+  type SharedLogStore,
   type BeforeLogOpenHook,
-  type PutOutcome,
+  type LogPutOutcome,
   type SharedFiles,
-  type StoredEntry,
+  type StoredLogEntry,
 } from "@holdfast/storage/shared";
 
-import { parseAddress } from "./address.ts";
-import { Connection, LARGE_REQUEST_TIMEOUT_MS } from "./connection.ts";
-import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, errorNumber, SetupError, TABLE_FULL } from "./errors.ts";
-import { IS_WRITABLE_SQL, type PrimarySession, type SqlRow } from "./primary-session.ts";
-import { PROXY_HINT } from "./proxy-detection.ts";
+import { parseMysqlUrl } from "./address.ts";
+import { MysqlLogConnection, MYSQL_LARGE_TIMEOUT_MS } from "./connection.ts";
+import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, mysqlErrno, SetupError, TABLE_FULL } from "./errors.ts";
+import { IS_WRITABLE_SQL, type MysqlPrimary, type MysqlResultRow } from "./primary-session.ts";
+import { MYSQL_PROXY_HINT } from "./proxy-detection.ts";
 import { REPLICATION_POLICIES } from "./replication.ts";
-import { loadDriver } from "./session.ts";
-import { createSharedFiles } from "./shared-files.ts";
-import { createTables, BLOB_PART_BYTES, listLogSuffixes, tableNames, type TableNames } from "./tables.ts";
-import { tlsWarning } from "./tls-options.ts";
+import { loadMysqlDriver } from "./session.ts";
+import { mysqlSharedFiles } from "./shared-files.ts";
+import {
+  createLogTables,
+  BLOB_PART_BYTES,
+  listMysqlLogNames,
+  logTableNames,
+  type LogTableNames,
+} from "./tables.ts";
+import { mysqlTlsWarning } from "./tls-options.ts";
 
 const OPTIONS = ["prefix=NAME", ...REPLICATION_POLICIES.map((policy) => `replication=${policy}`)];
 /** The name of the value that holds the position of the first entry. */
@@ -45,26 +51,26 @@ const [DELETED_ENTRIES_MAX, DELETED_PARTS_MAX] = [200, 2];
  * Connects to the database, and creates the tables if they do not exist. Rejects with the code ERR_MODULE_NOT_FOUND if the
  * driver is not installed. `suffix` extends the prefix of the tables.
  */
-export async function openMysqlEntries(
+export async function openMysqlLogStore(
   address: string,
   suffix = "",
   inspect?: BeforeLogOpenHook,
-): Promise<EntryStore> {
-  const { servers, options } = parseAddress(address, OPTIONS);
+): Promise<SharedLogStore> {
+  const { servers, options } = parseMysqlUrl(address, OPTIONS);
   const prefix = (options.get("prefix") ?? "holdfast") + suffix;
-  const tables = tableNames(prefix);
+  const tables = logTableNames(prefix);
   // Several hosts mean that a failover is expected.
   const replication = options.get("replication") ?? (servers.length > 1 ? "required" : "optional");
   const policy = REPLICATION_POLICIES.find((each) => each === replication);
   if (policy === undefined)
     throw new Error('the option "replication" must be "unconfirmed", "required" or "optional"');
-  const driver = await loadDriver();
+  const driver = await loadMysqlDriver();
   const proof = `INSERT INTO ${tables.proof} SELECT 1, 1 FROM DUAL WHERE ${IS_WRITABLE_SQL} ON DUPLICATE KEY UPDATE count = count + 1`;
   const store = new MysqlEntryStore(
     `${servers[0]?.database}.${prefix}`,
     tables,
-    tlsWarning(options),
-    (onCaution) => new Connection({ driver, policy, proof, onCaution }, servers),
+    mysqlTlsWarning(options),
+    (onCaution) => new MysqlLogConnection({ driver, policy, proof, onCaution }, servers),
   );
   await store.open(prefix, suffix === "", inspect).catch(async (error: unknown) => {
     await store.close();
@@ -73,21 +79,21 @@ export async function openMysqlEntries(
   return store;
 }
 
-class MysqlEntryStore implements EntryStore {
+class MysqlEntryStore implements SharedLogStore {
   readonly files: SharedFiles;
   readonly location: string;
   readonly #warnings: Partial<Record<"tls" | "proxy" | "server", string | undefined>>;
-  readonly #tables: TableNames;
-  readonly #writer: Connection;
-  readonly #reader: Connection;
+  readonly #tables: LogTableNames;
+  readonly #writer: MysqlLogConnection;
+  readonly #reader: MysqlLogConnection;
   /** An SQL expression for the position of the very first entry. */
   readonly #beginning: string;
 
   constructor(
     location: string,
-    tables: TableNames,
+    tables: LogTableNames,
     tls: string | undefined,
-    connect: (onCaution: (caution: string | undefined) => void) => Connection,
+    connect: (onCaution: (caution: string | undefined) => void) => MysqlLogConnection,
   ) {
     const onCaution = (caution: string | undefined): void => void (this.#warnings.server = caution);
     this.#warnings = { tls };
@@ -96,7 +102,7 @@ class MysqlEntryStore implements EntryStore {
     this.#writer = connect(onCaution);
     this.#reader = connect(onCaution);
     this.#beginning = `COALESCE((SELECT CAST(value AS SIGNED) FROM ${tables.value} WHERE name = '${FIRST}'), 1)`;
-    this.files = createSharedFiles(this.#reader, tables);
+    this.files = mysqlSharedFiles(this.#reader, tables);
   }
 
   get caution(): string | undefined {
@@ -109,20 +115,20 @@ class MysqlEntryStore implements EntryStore {
 
   open(prefix: string, isMainLog: boolean, inspect: BeforeLogOpenHook | undefined): Promise<void> {
     return this.#writer.run(async (session) => {
-      if (inspect !== undefined) inspect(await listLogSuffixes(session, prefix));
+      if (inspect !== undefined) inspect(await listMysqlLogNames(session, prefix));
       const warning = await session.routeWarning();
       if (warning !== undefined) {
-        if (isMainLog && (await listLogSuffixes(session, prefix)).length === 0)
-          throw new SetupError(warning, `${PROXY_HINT}.`);
-        this.#warnings.proxy = `${warning}. ${PROXY_HINT}`;
+        if (isMainLog && (await listMysqlLogNames(session, prefix)).length === 0)
+          throw new SetupError(warning, `${MYSQL_PROXY_HINT}.`);
+        this.#warnings.proxy = `${warning}. ${MYSQL_PROXY_HINT}`;
       }
-      await createTables(session, this.#tables);
+      await createLogTables(session, this.#tables);
       // Fail now instead of at the first trim if the user cannot delete. A write that changes nothing also makes a proof.
       await session.write(`DELETE FROM ${this.#tables.entry} WHERE position < 0`, []);
-    }, LARGE_REQUEST_TIMEOUT_MS);
+    }, MYSQL_LARGE_TIMEOUT_MS);
   }
 
-  async range(): Promise<EntryRange> {
+  async range(): Promise<LogPositionRange> {
     const [[first, last, beginning] = []] = await this.#reader.select(
       `SELECT MIN(position), MAX(position), ${this.#beginning} FROM ${this.#tables.entry}`,
     );
@@ -134,9 +140,7 @@ class MysqlEntryStore implements EntryStore {
     return scanForGaps(async (from, limit) => {
       const next = `SELECT position FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position LIMIT ${limit}`;
       const query = `SELECT COUNT(*), MIN(position), MAX(position) FROM (${next}) AS counted`;
-      return (
-        await this.#reader.run((session) => session.select(query, [from]), LARGE_REQUEST_TIMEOUT_MS)
-      )[0];
+      return (await this.#reader.run((session) => session.select(query, [from]), MYSQL_LARGE_TIMEOUT_MS))[0];
     });
   }
 
@@ -148,7 +152,7 @@ class MysqlEntryStore implements EntryStore {
     );
   }
 
-  async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
+  async put(position: number, bytes: Uint8Array): Promise<LogPutOutcome> {
     const { entry, entry_part } = this.#tables;
     const parts = bytes.length > BLOB_PART_BYTES ? Math.ceil(bytes.length / BLOB_PART_BYTES) : 0;
     const content = parts === 0 ? bytes : hash("sha256", bytes, "buffer");
@@ -171,20 +175,20 @@ class MysqlEntryStore implements EntryStore {
           await session.write(insert, [position, position, position, bytes.length, content]);
           return "stored";
         } catch (error) {
-          if (errorNumber(error) !== DUPLICATE_KEY && errorNumber(error) !== NULL_VALUE) throw error;
+          if (mysqlErrno(error) !== DUPLICATE_KEY && mysqlErrno(error) !== NULL_VALUE) throw error;
           // A former primary would reject this position forever.
           await session.prove();
           return "refused";
         }
       });
     } catch (error) {
-      const number = errorNumber(error);
+      const number = mysqlErrno(error);
       if (number === DISK_FULL || number === TABLE_FULL) return "full";
       throw error;
     }
   }
 
-  read(from: number): Promise<readonly StoredEntry[]> {
+  read(from: number): Promise<readonly StoredLogEntry[]> {
     const { entry } = this.#tables;
     const next = `FROM ${entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position`;
     return this.#reader.run(async (session) => {
@@ -193,15 +197,15 @@ class MysqlEntryStore implements EntryStore {
       while (count < lengths.length && total < READ_BYTES) total += Number(lengths[count++]?.[0]);
       if (count === 0) return [];
       const rows = await session.select(`SELECT position, length, bytes ${next} LIMIT ${count}`, [from]);
-      const entries: StoredEntry[] = [];
+      const entries: StoredLogEntry[] = [];
       for (const row of rows) entries.push(await this.#entryOf(session, row));
       await session.prove();
       return entries;
-    }, LARGE_REQUEST_TIMEOUT_MS);
+    }, MYSQL_LARGE_TIMEOUT_MS);
   }
 
   /** If parts are missing, the entry fails its checksum. The caller then finds that it was trimmed, or reports the damage. */
-  async #entryOf(session: PrimarySession, [at, length, content]: SqlRow): Promise<StoredEntry> {
+  async #entryOf(session: MysqlPrimary, [at, length, content]: MysqlResultRow): Promise<StoredLogEntry> {
     const [position, bytes] = [Number(at), content as Buffer];
     if (bytes.length === Number(length)) return { position, bytes };
     const select = `SELECT bytes FROM ${this.#tables.entry_part} WHERE position = CAST(? AS SIGNED) AND digest = ? AND part = ?`;

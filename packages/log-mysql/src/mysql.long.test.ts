@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openMysqlEntries } from "./mysql-entry-store.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 /** Defaults that would break the log if its sessions used them. */
 const ADVERSE = [
@@ -25,7 +25,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
     after(() => pair[Symbol.asyncDispose]());
 
     const open = async (t, prefix: string, url = pair.url(`prefix=${prefix}`)) => {
-      const store = await openMysqlEntries(url);
+      const store = await openMysqlLogStore(url);
       t.after(() => store.close());
       return store;
     };
@@ -37,7 +37,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       await pair.primary.query(`SET GLOBAL ${name} = ?`, [value]);
     };
 
-    testSharedLogIn(flavor, (name) => openMysqlEntries(pair.url(`prefix=${name}`)));
+    testSharedLogIn(flavor, (name) => openMysqlLogStore(pair.url(`prefix=${name}`)));
 
     it("servers that start concurrently create the tables once", async (t) => {
       const stores = await Promise.all([1, 2, 3, 4].map(() => open(t, "together")));

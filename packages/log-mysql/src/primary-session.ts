@@ -6,33 +6,33 @@ import type { ResultSetHeader } from "mysql2/promise";
 
 import type { MysqlServer } from "./address.ts";
 import { UnavailableError } from "./errors.ts";
-import { AWAIT_CATCH_UP_SQL, countSecondaries, hasGroupReplication } from "./group-replication.ts";
-import { detectSessionRoute, type SessionRoute } from "./proxy-detection.ts";
+import { PRIMARY_CATCH_UP_SQL, countMysqlSecondaries, hasGroupReplication } from "./group-replication.ts";
+import { detectMysqlProxyRoute, type MysqlProxyRoute } from "./proxy-detection.ts";
 import {
-  durabilityWarning,
-  selectCommitConfirmation,
-  hasWaitedForReplica,
+  mysqlDurabilityWarning,
+  selectReplicaAckMechanism,
+  didCommitAwaitReplica,
   isReplicationStalled,
   isReplicationUnchanged,
   NoReplicaError,
   ReadOnlyError,
-  requireWritable,
-  SECONDARY_COUNT_KEY,
-  SHOW_SETTINGS,
-  parseVariables,
-  waitsAfterCommit,
-  type CommitConfirmation,
+  requireWritableMysql,
+  MYSQL_SECONDARY_COUNT_KEY,
+  MYSQL_SHOW_VARIABLES_SQL,
+  parseMysqlVariables,
+  awaitsReplicaAfterCommit,
+  type ReplicaAckMechanism,
   type ReplicationPolicy,
-  type ServerVariables,
+  type MysqlServerVariables,
 } from "./replication.ts";
-import { openSession, type Driver, type Query, type Session } from "./session.ts";
+import { openMysqlSession, type MysqlDriver, type RunSql, type MysqlRawSession } from "./session.ts";
 
-export type SqlValue = string | number | Uint8Array | null;
+export type MysqlValue = string | number | Uint8Array | null;
 /** Column values by position. */
-export type SqlRow = readonly unknown[];
+export type MysqlResultRow = readonly unknown[];
 
-export type SessionOptions = {
-  readonly driver: Driver;
+export type MysqlSessionOptions = {
+  readonly driver: MysqlDriver;
   readonly policy: ReplicationPolicy;
   /** A statement that always changes one row, unless the server is read-only. */
   readonly proof: string;
@@ -56,27 +56,27 @@ const SETTINGS = [
 const PROOFS_MAX = 4;
 const STALL_POLL_MS = 20;
 
-export class PrimarySession {
-  readonly #options: SessionOptions;
-  readonly #session: Session;
-  readonly #route: Promise<SessionRoute>;
+export class MysqlPrimary {
+  readonly #options: MysqlSessionOptions;
+  readonly #session: MysqlRawSession;
+  readonly #route: Promise<MysqlProxyRoute>;
   /** The last reading of the status. The server was usable with this status. */
-  #status: ServerVariables = new Map();
+  #status: MysqlServerVariables = new Map();
   /** The settings and the confirmation are determined again whenever the status changes. */
-  #settings: ServerVariables = new Map();
-  #confirmation: CommitConfirmation = "semi-sync";
-  readonly #query: Query = async (sql) =>
-    (await (await this.#session.connection).query(sql))[0] as unknown as SqlRow[];
+  #settings: MysqlServerVariables = new Map();
+  #confirmation: ReplicaAckMechanism = "semi-sync";
+  readonly #query: RunSql = async (sql) =>
+    (await (await this.#session.connection).query(sql))[0] as unknown as MysqlResultRow[];
 
   /** Begins to connect. Call `begin` immediately, and await it before calling any other method. */
-  constructor(options: SessionOptions, server: MysqlServer) {
+  constructor(options: MysqlSessionOptions, server: MysqlServer) {
     this.#options = options;
     // The caller has its own timeouts. Without FOUND_ROWS, only a row that changes counts as affected.
-    this.#session = openSession(options.driver, server, {
+    this.#session = openMysqlSession(options.driver, server, {
       connectTimeout: 0,
       flags: ["-FOUND_ROWS", "-LOCAL_FILES"],
     });
-    this.#route = detectSessionRoute(this.#query, server.database);
+    this.#route = detectMysqlProxyRoute(this.#query, server.database);
   }
 
   get localAddress(): string | undefined {
@@ -99,17 +99,17 @@ export class PrimarySession {
     for (const statement of SETTINGS) await this.#query(statement);
     await this.#inspect(initial);
     // No lock limits the number of waiting commits in this mode, so each retry would occupy another connection of the server.
-    if (waitsAfterCommit(this.#settings))
+    if (awaitsReplicaAfterCommit(this.#settings))
       while (isReplicationStalled(initial, await route.readStatus())) await sleep(STALL_POLL_MS);
   }
 
   /** The rows may not have reached a replica. */
-  async select(sql: string, values: readonly SqlValue[]): Promise<readonly SqlRow[]> {
-    return (await this.#execute(sql, values)) as SqlRow[];
+  async select(sql: string, values: readonly MysqlValue[]): Promise<readonly MysqlResultRow[]> {
+    return (await this.#execute(sql, values)) as MysqlResultRow[];
   }
 
   /** Returns the number of affected rows, once the statement and everything that it has seen would survive a failover. */
-  async write(sql: string, values: readonly SqlValue[]): Promise<number> {
+  async write(sql: string, values: readonly MysqlValue[]): Promise<number> {
     const { affectedRows } = (await this.#execute(sql, values)) as ResultSetHeader;
     if (affectedRows === 0 || !(await this.#isConfirmed())) await this.prove();
     return affectedRows;
@@ -152,21 +152,21 @@ export class PrimarySession {
       return this.#confirmation === "none";
     }
     this.#status = after;
-    return this.#confirmation !== "semi-sync" || hasWaitedForReplica(before, after);
+    return this.#confirmation !== "semi-sync" || didCommitAwaitReplica(before, after);
   }
 
-  async #inspect(status: ServerVariables): Promise<void> {
+  async #inspect(status: MysqlServerVariables): Promise<void> {
     const { policy, onCaution } = this.#options;
-    const settings = (this.#settings = parseVariables(await this.#query(SHOW_SETTINGS)));
-    requireWritable(settings);
-    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(AWAIT_CATCH_UP_SQL);
+    const settings = (this.#settings = parseMysqlVariables(await this.#query(MYSQL_SHOW_VARIABLES_SQL)));
+    requireWritableMysql(settings);
+    if (settings.get("group_replication_consistency") === "EVENTUAL") await this.#query(PRIMARY_CATCH_UP_SQL);
     const complete = await this.#withGroup(status);
-    this.#confirmation = selectCommitConfirmation(complete, settings, policy);
+    this.#confirmation = selectReplicaAckMechanism(complete, settings, policy);
     this.#status = complete;
-    onCaution(durabilityWarning(settings, policy, this.#confirmation));
+    onCaution(mysqlDurabilityWarning(settings, policy, this.#confirmation));
   }
 
-  async #withGroup(status: ServerVariables): Promise<ServerVariables> {
+  async #withGroup(status: MysqlServerVariables): Promise<MysqlServerVariables> {
     const { policy } = this.#options;
     if (
       policy === "unconfirmed" ||
@@ -174,11 +174,11 @@ export class PrimarySession {
       !hasGroupReplication(this.#settings)
     )
       return status;
-    const count = await countSecondaries(this.#query, policy === "required");
-    return count === undefined ? status : new Map(status).set(SECONDARY_COUNT_KEY, String(count));
+    const count = await countMysqlSecondaries(this.#query, policy === "required");
+    return count === undefined ? status : new Map(status).set(MYSQL_SECONDARY_COUNT_KEY, String(count));
   }
 
-  async #execute(sql: string, values: readonly SqlValue[]): Promise<unknown> {
+  async #execute(sql: string, values: readonly MysqlValue[]): Promise<unknown> {
     const connection = await this.#session.connection;
     const sent = values.map((value) =>
       value instanceof Uint8Array ? Buffer.from(value.buffer, value.byteOffset, value.length) : value,

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { detectSessionRoute } from "./proxy-detection.ts";
+import { detectMysqlProxyRoute } from "./proxy-detection.ts";
 
 test("ProxySQL is reported by name", async () => {
   const proxy = async (sql: string) => [
     [sql === "select @@version_comment limit 1" ? "(ProxySQL)" : "MySQL"],
   ];
-  assert.match((await detectSessionRoute(proxy, "log")).warning, /^ProxySQL is not supported/);
+  assert.match((await detectMysqlProxyRoute(proxy, "log")).warning, /^ProxySQL is not supported/);
 });
 
 test("a session through Vitess ends when the primary is replaced, restarted or demoted", async () => {
@@ -20,7 +20,7 @@ test("a session through Vitess ends when the primary is replaced, restarted or d
             ["Uptime", primary.uptime, primary.server, primary.now],
             ["Rpl_semi_sync_source_no_times", primary.demotions, primary.server, primary.now],
           ];
-    const route = await detectSessionRoute(vitess, "log");
+    const route = await detectMysqlProxyRoute(vitess, "log");
     await route.readStatus();
     Object.assign(primary, { now: 1_005, uptime: 105 });
     await route.readStatus();

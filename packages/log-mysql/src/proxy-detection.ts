@@ -1,35 +1,40 @@
 /** Determines how a session reaches the database server: directly, or through a proxy that routes each statement. */
 
-import { errorNumber, SetupError, UnavailableError } from "./errors.ts";
-import { SHOW_STATUS, SHOW_STATUS_FILTER, parseVariables, type ServerVariables } from "./replication.ts";
-import type { Query } from "./session.ts";
+import { mysqlErrno, SetupError, UnavailableError } from "./errors.ts";
+import {
+  SHOW_STATUS_SQL,
+  MYSQL_KILL_STATUS_FILTER_SQL,
+  parseMysqlVariables,
+  type MysqlServerVariables,
+} from "./replication.ts";
+import type { RunSql } from "./session.ts";
 
-export type SessionRoute = {
+export type MysqlProxyRoute = {
   /** Set if the proxy is unsafe. An existing log then runs with this warning, and a new log is rejected. */
   readonly warning?: string;
   /** Returns the statement to send in place of `sql`. */
   rewrite(sql: string): string;
   /** Reads the replication status. Rejects if the session's statements may not all have reached the same primary. */
-  readStatus(): Promise<ServerVariables>;
+  readStatus(): Promise<MysqlServerVariables>;
 };
 
 const SYNTAX_ERROR = 1064;
 const PROXYSQL_WARNING =
   "ProxySQL is not supported, because it can send the statements of one connection to different servers, which can lose committed writes";
-export const PROXY_HINT = "List the database servers in the URL instead of the proxy";
+export const MYSQL_PROXY_HINT = "List the database servers in the URL instead of the proxy";
 
 /** Rejects if the session leads to a Vitess keyspace that is not supported. */
-export async function detectSessionRoute(query: Query, database: string): Promise<SessionRoute> {
-  const direct: SessionRoute = {
+export async function detectMysqlProxyRoute(query: RunSql, database: string): Promise<MysqlProxyRoute> {
+  const direct: MysqlProxyRoute = {
     rewrite: (sql) => sql,
-    readStatus: async () => parseVariables(await query(SHOW_STATUS)),
+    readStatus: async () => parseMysqlVariables(await query(SHOW_STATUS_SQL)),
   };
   // ProxySQL responds to exactly this text itself, and forwards any other spelling.
   const [[product] = []] = await query("select @@version_comment limit 1");
   if (product === "(ProxySQL)") return { ...direct, warning: PROXYSQL_WARNING };
   // The version that Vitess reports is configurable, so test for a statement that only Vitess has.
   const shards = await query("SHOW VITESS_SHARDS").catch((error: unknown) => {
-    if (errorNumber(error) !== SYNTAX_ERROR) throw error;
+    if (mysqlErrno(error) !== SYNTAX_ERROR) throw error;
   });
   if (shards !== undefined) return await openVitess(query, database, shards.flat().map(String));
   return direct;
@@ -40,7 +45,11 @@ export async function detectSessionRoute(query: Query, database: string): Promis
  * server that never had the commit. Each reading therefore identifies the primary's term: the server, its start time, and how
  * often it has left semi-synchronous replication, as it does when it is demoted. A new term ends the session.
  */
-async function openVitess(query: Query, keyspace: string, shards: readonly string[]): Promise<SessionRoute> {
+async function openVitess(
+  query: RunSql,
+  keyspace: string,
+  shards: readonly string[],
+): Promise<MysqlProxyRoute> {
   const [shard, ...others] = shards.filter((name) => name.startsWith(`${keyspace}/`));
   if (shard === undefined || others.length > 0)
     throw new SetupError(
@@ -53,7 +62,7 @@ async function openVitess(query: Query, keyspace: string, shards: readonly strin
   const rewrite = (sql: string): string => sql.replace(/^SELECT /, "SELECT /*vt+ CONSOLIDATOR=disabled */ ");
   const select = rewrite(
     `SELECT Variable_name, Variable_value, @@global.server_uuid, UNIX_TIMESTAMP()
-     FROM performance_schema.global_status WHERE ${SHOW_STATUS_FILTER} OR Variable_name = 'Uptime'`,
+     FROM performance_schema.global_status WHERE ${MYSQL_KILL_STATUS_FILTER_SQL} OR Variable_name = 'Uptime'`,
   );
   let firstTerm: string | undefined;
   return {
@@ -65,7 +74,7 @@ async function openVitess(query: Query, keyspace: string, shards: readonly strin
           "Vitess does not report the status of MySQL",
           "Enable performance_schema in MySQL.",
         );
-      const [status, [, , server, now]] = [parseVariables(rows), rows[0]];
+      const [status, [, , server, now]] = [parseMysqlVariables(rows), rows[0]];
       // MySQL derives both times from the start of the statement, so their difference is constant.
       const term = [server, Number(now) - Number(status.get("uptime")), status.get("no_times")].join();
       if (term !== (firstTerm ??= term))

@@ -6,7 +6,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
-import { openMysqlEntries } from "./mysql-entry-store.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 const NEVER_MS = 1e9;
 const bytes = Buffer.from("a");
@@ -17,7 +17,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       const pair = await MysqlPair.start(flavor, { fallbackMs, settings });
       t.after(() => pair[Symbol.asyncDispose]());
       const open = async (url = pair.url()) => {
-        const store = await openMysqlEntries(url);
+        const store = await openMysqlLogStore(url);
         t.after(() => store.close());
         return store;
       };

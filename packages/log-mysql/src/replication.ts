@@ -10,17 +10,17 @@
 import { SetupError, UnavailableError } from "./errors.ts";
 
 /** Variables or status variables by lowercase name. The names of the semi-synchronous ones have no prefix. */
-export type ServerVariables = ReadonlyMap<string, string>;
+export type MysqlServerVariables = ReadonlyMap<string, string>;
 
 /** Whether a replica must have each commit. With "optional", it must while semi-synchronous replication is enabled. */
 export const REPLICATION_POLICIES = ["required", "optional", "unconfirmed"] as const;
 export type ReplicationPolicy = (typeof REPLICATION_POLICIES)[number];
 
 /** The mechanism that shows that a replica has a commit. */
-export type CommitConfirmation = "semi-sync" | "group" | "none";
+export type ReplicaAckMechanism = "semi-sync" | "group" | "none";
 
 /** The item that a session adds to the status of a group's primary: the number of online secondaries. */
-export const SECONDARY_COUNT_KEY = "group_secondaries";
+export const MYSQL_SECONDARY_COUNT_KEY = "group_secondaries";
 
 const SEMI_SYNC = /^rpl_semi_sync_(source|master)_/;
 const SETTINGS = [
@@ -41,15 +41,15 @@ const KILLS = ["com_kill", "max_statement_time_exceeded"];
 /** In bytes. It is the smallest default of any supported server. */
 const PACKET_MIN = 4 * 1024 * 1024;
 
-export const SHOW_SETTINGS: string = `SHOW VARIABLES WHERE ${variableFilter(SETTINGS)}`;
-export const SHOW_STATUS_FILTER: string = variableFilter(KILLS);
-export const SHOW_STATUS: string = `SHOW GLOBAL STATUS WHERE ${SHOW_STATUS_FILTER}`;
+export const MYSQL_SHOW_VARIABLES_SQL: string = `SHOW VARIABLES WHERE ${variableFilter(SETTINGS)}`;
+export const MYSQL_KILL_STATUS_FILTER_SQL: string = variableFilter(KILLS);
+export const SHOW_STATUS_SQL: string = `SHOW GLOBAL STATUS WHERE ${MYSQL_KILL_STATUS_FILTER_SQL}`;
 
 function variableFilter(others: readonly string[]): string {
   return `Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
 }
 
-export function parseVariables(rows: ReadonlyArray<readonly unknown[]>): ServerVariables {
+export function parseMysqlVariables(rows: ReadonlyArray<readonly unknown[]>): MysqlServerVariables {
   return new Map(
     rows.map(([name, value]) => [
       String(name).toLowerCase().replace(SEMI_SYNC, ""),
@@ -59,19 +59,19 @@ export function parseVariables(rows: ReadonlyArray<readonly unknown[]>): ServerV
 }
 
 /** True if the replication state has not changed between two readings of the status. */
-export function isReplicationUnchanged(before: ServerVariables, after: ServerVariables): boolean {
-  return ["status", "no_tx", "no_times", "clients", SECONDARY_COUNT_KEY, ...KILLS].every(
+export function isReplicationUnchanged(before: MysqlServerVariables, after: MysqlServerVariables): boolean {
+  return ["status", "no_tx", "no_times", "clients", MYSQL_SECONDARY_COUNT_KEY, ...KILLS].every(
     (name) => before.get(name) === after.get(name),
   );
 }
 
 /** True if a commit has waited for a replica between two readings of the status. */
-export function hasWaitedForReplica(before: ServerVariables, after: ServerVariables): boolean {
+export function didCommitAwaitReplica(before: MysqlServerVariables, after: MysqlServerVariables): boolean {
   return after.get("status") === "ON" && before.get("yes_tx") !== after.get("yes_tx");
 }
 
 /** True if commits are waiting for a replica, and none has finished between two readings of the status. */
-export function isReplicationStalled(before: ServerVariables, after: ServerVariables): boolean {
+export function isReplicationStalled(before: MysqlServerVariables, after: MysqlServerVariables): boolean {
   return (
     Number(after.get("wait_sessions")) > 0 &&
     ["yes_tx", "no_tx"].every((name) => before.get(name) === after.get(name))
@@ -79,7 +79,7 @@ export function isReplicationStalled(before: ServerVariables, after: ServerVaria
 }
 
 /** Throws if the server cannot store the log. */
-export function requireWritable(settings: ServerVariables): void {
+export function requireWritableMysql(settings: MysqlServerVariables): void {
   // Aurora marks its readers only with innodb_read_only.
   if (settings.get("read_only") !== "OFF" || settings.get("innodb_read_only") === "ON")
     throw new ReadOnlyError();
@@ -100,7 +100,7 @@ export function requireWritable(settings: ServerVariables): void {
     );
 }
 
-function hasBinaryLog(settings: ServerVariables): boolean {
+function hasBinaryLog(settings: MysqlServerVariables): boolean {
   return settings.get("log_bin") === "ON" && settings.get("sql_log_bin") === "ON";
 }
 
@@ -108,16 +108,16 @@ function hasBinaryLog(settings: ServerVariables): boolean {
  * Returns how commits are confirmed, or throws if the server's replication does not satisfy the policy. A server whose status
  * is OFF after a fallback can be usable, because only a further commit lets it notice that a replica has caught up.
  */
-export function selectCommitConfirmation(
-  status: ServerVariables,
-  settings: ServerVariables,
+export function selectReplicaAckMechanism(
+  status: MysqlServerVariables,
+  settings: MysqlServerVariables,
   policy: ReplicationPolicy,
-): CommitConfirmation {
+): ReplicaAckMechanism {
   if (policy === "unconfirmed") return "none";
   if (settings.get("enabled") !== "ON") {
-    if (Number(status.get(SECONDARY_COUNT_KEY)) > 0 && hasBinaryLog(settings)) return "group";
+    if (Number(status.get(MYSQL_SECONDARY_COUNT_KEY)) > 0 && hasBinaryLog(settings)) return "group";
     if (policy === "optional") return "none";
-    if (status.get(SECONDARY_COUNT_KEY) === "0")
+    if (status.get(MYSQL_SECONDARY_COUNT_KEY) === "0")
       throw new UnavailableError(
         "MySQL writes are blocked: the primary is the only online member of its replication group",
       );
@@ -131,7 +131,7 @@ export function selectCommitConfirmation(
       "Semi-synchronous replication requires the binary log",
       "Enable log_bin on the database servers.",
     );
-  if (policy === "required" && waitsAfterCommit(settings))
+  if (policy === "required" && awaitsReplicaAfterCommit(settings))
     throw new SetupError(
       "Semi-synchronous replication must have its wait point set to AFTER_SYNC",
       "Set rpl_semi_sync_source_wait_point (rpl_semi_sync_master_wait_point in MariaDB), or add replication=optional to the URL.",
@@ -142,7 +142,7 @@ export function selectCommitConfirmation(
 }
 
 /** True if a commit releases its locks before it waits for a replica. */
-export function waitsAfterCommit(settings: ServerVariables): boolean {
+export function awaitsReplicaAfterCommit(settings: MysqlServerVariables): boolean {
   return settings.get("enabled") === "ON" && settings.get("wait_point") !== "AFTER_SYNC";
 }
 
@@ -161,10 +161,10 @@ export class ReadOnlyError extends UnavailableError {
 }
 
 /** Returns a warning if the settings allow the loss of committed writes. */
-export function durabilityWarning(
-  settings: ServerVariables,
+export function mysqlDurabilityWarning(
+  settings: MysqlServerVariables,
   policy: ReplicationPolicy,
-  confirmation: CommitConfirmation,
+  confirmation: ReplicaAckMechanism,
 ): string | undefined {
   const synced = [
     "innodb_flush_log_at_trx_commit",

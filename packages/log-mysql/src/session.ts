@@ -6,9 +6,9 @@ import type { Connection, ConnectionOptions } from "mysql2/promise";
 
 import type { MysqlServer } from "./address.ts";
 
-export type Driver = Pick<typeof import("mysql2/promise"), "createConnection">;
+export type MysqlDriver = Pick<typeof import("mysql2/promise"), "createConnection">;
 
-export type Session = {
+export type MysqlRawSession = {
   /** Resolves after the login. Its rows are arrays. */
   readonly connection: Promise<Connection>;
   /** Destroy the socket to end the session. The driver only half-closes it, and a frozen server would never close its side. */
@@ -16,13 +16,13 @@ export type Session = {
 };
 
 /** Runs a statement without parameters, and returns its rows. */
-export type Query = (sql: string) => Promise<ReadonlyArray<readonly unknown[]>>;
+export type RunSql = (sql: string) => Promise<ReadonlyArray<readonly unknown[]>>;
 
 /** The idle time after which the operating system probes a connection, which also keeps it open in a firewall. */
 const KEEPALIVE_MS = 10_000;
 
 /** Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. */
-export async function loadDriver(): Promise<Driver> {
+export async function loadMysqlDriver(): Promise<MysqlDriver> {
   // Keep the import inside `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without this optional
   // driver.
   try {
@@ -34,11 +34,11 @@ export async function loadDriver(): Promise<Driver> {
   }
 }
 
-export function openSession(
-  driver: Driver,
+export function openMysqlSession(
+  driver: MysqlDriver,
   { port, ...server }: MysqlServer,
   options: ConnectionOptions,
-): Session {
+): MysqlRawSession {
   const { host } = server;
   const socket = connect({ host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: KEEPALIVE_MS });
   // Node verifies the certificate against `_host`. Without it, Node would use "localhost" if the host is an IP address.

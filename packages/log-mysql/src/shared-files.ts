@@ -8,12 +8,15 @@ import { randomBytes } from "node:crypto";
 
 import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import { LARGE_REQUEST_TIMEOUT_MS, type Connection } from "./connection.ts";
-import { BLOB_PART_BYTES, type TableNames } from "./tables.ts";
+import { MYSQL_LARGE_TIMEOUT_MS, type MysqlLogConnection } from "./connection.ts";
+import { BLOB_PART_BYTES, type LogTableNames } from "./tables.ts";
 
 const DELETED_PARTS_MAX = 2;
 
-export function createSharedFiles(connection: Connection, { file, file_part }: TableNames): SharedFiles {
+export function mysqlSharedFiles(
+  connection: MysqlLogConnection,
+  { file, file_part }: LogTableNames,
+): SharedFiles {
   const removeUnusedParts = async (): Promise<void> => {
     const unused = `SELECT DISTINCT upload FROM ${file_part} WHERE upload NOT IN (SELECT upload FROM ${file})`;
     for (const [upload] of await connection.select(unused))
@@ -41,7 +44,7 @@ export function createSharedFiles(connection: Connection, { file, file_part }: T
         await connection.write(
           `INSERT INTO ${file_part} VALUES (?, ?, ?)`,
           [upload, parts++, part],
-          LARGE_REQUEST_TIMEOUT_MS,
+          MYSQL_LARGE_TIMEOUT_MS,
         );
       // One statement names the upload and removes an older file with that name.
       const complete = `REPLACE INTO ${file} SELECT upload, ?, ? FROM ${file} WHERE upload = ? FOR UPDATE`;
@@ -59,7 +62,7 @@ export function createSharedFiles(connection: Connection, { file, file_part }: T
       for (let part = 0; part < Number(parts); part++) {
         const [row] = await connection.run(
           (session) => session.select(select, [upload as Buffer, part]),
-          LARGE_REQUEST_TIMEOUT_MS,
+          MYSQL_LARGE_TIMEOUT_MS,
         );
         if (row === undefined) throw new FileIncompleteError(name);
         yield row[0] as Uint8Array;

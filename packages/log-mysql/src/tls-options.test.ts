@@ -4,7 +4,7 @@ import { after, test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { parseAddress } from "./address.ts";
+import { parseMysqlUrl } from "./address.ts";
 
 const folder = new TemporaryDirectory();
 after(() => folder[Symbol.dispose]());
@@ -13,7 +13,7 @@ const [ca, cert, key] = ["ca", "cert", "key"].map((name) => {
   return encodeURIComponent(folder.file(name));
 });
 const tlsOf = (query: string, host = "localhost") =>
-  parseAddress(`mysql://me@${host}/log?${query}`).servers[0].ssl;
+  parseMysqlUrl(`mysql://me@${host}/log?${query}`).servers[0].ssl;
 
 test("each spelling of a TLS mode selects the same checks on every host", () => {
   const spellings = {

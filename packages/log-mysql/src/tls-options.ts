@@ -6,7 +6,7 @@
 import { readFileSync } from "node:fs";
 
 /** The `ssl` option of the driver. */
-export type TlsOptions = {
+export type MysqlTlsOptions = {
   readonly rejectUnauthorized: boolean;
   readonly verifyIdentity: boolean;
   readonly ca?: Buffer;
@@ -41,7 +41,7 @@ const OPTIONS: ReadonlySet<string> = new Set([
   ...Object.values(FILE_OPTIONS).flat(),
 ]);
 
-export const TLS_USAGE =
+export const MYSQL_TLS_HELP =
   "tls=verified, tls=verify-ca, tls=unverified, tls=off, ca=FILE, cert=FILE and key=FILE";
 
 /** Makes `ssl-mode`, `ssl_mode` and `sslMode` equal. */
@@ -49,12 +49,12 @@ export function normalizeOptionName(text: string): string {
   return text.toLowerCase().replaceAll(/[-_\s]/g, "");
 }
 
-export function isTlsOption(name: string): boolean {
+export function isMysqlTlsOption(name: string): boolean {
   return OPTIONS.has(normalizeOptionName(name));
 }
 
 /** Returns undefined if TLS is off, which is the default only on loopback. */
-export function readTlsOptions(options: URLSearchParams, isLoopback: boolean): TlsOptions | undefined {
+export function mysqlTlsOptions(options: URLSearchParams, isLoopback: boolean): MysqlTlsOptions | undefined {
   const { ca, cert, key } = readFiles(options);
   const mode = readMode(options) ?? (isLoopback && (ca ?? cert) === undefined ? "off" : "verified");
   if (mode === "off") {
@@ -76,7 +76,7 @@ function ignoresCa(options: URLSearchParams): boolean {
   return options.get("tls") === "unverified" && optionValues(options, FILE_OPTIONS.ca).length > 0;
 }
 
-export function tlsWarning(options: URLSearchParams): string | undefined {
+export function mysqlTlsWarning(options: URLSearchParams): string | undefined {
   if (!ignoresCa(options)) return undefined;
   return "The MySQL URL has tls=unverified, so its ca option is ignored and any certificate is accepted. To verify the certificate authority, use tls=verify-ca";
 }
@@ -95,7 +95,7 @@ function parseMode(text: string): Mode {
   const value = normalizeOptionName(text);
   if (ENCRYPT_ONLY.includes(value)) return "unverified";
   const [mode] = MODES.find(([, spellings]) => spellings.includes(value)) ?? [];
-  if (mode === undefined) throw new Error(`the TLS mode is unknown; the TLS options are ${TLS_USAGE}`);
+  if (mode === undefined) throw new Error(`the TLS mode is unknown; the TLS options are ${MYSQL_TLS_HELP}`);
   return mode;
 }
 

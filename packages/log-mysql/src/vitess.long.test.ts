@@ -9,7 +9,7 @@ import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openMysqlEntries } from "./mysql-entry-store.ts";
+import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 const VTCOMBO = process.env["HOLDFAST_TEST_VTCOMBO"];
 const skip =
@@ -32,7 +32,7 @@ describe("through Vitess", { skip }, () => {
   const url = (prefix: string, keyspace = "shop") =>
     `mysql://holdfast@127.0.0.1:${port}/${keyspace}?replication=required&prefix=${prefix}`;
   const open = async (prefix: string) =>
-    resources.adopt(await openMysqlEntries(url(prefix)), (store) => store.close());
+    resources.adopt(await openMysqlLogStore(url(prefix)), (store) => store.close());
   const untilServing = () =>
     until(() => {
       if (vitess.exit !== undefined) throw vitess.failure("Vitess exited");
@@ -67,10 +67,10 @@ describe("through Vitess", { skip }, () => {
   });
   after(() => resources.disposeAsync());
 
-  testSharedLogIn("Vitess", (name) => openMysqlEntries(url(name)));
+  testSharedLogIn("Vitess", (name) => openMysqlLogStore(url(name)));
 
   it("a sharded keyspace is rejected", async () => {
-    await assert.rejects(openMysqlEntries(url("log", "big")), /Vitess .* is sharded/);
+    await assert.rejects(openMysqlLogStore(url("log", "big")), /Vitess .* is sharded/);
   });
 
   it("a large entry is read back whole, and existing logs are found", async () => {
@@ -78,7 +78,7 @@ describe("through Vitess", { skip }, () => {
     assert.deepEqual([await store.put(1, large), store.caution], ["stored", undefined]);
     assert.ok(large.equals((await store.read(1))[0].bytes));
     let found;
-    await (await openMysqlEntries(url("large"), "", (suffixes) => (found = suffixes))).close();
+    await (await openMysqlLogStore(url("large"), "", (suffixes) => (found = suffixes))).close();
     assert.deepEqual(found, ["_p0"]);
   });
 

@@ -5,19 +5,19 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { Connection } from "./connection.ts";
-import type { StreamNames } from "./streams.ts";
+import type { NatsClient } from "./connection.ts";
+import type { NatsStreamNames } from "./streams.ts";
 
 const PIECE_BYTES = 1_000_000;
 const WRITE_TRIES = 3;
 /** The number of read attempts. Every request goes to a random replica, which may be damaged or lag by a few milliseconds. */
 const READ_TRIES = 8;
 
-export class ChunkStore {
-  readonly #connection: Connection;
-  readonly #names: StreamNames;
+export class NatsChunkStore {
+  readonly #connection: NatsClient;
+  readonly #names: NatsStreamNames;
 
-  constructor(connection: Connection, names: StreamNames) {
+  constructor(connection: NatsClient, names: NatsStreamNames) {
     this.#connection = connection;
     this.#names = names;
   }

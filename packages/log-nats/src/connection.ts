@@ -17,7 +17,7 @@ import type {
 } from "@nats-io/jetstream";
 import type { MsgHdrs, NatsConnection } from "@nats-io/transport-node";
 
-import type { ServerAddress } from "./server-address.ts";
+import type { ParsedNatsUrl } from "./server-address.ts";
 
 /**
  * The minimum server version. Older servers delete streams that they cannot read, or acknowledge an entry before it is on
@@ -42,20 +42,20 @@ const CUT_OFF_NS = 3e9;
 const HEADER_BYTES = 1_024;
 
 /** The error codes for a message whose expected sequence is wrong. */
-export const WRONG_SEQUENCE_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
+export const NATS_WRONG_SEQUENCE_CODES: ReadonlySet<number> = new Set([10_071, 10_164]);
 const UNAVAILABLE = 10_008;
 const NO_MESSAGE = 404;
 
-export type Driver = Pick<typeof import("@nats-io/transport-node"), "connect" | "headers"> &
+export type NatsDriver = Pick<typeof import("@nats-io/transport-node"), "connect" | "headers"> &
   Pick<typeof import("@nats-io/jetstream"), "jetstream" | "jetstreamManager">;
 
 /** The NATS client has no public way to access its socket. */
 type WithSocket = { readonly protocol?: { readonly transport?: { readonly socket?: Socket } } };
 
-export class Connection {
+export class NatsClient {
   /** The address of this machine. Behind NAT or a load balancer, the server may see a different one. */
   readonly localAddress: string;
-  readonly #driver: Driver;
+  readonly #driver: NatsDriver;
   readonly #nats: NatsConnection;
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
@@ -66,12 +66,12 @@ export class Connection {
    * Checks the credentials once, and rejects if no server accepts them. `open` would instead retry forever, because a
    * cluster advertises all of its servers and the client retries those that have already rejected it.
    */
-  static async tryLogin(driver: Driver, { connection }: ServerAddress): Promise<void> {
+  static async tryLogin(driver: NatsDriver, { connection }: ParsedNatsUrl): Promise<void> {
     const once = { timeout: CONNECT_MS, reconnect: false, ignoreClusterUpdates: true };
     await (await driver.connect({ ...connection, ...once })).close();
   }
 
-  static async open(driver: Driver, address: ServerAddress): Promise<Connection> {
+  static async open(driver: NatsDriver, address: ParsedNatsUrl): Promise<NatsClient> {
     const nats = await driver.connect({
       ...address.connection,
       name: "holdfast",
@@ -89,14 +89,14 @@ export class Connection {
     try {
       if (!address.allowOldServers) requireVersion(nats.info?.version ?? "0");
       const manager = await driver.jetstreamManager(nats, { timeout: REQUEST_MS, checkAPI: false });
-      return new Connection(driver, nats, manager);
+      return new NatsClient(driver, nats, manager);
     } catch (error) {
       await nats.close();
       throw error;
     }
   }
 
-  private constructor(driver: Driver, nats: NatsConnection, manager: JetStreamManager) {
+  private constructor(driver: NatsDriver, nats: NatsConnection, manager: JetStreamManager) {
     this.#driver = driver;
     this.#nats = nats;
     this.localAddress = (nats as WithSocket).protocol?.transport?.socket?.localAddress ?? "127.0.0.1";
@@ -230,7 +230,7 @@ export class Connection {
       const code = natsErrorCode(error);
       const now = performance.now();
       // A partitioned server also rejects entries, so a rejection does not count as a healthy response.
-      if (code !== undefined && WRONG_SEQUENCE_CODES.has(code)) throw error;
+      if (code !== undefined && NATS_WRONG_SEQUENCE_CODES.has(code)) throw error;
       if (code !== undefined && code !== UNAVAILABLE) this.#answeredAt = now;
       else if (now - this.#answeredAt > PATIENCE_MS) {
         this.#answeredAt = now;

@@ -1,2 +1,2 @@
 /** The shared log in NATS JetStream. */
-export { openNatsEntries } from "./nats-entry-store.ts";
+export { openNatsLogStore } from "./nats-entry-store.ts";

@@ -8,20 +8,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
 import type {
-  EntryRange,
-  EntryStore,
+  LogPositionRange,
+  SharedLogStore,
   BeforeLogOpenHook,
-  PutOutcome,
+  LogPutOutcome,
   SharedFiles,
-  StoredEntry,
+  StoredLogEntry,
 } from "@holdfast/storage/shared";
 import type { StoredMsg } from "@nats-io/jetstream";
 
-import { ChunkStore } from "./chunk-store.ts";
-import { natsErrorCode, Connection, WRONG_SEQUENCE_CODES, type Driver } from "./connection.ts";
-import { parseAddress } from "./server-address.ts";
-import { encodeSubjectToken, createSharedFiles } from "./shared-files.ts";
-import { openStreams, STREAM_NOT_FOUND, type StreamNames } from "./streams.ts";
+import { NatsChunkStore } from "./chunk-store.ts";
+import { natsErrorCode, NatsClient, NATS_WRONG_SEQUENCE_CODES, type NatsDriver } from "./connection.ts";
+import { parseNatsUrl } from "./server-address.ts";
+import { encodeSubjectToken, createNatsSharedFiles } from "./shared-files.ts";
+import { openNatsStreams, NATS_NO_STREAM_CODE, type NatsStreamNames } from "./streams.ts";
 
 /** The error codes for insufficient storage. */
 const FULL = new Set([10_077, 10_002, 10_023, 10_047]);
@@ -47,29 +47,29 @@ const READ_TRIES = 10;
 const PIECES = "Holdfast-Pieces";
 
 /**
- * Connects to the servers, and creates the log if it does not exist. See `parseAddress` for the format of `address`. Rejects
+ * Connects to the servers, and creates the log if it does not exist. See `parseNatsUrl` for the format of `address`. Rejects
  * with the code ERR_MODULE_NOT_FOUND if the NATS client packages are not installed. `suffix` extends the log's name.
  */
-export async function openNatsEntries(
+export async function openNatsLogStore(
   address: string,
   suffix = "",
   inspect?: BeforeLogOpenHook,
-): Promise<EntryStore> {
-  const parsed = parseAddress(address);
+): Promise<SharedLogStore> {
+  const parsed = parseNatsUrl(address);
   const where = { ...parsed, name: parsed.name + suffix };
   const driver = await loadDriver();
-  await Connection.tryLogin(driver, where);
-  const writer = await Connection.open(driver, where);
+  await NatsClient.tryLogin(driver, where);
+  const writer = await NatsClient.open(driver, where);
   try {
-    const { names, bytesMax } = await openStreams(writer, where, inspect);
-    return new NatsEntryStore(writer, await Connection.open(driver, where), names, bytesMax);
+    const { names, bytesMax } = await openNatsStreams(writer, where, inspect);
+    return new NatsEntryStore(writer, await NatsClient.open(driver, where), names, bytesMax);
   } catch (error) {
     await writer.close();
     throw error;
   }
 }
 
-async function loadDriver(): Promise<Driver> {
+async function loadDriver(): Promise<NatsDriver> {
   // The imports must be inside a `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without the
   // driver installed.
   try {
@@ -82,26 +82,26 @@ async function loadDriver(): Promise<Driver> {
   }
 }
 
-class NatsEntryStore implements EntryStore {
+class NatsEntryStore implements SharedLogStore {
   readonly files: SharedFiles;
   readonly bytesMax: number | undefined;
-  readonly #writer: Connection;
+  readonly #writer: NatsClient;
   /** A separate connection for reads, so that large responses do not delay writes. */
-  readonly #reader: Connection;
-  readonly #names: StreamNames;
-  readonly #chunks: ChunkStore;
+  readonly #reader: NatsClient;
+  readonly #names: NatsStreamNames;
+  readonly #chunks: NatsChunkStore;
   /** The last result of `#readFirst`. */
   #first = 1;
   /** The servers whose replica is missing entries and that were already asked to step down. */
   readonly #dismissed = new Set<string>();
 
-  constructor(writer: Connection, reader: Connection, names: StreamNames, bytesMax: number | undefined) {
+  constructor(writer: NatsClient, reader: NatsClient, names: NatsStreamNames, bytesMax: number | undefined) {
     this.bytesMax = bytesMax;
     this.#writer = writer;
     this.#reader = reader;
     this.#names = names;
-    this.#chunks = new ChunkStore(reader, names);
-    this.files = createSharedFiles(this.#chunks);
+    this.#chunks = new NatsChunkStore(reader, names);
+    this.files = createNatsSharedFiles(this.#chunks);
   }
 
   get location(): string {
@@ -112,7 +112,7 @@ class NatsEntryStore implements EntryStore {
     return this.#writer.localAddress;
   }
 
-  async range(): Promise<EntryRange> {
+  async range(): Promise<LogPositionRange> {
     return (await this.#inspect()).range;
   }
 
@@ -122,7 +122,7 @@ class NatsEntryStore implements EntryStore {
     return hasLost || range.first > (await this.#readFirst());
   }
 
-  async #inspect(): Promise<{ readonly range: EntryRange; readonly hasLost: boolean }> {
+  async #inspect(): Promise<{ readonly range: LogPositionRange; readonly hasLost: boolean }> {
     const { entries } = this.#names;
     try {
       const { state, cluster } = await this.#reader.info(entries);
@@ -134,7 +134,7 @@ class NatsEntryStore implements EntryStore {
       const first = Math.max(1, Math.min(state.first_seq, this.#first));
       return { range: { first, last: state.last_seq }, hasLost };
     } catch (error) {
-      if (natsErrorCode(error) !== STREAM_NOT_FOUND) throw error;
+      if (natsErrorCode(error) !== NATS_NO_STREAM_CODE) throw error;
       const what = `the stream ${entries} no longer exists`;
       throw new LogCorruptError(`The shared log has been lost: ${what}`, {
         file: SHARED_LOG,
@@ -185,7 +185,7 @@ class NatsEntryStore implements EntryStore {
     if (last < first) await this.#cut(position);
   }
 
-  async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
+  async put(position: number, bytes: Uint8Array): Promise<LogPutOutcome> {
     try {
       const { rest, location } = await this.#split(position, bytes);
       const seq = await this.#writer.publish(this.#names.entrySubject, rest, {
@@ -198,7 +198,7 @@ class NatsEntryStore implements EntryStore {
       return "stored";
     } catch (error) {
       const code = natsErrorCode(error) ?? 0;
-      if (WRONG_SEQUENCE_CODES.has(code)) {
+      if (NATS_WRONG_SEQUENCE_CODES.has(code)) {
         // Before trusting the rejection, check that the server is not partitioned: `info` throws if it is. A partitioned
         // server rejects every entry after one that it could not store.
         await this.#writer.info(this.#names.entries);
@@ -223,7 +223,7 @@ class NatsEntryStore implements EntryStore {
     return { rest: bytes.subarray(count * size), location: `${below} ${count}` };
   }
 
-  async read(from: number): Promise<readonly StoredEntry[]> {
+  async read(from: number): Promise<readonly StoredLogEntry[]> {
     for (let tries = 1; ; tries++) {
       const found = await this.#readAny(from);
       if (found[0]?.position === from || tries === READ_TRIES) return found;
@@ -235,12 +235,12 @@ class NatsEntryStore implements EntryStore {
   }
 
   /** Every request goes to a random replica, so a normal read suffices. */
-  readElsewhere(from: number): Promise<readonly StoredEntry[]> {
+  readElsewhere(from: number): Promise<readonly StoredLogEntry[]> {
     return this.read(from);
   }
 
-  async #readAny(from: number): Promise<readonly StoredEntry[]> {
-    const found: StoredEntry[] = [];
+  async #readAny(from: number): Promise<readonly StoredLogEntry[]> {
+    const found: StoredLogEntry[] = [];
     let bytesRead = 0;
     for (const message of await this.#reader.messages(this.#names.entries, from, READ_COUNT, READ_BYTES)) {
       const before = found.at(-1)?.position ?? message.seq - 1;

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { after, before, describe, it, test, type TestContext } from "node:test";
 
 import { LogCorruptError, SHARED_LOG } from "@holdfast/storage";
-import { SharedLog, type EntryStore } from "@holdfast/storage/shared";
+import { SharedLog, type SharedLogStore } from "@holdfast/storage/shared";
 import {
   makeCertificate,
   natsProgram,
@@ -20,18 +20,18 @@ import { connect, type NatsConnection } from "@nats-io/transport-node";
 
 import { sequence } from "../../storage/src/log/log.contract.ts";
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { openNatsEntries } from "./nats-entry-store.ts";
-import { parseAddress } from "./server-address.ts";
+import { openNatsLogStore } from "./nats-entry-store.ts";
+import { parseNatsUrl } from "./server-address.ts";
 
 test("an address has servers, a login, a name and options", () => {
-  assert.deepEqual(parseAddress("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000"), {
+  assert.deepEqual(parseNatsUrl("nats://me:a%40b@one:1,two:2/mine?replicas=5&bytes-max=1000"), {
     connection: { servers: ["one:1", "two:2"], user: "me", pass: "a@b" },
     name: "mine",
     replicas: 5,
     bytesMax: 1000,
     allowOldServers: false,
   });
-  const { connection, name } = parseAddress(" tls://secret@[::1]:4222\n");
+  const { connection, name } = parseNatsUrl(" tls://secret@[::1]:4222\n");
   assert.deepEqual([connection, name], [{ servers: ["[::1]:4222"], token: "secret", tls: {} }, "holdfast"]);
   for (const [address, message] of [
     ["http://me:secret@one", /must have the form nats:/],
@@ -42,7 +42,7 @@ test("an address has servers, a login, a name and options", () => {
     ...["@", "/", "/a?"].map((inside) => [`nats://me:1${inside}secret@one/mine`, /percent-encoded/] as const),
   ] as const)
     assert.throws(
-      () => parseAddress(address),
+      () => parseNatsUrl(address),
       (error: Error) => message.test(error.message) && !error.message.includes("secret"),
     );
 });
@@ -67,7 +67,7 @@ if (natsProgram() === undefined) {
         await servers.stop();
       });
 
-      testSharedLogIn("NATS JetStream", (name) => openNatsEntries(servers.url(name)));
+      testSharedLogIn("NATS JetStream", (name) => openNatsLogStore(servers.url(name)));
 
       it("a log has as many copies as there are servers", async (t) => {
         await openFor(t, servers.url("copies"));
@@ -91,8 +91,8 @@ if (natsProgram() === undefined) {
         const guarded = await NatsServers.start(count, { settings });
         try {
           const url = guarded.url("guarded").replace("//", "//me:wrong@");
-          await assert.rejects(openNatsEntries(url), /authorization violation/i);
-          await (await openNatsEntries(url.replace("wrong", "right"))).close();
+          await assert.rejects(openNatsLogStore(url), /authorization violation/i);
+          await (await openNatsLogStore(url.replace("wrong", "right"))).close();
         } finally {
           await guarded.stop();
         }
@@ -115,7 +115,7 @@ if (natsProgram() === undefined) {
           const store = await openFor(t, url);
           const log = await leading(store);
           await manager.streams.delete(`lost-${lost}-${lost}`);
-          await assert.rejects(openNatsEntries(url), new RegExp(`lost-${lost}-${lost} is missing`));
+          await assert.rejects(openNatsLogStore(url), new RegExp(`lost-${lost}-${lost} is missing`));
           if (lost === "files") continue;
           await assert.rejects(appendTo(log), /lost-entries-entries no longer exists/);
           // This makes the CLI show the advice for a shared log instead of that for a data directory.
@@ -146,7 +146,7 @@ if (natsProgram() === undefined) {
           max_age: 1e12,
         });
         await assert.rejects(
-          openNatsEntries(servers.url("forgetful")),
+          openNatsLogStore(servers.url("forgetful")),
           /its discard is old, but must be new/,
         );
       });
@@ -276,10 +276,10 @@ if (natsProgram() === undefined) {
     const store = await openFor(t, `tls://me:a%40b@${host}?ca=${file("cert.pem")}`);
     assert.equal(await store.put(1, Buffer.from("entry")), "stored");
     await assert.rejects(
-      openNatsEntries(`tls://me:wrong@${host}?ca=${file("cert.pem")}`),
+      openNatsLogStore(`tls://me:wrong@${host}?ca=${file("cert.pem")}`),
       /authorization violation/i,
     );
-    await assert.rejects(openNatsEntries(`tls://me:a%40b@${host}`), /certificate/);
+    await assert.rejects(openNatsLogStore(`tls://me:a%40b@${host}`), /certificate/);
   });
 
   it("the local address is correct behind a proxy", async (t) => {
@@ -292,7 +292,7 @@ if (natsProgram() === undefined) {
     });
     await once(proxy.listen(0, "127.0.0.1"), "listening");
     t.after(() => proxy.close());
-    const store = await openNatsEntries(`nats://127.0.0.1:${(proxy.address() as AddressInfo).port}/proxied`);
+    const store = await openNatsLogStore(`nats://127.0.0.1:${(proxy.address() as AddressInfo).port}/proxied`);
     await store.close();
     assert.equal(store.localAddress, "127.0.0.1");
   });
@@ -301,7 +301,7 @@ if (natsProgram() === undefined) {
     const servers = await NatsServers.start(1, { storage: ["enabled: false"] });
     t.after(() => servers.stop());
     await assert.rejects(
-      openNatsEntries(servers.url("any")),
+      openNatsLogStore(servers.url("any")),
       /JetStream is not enabled .*start them with -js/,
     );
   });
@@ -316,13 +316,13 @@ it("old servers are rejected with a suggested fix", async (t) => {
   t.after(() => server.close());
   const { port } = server.address() as AddressInfo;
   await assert.rejects(
-    openNatsEntries(`nats://127.0.0.1:${port}`),
+    openNatsLogStore(`nats://127.0.0.1:${port}`),
     /version 2\.15\.2.*Upgrade all servers to 2\.15\.3/,
   );
 });
 
-async function openFor(t: TestContext, url: string): Promise<EntryStore> {
-  const store = await openNatsEntries(url);
+async function openFor(t: TestContext, url: string): Promise<SharedLogStore> {
+  const store = await openNatsLogStore(url);
   t.after(() => store.close());
   return store;
 }

@@ -2,7 +2,7 @@
 
 import type { ConnectionOptions } from "@nats-io/transport-node";
 
-export type ServerAddress = {
+export type ParsedNatsUrl = {
   readonly connection: ConnectionOptions;
   /** The name of the log, which lets several logs share the same servers. */
   readonly name: string;
@@ -21,7 +21,7 @@ const HOSTS = /^(?:(?:\[[^\]]+\]|[^:,]+)(?::\d+)?(?:,|$))+$/;
 const OPTIONS = ["replicas", "bytes-max", "allow-old-servers", "ca", "cert", "key"];
 
 /** Parses an address. Errors describe the problem without revealing the password. */
-export function parseAddress(text: string): ServerAddress {
+export function parseNatsUrl(text: string): ParsedNatsUrl {
   const [, scheme = "", login, hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   // Reject malformed addresses early. Otherwise part of the password could be parsed as a host or log name, and then be
   // looked up or displayed.

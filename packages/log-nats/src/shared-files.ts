@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 
 import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import type { ChunkStore } from "./chunk-store.ts";
+import type { NatsChunkStore } from "./chunk-store.ts";
 
 /**
  * The age after which pieces that belong to no complete file are assumed to be left over from a crashed writer. The value
@@ -17,7 +17,7 @@ const ABANDONED_MS = 60 * 60 * 1_000;
 
 type File = { readonly name: string; readonly id: string; readonly pieces: number };
 
-export function createSharedFiles(chunks: ChunkStore): SharedFiles {
+export function createNatsSharedFiles(chunks: NatsChunkStore): SharedFiles {
   const list = async (): Promise<readonly File[]> => (await chunks.list("file")).map(parseFileSubject);
   const remove = async (name: string): Promise<void> => {
     const files = (await list()).filter((file) => file.name === name);
@@ -59,7 +59,7 @@ export function createSharedFiles(chunks: ChunkStore): SharedFiles {
   };
 }
 
-async function removeAbandoned(chunks: ChunkStore, files: readonly File[]): Promise<void> {
+async function removeAbandoned(chunks: NatsChunkStore, files: readonly File[]): Promise<void> {
   const complete = new Set(files.map(({ id }) => id));
   const ids = new Set((await chunks.list("part")).map((subject) => subject.split(".")[1] ?? ""));
   for (const id of ids)

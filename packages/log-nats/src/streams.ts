@@ -11,10 +11,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { BeforeLogOpenHook } from "@holdfast/storage/shared";
 import type { StreamConfig, StreamInfo } from "@nats-io/jetstream";
 
-import { natsErrorCode, type Connection, WRONG_SEQUENCE_CODES } from "./connection.ts";
-import type { ServerAddress } from "./server-address.ts";
+import { natsErrorCode, type NatsClient, NATS_WRONG_SEQUENCE_CODES } from "./connection.ts";
+import type { ParsedNatsUrl } from "./server-address.ts";
 
-export const STREAM_NOT_FOUND = 10_059;
+export const NATS_NO_STREAM_CODE = 10_059;
 const NAME_IN_USE = 10_058;
 const NOT_CLUSTERED = 10_074;
 const NO_PEERS = 10_005;
@@ -35,7 +35,7 @@ const PAUSE_MS = 50;
  */
 const RESPONSE_TIMEOUT_MS = 200;
 
-export type StreamNames = {
+export type NatsStreamNames = {
   /** The name of the entry stream, and its subject. */
   readonly entries: string;
   readonly entrySubject: string;
@@ -44,7 +44,7 @@ export type StreamNames = {
   readonly filePrefix: string;
 };
 
-export function streamNames(name: string): StreamNames {
+export function natsStreamNames(name: string): NatsStreamNames {
   return {
     entries: `${name}-entries`,
     entrySubject: `${name}.entries`,
@@ -54,12 +54,12 @@ export function streamNames(name: string): StreamNames {
 }
 
 /** Finds or creates both streams. The returned `bytesMax` is the storage limit for entries, if there is one. */
-export async function openStreams(
-  connection: Connection,
-  address: ServerAddress,
+export async function openNatsStreams(
+  connection: NatsClient,
+  address: ParsedNatsUrl,
   inspect?: BeforeLogOpenHook,
-): Promise<{ readonly names: StreamNames; readonly bytesMax: number | undefined }> {
-  const names = streamNames(address.name);
+): Promise<{ readonly names: NatsStreamNames; readonly bytesMax: number | undefined }> {
+  const names = natsStreamNames(address.name);
   const look = async () =>
     [await find(connection, names.entries), await find(connection, names.files)] as const;
   let [entries, files] = await look();
@@ -83,8 +83,8 @@ export async function openStreams(
 }
 
 /** Lists logs for `BeforeLogOpenHook`. The result is empty if the user may not list streams, which a log does not require. */
-async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
-  const { entries: ending, entrySubject } = streamNames("");
+async function listLogSuffixes(connection: NatsClient, name: string): Promise<readonly string[]> {
+  const { entries: ending, entrySubject } = natsStreamNames("");
   try {
     const streams = await connection.streamsWith(`*${entrySubject}`);
     return streams
@@ -105,11 +105,11 @@ function isOneStreamLost(entries: StreamInfo | undefined, files: StreamInfo | un
   return entries === undefined ? files !== undefined : files === undefined && entries.state.last_seq > 0;
 }
 
-async function find(connection: Connection, stream: string, tries = TRIES): Promise<StreamInfo | undefined> {
+async function find(connection: NatsClient, stream: string, tries = TRIES): Promise<StreamInfo | undefined> {
   try {
     return await connection.info(stream);
   } catch (error) {
-    if (natsErrorCode(error) === STREAM_NOT_FOUND) return undefined;
+    if (natsErrorCode(error) === NATS_NO_STREAM_CODE) return undefined;
     // Requests for a stream that has no leader yet get no response.
     if (isTimeout(error) && tries > 1) return find(connection, stream, tries - 1);
     if (DISABLED.has(natsErrorCode(error) ?? 0) || (error as Error).name === "JetStreamNotEnabled")
@@ -125,7 +125,7 @@ function isTimeout(error: unknown): boolean {
 type Configuration = Partial<StreamConfig> & { readonly name: string; readonly subjects: [string] };
 
 function streamConfigurations(
-  names: StreamNames,
+  names: NatsStreamNames,
   bytesMax: number,
 ): { readonly entries: Configuration; readonly files: Configuration } {
   const common = {
@@ -151,7 +151,7 @@ function streamConfigurations(
 }
 
 async function create(
-  connection: Connection,
+  connection: NatsClient,
   desired: Configuration,
   replicas: number | undefined,
   deadline = performance.now() + START_MS,
@@ -186,7 +186,7 @@ async function create(
  * Waits until a new stream has elected a leader and responds, which takes about 100 ms. The probe is a message with an
  * impossible expected sequence, so the stream always rejects it.
  */
-async function acceptsMessages(connection: Connection, subject: string, deadline: number): Promise<void> {
+async function acceptsMessages(connection: NatsClient, subject: string, deadline: number): Promise<void> {
   const question = {
     expect: { lastSequence: Number.MAX_SAFE_INTEGER },
     timeout: RESPONSE_TIMEOUT_MS,
@@ -196,7 +196,7 @@ async function acceptsMessages(connection: Connection, subject: string, deadline
     try {
       await connection.publish(subject, new Uint8Array(0), question);
     } catch (error) {
-      if (WRONG_SEQUENCE_CODES.has(natsErrorCode(error) ?? 0)) return;
+      if (NATS_WRONG_SEQUENCE_CODES.has(natsErrorCode(error) ?? 0)) return;
       if (performance.now() > deadline) throw error;
       await sleep(PAUSE_MS);
     }

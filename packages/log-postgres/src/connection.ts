@@ -14,10 +14,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { Client } from "pg";
 
-import type { DatabaseAddress } from "./database-address.ts";
+import type { ParsedPostgresUrl } from "./database-address.ts";
 
 const CONNECT_MS = 2_000;
-export const REQUEST_TIMEOUT_MS = 5_000;
+export const POSTGRES_REQUEST_TIMEOUT_MS = 5_000;
 /** The length of prepared statement names. PostgreSQL allows up to 63 characters. */
 const NAME_LENGTH = 32;
 /** The application name. It is set after login, because PgBouncer would keep a name passed at login on its pooled sessions. */
@@ -98,16 +98,16 @@ export const UNIQUE_VIOLATION = "23505";
 /** The errors after which another host should be tried: a lock timeout, and a database that has become read-only. */
 const ELSEWHERE = new Set(["55P03", "25006"]);
 
-export type Driver = Pick<typeof import("pg"), "Client">;
+export type PostgresDriver = Pick<typeof import("pg"), "Client">;
 type Value = string | number | boolean | Uint8Array;
 type Notice = { readonly message?: string | undefined; readonly routine?: string | undefined };
 
 /** Column values by position: strings, numbers or bytes. */
-export type SqlRow = readonly unknown[];
+export type PostgresRow = readonly unknown[];
 
-export class Connection {
-  readonly #driver: Driver;
-  readonly #address: DatabaseAddress;
+export class PgConnection {
+  readonly #driver: PostgresDriver;
+  readonly #address: ParsedPostgresUrl;
   /** The index of the host that last responded. */
   #host = 0;
   #client: Promise<Client> | undefined;
@@ -116,7 +116,7 @@ export class Connection {
   localAddress = "127.0.0.1";
   #isClosed = false;
 
-  constructor(driver: Driver, address: DatabaseAddress) {
+  constructor(driver: PostgresDriver, address: ParsedPostgresUrl) {
     this.#driver = driver;
     this.#address = address;
   }
@@ -125,14 +125,14 @@ export class Connection {
   query(
     text: string,
     values: readonly Value[] = [],
-    timeoutMs = REQUEST_TIMEOUT_MS,
-  ): Promise<readonly SqlRow[]> {
+    timeoutMs = POSTGRES_REQUEST_TIMEOUT_MS,
+  ): Promise<readonly PostgresRow[]> {
     const asked = this.#asked.then(() => this.#query(text, values, timeoutMs));
     this.#asked = asked.catch(() => undefined);
     return asked;
   }
 
-  async #query(text: string, values: readonly Value[], timeoutMs: number): Promise<readonly SqlRow[]> {
+  async #query(text: string, values: readonly Value[], timeoutMs: number): Promise<readonly PostgresRow[]> {
     if (this.#isClosed) throw new UnavailableError("The connection to PostgreSQL is closed");
     this.#client ??= this.#open();
     const opening = this.#client;
@@ -220,7 +220,11 @@ export function sqlStateCode(error: unknown): string | undefined {
   return isRefusal ? code : undefined;
 }
 
-async function runQuery(client: Client, text: string, values: readonly Value[]): Promise<readonly SqlRow[]> {
+async function runQuery(
+  client: Client,
+  text: string,
+  values: readonly Value[],
+): Promise<readonly PostgresRow[]> {
   let warning: string | undefined;
   const onNotice = ({ message = "", routine = "" }: Notice): void => {
     if (!VACUUM_WARNERS.has(routine)) warning = message;
@@ -240,7 +244,7 @@ async function queryDirect(
   client: Client,
   text: string,
   values: readonly Value[],
-): Promise<readonly SqlRow[]> {
+): Promise<readonly PostgresRow[]> {
   const sent = values.map((value) => (value instanceof Uint8Array ? toBuffer(value) : value));
   // A named statement is parsed and planned only once per connection. Parsing and planning take longer than storing an
   // entry.
@@ -257,7 +261,7 @@ async function queryPooled(
   client: Client,
   text: string,
   values: readonly Value[],
-): Promise<readonly SqlRow[]> {
+): Promise<readonly PostgresRow[]> {
   const literals = values.map((value) =>
     value instanceof Uint8Array
       ? `decode('${toBuffer(value).toString("base64")}', 'base64')`
@@ -265,7 +269,7 @@ async function queryPooled(
   );
   const statement = text.replaceAll(/\$(\d+)/g, (name, index: string) => literals[Number(index) - 1] ?? name);
   const results: unknown = await client.query({ text: TRANSACTION_SETTINGS + statement, rowMode: "array" });
-  return (results as ReadonlyArray<{ readonly rows: readonly SqlRow[] }>).at(-1)?.rows ?? [];
+  return (results as ReadonlyArray<{ readonly rows: readonly PostgresRow[] }>).at(-1)?.rows ?? [];
 }
 
 /**

@@ -9,7 +9,7 @@ import { getCACertificates, type ConnectionOptions } from "node:tls";
 
 import { closestName } from "@holdfast/protocol";
 
-export type DatabaseAddress = {
+export type ParsedPostgresUrl = {
   /** One URL for each host. */
   readonly urls: readonly string[];
   /** The schema of the log's tables, which lets several logs share a database. */
@@ -28,7 +28,7 @@ const DECISIVE = ["schema", "sslmode", "sslrootcert"];
 const SCHEMA = /^[a-z_][a-z0-9_]{0,62}$/;
 
 /** Parses an address. Errors describe the problem without revealing the password. */
-export function parseAddress(text: string, suffix = ""): DatabaseAddress {
+export function parsePostgresUrl(text: string, suffix = ""): ParsedPostgresUrl {
   const [, scheme = "", user = "", hosts = "", path = "", query = ""] = PARTS.exec(text.trim()) ?? [];
   if (scheme === "")
     throw new Error("The PostgreSQL URL must have the form postgres://user:password@host:5432/database");

@@ -1,2 +1,2 @@
 /** The shared log in a PostgreSQL database. */
-export { openPostgresConnection, openPostgresEntries } from "./postgres-entry-store.ts";
+export { openPostgresConnection, openPostgresLogStore } from "./postgres-entry-store.ts";

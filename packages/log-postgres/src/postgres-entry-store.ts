@@ -11,24 +11,24 @@
 
 import {
   scanForGaps,
-  type EntryRange,
-  type EntryStore,
+  type LogPositionRange,
+  type SharedLogStore,
   type BeforeLogOpenHook,
-  type PutOutcome,
+  type LogPutOutcome,
   type SharedFiles,
-  type StoredEntry,
+  type StoredLogEntry,
 } from "@holdfast/storage/shared";
 
 import {
   sqlStateCode,
-  Connection,
-  REQUEST_TIMEOUT_MS,
+  PgConnection,
+  POSTGRES_REQUEST_TIMEOUT_MS,
   UNIQUE_VIOLATION,
-  type Driver,
-  type SqlRow,
+  type PostgresDriver,
+  type PostgresRow,
 } from "./connection.ts";
-import { parseAddress } from "./database-address.ts";
-import { createSharedFiles } from "./shared-files.ts";
+import { parsePostgresUrl } from "./database-address.ts";
+import { createPostgresSharedFiles } from "./shared-files.ts";
 
 /** SQLSTATE codes. */
 const FULL = new Set(["53100", "53200", "54000"]);
@@ -49,17 +49,17 @@ const READ_MS = 15_000;
 const PUT_BYTES_PER_MS = 1_000;
 
 /**
- * Connects to the database, and creates the tables if they do not exist. See `parseAddress` for the format of `address`.
+ * Connects to the database, and creates the tables if they do not exist. See `parsePostgresUrl` for the format of `address`.
  * Rejects with the code ERR_MODULE_NOT_FOUND if the driver is not installed. `suffix` extends the schema's name.
  */
-export async function openPostgresEntries(
+export async function openPostgresLogStore(
   address: string,
   suffix = "",
   inspect?: BeforeLogOpenHook,
-): Promise<EntryStore> {
-  const where = parseAddress(address, suffix);
+): Promise<SharedLogStore> {
+  const where = parsePostgresUrl(address, suffix);
   const driver = await loadDriver();
-  const [writer, reader] = [new Connection(driver, where), new Connection(driver, where)];
+  const [writer, reader] = [new PgConnection(driver, where), new PgConnection(driver, where)];
   try {
     // Quoted, because the name may be an SQL keyword such as "user".
     const schema = `"${where.schema}"`;
@@ -77,12 +77,14 @@ export async function openPostgresEntries(
  * Returns a connection for tables other than the log's, with the same address format and timeouts. It connects on its first
  * statement.
  */
-export async function openPostgresConnection(address: string): Promise<Pick<Connection, "query" | "close">> {
-  const where = parseAddress(address);
-  return new Connection(await loadDriver(), where);
+export async function openPostgresConnection(
+  address: string,
+): Promise<Pick<PgConnection, "query" | "close">> {
+  const where = parsePostgresUrl(address);
+  return new PgConnection(await loadDriver(), where);
 }
 
-async function loadDriver(): Promise<Driver> {
+async function loadDriver(): Promise<PostgresDriver> {
   // The import must be inside a `try`. Otherwise bundlers fail on every program that uses `Holdfast.open` without the driver
   // installed.
   try {
@@ -96,7 +98,7 @@ async function loadDriver(): Promise<Driver> {
  * Returns a warning if `fsync` or `full_page_writes` is off. Without them, a crash of the database machine can lose
  * committed writes.
  */
-async function durabilityWarning(connection: Connection): Promise<string | undefined> {
+async function durabilityWarning(connection: PgConnection): Promise<string | undefined> {
   const off = await connection.query(
     "SELECT name FROM pg_settings WHERE name IN ('fsync', 'full_page_writes') AND setting = 'off' ORDER BY name",
   );
@@ -105,7 +107,7 @@ async function durabilityWarning(connection: Connection): Promise<string | undef
 }
 
 /** Lists logs for `BeforeLogOpenHook`. It reads only `pg_class`, because some administrators revoke access to other catalogs. */
-async function listLogSuffixes(connection: Connection, name: string): Promise<readonly string[]> {
+async function listLogSuffixes(connection: PgConnection, name: string): Promise<readonly string[]> {
   const rows = await connection.query(
     `SELECT btrim(relnamespace::regnamespace::text, '"') FROM pg_class WHERE relname = 'entry'`,
   );
@@ -117,7 +119,7 @@ async function listLogSuffixes(connection: Connection, name: string): Promise<re
  * Creates the tables if needed. The byte columns use EXTERNAL instead of EXTENDED storage, so PostgreSQL does not compress
  * them. Most batches are small.
  */
-async function createTables(connection: Connection, name: string, schema: string): Promise<void> {
+async function createTables(connection: PgConnection, name: string, schema: string): Promise<void> {
   // Check all tables in one query, because another server may be creating them.
   const found = await connection.query(
     `SELECT relname FROM pg_class WHERE relnamespace = to_regnamespace('${schema}')
@@ -148,12 +150,12 @@ async function createTables(connection: Connection, name: string, schema: string
   END $$`);
 }
 
-class PostgresEntryStore implements EntryStore {
+class PostgresEntryStore implements SharedLogStore {
   readonly files: SharedFiles;
   readonly location: string;
   readonly caution: string | undefined;
-  readonly #writer: Connection;
-  readonly #reader: Connection;
+  readonly #writer: PgConnection;
+  readonly #reader: PgConnection;
   readonly #schema: string;
   /**
    * An SQL expression that locks the proof row. Statements passed to `#proven` must select it as their last column. The
@@ -162,8 +164,8 @@ class PostgresEntryStore implements EntryStore {
   readonly #proof: string;
 
   constructor(
-    writer: Connection,
-    reader: Connection,
+    writer: PgConnection,
+    reader: PgConnection,
     database: string,
     schema: string,
     caution: string | undefined,
@@ -174,7 +176,7 @@ class PostgresEntryStore implements EntryStore {
     this.#reader = reader;
     this.#schema = schema;
     this.#proof = `(SELECT true FROM ${schema}.value WHERE name = '${PROOF}' FOR KEY SHARE)`;
-    this.files = createSharedFiles(reader, schema);
+    this.files = createPostgresSharedFiles(reader, schema);
   }
 
   get localAddress(): string {
@@ -182,7 +184,7 @@ class PostgresEntryStore implements EntryStore {
   }
 
   /** Runs a query, and returns rows that are guaranteed to survive a failover. */
-  async #proven(...statement: Parameters<Connection["query"]>): Promise<readonly SqlRow[]> {
+  async #proven(...statement: Parameters<PgConnection["query"]>): Promise<readonly PostgresRow[]> {
     for (;;) {
       const rows = await this.#reader.query(...statement);
       if (rows[0]?.at(-1) !== null) return rows;
@@ -196,7 +198,7 @@ class PostgresEntryStore implements EntryStore {
     await this.#reader.query(insert, [name, value]);
   }
 
-  async range(): Promise<EntryRange> {
+  async range(): Promise<LogPositionRange> {
     const [row] = await this.#proven(
       `SELECT min(position)::float8, max(position)::float8, ${this.#proof} FROM ${this.#schema}.entry`,
     );
@@ -223,7 +225,7 @@ class PostgresEntryStore implements EntryStore {
     );
   }
 
-  async put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
+  async put(position: number, bytes: Uint8Array): Promise<LogPutOutcome> {
     const schema = this.#schema;
     // The very first entry has no predecessor. The newest entry is never trimmed, so the table never becomes empty again.
     const beginning = `SELECT coalesce((SELECT convert_from(value, 'UTF8') FROM ${schema}.value WHERE name = '${FIRST}')::bigint, 1)`;
@@ -233,7 +235,7 @@ class PostgresEntryStore implements EntryStore {
       const rows = await this.#writer.query(
         `INSERT INTO ${schema}.entry SELECT $1::bigint, $2::bytea WHERE ${condition} RETURNING true`,
         [position, bytes],
-        REQUEST_TIMEOUT_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
+        POSTGRES_REQUEST_TIMEOUT_MS + Math.floor(bytes.length / PUT_BYTES_PER_MS),
       );
       return rows.length === 1 ? "stored" : "refused";
     } catch (error) {
@@ -244,7 +246,7 @@ class PostgresEntryStore implements EntryStore {
     }
   }
 
-  async read(from: number): Promise<readonly StoredEntry[]> {
+  async read(from: number): Promise<readonly StoredLogEntry[]> {
     const next = `SELECT position, bytes FROM ${this.#schema}.entry WHERE position >= $1::bigint ORDER BY position LIMIT ${READ_MAX}`;
     const sized = `SELECT *, sum(length(bytes)) OVER (ORDER BY position) - length(bytes) AS before FROM (${next}) AS next`;
     const rows = await this.#proven(

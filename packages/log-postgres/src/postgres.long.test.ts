@@ -4,39 +4,46 @@ import { after, before, describe, it, test } from "node:test";
 import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
 import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
-import { parseAddress } from "./database-address.ts";
-import { openPostgresEntries } from "./postgres-entry-store.ts";
+import { parsePostgresUrl } from "./database-address.ts";
+import { openPostgresLogStore } from "./postgres-entry-store.ts";
 
 test("an address may have several hosts, and a schema", () => {
-  assert.deepEqual(parseAddress("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
+  assert.deepEqual(parsePostgresUrl("postgres://me:a%40b@one:1,two:2/db?schema=mine&sslmode=require"), {
     schema: "mine",
     urls: ["postgres://me:a%40b@one:1/db?sslmode=require", "postgres://me:a%40b@two:2/db?sslmode=require"],
   });
-  assert.deepEqual(parseAddress(" postgresql://[::1]/db\n"), {
+  assert.deepEqual(parsePostgresUrl(" postgresql://[::1]/db\n"), {
     schema: "holdfast",
     urls: ["postgresql://[::1]/db"],
   });
   assert.throws(
-    () => parseAddress("mysql://me:secret@one/db"),
+    () => parsePostgresUrl("mysql://me:secret@one/db"),
     (error: Error) => !error.message.includes("secret"),
   );
-  assert.throws(() => parseAddress("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
+  assert.throws(() => parsePostgresUrl("postgres://one/db?schema=Mine; DROP"), /lowercase letters/);
   for (const wrong of ["sslmode=require&shema=mine", "Schema=mine", "ssl_mode=verify-full"])
-    assert.throws(() => parseAddress(`postgres://one/db?${wrong}`), /Unknown option .* Did you mean/, wrong);
+    assert.throws(
+      () => parsePostgresUrl(`postgres://one/db?${wrong}`),
+      /Unknown option .* Did you mean/,
+      wrong,
+    );
   const provided =
     "postgres://one/db?sslmode=require&supa=base-pooler.x&pgbouncer=true&connection_limit=1&sslaccept=strict";
   const known =
     "&sslcert=a&sslkey=b&sslcrl=c&sslcrldir=d&sslsni=1&sslcertmode=allow&sslpassword=e&sslnegotiation=direct&service=f";
-  assert.deepEqual(parseAddress(provided + known).urls, [provided + known]);
+  assert.deepEqual(parsePostgresUrl(provided + known).urls, [provided + known]);
   for (const password of ["se@cret", "se/cret", "se?cret", "se#cret"])
-    assert.throws(() => parseAddress(`postgres://me:${password}@one/db`), /percent-encoded/, password);
+    assert.throws(() => parsePostgresUrl(`postgres://me:${password}@one/db`), /percent-encoded/, password);
 });
 
 test("sslrootcert=system is not treated as a file name", () => {
-  const { urls, tls } = parseAddress("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
+  const { urls, tls } = parsePostgresUrl("postgres://one/db?sslrootcert=system&sslmode=verify-full&x=1");
   assert.deepEqual(urls, ["postgres://one/db?x=1"]);
   assert.ok(tls.ca.length > 0);
-  assert.throws(() => parseAddress("postgres://one/db?sslrootcert=system&sslmode=disable"), /verify-full/);
+  assert.throws(
+    () => parsePostgresUrl("postgres://one/db?sslrootcert=system&sslmode=disable"),
+    /verify-full/,
+  );
 });
 
 if (postgresPrograms() === undefined) {
@@ -50,14 +57,14 @@ if (postgresPrograms() === undefined) {
     });
     after(() => server.stop());
 
-    testSharedLogIn("PostgreSQL", (name) => openPostgresEntries(server.url(name)));
+    testSharedLogIn("PostgreSQL", (name) => openPostgresLogStore(server.url(name)));
 
     it("a read-only database is rejected", async () => {
       const url = server.url("ro");
-      await (await openPostgresEntries(url)).close();
+      await (await openPostgresLogStore(url)).close();
       const readOnly = `${url}${url.includes("?") ? "&" : "?"}options=-cdefault_transaction_read_only%3Don`;
       await assert.rejects(
-        openPostgresEntries(readOnly),
+        openPostgresLogStore(readOnly),
         /does not accept writes: it is a standby or is set to read-only/,
       );
     });
@@ -65,7 +72,7 @@ if (postgresPrograms() === undefined) {
     it("a schema name may be an SQL keyword, and an existing schema needs no privilege to create schemas", async () => {
       server.query('CREATE ROLE tenant LOGIN; CREATE SCHEMA "order" AUTHORIZATION tenant');
       for (const url of [server.url("user"), server.url("order").replace("postgres@", "tenant@")]) {
-        const store = await openPostgresEntries(url);
+        const store = await openPostgresLogStore(url);
         assert.equal(await store.put(1, Buffer.from("a")), "stored");
         assert.deepEqual(await store.range(), { first: 1, last: 1 });
         assert.deepEqual(await store.files.list(), []);
@@ -74,7 +81,7 @@ if (postgresPrograms() === undefined) {
     });
 
     it("a scan for gaps finds a gap anywhere in a long log, and lets other requests run meanwhile", async (t) => {
-      const store = await openPostgresEntries(server.url("long"));
+      const store = await openPostgresLogStore(server.url("long"));
       t.after(() => store.close());
       server.query("INSERT INTO long.entry SELECT generate_series(1, 25000), ''");
       const scan = store.hasGaps();
@@ -93,23 +100,23 @@ if (postgresPrograms() === undefined) {
       server.query('CREATE ROLE limited LOGIN; CREATE SCHEMA "table" AUTHORIZATION limited');
       const url = server.url("table").replace("postgres@", "limited@");
       for (const suffix of ["_p0", "s"])
-        await (await openPostgresEntries(server.url("table"), suffix)).close();
-      await (await openPostgresEntries(url)).close();
+        await (await openPostgresLogStore(server.url("table"), suffix)).close();
+      await (await openPostgresLogStore(url)).close();
       server.query("REVOKE SELECT ON pg_namespace FROM PUBLIC");
       t.after(() => server.query("GRANT SELECT ON pg_namespace TO PUBLIC"));
       let found;
-      await (await openPostgresEntries(url, "", (suffixes) => (found = suffixes.toSorted()))).close();
+      await (await openPostgresLogStore(url, "", (suffixes) => (found = suffixes.toSorted()))).close();
       assert.deepEqual(found, ["", "_p0", "s"]);
     });
 
     it("tables of another program are left alone", async () => {
       server.query("CREATE SCHEMA shop; CREATE TABLE shop.file (name text)");
-      await assert.rejects(openPostgresEntries(server.url("shop")), /names conflict .*\(file\)/);
+      await assert.rejects(openPostgresLogStore(server.url("shop")), /names conflict .*\(file\)/);
     });
 
     it("concurrent writers get definite results regardless of the default isolation level", async () => {
       const url = `${server.url("strict")}&options=-cdefault_transaction_isolation%3Dserializable`;
-      const stores = await Promise.all([1, 2, 3, 4].map(() => openPostgresEntries(url)));
+      const stores = await Promise.all([1, 2, 3, 4].map(() => openPostgresLogStore(url)));
       for (let position = 1; position <= 20; position++) {
         const outcomes = await Promise.all(stores.map((store) => store.put(position, Buffer.from("a"))));
         assert.deepEqual(outcomes.toSorted(), ["refused", "refused", "refused", "stored"]);
@@ -120,11 +127,11 @@ if (postgresPrograms() === undefined) {
 
     it("with sslrootcert=system, a server without TLS is not used", async () => {
       const url = `${server.url("plain")}&sslrootcert=system`;
-      await assert.rejects(openPostgresEntries(url), /does not support SSL/);
+      await assert.rejects(openPostgresLogStore(url), /does not support SSL/);
     });
 
     it("large entries are read a few at a time", async () => {
-      const store = await openPostgresEntries(server.url("large"));
+      const store = await openPostgresLogStore(server.url("large"));
       const sizes = [7_000_000, 7_000_000, 7_000_000, 20_000_000, 1];
       for (const [index, size] of sizes.entries()) await store.put(index + 1, new Uint8Array(size));
       const read = async (from: number) => (await store.read(from)).map(({ position }) => position);
@@ -138,7 +145,7 @@ if (postgresPrograms() === undefined) {
     });
 
     it("appends continue after the server is killed and restarted", async () => {
-      const store = await openPostgresEntries(server.url("killed"));
+      const store = await openPostgresLogStore(server.url("killed"));
       const log = await leading(store);
       const append = () => log.append({ position: log.tail() + 1, payload: new Uint8Array(100) }, log.tail());
       assert.equal(await append(), "ok");
@@ -169,7 +176,7 @@ if (postgresPrograms() === undefined) {
           "PostgreSQL is running with fsync = off and full_page_writes = off, so it can lose committed writes",
         ],
       ] as const) {
-        const store = await openPostgresEntries(url);
+        const store = await openPostgresLogStore(url);
         assert.equal(store.caution, caution);
         await store.close();
       }
@@ -190,6 +197,6 @@ describe(
     });
     after(() => pooler.stop().then(() => server.stop()));
 
-    testSharedLogIn("pooled PostgreSQL", (name) => openPostgresEntries(pooler.url(server.url(name))));
+    testSharedLogIn("pooled PostgreSQL", (name) => openPostgresLogStore(pooler.url(server.url(name))));
   },
 );

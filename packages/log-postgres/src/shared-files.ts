@@ -2,12 +2,12 @@
 
 import { FileIncompleteError, rechunk, type SharedFiles } from "@holdfast/storage/shared";
 
-import type { Connection } from "./connection.ts";
+import type { PgConnection } from "./connection.ts";
 
 const PART_BYTES = 1024 * 1024;
 const PART_MS = 15_000;
 
-export function createSharedFiles(connection: Connection, schema: string): SharedFiles {
+export function createPostgresSharedFiles(connection: PgConnection, schema: string): SharedFiles {
   const remove = async (name: string): Promise<void> => {
     await connection.query(`DELETE FROM ${schema}.file WHERE name = $1`, [name]);
     await connection.query(`DELETE FROM ${schema}.file_part WHERE name = $1`, [name], PART_MS);

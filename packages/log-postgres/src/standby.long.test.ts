@@ -4,7 +4,7 @@ import { describe, it, type TestContext } from "node:test";
 import { SharedLog } from "@holdfast/storage/shared";
 import { postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
-import { openPostgresEntries } from "./postgres-entry-store.ts";
+import { openPostgresLogStore } from "./postgres-entry-store.ts";
 
 const WAITING = "FROM pg_stat_activity WHERE wait_event = 'SyncRep'";
 
@@ -16,7 +16,7 @@ async function startPair(t: TestContext) {
   // With warnings suppressed, a cancelled wait looks like a successful one.
   const url = `postgres://postgres@127.0.0.1:${primary.port},127.0.0.1:${standby.port}/postgres?options=-cclient_min_messages%3Derror`;
   const open = async () => {
-    const store = await openPostgresEntries(url);
+    const store = await openPostgresLogStore(url);
     t.after(() => store.close());
     return store;
   };
@@ -82,7 +82,7 @@ describe("while the synchronous standby is down", { skip }, () => {
     const store = await open();
     await standby.kill();
     await assert.rejects(store.put(1, Buffer.from("a")), /timed out after/);
-    const attempts = [store.put(1, Buffer.from("a")), openPostgresEntries(url), openPostgresEntries(url)];
+    const attempts = [store.put(1, Buffer.from("a")), openPostgresLogStore(url), openPostgresLogStore(url)];
     await Promise.all(attempts.map((attempt) => assert.rejects(attempt)));
     assert.deepEqual(primary.query(`SELECT count(*) ${WAITING}`), ["1"]);
     await standby.start();
@@ -91,7 +91,7 @@ describe("while the synchronous standby is down", { skip }, () => {
 
   it("an entry that only the primary has is not trusted", async (t) => {
     const { primary, standby } = await startPair(t);
-    const store = await openPostgresEntries(primary.url());
+    const store = await openPostgresLogStore(primary.url());
     assert.equal(await store.put(1, Buffer.from("both")), "stored");
     standby.signal("SIGSTOP");
     const put = assert.rejects(store.put(2, Buffer.from("one")));
@@ -104,7 +104,7 @@ describe("while the synchronous standby is down", { skip }, () => {
     // The primary's disk has the entry, so it is visible after the restart. If this machine were lost too, the entry would
     // be lost.
     await primary.start();
-    await assert.rejects(openPostgresEntries(primary.url()), /standby or its disk is not responding/);
+    await assert.rejects(openPostgresLogStore(primary.url()), /standby or its disk is not responding/);
     standby.signal("SIGCONT");
     assert.equal((await until(() => store.read(1).catch(() => undefined)))?.length, 2);
     await store.close();

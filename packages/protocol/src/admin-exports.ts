@@ -24,7 +24,7 @@ export {
   formerTriggerName,
   TRIGGER_KIND_LABELS,
   type TriggerChange,
-  type TriggerKind,
+  type CallTriggerKind,
   triggerWarnings,
 } from "./admin/triggers.ts";
 export type {
@@ -33,7 +33,7 @@ export type {
   DecisionInfo,
   FailureInfo,
   InvocationDetail,
-  InvocationEvent,
+  InvocationEventInfo,
   WaitReasonInfo,
   InvocationSummary,
   InvokedBy,
@@ -41,7 +41,7 @@ export type {
   OpenDecision,
   StepOutput,
   ValuePreview,
-  WaitInfo,
+  CallWaitInfo,
 } from "./admin/invocations.ts";
 export {
   formatPause,
@@ -54,7 +54,7 @@ export {
 export {
   METRIC_SERIES_KINDS,
   type MetricsFilter,
-  type HistoryInfo,
+  type MetricsResponse,
   type MetricPoint,
   type LatencyQuantiles,
   type MetricSeries,
@@ -67,7 +67,7 @@ export type {
   ClusterPartitionInfo,
   ClusterServerInfo,
   ConfigEntryInfo,
-  DataUsage,
+  StorageUsage,
   HealthInfo,
   LimitInfo,
   PartitionInfo,
@@ -76,7 +76,7 @@ export type {
 } from "./admin/server.ts";
 export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
 export type { Page } from "./admin/pagination.ts";
-export type { QueryRequest, QueryResponse, QueryValue } from "./admin/query.ts";
+export type { QueryRequest, QueryResponse, SqlQueryValue } from "./admin/query.ts";
 export type {
   KeyQueue,
   ObjectInfo,
@@ -98,38 +98,38 @@ export {
 } from "./admin/streams.ts";
 export {
   JOURNAL_EXPORT_END,
-  findingGroupName,
+  findingGroupKey,
   VerdictAggregator,
   type CheckedInvocation,
   type IncompatibleGroup,
   type CompatibilityReport,
   type CompatibilityRequest,
-  isReplacedSchedule,
+  isScheduleNoLongerDeclared,
   type JournalExportLine,
   type JournalExportOptions,
   TagCounter,
 } from "./admin/compatibility-check.ts";
-export type { ReleaseCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
+export type { ReleaseSwitchCause, ReleaseHealth, ReleaseHistory, ReleaseInfo } from "./admin/releases.ts";
 export {
   compatibilityHeadline,
   compatibilityCaveats,
-  formatFindingGroup,
+  formatIncompatibleGroup,
   hasVerdicts,
-  formatScheduleFinding,
+  formatScheduleVerdict,
   withoutOtherServices,
 } from "./admin/compatibility-text.ts";
 export {
   rollbackSourceRelease,
-  rollbackWarnings,
+  rollbackPlanWarnings,
   describeRollbackFailures,
   describeRollback,
-  countUncheckable,
+  countUnknownVerdicts,
   type RollBack,
   type RollBackRequest,
 } from "./admin/rollback.ts";
 export {
   mayAffectInFlight,
-  formatSinceUsage,
+  formatSinceNameUsage,
   describeInFlightImpact,
   UNSERVED_CAUSES,
   unservedHeadline,
@@ -155,7 +155,7 @@ export {
 } from "./admin/alerts.ts";
 export {
   acknowledgementText,
-  type AcknowledgeRequest,
+  type AcknowledgeIncidentRequest,
   type IncidentTagValues,
   formatIncidentPeriod,
   formatIncidentTime,
@@ -173,7 +173,7 @@ export {
   type IncidentReport,
   type IncidentSeverity,
   localizeTimes,
-  needsAttention,
+  incidentNeedsAttention,
 } from "./admin/incidents.ts";
 export type {
   DeletedEvents,
@@ -201,21 +201,21 @@ export {
   type WebhookQueueChange,
   type WebhookQueueFilter,
 } from "./admin/webhook-queue.ts";
-export { bulkRetryActions, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
+export { bulkRetryRequests, type FailureGroupInfo, type FailureReport } from "./failure-report.ts";
 export {
   OPEN_STATUSES,
-  TAG_GROUP_PREFIX,
-  COUNT_GROUP_FIELDS,
+  GROUP_BY_TAG_PREFIX,
+  COUNT_GROUP_BY_FIELDS,
   INVOCATION_FILTERS,
   WAIT_REASONS,
   INVOCATION_SORTS,
   INVOCATION_STATUSES,
   SORT_DIRECTIONS,
   type CountedBy,
-  type FilterInfo,
-  type FilterKind,
-  type FilterName,
-  type InvocationCount,
+  type InvocationFilterSpec,
+  type FilterType,
+  type CallFilterName,
+  type InvocationGroupCount,
   type InvocationCounts,
   type InvocationFilter,
   type InvocationSort,

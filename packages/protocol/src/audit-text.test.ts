@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ACTION_NAMES } from "./admin/invocation-actions.ts";
+import { CALL_ACTION_NAMES } from "./admin/invocation-actions.ts";
 import { auditActionText } from "./audit-text.ts";
 
 test("an action is shown in the past tense", () => {
@@ -12,7 +12,7 @@ test("an action is shown in the past tense", () => {
 });
 
 test("every invocation action has a phrase", () => {
-  for (const action of ACTION_NAMES) assert.notEqual(auditActionText(action), action);
+  for (const action of CALL_ACTION_NAMES) assert.notEqual(auditActionText(action), action);
 });
 
 test("every Kafka action has a phrase", () => {

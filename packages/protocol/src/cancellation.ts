@@ -1,7 +1,7 @@
 /** The recorded facts about stopped work. See docs/reference/stopping.md. */
 
 /** How a handler receives a cancellation: as one error, or as an error from every operation except cleanup. */
-export type CancellationRule = "once" | "strict";
+export type CancellationMode = "once" | "strict";
 
 const CANCEL_REASONS = [
   "request",
@@ -45,7 +45,7 @@ export function readAbandonedSteps({ metadata = [] }: WithMetadata): string[] {
 }
 
 /** The fields with which APIs describe stopped work. Each is absent if it does not apply. */
-export type StopDetails = {
+export type CancellationDetails = {
   readonly cancelReason?: CancelReason;
   /** The steps that were still running when the invocation failed. They may have had an effect. */
   readonly abandonedSteps?: readonly string[];
@@ -66,7 +66,7 @@ export function detectKillOrCancel({
   return message === "killed" || message === "cancelled" ? message : undefined;
 }
 
-export function toStopDetails(failure: StoredFailure): StopDetails {
+export function toCancellationDetails(failure: StoredFailure): CancellationDetails {
   const cancelReason = detectKillOrCancel(failure) === "cancelled" ? "request" : readCancelReason(failure);
   const abandonedSteps = readAbandonedSteps(failure);
   return { ...(cancelReason && { cancelReason }), ...(abandonedSteps.length > 0 && { abandonedSteps }) };

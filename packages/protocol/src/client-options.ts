@@ -5,9 +5,9 @@ import { pickFlowControl } from "./flow-control.ts";
 import type { FlowControl } from "./message.ts";
 import type { QueueOptions } from "./queue-options.ts";
 import type { CancelStreamOptions, ReadStreamOptions, StreamTokenOptions } from "./stream-api.ts";
-import { isAbsent, isFirstWarning, type OptionNames, warnOnConsole } from "./unknown-options.ts";
+import { isNullishOrFalse, isFirstWarning, type OptionNames, warnOnConsole } from "./unknown-options.ts";
 
-export const FLOW_CONTROL_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
+export const FLOW_CONTROL_OPTION_KEYS: OptionNames<FlowControl & QueueOptions> = {
   scope: true,
   limitKey: true,
   priority: true,
@@ -19,7 +19,7 @@ export const FLOW_CONTROL_OPTIONS: OptionNames<FlowControl & QueueOptions> = {
   group: true,
 };
 
-export const EVENT_OPTIONS: OptionNames<EventToSend> = {
+export const EVENT_OPTION_KEYS: OptionNames<EventToSend> = {
   event: true,
   payload: true,
   id: true,
@@ -29,21 +29,21 @@ export const EVENT_OPTIONS: OptionNames<EventToSend> = {
   codec: true,
 };
 
-export const CANCEL_STREAM_OPTIONS: OptionNames<CancelStreamOptions> = {
+export const CANCEL_STREAM_OPTION_KEYS: OptionNames<CancelStreamOptions> = {
   scope: true,
   invocationId: true,
   token: true,
 };
 
-export const READ_STREAM_OPTIONS: OptionNames<ReadStreamOptions> = {
-  ...CANCEL_STREAM_OPTIONS,
+export const READ_STREAM_OPTION_KEYS: OptionNames<ReadStreamOptions> = {
+  ...CANCEL_STREAM_OPTION_KEYS,
   after: true,
   from: true,
   signal: true,
   codec: true,
 };
 
-export const STREAM_TOKEN_OPTIONS: OptionNames<StreamTokenOptions> = {
+export const STREAM_TOKEN_OPTION_KEYS: OptionNames<StreamTokenOptions> = {
   scope: true,
   expiresIn: true,
   cancel: true,
@@ -59,7 +59,7 @@ export function readFlowOptions(options: FlowControl | null | undefined): FlowCo
 }
 
 /** The key is not trimmed, because a retry must match the key that an earlier version stored. */
-export function idempotencyKeyOption(
+export function readIdempotencyKeyOption(
   raw: unknown,
   warn: (message: string) => void = warnOnConsole,
 ): string | undefined {
@@ -93,13 +93,13 @@ function identifyingString(value: { toString?: () => string }): string | undefin
 }
 
 /** Converts a duration to the string that the server validates. A number means milliseconds, as it does in a handler. */
-export function durationOption(raw: string | number | null | undefined): string | undefined {
+export function durationOptionToString(raw: string | number | null | undefined): string | undefined {
   if (raw === undefined || raw === null) return undefined;
   return typeof raw === "number" && Number.isFinite(raw) ? `${Math.ceil(raw)}ms` : String(raw);
 }
 
 /** Warns once per workflow that `singleton: "replace"` does not replace its run. */
-export function warnOfWorkflowReplace(
+export function warnOfWorkflowSingleton(
   { service, kind }: { readonly service: string; readonly kind: string },
   options: { readonly singleton?: unknown } | undefined,
   warn: (message: string) => void = warnOnConsole,
@@ -116,11 +116,11 @@ export function warnOfWorkflowReplace(
  * Ignores anything but a plain object, and warns once about it. A `Headers` object is not converted, because a program that
  * passes the one of its own request would start to forward that request's content length, cookies and idempotency key.
  */
-export function headersOption(
+export function readHeadersOption(
   raw: Readonly<Record<string, string>> | undefined,
   warn: (message: string) => void = warnOnConsole,
 ): Readonly<Record<string, string>> | undefined {
-  if (isAbsent(raw)) return undefined;
+  if (isNullishOrFalse(raw)) return undefined;
   if (typeof raw === "object" && !(Symbol.iterator in raw)) return raw;
   const message = 'Ignoring the option "headers". Pass a plain object, such as { "x-tenant": "acme" }.';
   if (isFirstWarning(warn, message)) warn(message);

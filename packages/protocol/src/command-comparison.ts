@@ -12,8 +12,8 @@ import {
   MessageType,
   type Command,
   type Failure,
-  type Header,
-  type InvocationTarget,
+  type HeaderPair,
+  type AttachTarget,
   type Result,
 } from "./message.ts";
 import { stripTypeMarkers } from "./value-type-markers.ts";
@@ -196,8 +196,8 @@ function sortedByName<Pair extends readonly [string, unknown]>(pairs: readonly P
 
 function differentPairs(
   field: string,
-  a: readonly Header[],
-  b: readonly Header[],
+  a: readonly HeaderPair[],
+  b: readonly HeaderPair[],
 ): CommandDifference | undefined {
   if (a.length === 0 && b.length === 0) return undefined;
   return differentText(field, JSON.stringify(sortedByName(a)), JSON.stringify(sortedByName(b)));
@@ -215,7 +215,7 @@ function formatFailure(failure: Failure): string {
 }
 
 /** Formats a target. The result must be unambiguous, because it is compared as well as displayed. */
-function formatTarget(target: InvocationTarget): string {
+function formatTarget(target: AttachTarget): string {
   if (target.kind === "invocation") return target.id;
   const { service, key, scope } = target;
   if (target.kind === "workflow") return JSON.stringify(["workflow", service, key, scope]);

@@ -1,28 +1,28 @@
 import {
-  DELAY_FIELD,
-  QUEUE_OPTIONS_FIELD,
+  DELAY_PROTO_FIELD,
+  QUEUE_OPTIONS_PROTO_FIELD,
   PROMISE_PROTO_FIELDS,
   OUTPUT_PROTO_FIELDS,
   SIGNAL_PROTO_FIELDS,
 } from "./command-encoder.ts";
-import { readExtension } from "./extension-codec.ts";
-import { MessageType, type Command, type Header, type InvocationTarget } from "./message.ts";
+import { readExtensionMessage } from "./extension-codec.ts";
+import { MessageType, type Command, type HeaderPair, type AttachTarget } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { parseQueueing, type Queueing } from "./queue-options.ts";
+import { parseQueueOptions, type Queueing } from "./queue-options.ts";
 import {
   EMPTY_BYTES,
   VOID_RESULT,
   readCommandMeta,
-  readKeyValue,
-  readResult,
+  readProtoKeyValue,
+  readProtoResult,
   requireCompletionId,
   type Decoded,
-  type ResultFieldNumbers,
+  type ResultProtoFields,
 } from "./result-codec.ts";
 
 /** Decodes a command of the given type. Returns undefined if the type is not a command. */
-export function readCommand(reader: ProtobufReader, type: number): Command | undefined {
+export function decodeProtoCommand(reader: ProtobufReader, type: number): Command | undefined {
   switch (type) {
     case MessageType.Run:
     case MessageType.GetLazyStateKeys:
@@ -67,7 +67,7 @@ export function readCommand(reader: ProtobufReader, type: number): Command | und
     case MessageType.RequestEvent:
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return readExtension(reader, type);
+      return readExtensionMessage(reader, type);
     case MessageType.Reschedule:
       return readReschedule(reader);
     default:
@@ -76,7 +76,7 @@ export function readCommand(reader: ProtobufReader, type: number): Command | und
 }
 
 /** A sub-message `{1: repeated bytes}`. */
-export function readStateKeys(reader: ProtobufReader): string[] {
+export function readProtoStateKeys(reader: ProtobufReader): string[] {
   const keys: string[] = [];
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -110,7 +110,7 @@ function readKeyed(
 }
 
 function readCall(reader: ProtobufReader): Decoded<"Call"> {
-  const headers: Header[] = [];
+  const headers: HeaderPair[] = [];
   const command: Decoded<"Call"> = {
     type: MessageType.Call,
     service: "",
@@ -125,14 +125,14 @@ function readCall(reader: ProtobufReader): Decoded<"Call"> {
     if (field === 1) command.service = reader.string();
     else if (field === 2) command.handler = reader.string();
     else if (field === 3) command.parameter = reader.bytes();
-    else if (field === 4) headers.push(readKeyValue(reader));
+    else if (field === 4) headers.push(readProtoKeyValue(reader));
     else if (field === 5) command.key = reader.string();
     else if (field === 6) command.idempotencyKey = reader.string();
     else if (field === 7) command.scope = reader.string();
     else if (field === 8) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
     else if (field === 11) command.completionId = reader.uint32();
-    else if (field === QUEUE_OPTIONS_FIELD) command.queueing = readQueueing(reader);
+    else if (field === QUEUE_OPTIONS_PROTO_FIELD) command.queueing = readQueueing(reader);
     else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "Call (invocation id)");
@@ -141,7 +141,7 @@ function readCall(reader: ProtobufReader): Decoded<"Call"> {
 }
 
 function readOneWayCall(reader: ProtobufReader): Decoded<"OneWayCall"> {
-  const headers: Header[] = [];
+  const headers: HeaderPair[] = [];
   const command: Decoded<"OneWayCall"> = {
     type: MessageType.OneWayCall,
     service: "",
@@ -157,14 +157,14 @@ function readOneWayCall(reader: ProtobufReader): Decoded<"OneWayCall"> {
     else if (field === 2) command.handler = reader.string();
     else if (field === 3) command.parameter = reader.bytes();
     else if (field === 4) command.invokeAt = reader.uint64();
-    else if (field === 5) headers.push(readKeyValue(reader));
+    else if (field === 5) headers.push(readProtoKeyValue(reader));
     else if (field === 6) command.key = reader.string();
     else if (field === 7) command.idempotencyKey = reader.string();
     else if (field === 8) command.scope = reader.string();
     else if (field === 9) command.limitKey = reader.string();
     else if (field === 10) command.invocationIdCompletionId = reader.uint32();
-    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
-    else if (field === QUEUE_OPTIONS_FIELD) command.queueing = readQueueing(reader);
+    else if (field === DELAY_PROTO_FIELD) command.afterMs = reader.uint64();
+    else if (field === QUEUE_OPTIONS_PROTO_FIELD) command.queueing = readQueueing(reader);
     else readCommandMeta(reader, field, command);
   }
   requireCompletionId(command.invocationIdCompletionId, "OneWayCall");
@@ -172,7 +172,7 @@ function readOneWayCall(reader: ProtobufReader): Decoded<"OneWayCall"> {
 }
 
 function readQueueing(reader: ProtobufReader): Queueing {
-  const queueing = parseQueueing(reader.string());
+  const queueing = parseQueueOptions(reader.string());
   if (typeof queueing === "object") return queueing;
   throw new ProtocolError(
     "value-invalid",
@@ -184,7 +184,7 @@ function readSleep(reader: ProtobufReader): Decoded<"Sleep"> {
   const command: Decoded<"Sleep"> = { type: MessageType.Sleep, wakeUpAt: 0, completionId: 0 };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.wakeUpAt = reader.uint64();
-    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
+    else if (field === DELAY_PROTO_FIELD) command.afterMs = reader.uint64();
     else if (field === 11) command.completionId = reader.uint32();
     else readCommandMeta(reader, field, command);
   }
@@ -193,10 +193,10 @@ function readSleep(reader: ProtobufReader): Decoded<"Sleep"> {
 }
 
 function readInput(reader: ProtobufReader): Decoded<"Input"> {
-  const headers: Header[] = [];
+  const headers: HeaderPair[] = [];
   const command: Decoded<"Input"> = { type: MessageType.Input, headers, value: EMPTY_BYTES };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) headers.push(readKeyValue(reader));
+    if (field === 1) headers.push(readProtoKeyValue(reader));
     else if (field === 14) command.value = reader.wrappedBytes();
     else readCommandMeta(reader, field, command);
   }
@@ -252,7 +252,7 @@ function readGetEagerState(reader: ProtobufReader): Decoded<"GetEagerState"> {
 function readGetEagerStateKeys(reader: ProtobufReader): Decoded<"GetEagerStateKeys"> {
   const command: Decoded<"GetEagerStateKeys"> = { type: MessageType.GetEagerStateKeys, keys: [] };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 14) command.keys = readStateKeys(reader);
+    if (field === 14) command.keys = readProtoStateKeys(reader);
     else readCommandMeta(reader, field, command);
   }
   return command;
@@ -318,7 +318,7 @@ function readTargeted(
   return command;
 }
 
-function readTarget(reader: ProtobufReader, variant: number): InvocationTarget {
+function readTarget(reader: ProtobufReader, variant: number): AttachTarget {
   if (variant === 1) return { kind: "invocation", id: reader.string() };
   const texts = ["", "", "", ""];
   const scopeField = variant === 3 ? 5 : 3;
@@ -359,7 +359,7 @@ function readReschedule(reader: ProtobufReader): Decoded<"Reschedule"> {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) command.target = reader.string();
     else if (field === 2) command.invokeAt = reader.uint64();
-    else if (field === DELAY_FIELD) command.afterMs = reader.uint64();
+    else if (field === DELAY_PROTO_FIELD) command.afterMs = reader.uint64();
     else if (field === 11) command.completionId = reader.uint32();
     else readCommandMeta(reader, field, command);
   }
@@ -369,11 +369,11 @@ function readReschedule(reader: ProtobufReader): Decoded<"Reschedule"> {
 
 function readResultOrMeta(
   reader: ProtobufReader,
-  fields: ResultFieldNumbers,
+  fields: ResultProtoFields,
   field: number,
   command: Decoded<"Output" | "CompletePromise" | "SendSignal" | "CompleteAwakeable">,
 ): void {
-  const result = readResult(reader, fields, field);
+  const result = readProtoResult(reader, fields, field);
   if (result === undefined) readCommandMeta(reader, field, command);
   else command.result = result;
 }

@@ -3,38 +3,38 @@
  * extensions.
  */
 
-import { writeExtension } from "./extension-codec.ts";
+import { writeExtensionMessage } from "./extension-codec.ts";
 import {
   MessageType,
   type CallCommand,
   type Command,
-  type InvocationTarget,
+  type AttachTarget,
   type OneWayCallCommand,
   type SendSignalCommand,
 } from "./message.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
-import { formatQueueing } from "./queue-options.ts";
+import { formatQueueConfig } from "./queue-options.ts";
 import {
   EMPTY_BYTES,
   writeCommandMeta,
-  writeKeyValues,
-  writeResult,
-  type ResultFieldNumbers,
+  writeProtoPairs,
+  writeProtoResult,
+  type ResultProtoFields,
 } from "./result-codec.ts";
 
 /**
  * The number of the field that holds a command's time as a relative duration. It is the same in every command that specifies
  * a time.
  */
-export const DELAY_FIELD = 100;
+export const DELAY_PROTO_FIELD = 100;
 /** A Holdfast extension: the queueing options of a call, as a string. */
-export const QUEUE_OPTIONS_FIELD = 130;
+export const QUEUE_OPTIONS_PROTO_FIELD = 130;
 
-export const OUTPUT_PROTO_FIELDS: ResultFieldNumbers = { void: 0, value: 14, failure: 15 };
-export const PROMISE_PROTO_FIELDS: ResultFieldNumbers = { void: 0, value: 2, failure: 3 };
-export const SIGNAL_PROTO_FIELDS: ResultFieldNumbers = { void: 4, value: 5, failure: 6 };
+export const OUTPUT_PROTO_FIELDS: ResultProtoFields = { void: 0, value: 14, failure: 15 };
+export const PROMISE_PROTO_FIELDS: ResultProtoFields = { void: 0, value: 2, failure: 3 };
+export const SIGNAL_PROTO_FIELDS: ResultProtoFields = { void: 4, value: 5, failure: 6 };
 
-export function writeCommand(writer: ProtobufWriter, command: Command): void {
+export function writeJournalCommand(writer: ProtobufWriter, command: Command): void {
   writeFields(writer, command);
   writeCommandMeta(writer, command);
 }
@@ -53,10 +53,10 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       writeAfter(writer, command);
       return writer.uint32(11, command.completionId);
     case MessageType.Input:
-      writeKeyValues(writer, 1, command.headers);
+      writeProtoPairs(writer, 1, command.headers);
       return writer.wrappedBytes(14, command.value);
     case MessageType.Output:
-      return writeResult(writer, OUTPUT_PROTO_FIELDS, command.result);
+      return writeProtoResult(writer, OUTPUT_PROTO_FIELDS, command.result);
     case MessageType.GetLazyState:
     case MessageType.GetPromise:
     case MessageType.PeekPromise:
@@ -74,10 +74,10 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       if (command.value === undefined) return writer.presentBytes(13, EMPTY_BYTES);
       return writer.wrappedBytes(14, command.value);
     case MessageType.GetEagerStateKeys:
-      return writeStateKeys(writer, 14, command.keys);
+      return writeProtoStateKeys(writer, 14, command.keys);
     case MessageType.CompletePromise:
       writer.string(1, command.key);
-      writeResult(writer, PROMISE_PROTO_FIELDS, command.result);
+      writeProtoResult(writer, PROMISE_PROTO_FIELDS, command.result);
       return writer.uint32(11, command.completionId);
     case MessageType.SendSignal:
       return writeSendSignal(writer, command);
@@ -87,7 +87,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
       return writer.uint32(11, command.completionId);
     case MessageType.CompleteAwakeable:
       writer.string(1, command.awakeableId);
-      return writeResult(writer, PROMISE_PROTO_FIELDS, command.result);
+      return writeProtoResult(writer, PROMISE_PROTO_FIELDS, command.result);
     case MessageType.WriteStream:
     case MessageType.AppendList:
     case MessageType.ReadList:
@@ -95,7 +95,7 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
     case MessageType.RequestEvent:
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return writeExtension(writer, command);
+      return writeExtensionMessage(writer, command);
     case MessageType.Reschedule:
       writer.string(1, command.target);
       writer.uint64(2, command.invokeAt);
@@ -106,11 +106,11 @@ function writeFields(writer: ProtobufWriter, command: Command): void {
 
 /** Writes the field even if it is 0, which is a valid duration. */
 function writeAfter(writer: ProtobufWriter, { afterMs }: { readonly afterMs?: number }): void {
-  if (afterMs !== undefined) writer.presentUint64(DELAY_FIELD, afterMs);
+  if (afterMs !== undefined) writer.presentUint64(DELAY_PROTO_FIELD, afterMs);
 }
 
 /** State keys: a sub-message `{1: repeated bytes}`. */
-export function writeStateKeys(writer: ProtobufWriter, field: number, keys: readonly string[]): void {
+export function writeProtoStateKeys(writer: ProtobufWriter, field: number, keys: readonly string[]): void {
   const mark = writer.begin(field);
   for (const key of keys) writer.presentString(1, key);
   writer.end(mark);
@@ -120,14 +120,15 @@ function writeCall(writer: ProtobufWriter, command: CallCommand): void {
   writer.string(1, command.service);
   writer.string(2, command.handler);
   writer.bytes(3, command.parameter);
-  writeKeyValues(writer, 4, command.headers);
+  writeProtoPairs(writer, 4, command.headers);
   writer.string(5, command.key);
   if (command.idempotencyKey !== undefined) writer.presentString(6, command.idempotencyKey);
   if (command.scope !== undefined) writer.presentString(7, command.scope);
   if (command.limitKey !== undefined) writer.presentString(8, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
   writer.uint32(11, command.completionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_OPTIONS_FIELD, formatQueueing(command.queueing));
+  if (command.queueing !== undefined)
+    writer.string(QUEUE_OPTIONS_PROTO_FIELD, formatQueueConfig(command.queueing));
 }
 
 function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): void {
@@ -136,23 +137,24 @@ function writeOneWayCall(writer: ProtobufWriter, command: OneWayCallCommand): vo
   writer.bytes(3, command.parameter);
   writer.uint64(4, command.invokeAt);
   writeAfter(writer, command);
-  writeKeyValues(writer, 5, command.headers);
+  writeProtoPairs(writer, 5, command.headers);
   writer.string(6, command.key);
   if (command.idempotencyKey !== undefined) writer.presentString(7, command.idempotencyKey);
   if (command.scope !== undefined) writer.presentString(8, command.scope);
   if (command.limitKey !== undefined) writer.presentString(9, command.limitKey);
   writer.uint32(10, command.invocationIdCompletionId);
-  if (command.queueing !== undefined) writer.string(QUEUE_OPTIONS_FIELD, formatQueueing(command.queueing));
+  if (command.queueing !== undefined)
+    writer.string(QUEUE_OPTIONS_PROTO_FIELD, formatQueueConfig(command.queueing));
 }
 
 function writeSendSignal(writer: ProtobufWriter, command: SendSignalCommand): void {
   writer.string(1, command.target);
   if (command.index !== undefined) writer.presentUint32(2, command.index);
   if (command.signalName !== undefined) writer.presentString(3, command.signalName);
-  writeResult(writer, SIGNAL_PROTO_FIELDS, command.result);
+  writeProtoResult(writer, SIGNAL_PROTO_FIELDS, command.result);
 }
 
-function writeTarget(writer: ProtobufWriter, target: InvocationTarget): void {
+function writeTarget(writer: ProtobufWriter, target: AttachTarget): void {
   switch (target.kind) {
     case "invocation":
       return writer.presentString(1, target.id);

@@ -1,6 +1,6 @@
 /** Matches commands with the `InheritedCommand` entries of a restart. */
 import { hash32 } from "./hash32.ts";
-import { MessageType, type Command, type Message } from "./message.ts";
+import { MessageType, type Command, type ProtocolMessage } from "./message.ts";
 import { stepRole, type StepRole } from "./step-role.ts";
 
 /** Older journals record no role, so the roles that `stepRole` cannot distinguish there share an identity. */
@@ -12,7 +12,7 @@ const STEP_CLASSES: Partial<Record<StepRole, string>> = {
 };
 
 /** Returns true for a command that is recorded but not applied, because an earlier invocation has applied it. */
-export function isInheritedEffect(message: Message): boolean {
+export function isInheritedAsApplied(message: ProtocolMessage): boolean {
   const command = message as Command;
   return (
     command.isKept === true && command.type !== MessageType.Run && commandIdentity(command) !== undefined
@@ -51,7 +51,7 @@ export function commandPayload(command: Command): readonly Uint8Array[] {
 }
 
 /** Identifies a command whose order can change by the 32-bit FNV-1a hash of its payload. */
-export function payloadIdentity(command: Command): string | undefined {
+export function commandBodyHash(command: Command): string | undefined {
   const [identity, payload] = [commandIdentity(command), commandPayload(command)];
   if (identity === undefined || payload.length === 0) return undefined;
   let hash: number | undefined;

@@ -1,7 +1,7 @@
-import type { CancellationRule } from "./cancellation.ts";
+import type { CancellationMode } from "./cancellation.ts";
 import type { StepRole } from "./step-role.ts";
 
-export type Header = readonly [name: string, value: string];
+export type HeaderPair = readonly [name: string, value: string];
 
 /** Fields that every command may have. `name` and `callSite` are for operators, and do not affect the engine's decisions. */
 export type CommandMeta = {
@@ -39,14 +39,14 @@ export type CommandMeta = {
   readonly waitsBeforeCancel?: number;
   /**
    * How many random values, awakeables and signals the handler had used before this command. Only the SDK interprets and compares
-   * the pairs (`CallPositions`). Older SDKs do not set this.
+   * the pairs (`CtxCallPositions`). Older SDKs do not set this.
    */
-  readonly positions?: readonly Header[];
+  readonly positions?: readonly HeaderPair[];
   /**
    * The invocation's cancellation rule. Set on the first command and on calls. If the first command has none, the invocation
    * does not end its callees when it fails. Never part of the replay comparison.
    */
-  readonly cancellation?: CancellationRule;
+  readonly cancellation?: CancellationMode;
   /** The command was issued through `ctx.cleanup`, so no cancellation affects it. Never part of the replay comparison. */
   readonly isCleanup?: true;
   /**

@@ -1,17 +1,23 @@
 /** Encodes and decodes control messages, which start and end an attempt or report on its steps. */
 
 import { isSameBytes } from "./bytes.ts";
-import type { InvalidEvent } from "./events.ts";
-import { type Layout, readExtension, readNested, writeExtension, writeNested } from "./extension-codec.ts";
+import type { BatchEventIssue } from "./events.ts";
+import {
+  type Layout,
+  readExtensionMessage,
+  readNested,
+  writeExtensionMessage,
+  writeNested,
+} from "./extension-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import type { InheritedCommand } from "./inherited-commands.ts";
 import {
   ErrorBehavior,
   MessageType,
-  type AwaitingSet,
+  type AwaitedIds,
   type ErrorMessage,
   type FlowControl,
-  type Message,
+  type ProtocolMessage,
   type JournalMessage,
   type ProposeRunCompletionMessage,
   type RunAckMessage,
@@ -19,31 +25,31 @@ import {
   type StartMessage,
   type SuspendRequestMessage,
   type SuspensionMessage,
-  type ReplayLookAhead,
+  type LookAheadRequest,
   type Result,
 } from "./message.ts";
-import { readSchemaNoteProposal, writeSchemaNoteProposal } from "./notification-codec.ts";
+import { readSchemaNoteProposal, encodeSchemaNoteProposal } from "./notification-codec.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import type { EventLookup, ListTail } from "./replay-look-ahead-data.ts";
+import type { LookAheadEventWait, ListTail } from "./replay-look-ahead-data.ts";
 import {
   EMPTY_BYTES,
   type Mutable,
-  readFailure,
-  readKeyValue,
+  readProtoFailure,
+  readProtoKeyValue,
   readOperationValue,
   requireCompletionId,
   VOID_RESULT,
-  writeFailure,
-  writeKeyValues,
+  writeProtoFailure,
+  writeProtoPairs,
   writeOperationValue,
-  readResult,
-  writeResult,
+  readProtoResult,
+  writeProtoResult,
 } from "./result-codec.ts";
 import type { InheritedStepKeys } from "./step-idempotency-keys.ts";
 import type { Tags } from "./tags.ts";
-import { readAttemptTrace, writeAttemptTrace } from "./trace-context-codec.ts";
+import { readAttemptTrace, encodeAttemptTraceContext } from "./trace-context-codec.ts";
 
 /**
  * The native protocol's Start message contains the Start fields of this Restate protocol version, in addition to its own
@@ -60,7 +66,7 @@ const IS_PROVISIONAL = 101;
 const IS_BLOCKED = 102;
 /** The values of `SuspendRequest.early`, by their number in the encoding. */
 const EARLY_SUSPENSIONS = [undefined, "if-blocked", "provisional"] as const;
-const INVALID_EVENT: Layout<InvalidEvent> = [
+const INVALID_EVENT: Layout<BatchEventIssue> = [
   ["index", "number"],
   ["message", "text"],
 ];
@@ -74,19 +80,19 @@ const START_FLAGS = new Map<number, StartFlag>([
   [128, "mayBeReplaced"],
 ]);
 
-export type ControlMessage = Exclude<Message, JournalMessage>;
+export type NonJournalMessage = Exclude<ProtocolMessage, JournalMessage>;
 
-export function writeControlMessage(writer: ProtobufWriter, message: ControlMessage): void {
+export function writeControlMessage(writer: ProtobufWriter, message: NonJournalMessage): void {
   switch (message.type) {
     case MessageType.ProposeRunCompletion:
       return writeProposal(writer, message);
     case MessageType.ProposeSchemaNote:
-      return writeSchemaNoteProposal(writer, message);
+      return encodeSchemaNoteProposal(writer, message);
     case MessageType.StepOutput:
     case MessageType.StepStopped:
-      return writeExtension(writer, message);
+      return writeExtensionMessage(writer, message);
     case MessageType.SetTags:
-      return writeKeyValues(writer, 1, Object.entries(message.tags));
+      return writeProtoPairs(writer, 1, Object.entries(message.tags));
     case MessageType.RunAck:
       return writer.uint32(1, message.completionId);
     case MessageType.Start:
@@ -101,7 +107,7 @@ export function writeControlMessage(writer: ProtobufWriter, message: ControlMess
       return writeError(writer, message);
     case MessageType.RunAttemptFailed:
       writer.uint32(1, message.completionId);
-      writeFailure(writer, 2, message.failure);
+      writeProtoFailure(writer, 2, message.failure);
       writer.uint32(3, message.failures);
       return writer.uint64(4, message.nextDelayMs);
     case MessageType.SuspendRequest:
@@ -114,7 +120,7 @@ export function writeControlMessage(writer: ProtobufWriter, message: ControlMess
 }
 
 /** Decodes a control message of the given type. Returns undefined if the type is not a control message. */
-export function readControlMessage(reader: ProtobufReader, type: number): ControlMessage | undefined {
+export function readControlMessage(reader: ProtobufReader, type: number): NonJournalMessage | undefined {
   switch (type) {
     case MessageType.ProposeRunCompletion:
       return readProposal(reader);
@@ -122,7 +128,7 @@ export function readControlMessage(reader: ProtobufReader, type: number): Contro
       return readSchemaNoteProposal(reader);
     case MessageType.StepOutput:
     case MessageType.StepStopped:
-      return readExtension(reader, type);
+      return readExtensionMessage(reader, type);
     case MessageType.SetTags:
       return { type, tags: readTags(reader) };
     case MessageType.RunAck:
@@ -212,11 +218,11 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   writer.bool(128, start.mayBeReplaced === true);
   if (start.tags !== undefined) {
     const mark = writer.begin(130);
-    writeKeyValues(writer, 1, Object.entries(start.tags));
+    writeProtoPairs(writer, 1, Object.entries(start.tags));
     writer.end(mark);
   }
   if (start.awaitedBefore !== undefined) writeInnerAwaiting(writer, 141, start.awaitedBefore);
-  if (start.trace !== undefined) writeAttemptTrace(writer, 150, start.trace);
+  if (start.trace !== undefined) encodeAttemptTraceContext(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
@@ -332,7 +338,7 @@ function readStateEntry(reader: ProtobufReader): readonly [string, Uint8Array] {
   return [key, value];
 }
 
-function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitingSet): void {
+function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitedIds): void {
   writer.packedUint32(1, awaiting.completions);
   writer.packedUint32(2, awaiting.signals);
   if (awaiting.namedSignals.length === 0) return;
@@ -344,13 +350,13 @@ function writeAwaiting(writer: ProtobufWriter, awaiting: AwaitingSet): void {
   writer.packedUint32(100, consumed);
 }
 
-function writeInnerAwaiting(writer: ProtobufWriter, field: number, awaiting: AwaitingSet): void {
+function writeInnerAwaiting(writer: ProtobufWriter, field: number, awaiting: AwaitedIds): void {
   const mark = writer.begin(field);
   writeAwaiting(writer, awaiting);
   writer.end(mark);
 }
 
-function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitingSet {
+function readInnerAwaiting(reader: ProtobufReader, what: string): AwaitedIds {
   const outer = reader.enter();
   const awaiting = readAwaiting(reader, what);
   reader.leave(outer);
@@ -399,7 +405,7 @@ function writeError(writer: ProtobufWriter, error: ErrorMessage): void {
 }
 
 function readError(reader: ProtobufReader): ErrorMessage {
-  const invalidEvents: InvalidEvent[] = [];
+  const invalidEvents: BatchEventIssue[] = [];
   const error: Mutable<ErrorMessage> = {
     type: MessageType.Error,
     code: 0,
@@ -435,7 +441,7 @@ function toErrorBehavior(value: number): ErrorBehavior {
 function writeProposal(writer: ProtobufWriter, proposal: ProposeRunCompletionMessage): void {
   writer.uint32(1, proposal.completionId);
   if (proposal.result.kind === "value") writer.presentBytes(14, proposal.result.value);
-  else if (proposal.result.kind === "failure") writeFailure(writer, 15, proposal.result.failure);
+  else if (proposal.result.kind === "failure") writeProtoFailure(writer, 15, proposal.result.failure);
 }
 
 function readProposal(reader: ProtobufReader): ProposeRunCompletionMessage {
@@ -447,7 +453,7 @@ function readProposal(reader: ProtobufReader): ProposeRunCompletionMessage {
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) proposal.completionId = reader.uint32();
     else if (field === 14) proposal.result = { kind: "value", value: reader.bytes() };
-    else if (field === 15) proposal.result = { kind: "failure", failure: readFailure(reader) };
+    else if (field === 15) proposal.result = { kind: "failure", failure: readProtoFailure(reader) };
     else reader.skip();
   }
   requireCompletionId(proposal.completionId, "ProposeRunCompletion");
@@ -489,7 +495,7 @@ function readRunAttemptFailed(reader: ProtobufReader): RunAttemptFailedMessage {
   };
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) failed.completionId = reader.uint32();
-    else if (field === 2) failed.failure = readFailure(reader);
+    else if (field === 2) failed.failure = readProtoFailure(reader);
     else if (field === 3) failed.failures = reader.uint32();
     else if (field === 4) failed.nextDelayMs = reader.uint64();
     else reader.skip();
@@ -502,7 +508,7 @@ function readRunAttemptFailed(reader: ProtobufReader): RunAttemptFailedMessage {
 function readTags(reader: ProtobufReader): Tags {
   const tags: Array<readonly [string, string]> = [];
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    if (field === 1) tags.push(readKeyValue(reader));
+    if (field === 1) tags.push(readProtoKeyValue(reader));
     else reader.skip();
   }
   return Object.fromEntries(tags);
@@ -581,7 +587,7 @@ function readItem(reader: ProtobufReader): Item {
 }
 
 const RESULT_FIELDS = { void: 2, value: 3, failure: 4 };
-const EVENT_LOOKUP: Layout<Required<EventLookup>> = [
+const EVENT_LOOKUP: Layout<Required<LookAheadEventWait>> = [
   ["event", "text"],
   ["key", "text"],
   ["scope", "text"],
@@ -598,7 +604,7 @@ const LIST_TAIL: Layout<ListTail> = [
 function writeReplayLookAhead(
   writer: ProtobufWriter,
   field: number,
-  { now, promises, sleeps, events, lists }: ReplayLookAhead,
+  { now, promises, sleeps, events, lists }: LookAheadRequest,
 ): void {
   const outer = writer.begin(field);
   writer.uint64(1, now);
@@ -606,7 +612,7 @@ function writeReplayLookAhead(
   for (const [name, result] of promises ?? []) {
     const inner = writer.begin(3);
     writer.string(1, name);
-    writeResult(writer, RESULT_FIELDS, result);
+    writeProtoResult(writer, RESULT_FIELDS, result);
     writer.end(inner);
   }
   for (const sleep of sleeps ?? []) writeOperationValue(writer, 4, sleep);
@@ -618,13 +624,13 @@ function writeReplayLookAhead(
   writer.end(outer);
 }
 
-function readReplayLookAhead(reader: ProtobufReader): ReplayLookAhead {
+function readReplayLookAhead(reader: ProtobufReader): LookAheadRequest {
   let now = 0;
   let hasPromises = false;
   const promises: Array<readonly [string, Result]> = [];
   const sleeps: Array<readonly [number, number]> = [];
   let [hasEvents, hasLists] = [false, false];
-  const events: EventLookup[] = [];
+  const events: LookAheadEventWait[] = [];
   const lists: ListTail[] = [];
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
@@ -648,7 +654,7 @@ function readReplayLookAhead(reader: ProtobufReader): ReplayLookAhead {
   };
 }
 
-function readEvent(reader: ProtobufReader): EventLookup {
+function readEvent(reader: ProtobufReader): LookAheadEventWait {
   const { received, ...query } = readNested(reader, EVENT_LOOKUP);
   return received.length === 0 ? query : { ...query, received };
 }
@@ -659,7 +665,7 @@ function readPromise(reader: ProtobufReader): readonly [string, Result] {
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) name = reader.string();
-    else if (field <= RESULT_FIELDS.failure) result = readResult(reader, RESULT_FIELDS, field) ?? result;
+    else if (field <= RESULT_FIELDS.failure) result = readProtoResult(reader, RESULT_FIELDS, field) ?? result;
     else reader.skip();
   }
   reader.leave(outer);

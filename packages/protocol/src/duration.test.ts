@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { durationAmbiguity, formatDuration, parseDuration, parseStoredDuration } from "./duration.ts";
+import { explainAmbiguousDuration, formatDuration, parseDuration, parseLegacyDuration } from "./duration.ts";
 
 const DURATIONS: ReadonlyArray<readonly [text: string, ms: number]> = [
   ["100ms", 100],
@@ -77,10 +77,10 @@ test("a unit that can mean months is rejected with both alternatives, but stored
     ["1m2w", 1_209_660_000, /"1m" can mean.*"1min"/],
   ] as const) {
     assert.equal(parseDuration(text), undefined, text);
-    assert.equal(parseStoredDuration(text), storedMs, text);
-    assert.match(durationAmbiguity(text) ?? "", advice);
+    assert.equal(parseLegacyDuration(text), storedMs, text);
+    assert.match(explainAmbiguousDuration(text) ?? "", advice);
   }
-  for (const text of ["1m", "1H30M", "1M or so", 5]) assert.equal(durationAmbiguity(text), undefined);
+  for (const text of ["1m", "1H30M", "1M or so", 5]) assert.equal(explainAmbiguousDuration(text), undefined);
 });
 
 test("parseDuration() reads back what formatDuration() writes", () => {

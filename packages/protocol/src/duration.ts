@@ -28,7 +28,7 @@ const unitMs = new Map<string, number>(UNITS.flatMap(({ ms, names }) => names.ma
  */
 export function parseDuration(text: string | undefined): number | undefined {
   if (text === undefined) return undefined;
-  const ms = parseStoredDuration(text);
+  const ms = parseLegacyDuration(text);
   return ms === undefined || MAYBE_MONTHS.test(text) ? undefined : ms;
 }
 
@@ -43,8 +43,8 @@ const MAYBE_MONTHS = /^\s*([\d.]+)\s*(?:(M)(?![a-zA-Z]|\s*[\d.]+\s*(?:[mM]?[sS])
  * If a string could mean minutes or months, explains why `parseDuration` rejects it and what to write instead. Otherwise
  * returns undefined.
  */
-export function durationAmbiguity(text: unknown): string | undefined {
-  if (typeof text !== "string" || parseStoredDuration(text) === undefined) return undefined;
+export function explainAmbiguousDuration(text: unknown): string | undefined {
+  if (typeof text !== "string" || parseLegacyDuration(text) === undefined) return undefined;
   const [, count, upper, lower] = MAYBE_MONTHS.exec(text) ?? [];
   if (count === undefined) return undefined;
   const days = Math.round(Number(count) * 30);
@@ -53,7 +53,7 @@ export function durationAmbiguity(text: unknown): string | undefined {
 }
 
 /** Like `parseDuration`, but reads "1M" as one minute, as earlier versions did. Only for values that are already stored or recorded. */
-export function parseStoredDuration(text: string): number | undefined {
+export function parseLegacyDuration(text: string): number | undefined {
   const trimmed = text.trim();
   if (trimmed === "" || trimmed.length > TEXT_LENGTH_MAX) return undefined;
   if (trimmed === "0") return 0; // The only number that needs no unit.

@@ -64,7 +64,7 @@ export interface LogEntry {
 export type LogSink = (entry: LogEntry) => void;
 
 /** The facilities that an embedded server provides to its handlers. */
-export interface EndpointHost {
+export interface EmbeddedHostDeps {
   /** The release name for the manifest. Defaults to the name from the environment. */
   readonly release?: string | undefined;
   /** The clock for step retries and similar timing. Defaults to the system clock. Tests set a virtual one. */
@@ -86,16 +86,19 @@ export interface EndpointHost {
 
 /**
  * The property through which every definition can create an endpoint. An embedded server calls
- * `definitions[0][ENDPOINT_FACTORY](definitions)`, so it does not have to import the SDK.
+ * `definitions[0][ENDPOINT_FACTORY_KEY](definitions)`, so it does not have to import the SDK.
  */
-export const ENDPOINT_FACTORY: unique symbol = Symbol.for("holdfast.endpointOf") as never;
+export const ENDPOINT_FACTORY_KEY: unique symbol = Symbol.for("holdfast.endpointOf") as never;
 
 /** The option of `serve` with which `holdfast dev` enables its warnings. Older SDKs ignore it, because it is a symbol. */
-export const DEV_MODE_OPTION: symbol = Symbol.for("holdfast.in-development");
+export const DEV_MODE_SYMBOL: symbol = Symbol.for("holdfast.in-development");
 
 /** A definition created by an SDK's `service()`, `object()` or `workflow()`, as an embedded server sees it. */
 export interface Servable {
-  readonly [ENDPOINT_FACTORY]: (definitions: readonly Servable[], host?: EndpointHost) => HandlerEndpoint;
+  readonly [ENDPOINT_FACTORY_KEY]: (
+    definitions: readonly Servable[],
+    host?: EmbeddedHostDeps,
+  ) => HandlerEndpoint;
 }
 
 /** Reason for `SdkSessionPort.abort` when a handler made no progress and did not suspend in time. */

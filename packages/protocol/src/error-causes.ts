@@ -15,12 +15,12 @@ export function errorMessage(error: unknown): string {
 
 /** Returns the message of an error with its causes, or the string form of any other thrown value. */
 export function describeError(error: unknown): string {
-  return error instanceof Error ? withCauses(error.message, error) : String(error);
+  return error instanceof Error ? appendCauses(error.message, error) : String(error);
 }
 
 /** Returns `message`, followed by any causes of the error that it does not already mention. */
-export function withCauses(message: string, error: object): string {
-  const causes = errorCauses(message, error);
+export function appendCauses(message: string, error: object): string {
+  const causes = formatCauses(message, error);
   if (causes === undefined) return message;
   return message === "" ? causes : `${message} (cause: ${causes})`;
 }
@@ -29,7 +29,7 @@ export function withCauses(message: string, error: object): string {
  * Returns the causes that `message` does not mention, outermost first. Never throws, whatever user code has put in the
  * error.
  */
-export function errorCauses(message: string, error: object): string | undefined {
+export function formatCauses(message: string, error: object): string | undefined {
   const texts: string[] = [];
   // Iterating a Set also visits items added during the loop, each only once. That matters because an error may be its own
   // cause.

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { assertGenerated } from "@holdfast/testkit";
 
 import { errorCatalogue, type ErrorCatalogueEntry } from "./error-catalogue.ts";
-import { HoldfastError, isErrorCode, problemJson } from "./errors.ts";
+import { HoldfastError, isErrorCode, toErrorBody } from "./errors.ts";
 import { errorDocumentation } from "./testing/error-documentation.ts";
 
 const entries: ReadonlyArray<readonly [string, ErrorCatalogueEntry]> = Object.entries(errorCatalogue);
@@ -58,12 +58,12 @@ test("a missing detail is shown as ?, and a detail that looks like a placeholder
 });
 
 test("a problem document has everything a caller needs", () => {
-  const problem = problemJson(new HoldfastError("service-not-found", { service: "Greeter" }));
+  const problem = toErrorBody(new HoldfastError("service-not-found", { service: "Greeter" }));
   assert.equal(problem.message, 'Service "Greeter" is not registered');
   assert.deepEqual(problem.details, { service: "Greeter" });
   assert.equal(problem.source, "ingress");
   assert.match(JSON.stringify(problem), /docs\/errors\.md#service-not-found/);
-  assert.ok(!("details" in problemJson(new HoldfastError("shutting-down"))));
+  assert.ok(!("details" in toErrorBody(new HoldfastError("shutting-down"))));
 });
 
 test("isErrorCode() accepts only the codes in the catalog", () => {

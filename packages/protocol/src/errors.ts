@@ -12,10 +12,10 @@ import {
 import { stringifyFiniteJson } from "./finite-json.ts";
 
 /** The details of one error. They fill the `{name}` placeholders in its message. */
-export type ErrorDetails = Readonly<Record<string, unknown>>;
+export type ErrorDetailFields = Readonly<Record<string, unknown>>;
 
 /** The `application/json` body of every error response. `code`, `message` and `source` are compatible with Restate's clients. */
-export type ProblemJson = {
+export type ErrorBody = {
   /** The HTTP status of the response. */
   readonly code: number;
   /** A stable error code from the catalog. If `source` is `invocation`, it can also be a code that the handler chose. */
@@ -24,7 +24,7 @@ export type ProblemJson = {
   readonly hint: string;
   /** Where the error is documented, relative to the repository: `docs/errors.md#<code>`. */
   readonly docs: string;
-  readonly details?: ErrorDetails;
+  readonly details?: ErrorDetailFields;
   /** If `source` is `invocation`, the metadata that the handler attached to its failure. */
   readonly metadata?: Readonly<Record<string, string>>;
   readonly source: ErrorSource;
@@ -35,12 +35,12 @@ export class HoldfastError extends Error {
   readonly code: ErrorCode;
   readonly status: number;
   readonly hint: string;
-  readonly details: ErrorDetails;
+  readonly details: ErrorDetailFields;
   readonly source: ErrorSource;
 
   constructor(
     code: ErrorCode,
-    details: ErrorDetails = {},
+    details: ErrorDetailFields = {},
     options?: {
       readonly cause?: unknown;
       /** Overrides the catalog's message, for callers that can be more specific. */
@@ -66,7 +66,7 @@ export class HoldfastError extends Error {
  * Substitutes ids into the commands of a hint. Text from a request is substituted only if a shell would treat it as one
  * plain word.
  */
-function withIds(hint: string, { invocationId, deploymentId }: ErrorDetails): string {
+function withIds(hint: string, { invocationId, deploymentId }: ErrorDetailFields): string {
   return hint.replace(/<(id|deployment)>/g, (mark, which) => {
     const id = which === "id" ? invocationId : deploymentId;
     return typeof id === "string" && /^\w{1,40}$/.test(id) ? id : mark;
@@ -74,7 +74,7 @@ function withIds(hint: string, { invocationId, deploymentId }: ErrorDetails): st
 }
 
 /** The response body for an error. `source` overrides the usual source of the error. */
-export function problemJson(error: HoldfastError, source: ErrorSource = error.source): ProblemJson {
+export function toErrorBody(error: HoldfastError, source: ErrorSource = error.source): ErrorBody {
   const hasDetails = Object.keys(error.details).length > 0;
   return {
     code: error.status,
@@ -101,7 +101,7 @@ export function errorDocsLink(code: ErrorCode): string {
   return `docs/errors.md#${code}`;
 }
 
-function fillTemplate(template: string, details: ErrorDetails): string {
+function fillTemplate(template: string, details: ErrorDetailFields): string {
   return template.replace(/\{(\w+)\}/g, (_, name: string) => {
     const value = details[name];
     if (value === undefined) return "?";

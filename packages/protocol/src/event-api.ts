@@ -1,7 +1,7 @@
 /** The API for sending events, which the HTTP client, the embedded engine and the test engine share. */
 import { HoldfastError } from "./errors.ts";
 import { eventValidationError, type EventRef } from "./events.ts";
-import { flowControlProblem } from "./flow-control.ts";
+import { scopeLimitKeyProblem } from "./flow-control.ts";
 import { encodeValue } from "./value-encoder.ts";
 
 /** The maximum number of events in one list. */
@@ -79,20 +79,20 @@ export function requireValidEvent(event: EncodedEvent): EncodedEvent {
   const { scope } = event;
   const reason =
     eventValidationError(event, event.value.length) ??
-    (scope === undefined ? undefined : flowControlProblem({ scope }));
+    (scope === undefined ? undefined : scopeLimitKeyProblem({ scope }));
   if (reason === undefined) return event;
-  throw invalidEvent(reason);
+  throw invalidEventError(reason);
 }
 
 export function requireEventListLength(length: number): void {
   if (length > EVENTS_PER_EMIT_MAX)
-    throw invalidEvent(
+    throw invalidEventError(
       `the list has ${length} events, but the limit is ${EVENTS_PER_EMIT_MAX}. Send several lists`,
     );
 }
 
 /** Rethrows the error of a list's entry. A HoldfastError gets the entry's index in its message and details. */
-export function throwEventListError(error: unknown, index: number): never {
+export function rethrowWithEventIndex(error: unknown, index: number): never {
   if (!(error instanceof HoldfastError)) throw error;
   const message = `events[${index}]: ${error.message}`;
   throw new HoldfastError(error.code, { ...error.details, index }, { message });
@@ -110,20 +110,20 @@ export function validateEventPayload({ event, payload }: EventToSend): ReturnTyp
 export function encodeEvent({ event, payload, ...options }: EventToSend, validated: Validated): EncodedEvent {
   const { name, keyOf } = (event ?? {}) as Partial<Definition>;
   if (typeof name !== "string")
-    throw invalidEvent('pass the result of event(), or an object such as { name: "paid" }');
+    throw invalidEventError('pass the result of event(), or an object such as { name: "paid" }');
   const [issue] = validated.issues ?? [];
   if (issue !== undefined) {
     const path = (issue.path ?? []).map((part) => String((part as { key?: unknown }).key ?? part)).join(".");
-    throw invalidEvent(
+    throw invalidEventError(
       `the payload of "${name}" does not match its schema: ${path && `${path}: `}${issue.message}`,
     );
   }
   const input: unknown = options.key ?? (keyOf === undefined ? "" : keyOf(payload as never));
   const id: unknown = options.id ?? options.idempotencyKey ?? undefined;
   if (typeof input !== "string")
-    throw invalidEvent(`the key of "${name}" must be a string, but its type is ${typeof input}`);
+    throw invalidEventError(`the key of "${name}" must be a string, but its type is ${typeof input}`);
   if (id !== undefined && typeof id !== "string")
-    throw invalidEvent(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
+    throw invalidEventError(`the ID of "${name}" must be a string, but its type is ${typeof id}`);
   // A lone surrogate has no UTF-8 encoding. It becomes U+FFFD, as it does in a handler.
   const address = { name, key: input.toWellFormed(), ...(options.scope ? { scope: options.scope } : {}) };
   const root = `event "${name}"`;
@@ -133,6 +133,6 @@ export function encodeEvent({ event, payload, ...options }: EventToSend, validat
   return requireValidEvent({ ...address, id: id?.toWellFormed(), value });
 }
 
-export function invalidEvent(reason: string): HoldfastError {
+export function invalidEventError(reason: string): HoldfastError {
   return new HoldfastError("event-invalid", { reason });
 }

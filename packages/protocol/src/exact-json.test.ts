@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import fc from "fast-check";
 
-import { isSameJson, oversizedNumbers, parseExactJson, stringifyExactJson } from "./exact-json.ts";
+import { isSameJson, unsafeJsonNumbers, parseExactJson, stringifyExactJson } from "./exact-json.ts";
 
 it("writes back the values that it has read", () => {
   for (const text of [
@@ -46,5 +46,5 @@ it("compares numbers by their exact value", () => {
 
 it("finds the numbers that are too large for a JavaScript handler", () => {
   const text = '["9007199254740995",9007199254740992,-9007199254740993,0.12345678901234567890,1e400]';
-  assert.deepEqual(oversizedNumbers(text), ["-9007199254740993", "1e400"]);
+  assert.deepEqual(unsafeJsonNumbers(text), ["-9007199254740993", "1e400"]);
 });

@@ -6,27 +6,27 @@
 
 import { findLossyInteger } from "./json-precision-loss.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARKER } from "./value-type-markers.ts";
+import { BUFFER_JSON_PREFIX } from "./value-type-markers.ts";
 
 /** A number with its source text. Its type is "object", so code that walks a value must test for it first. */
-export type ExactNumber = { readonly rawJSON: string };
+export type ExactJsonNumber = { readonly rawJSON: string };
 
 /** Node 20 and older browsers lack these functions. */
 const { rawJSON, isRawJSON } = JSON as {
-  rawJSON?: (text: string) => ExactNumber;
+  rawJSON?: (text: string) => ExactJsonNumber;
   isRawJSON?: (value: unknown) => boolean;
 };
 
-/** The parsed objects that had `BUFFER_MARKER`, which is whitespace and would otherwise be lost. */
+/** The parsed objects that had `BUFFER_JSON_PREFIX`, which is whitespace and would otherwise be lost. */
 const buffers = new WeakSet<object>();
 
-export function isExactNumber(value: unknown): value is ExactNumber {
+export function isRawJsonNumber(value: unknown): value is ExactJsonNumber {
   return isRawJSON?.(value) === true;
 }
 
 /** Returns true for a JSON object, as opposed to an array, an exact number or a primitive. */
 export function isJsonObject(value: unknown): value is Record<string, unknown> {
-  return typeof value === "object" && value !== null && !Array.isArray(value) && !isExactNumber(value);
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !isRawJsonNumber(value);
 }
 
 /** Throws SyntaxError for invalid JSON, and ValueDecodeError if this runtime would have to round a number. */
@@ -38,7 +38,7 @@ export function parseExactJson(text: string): unknown {
 /** Returns true if `JSON.parse` would lose a part of the values in `text`. */
 export function needsExactParsing(text: string): boolean {
   for (const source of scanNumbers(text)) if (String(Number(source)) !== source) return true;
-  return text.includes(BUFFER_MARKER);
+  return text.includes(BUFFER_JSON_PREFIX);
 }
 
 /** Like `JSON.stringify`, but a parsed Buffer remains a Buffer. Use it for values that may be stored or edited. */
@@ -53,13 +53,13 @@ export function stringifyExactJson(value: unknown, indent?: number): string {
   });
   let index = 0;
   return text.replaceAll(/[{,]\s*"\$bytes": ?"/g, (start) =>
-    isBuffer[index++] === true && start.startsWith("{") ? BUFFER_MARKER : start,
+    isBuffer[index++] === true && start.startsWith("{") ? BUFFER_JSON_PREFIX : start,
   );
 }
 
 /** Compares parsed values. The order of keys and the notation of numbers do not matter. */
 export function isSameJson(a: unknown, b: unknown): boolean {
-  if (isExactNumber(a) || isExactNumber(b))
+  if (isRawJsonNumber(a) || isRawJsonNumber(b))
     return (
       isNumber(a) && isNumber(b) && normalizeNumber(JSON.stringify(a)) === normalizeNumber(JSON.stringify(b))
     );
@@ -74,7 +74,7 @@ export function isSameJson(a: unknown, b: unknown): boolean {
 }
 
 /** Returns the numbers in `text` that a JavaScript handler would read as a different integer or as an infinity. */
-export function oversizedNumbers(text: string): string[] {
+export function unsafeJsonNumbers(text: string): string[] {
   const encoder = new TextEncoder();
   const oversized = new Set<string>();
   for (const source of scanNumbers(text)) {
@@ -87,8 +87,8 @@ export function oversizedNumbers(text: string): string[] {
 }
 
 /** Returns the number as a JavaScript handler reads it, so that its notation is lost. An oversized number remains exact. */
-export function comparableNumber(number: ExactNumber): ExactNumber | number {
-  return oversizedNumbers(number.rawJSON).length > 0 ? number : Number(number.rawJSON);
+export function normalizeJsonNumber(number: ExactJsonNumber): ExactJsonNumber | number {
+  return unsafeJsonNumbers(number.rawJSON).length > 0 ? number : Number(number.rawJSON);
 }
 
 function* scanNumbers(text: string): Generator<string> {
@@ -123,7 +123,7 @@ function parseValid(text: string): unknown {
     } else if (source === "}" || source === "]") {
       const value = source === "]" ? items : buildObject(items);
       const { items: outer = [], start = 0 } = enclosing.pop() ?? {};
-      if (text.startsWith(BUFFER_MARKER, start)) buffers.add(value);
+      if (text.startsWith(BUFFER_JSON_PREFIX, start)) buffers.add(value);
       items = outer;
       items.push(value);
     } else if (source === '"') {
@@ -151,7 +151,7 @@ function parseLiteral(source: string): unknown {
 }
 
 function isNumber(value: unknown): boolean {
-  return typeof value === "number" || isExactNumber(value);
+  return typeof value === "number" || isRawJsonNumber(value);
 }
 
 /** Returns the same string for all notations of a number. */

@@ -1,5 +1,5 @@
 /** Encodes the messages of `extension-messages.ts`, and rarely sent sub-messages, from a table of their fields. */
-import type { ExtensionMessage, ListRange, ReceivedEvent } from "./extension-messages.ts";
+import type { ExtensionMessage, ListSlice, ReceivedEvent } from "./extension-messages.ts";
 import { isCommandType, MessageType } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
@@ -58,7 +58,7 @@ const LAYOUTS: { readonly [Each in ExtensionMessage as Each["type"]]: Layout<Eac
   [MessageType.EndCalls]: [COMPLETION],
 };
 
-const LIST_RANGE: Layout<ListRange> = [
+const LIST_RANGE: Layout<ListSlice> = [
   ["list", "number"],
   ["length", "number"],
   ["from", "number"],
@@ -81,11 +81,11 @@ const valueWriter = new ProtobufWriter();
 const valueReader = new ProtobufReader();
 
 /** Writes the fields of a message, except for those of `CommandMeta`. */
-export function writeExtension(writer: ProtobufWriter, message: ExtensionMessage): void {
+export function writeExtensionMessage(writer: ProtobufWriter, message: ExtensionMessage): void {
   writeFields(writer, LAYOUTS[message.type], message);
 }
 
-export function readExtension<Type extends ExtensionMessage["type"]>(
+export function readExtensionMessage<Type extends ExtensionMessage["type"]>(
   reader: ProtobufReader,
   type: Type,
 ): Extract<ExtensionMessage, { readonly type: Type }> {
@@ -112,12 +112,12 @@ export function readNested<Fields>(reader: ProtobufReader, layout: Layout<Fields
   return fields as Fields;
 }
 
-export function encodeListRange(range: ListRange): Uint8Array {
+export function encodeListReadResult(range: ListSlice): Uint8Array {
   return encodeFields(LIST_RANGE, range);
 }
 
-export function decodeListRange(bytes: Uint8Array): ListRange {
-  return decodeFields(LIST_RANGE, bytes) as ListRange;
+export function decodeListSlice(bytes: Uint8Array): ListSlice {
+  return decodeFields(LIST_RANGE, bytes) as ListSlice;
 }
 
 export function encodeReceivedEvent(event: ReceivedEvent): Uint8Array {

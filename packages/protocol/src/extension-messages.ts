@@ -2,7 +2,7 @@
 import type { CommandMeta } from "./command-meta.ts";
 
 /** The type codes. `MessageType` includes them. */
-export const ExtensionType = {
+export const ExtensionMessageType = {
   StepOutput: 0x0330,
   StepStopped: 0x0331,
   WriteStream: 0x0441,
@@ -30,29 +30,29 @@ export type StreamWrite = {
 };
 
 export type WriteStreamCommand = CommandMeta &
-  StreamWrite & { readonly type: typeof ExtensionType.WriteStream };
+  StreamWrite & { readonly type: typeof ExtensionMessageType.WriteStream };
 
 /** Items that the current execution of a step has written. They are not part of the journal. */
 export type StepOutputMessage = StreamWrite & {
-  readonly type: typeof ExtensionType.StepOutput;
+  readonly type: typeof ExtensionMessageType.StepOutput;
   readonly completionId: number;
 };
 
 /** Reports that a cancellation has interrupted a step. The step's items are kept. */
 export type StepStoppedMessage = {
-  readonly type: typeof ExtensionType.StepStopped;
+  readonly type: typeof ExtensionMessageType.StepStopped;
   readonly completionId: number;
 };
 
 export type AppendListCommand = CommandMeta & {
-  readonly type: typeof ExtensionType.AppendList;
+  readonly type: typeof ExtensionMessageType.AppendList;
   readonly key: string;
   readonly items: readonly Uint8Array[];
 };
 
 /** Reads up to `limit` items from the index `from`. With `isFromEnd`, `from` is the distance from the end of the list. */
 export type ReadListCommand = CommandMeta & {
-  readonly type: typeof ExtensionType.ReadList;
+  readonly type: typeof ExtensionMessageType.ReadList;
   readonly key: string;
   readonly from: number;
   readonly isFromEnd: boolean;
@@ -68,7 +68,7 @@ export type ReadListCommand = CommandMeta & {
  * The value in the completion of `ReadList`: the items with from <= index < to. The journal stores it without `items` and
  * `hash`. The engine adds both whenever it sends the completion.
  */
-export type ListRange = {
+export type ListSlice = {
   /** The ID of the list, or 0 if the list does not exist. */
   readonly list: number;
   readonly length: number;
@@ -88,15 +88,15 @@ type EventTopic = { readonly event: string; readonly key: string; readonly scope
 
 export type EmitEventCommand = CommandMeta &
   EventTopic & {
-    readonly type: typeof ExtensionType.EmitEvent;
+    readonly type: typeof ExtensionMessageType.EmitEvent;
     readonly id: string;
     readonly value: Uint8Array;
   };
 
 /** Requests the next event of a name and key. The completion's value is a `ReceivedEvent`. */
-export type RequestEventCommand = CommandMeta &
+export type WaitForEventCommand = CommandMeta &
   EventTopic & {
-    readonly type: typeof ExtensionType.RequestEvent;
+    readonly type: typeof ExtensionMessageType.RequestEvent;
     /** The position of the last event that the invocation received, or 0 to begin `lookBackMs` before its creation. */
     readonly after: number;
     readonly lookBackMs: number;
@@ -109,7 +109,7 @@ export type ReceivedEvent = { readonly position: number; readonly id: string; re
 
 /** Cancels pending calls without waiting for them. Requires `endsCalls` in Start. */
 export type CancelCallsCommand = CommandMeta & {
-  readonly type: typeof ExtensionType.CancelCalls;
+  readonly type: typeof ExtensionMessageType.CancelCalls;
   /** The completion id of one call's result, or 0 for all calls without `isCleanup`. A completed call is ignored. */
   readonly call: number;
 };
@@ -118,18 +118,18 @@ export type CancelCallsCommand = CommandMeta & {
  * Cancels all pending calls of a handler that has failed, including those that its cleanup left behind. Completes with void
  * once the handler need not wait for any callee. Only undo steps and the output follow it. Requires `endsCalls` in Start.
  */
-export type EndCallsCommand = CommandMeta & {
-  readonly type: typeof ExtensionType.EndCalls;
+export type CancelAllCallsCommand = CommandMeta & {
+  readonly type: typeof ExtensionMessageType.EndCalls;
   readonly completionId: number;
 };
 
 export type ExtensionCommand =
   | CancelCallsCommand
-  | EndCallsCommand
+  | CancelAllCallsCommand
   | WriteStreamCommand
   | AppendListCommand
   | ReadListCommand
   | EmitEventCommand
-  | RequestEventCommand;
+  | WaitForEventCommand;
 
 export type ExtensionMessage = ExtensionCommand | StepOutputMessage | StepStoppedMessage;

@@ -2,10 +2,10 @@
 import type { HandlerKind, HandlerManifest } from "./manifest.ts";
 import type { Failure } from "./message.ts";
 
-/** Contains a `FailureHeader` as JSON. */
-export const FAILURE_HEADER = "x-holdfast-failure";
+/** Contains a `OnFailureHeader` as JSON. */
+export const FAILURE_INFO_HEADER = "x-holdfast-failure";
 
-export type FailureHeader = {
+export type OnFailureHeader = {
   readonly invocationId: string;
   readonly service: string;
   readonly handler: string;

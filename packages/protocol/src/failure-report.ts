@@ -2,7 +2,7 @@
 
 import type { BulkRequest, RestartChoices } from "./admin/actions.ts";
 import type { InvocationFilter } from "./invocation-filter.ts";
-import type { TagValues } from "./tags.ts";
+import type { TagValueDistribution } from "./tags.ts";
 
 export type FailureReport = {
   /** The time range in which failures are counted. */
@@ -40,7 +40,7 @@ export type FailureGroupInfo = {
   /** How many of them have completed and have since been restarted. */
   readonly repeated: number;
   /** The tags of the counted invocations. For each tag, the number of distinct values and the five most frequent ones. */
-  readonly tags?: Readonly<Record<string, TagValues>>;
+  readonly tags?: Readonly<Record<string, TagValueDistribution>>;
   /** The times of the first and the newest failure, which may be outside the time range. */
   readonly since: string;
   readonly newest: string;
@@ -64,7 +64,7 @@ export type FailureGroupInfo = {
  * their failed step. The second resumes invocations that are retrying or paused. If the order were reversed, an invocation
  * that failed permanently after being resumed would also be restarted.
  */
-export function bulkRetryActions(
+export function bulkRetryRequests(
   filter: InvocationFilter,
   choices: RestartChoices = {},
 ): readonly BulkRequest[] {

@@ -52,7 +52,7 @@ export function findLimitKeyViolation({ scope, limitKey }: FlowControl): LimitKe
 }
 
 /** Returns the reason why a scope and limit key are invalid, or `undefined` if they are valid. */
-export function flowControlProblem(flow: FlowControl): string | undefined {
+export function scopeLimitKeyProblem(flow: FlowControl): string | undefined {
   const fault = findLimitKeyViolation(flow);
   return fault && LIMIT_KEY_ERROR_TEXTS[fault];
 }
@@ -92,11 +92,11 @@ function handlerPatternProblem(pattern: string): string | undefined {
   return "A rule must match all handlers of a service (mail/*), one handler (mail/send), or one key of an object (cart/ada/*)";
 }
 
-export function serviceOfRule(pattern: string): string {
+export function serviceOfLimitPattern(pattern: string): string {
   return pattern.slice(HANDLER_RULE_PREFIX.length, pattern.indexOf("/"));
 }
 
 /** Returns a pattern as users write it, without the "handler:" prefix. */
-export function formatPattern(pattern: string): string {
+export function formatLimitPattern(pattern: string): string {
   return pattern.startsWith(HANDLER_RULE_PREFIX) ? pattern.slice(HANDLER_RULE_PREFIX.length) : pattern;
 }

@@ -4,14 +4,14 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  decodeAtWorkFrame,
-  decodeCredit,
-  decodeCloseReason,
+  decodeRunningStepsFrame,
+  decodeCreditFrame,
+  decodeSessionEndReason,
   FRAME_HEADER_BYTES,
   FrameDecoder,
   FrameType,
   FrameWriter,
-  type Frame,
+  type TransportFrame,
 } from "./frame.ts";
 import { decodeMessage, encodeMessage } from "./message-codec.ts";
 import { MessageType } from "./message.ts";
@@ -51,7 +51,7 @@ test("the decoded frames do not depend on how the stream is chunked", () => {
         const writer = new FrameWriter();
         for (const { body, session, type } of frames) writer.append(type, session, body);
         const decoder = new FrameDecoder();
-        const seen: Frame[] = [];
+        const seen: TransportFrame[] = [];
         for (const chunk of chunksOf(writer.take(), cuts)) {
           seen.push(...decoder.push(chunk).map((one) => ({ ...one, body: one.body.slice() })));
         }
@@ -158,7 +158,7 @@ test("an oversized body can be skipped, and the frames around it arrive however 
   fc.assert(
     fc.property(fc.array(fc.integer({ min: 1, max: 3000 })), (cuts) => {
       const decoder = new FrameDecoder({ maxBodyBytes: 100, tooLarge: "skip" });
-      const seen: Frame[] = [];
+      const seen: TransportFrame[] = [];
       for (const chunk of chunksOf(bytes, cuts)) seen.push(...decoder.push(chunk));
       assert.deepEqual(
         seen.map(({ session, type, body, skippedBytes }) => [session, type, body.length, skippedBytes]),
@@ -258,11 +258,11 @@ test("connection-level frames carry their payloads", () => {
   assert.deepEqual([ping?.type, ping?.session, ping?.body], [FrameType.Ping, 0, Uint8Array.of(1, 2)]);
   assert.deepEqual([pong?.type, pong?.session, pong?.body], [FrameType.Pong, 0, Uint8Array.of(1, 2)]);
   assert.deepEqual([close?.type, close?.session], [FrameType.CloseSession, 5]);
-  assert.equal(decodeCloseReason(close?.body ?? new Uint8Array(0)), "aborted: paused by an operator");
+  assert.equal(decodeSessionEndReason(close?.body ?? new Uint8Array(0)), "aborted: paused by an operator");
   assert.deepEqual([credit?.type, credit?.session], [FrameType.Credit, 5]);
-  assert.equal(decodeCredit(credit?.body ?? new Uint8Array(0)), 65_536);
+  assert.equal(decodeCreditFrame(credit?.body ?? new Uint8Array(0)), 65_536);
   assert.deepEqual([goAway?.type, goAway?.session], [FrameType.GoAway, 0]);
-  assert.equal(decodeCloseReason(goAway?.body ?? new Uint8Array(0)), "shutting down");
+  assert.equal(decodeSessionEndReason(goAway?.body ?? new Uint8Array(0)), "shutting down");
 });
 
 test("an AtWork list is split into frames of less than a kilobyte, and the last frame is marked", () => {
@@ -272,7 +272,7 @@ test("an AtWork list is split into frames of less than a kilobyte, and the last 
     writer.appendAtWork(ids.slice(0, count));
     const frames = new FrameDecoder().push(writer.take());
     assert.ok(frames.every(({ type, session }) => type === FrameType.AtWork && session === 0));
-    const lists = frames.map(({ body }) => decodeAtWorkFrame(body));
+    const lists = frames.map(({ body }) => decodeRunningStepsFrame(body));
     assert.deepEqual(
       lists.flatMap(({ invocationIds }) => invocationIds),
       ids.slice(0, count),
@@ -282,7 +282,10 @@ test("an AtWork list is split into frames of less than a kilobyte, and the last 
       lists.map((_, index) => index < lists.length - 1),
     );
   }
-  assert.throws(() => decodeAtWorkFrame(Uint8Array.of(0x0a, 1, 7)), isRefused("value-invalid", /1 bytes/));
+  assert.throws(
+    () => decodeRunningStepsFrame(Uint8Array.of(0x0a, 1, 7)),
+    isRefused("value-invalid", /1 bytes/),
+  );
 });
 
 test("frame types and message types do not overlap", () => {

@@ -10,7 +10,7 @@
  * | 6-7   | flags: none are defined, so they are 0 and receivers ignore them                           |
  * | 8-11  | session: assigned by the engine, starting at 1, never reused on a connection; 0 means the  |
  * |       | connection itself                                                                          |
- * | 12-15 | check word over the preceding twelve bytes, see `frameHeaderChecksum`                                |
+ * | 12-15 | check word over the preceding twelve bytes, see `transportHeaderChecksum`                                |
  *
  * Credit bounds the bytes of a session that are in flight in one direction. It counts the bodies of message frames,
  * including Start, but not their headers. A frame may be sent while any credit is left, and may overdraw it, so no message
@@ -22,8 +22,8 @@
 
 import { concatBytes, readUint32 } from "./bytes.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
-import { writeMessage } from "./message-codec.ts";
-import type { Message } from "./message.ts";
+import { writeProtocolMessage } from "./message-codec.ts";
+import type { ProtocolMessage } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -49,13 +49,13 @@ export const FrameType = {
    * Session 0, from the SDK. Lists the invocations whose step functions the SDK's process is executing, because a step
    * function can outlive its attempt. Body `{1: raw invocation id, repeated; 2: true if the list continues in the next
    * frame; 3: the maximum number of concurrent sessions}`. Sent only if the engine requested the instance id
-   * (`INSTANCE_HEADER`). The first list, which may be empty, precedes all other frames and announces the session limit. Later
+   * (`INSTANCE_ID_HEADER`). The first list, which may be empty, precedes all other frames and announces the session limit. Later
    * lists are sent when necessary.
    */
   AtWork: 0xfc05,
 } as const;
 
-export type Frame = {
+export type TransportFrame = {
   readonly type: number;
   readonly flags: number;
   readonly session: number;
@@ -82,7 +82,7 @@ const AT_WORK_IDS_MAX = 32;
  * bytes would be accepted as a length. It is not a checksum of the body, because the underlying transport already provides
  * one.
  */
-export function frameHeaderChecksum(length: number, typeAndFlags: number, session: number): number {
+export function transportHeaderChecksum(length: number, typeAndFlags: number, session: number): number {
   return (
     (CHECK_SEED ^
       length ^
@@ -121,8 +121,8 @@ export class FrameDecoder {
    * Returns the frames that `chunk` completes, in order. Throws `ProtocolError` on invalid input. In that case, earlier
    * frames in the same chunk are discarded too.
    */
-  push(chunk: Uint8Array): readonly Frame[] {
-    const frames: Frame[] = [];
+  push(chunk: Uint8Array): readonly TransportFrame[] {
+    const frames: TransportFrame[] = [];
     let position = 0;
     while (position < chunk.length) {
       if (this.#headerFilled < FRAME_HEADER_BYTES) {
@@ -157,7 +157,7 @@ export class FrameDecoder {
     const length = readUint32(bytes, at);
     const typeAndFlags = readUint32(bytes, at + 4);
     const session = readUint32(bytes, at + 8);
-    if (readUint32(bytes, at + 12) !== frameHeaderChecksum(length, typeAndFlags, session)) {
+    if (readUint32(bytes, at + 12) !== transportHeaderChecksum(length, typeAndFlags, session)) {
       throw new ProtocolError(
         "frame-header-invalid",
         "Expected a frame header, but the stream contains other data",
@@ -176,7 +176,7 @@ export class FrameDecoder {
     this.#bodyFilled = 0;
   }
 
-  #takeBody(chunk: Uint8Array, position: number, frames: Frame[]): number {
+  #takeBody(chunk: Uint8Array, position: number, frames: TransportFrame[]): number {
     const missing = this.#length - this.#bodyFilled;
     const available = chunk.length - position;
     if (this.#length > this.#bodyBytesMax) return this.#skipBody(chunk, position, frames);
@@ -197,7 +197,7 @@ export class FrameDecoder {
     return position + missing;
   }
 
-  #skipBody(chunk: Uint8Array, position: number, frames: Frame[]): number {
+  #skipBody(chunk: Uint8Array, position: number, frames: TransportFrame[]): number {
     const count = Math.min(this.#length - this.#bodyFilled, chunk.length - position);
     this.#bodyFilled += count;
     if (this.#bodyFilled === this.#length) {
@@ -272,10 +272,10 @@ export class FrameWriter {
   }
 
   /** Appends a message, encoded in place. Returns the body length, which counts against the session's credit. */
-  appendMessage(session: number, message: Message): number {
+  appendMessage(session: number, message: ProtocolMessage): number {
     const start = this.#begin();
     try {
-      writeMessage(this.#writer, message);
+      writeProtocolMessage(this.#writer, message);
     } catch (error) {
       this.#writer.truncate(start);
       throw error;
@@ -368,7 +368,7 @@ export class FrameWriter {
     this.#writer.patchUint32(start, length);
     this.#writer.patchUint32(start + 4, typeAndFlags);
     this.#writer.patchUint32(start + 8, session);
-    this.#writer.patchUint32(start + 12, frameHeaderChecksum(length, typeAndFlags, session));
+    this.#writer.patchUint32(start + 12, transportHeaderChecksum(length, typeAndFlags, session));
     if (reference !== undefined) {
       this.#chunks.push(this.#writer.takeReference(reference), reference.bytes);
       this.#chunkBytes += reference.at + reference.bytes.length;
@@ -378,7 +378,7 @@ export class FrameWriter {
 }
 
 /** The reason in a CloseSession or GoAway frame. */
-export function decodeCloseReason(body: Uint8Array): string {
+export function decodeSessionEndReason(body: Uint8Array): string {
   const reader = new ProtobufReader();
   reader.open(body);
   let reason = "";
@@ -390,7 +390,7 @@ export function decodeCloseReason(body: Uint8Array): string {
 }
 
 /** The bytes a Credit frame grants. */
-export function decodeCredit(body: Uint8Array): number {
+export function decodeCreditFrame(body: Uint8Array): number {
   const reader = new ProtobufReader();
   reader.open(body);
   let bytes = 0;
@@ -402,7 +402,7 @@ export function decodeCredit(body: Uint8Array): number {
 }
 
 /** Decodes the body of an AtWork frame. Throws ProtocolError. */
-export function decodeAtWorkFrame(body: Uint8Array): {
+export function decodeRunningStepsFrame(body: Uint8Array): {
   readonly invocationIds: readonly string[];
   readonly goesOn: boolean;
   readonly sessionsMax?: number;

@@ -3,14 +3,14 @@ import { readFileSync } from "node:fs";
 import { test } from "node:test";
 
 import { formatDuration } from "./duration.ts";
-import { HANDLER_DURATIONS, FLAG_OPTIONS } from "./handler-options.ts";
+import { HANDLER_DURATION_OPTIONS, HANDLER_BOOL_OPTIONS } from "./handler-options.ts";
 
 test("docs/reference/sdk.md has every option with its default", () => {
   const page = readFileSync(new URL("../../../docs/reference/sdk.md", import.meta.url), "utf8");
   const rows = page.split("\n").map((line) => line.split("|"));
   for (const [name, value] of [
-    ...HANDLER_DURATIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
-    ...FLAG_OPTIONS.map((name) => [name, "false"]),
+    ...HANDLER_DURATION_OPTIONS.map(({ name, defaultMs }) => [name, formatDuration(defaultMs)]),
+    ...HANDLER_BOOL_OPTIONS.map((name) => [name, "false"]),
   ]) {
     assert.ok(
       rows.some(([, names, values]) => names?.includes(`\`${name}\``) && values?.includes(`\`${value}\``)),

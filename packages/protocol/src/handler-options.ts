@@ -60,14 +60,14 @@ const DURATION_OPTIONS = {
 } as const satisfies Record<string, DurationOption>;
 
 /** The boolean options. They are false unless a handler or its service sets them. */
-export const FLAG_OPTIONS = ["lazyState", "ingressPrivate"] as const;
+export const HANDLER_BOOL_OPTIONS = ["lazyState", "ingressPrivate"] as const;
 
 type DurationName = keyof typeof DURATION_OPTIONS;
-type FlagName = (typeof FLAG_OPTIONS)[number];
+type FlagName = (typeof HANDLER_BOOL_OPTIONS)[number];
 
 /** Whole milliseconds. */
-export type HandlerDurations = { readonly [Name in DurationName as `${Name}Ms`]: number };
-export type HandlerFlags = { readonly [Name in FlagName]: boolean };
+export type HandlerDurationOptions = { readonly [Name in DurationName as `${Name}Ms`]: number };
+export type HandlerBooleanOptions = { readonly [Name in FlagName]: boolean };
 
 export type RetryPolicy = {
   readonly initialIntervalMs: number;
@@ -79,50 +79,53 @@ export type RetryPolicy = {
 };
 
 /** An absent option falls back to the next level: handler, then service, then the server's default. */
-export type HandlerOptions = Partial<HandlerDurations & HandlerFlags> & {
+export type HandlerOptions = Partial<HandlerDurationOptions & HandlerBooleanOptions> & {
   readonly retryPolicy?: Partial<RetryPolicy>;
   /**
    * The versioning policy. Defaults to "pinned". With "newest", the server moves in-flight invocations to the newest
    * deployment if they are compatible with its code. The state machine does not read this option.
    */
-  readonly versioning?: Versioning;
+  readonly versioning?: VersioningPolicy;
 };
 
 /**
  * Determines where in-flight invocations continue when a newer deployment is registered: on their own deployment ("pinned"),
  * or on the newest one if they are compatible ("newest").
  */
-export type Versioning = "pinned" | "newest";
+export type VersioningPolicy = "pinned" | "newest";
 
 type NamedDuration = DurationOption & {
   readonly name: DurationName;
-  readonly field: keyof HandlerDurations;
+  readonly field: keyof HandlerDurationOptions;
   readonly setting: (typeof DURATION_OPTIONS)[DurationName]["setting"];
 };
 
-export const HANDLER_DURATIONS: readonly NamedDuration[] = (
+export const HANDLER_DURATION_OPTIONS: readonly NamedDuration[] = (
   Object.keys(DURATION_OPTIONS) as DurationName[]
 ).map((name) => ({ ...DURATION_OPTIONS[name], name, field: `${name}Ms` }));
 
-export function mapDurationOptions<Value>(
+export function mapEachDurationOption<Value>(
   valueOf: (option: NamedDuration) => Value,
-): Record<keyof HandlerDurations, Value> {
-  const entries = HANDLER_DURATIONS.map((option) => [option.field, valueOf(option)]);
-  return Object.fromEntries(entries) as Record<keyof HandlerDurations, Value>;
+): Record<keyof HandlerDurationOptions, Value> {
+  const entries = HANDLER_DURATION_OPTIONS.map((option) => [option.field, valueOf(option)]);
+  return Object.fromEntries(entries) as Record<keyof HandlerDurationOptions, Value>;
 }
 
-export function mapFlagOptions<Value>(valueOf: (name: FlagName) => Value): Record<FlagName, Value> {
-  return Object.fromEntries(FLAG_OPTIONS.map((name) => [name, valueOf(name)])) as Record<FlagName, Value>;
+export function mapBooleanOptions<Value>(valueOf: (name: FlagName) => Value): Record<FlagName, Value> {
+  return Object.fromEntries(HANDLER_BOOL_OPTIONS.map((name) => [name, valueOf(name)])) as Record<
+    FlagName,
+    Value
+  >;
 }
 
 type FormattedDuration = Pick<DurationOption, "label"> & { readonly text: string };
 
 /** Formats the durations that apply to a handler for display, keyed by column. */
 export function formatHandlerDurations(
-  handler: Partial<HandlerDurations>,
+  handler: Partial<HandlerDurationOptions>,
 ): ReadonlyMap<string, FormattedDuration> {
   const formatted = new Map<string, FormattedDuration>();
-  for (const { field, column, label } of HANDLER_DURATIONS) {
+  for (const { field, column, label } of HANDLER_DURATION_OPTIONS) {
     const ms = handler[field];
     if (ms !== undefined)
       formatted.set(column, { label, text: ms < UNLIMITED ? formatDuration(ms) : "unlimited" });

@@ -32,22 +32,22 @@ export interface HandlerRef<Args extends readonly unknown[], Output> {
   readonly "~output": Output;
 }
 
-/** Any reference. Generic functions over references take `Ref extends AnyHandlerRef` and read `ArgsOf<Ref>`. */
+/** Any reference. Generic functions over references take `Ref extends AnyHandlerRef` and read `HandlerArgsOf<Ref>`. */
 export type AnyHandlerRef = HandlerRef<readonly unknown[], unknown>;
 
-export type ArgsOf<Ref extends AnyHandlerRef> = Ref["~args"];
-export type OutputOfRef<Ref extends AnyHandlerRef> = Ref["~output"];
+export type HandlerArgsOf<Ref extends AnyHandlerRef> = Ref["~args"];
+export type HandlerOutputOf<Ref extends AnyHandlerRef> = Ref["~output"];
 
 /**
- * The arguments for submitting a workflow whose key the caller has already specified: `ArgsOf` without the key. If the
- * workflow derives its key from the input, `ArgsOf` has no key and is used unchanged.
+ * The arguments for submitting a workflow whose key the caller has already specified: `HandlerArgsOf` without the key. If the
+ * workflow derives its key from the input, `HandlerArgsOf` has no key and is used unchanged.
  */
-export type SubmitArgs<Ref extends AnyHandlerRef> =
-  ArgsOf<Ref> extends readonly [key: string, ...input: infer Input]
+export type WorkflowSubmitArgs<Ref extends AnyHandlerRef> =
+  HandlerArgsOf<Ref> extends readonly [key: string, ...input: infer Input]
     ? Input extends readonly []
-      ? [] | ArgsOf<Ref>
+      ? [] | HandlerArgsOf<Ref>
       : Input
-    : ArgsOf<Ref>;
+    : HandlerArgsOf<Ref>;
 
 /**
  * A workflow's main handler together with the payload types of its durable promises, by name.

@@ -1,33 +1,47 @@
 /** The types and formats that separately deployed programs must agree on. */
 
-export { INCOMPATIBLE_CODE, JOURNAL_MISMATCH, PROTOCOL_VIOLATION } from "./attempt-error-codes.ts";
-export { countNoun, formatNumber, pluralize } from "./pluralize.ts";
+export {
+  INCOMPATIBLE_ERROR_CODE,
+  JOURNAL_MISMATCH_CODE,
+  PROTOCOL_VIOLATION_CODE,
+} from "./attempt-error-codes.ts";
+export { countNoun, formatNumber, pluralNoun } from "./pluralize.ts";
 export { formatExecutionCount, invocationStatusNote } from "./invocation-text.ts";
-export { commandIdentity, isInheritedEffect, payloadIdentity, commandPayload } from "./command-identity.ts";
+export {
+  commandIdentity,
+  isInheritedAsApplied,
+  commandBodyHash,
+  commandPayload,
+} from "./command-identity.ts";
 export { hash32 } from "./hash32.ts";
 export type { InheritedCommand } from "./inherited-commands.ts";
-export { ALL_STEPS, stepKey, StepKeys, type InheritedStepKeys } from "./step-idempotency-keys.ts";
 export {
-  STEP_ABORTED_KEY,
-  hasRecordedOutcome,
+  ALL_STEPS_ID,
+  stepIdempotencyKey,
+  StepKeyGenerator,
+  type InheritedStepKeys,
+} from "./step-idempotency-keys.ts";
+export {
+  STEP_NEEDS_UNDO_KEY,
+  failureHasStepOutcome,
   isTransactionTicketUsed,
   STEP_OUTCOME_KEY,
-  outcomeOfFailure,
+  stepOutcomeOfFailure,
   formatStepOutcome,
   SKIPPED_UNDO_KEY,
   readSkippedUndos,
-  TICKET_USED,
+  TICKET_USED_MESSAGE,
   TICKET_USED_CODE,
   wasStepAborted,
   MANUAL_STEP_OUTCOMES,
   type FailedStepOutcome,
   type ManualStepOutcome,
-  type StepOutcome,
+  type StepEffectOutcome,
 } from "./step-outcome.ts";
 export {
-  CLOCK_STEP,
+  CLOCK_STEP_NAME,
   isUndoStep,
-  stepKeyName,
+  stepDedupName,
   stepRole,
   TICKET_PREFIX,
   UNDO_PREFIX,
@@ -36,12 +50,12 @@ export {
 } from "./step-role.ts";
 export {
   type AttachInvocationCommand,
-  attemptError,
+  toProtocolError,
   type AwaitingMessage,
-  type AwaitingSet,
+  type AwaitedIds,
   awakeableNoteKey,
   type CallCommand,
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   type ClearStateCommand,
   type Command,
   type CommandMeta,
@@ -49,34 +63,34 @@ export {
   type CompletePromiseCommand,
   type CompletionNotification,
   type CompletionType,
-  type EarlySuspension,
-  endsAttempt,
+  type SuspendMode,
+  isFinalAttemptMessage,
   type EngineMessage,
   ErrorBehavior,
   type ErrorMessage,
   type Failure,
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   type FlowControl,
   type GetInvocationOutputCommand,
   type GetLazyStateCommand,
   type GetLazyStateKeysCommand,
   type GetPromiseCommand,
-  type Header,
-  INPUT_REJECTED,
+  type HeaderPair,
+  INPUT_INVALID_CODE,
   type InputCommand,
-  type InvocationTarget,
+  type AttachTarget,
   isCommandType,
   isNotificationType,
   type JournalMessage,
-  type ReplayLookAhead,
+  type LookAheadRequest,
   mayHaveCodeChanged,
-  type Message,
+  type ProtocolMessage,
   MessageType,
   type Notification,
   type NotificationResult,
   type OneWayCallCommand,
   type OutputCommand,
-  parseSinceName,
+  parseVersionMarkerName,
   type PeekPromiseCommand,
   type ProposeRunCompletionMessage,
   type ProposeSchemaNoteMessage,
@@ -85,14 +99,14 @@ export {
   type RunAckMessage,
   type RunAttemptFailedMessage,
   type RunCommand,
-  SCHEMA_SIGNAL,
+  SCHEMA_SIGNAL_INDEX,
   type SchemaFingerprints,
   type SchemaNote,
   type SdkMessage,
   type SendSignalCommand,
   type SetStateCommand,
   type SignalNotification,
-  sinceSubject,
+  versionMarkerKey,
   type SleepCommand,
   type StartMessage,
   STEP_START_NOTE_PREFIX,
@@ -102,23 +116,23 @@ export {
 } from "./message.ts";
 export type {
   AnyHandlerRef,
-  ArgsOf,
+  HandlerArgsOf,
   HandlerRef,
-  OutputOfRef,
+  HandlerOutputOf,
   AnyWorkflowRef,
   PayloadOf,
   PromiseNames,
-  SubmitArgs,
+  WorkflowSubmitArgs,
   WorkflowRef,
 } from "./handler-ref.ts";
 export {
   ABORT_REASON_SHUTDOWN,
   ABORT_REASON_KILLED,
   ABORT_REASON_TIMEOUT,
-  DEV_MODE_OPTION,
-  ENDPOINT_FACTORY,
+  DEV_MODE_SYMBOL,
+  ENDPOINT_FACTORY_KEY,
   type EndpointClock,
-  type EndpointHost,
+  type EmbeddedHostDeps,
   type EngineSessionPort,
   formatLogLine,
   type HandlerEndpoint,
@@ -135,31 +149,31 @@ export {
   FRAMES_MEDIA_TYPE,
   type HandlerKind,
   type HandlerManifest,
-  type InputRule,
-  INSTANCE_HEADER,
+  type HandlerInputSpec,
+  INSTANCE_ID_HEADER,
   isRestateEndpoint,
   LEADER_TERM_HEADER,
   MANIFEST_MEDIA_TYPE,
   NATIVE_TRANSPORT_PATH,
   NATIVE_UPGRADE_TOKEN,
-  type OutputRule,
-  type RestateEndpoint,
+  type HandlerOutputSpec,
+  type RestateProtocolSupport,
   type ServerSideSchema,
   type ServerSideSchemas,
   type ServiceKind,
   type ServiceManifest,
 } from "./manifest.ts";
 export {
-  HANDLER_DURATIONS,
-  mapDurationOptions,
-  mapFlagOptions,
-  FLAG_OPTIONS,
+  HANDLER_DURATION_OPTIONS,
+  mapEachDurationOption,
+  mapBooleanOptions,
+  HANDLER_BOOL_OPTIONS,
   formatHandlerDurations,
-  type HandlerDurations,
-  type HandlerFlags,
+  type HandlerDurationOptions,
+  type HandlerBooleanOptions,
   type HandlerOptions,
   type RetryPolicy,
-  type Versioning,
+  type VersioningPolicy,
 } from "./handler-options.ts";
 
 export {
@@ -188,30 +202,30 @@ export {
   getCompletionId,
   getCompletionIds,
   messageTypeName,
-  tryDecodeEntry,
+  tryDecodeJournalEntry,
 } from "./message-codec.ts";
 export { getCompletionType } from "./notification-codec.ts";
 export { commandDifference, type CommandDifference } from "./command-comparison.ts";
 export {
   findLimitKeyViolation,
   LIMIT_KEY_ERROR_TEXTS,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   type LimitKeyViolation,
-  formatPattern,
+  formatLimitPattern,
   HANDLER_RULE_PREFIX,
   limitPatternProblem,
   normalizeLimitPattern,
   pickFlowControl,
-  serviceOfRule,
+  serviceOfLimitPattern,
 } from "./flow-control.ts";
 export { ProtobufWriter } from "./protobuf-writer.ts";
 export { readRestateFuture, readRestateSuspension } from "./restate-future.ts";
 export { ProtocolError, type ProtocolErrorReason } from "./protocol-error.ts";
 export {
-  decodeAtWorkFrame,
-  decodeCloseReason,
-  decodeCredit,
-  type Frame,
+  decodeRunningStepsFrame,
+  decodeSessionEndReason,
+  decodeCreditFrame,
+  type TransportFrame,
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
   type FrameSink,
@@ -228,15 +242,15 @@ export {
   formatPublicKey,
   formatSignature,
   parsePublicKey,
-  parseSignature,
-  CHANNEL_HEADER_BYTES,
-  CHANNEL_PAYLOAD_BYTES_MAX,
+  parseRequestSignature,
+  AUTH_RECORD_HEADER_BYTES,
+  SIGNED_WRITE_BYTES_MAX,
   AUTH_TAG_BYTES,
   SIGNATURE_HEADER,
   SIGNATURE_LIFETIME_MS,
-  stringToSign,
+  signedRequestText,
   type SignatureClaims,
-  type SignedRequest,
+  type SignedRequestParts,
 } from "./request-signature.ts";
 
 export {
@@ -250,12 +264,12 @@ export { encodeValue } from "./value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./value-error.ts";
 export { MarkedError, brandErrorClasses } from "./branded-error.ts";
-export { isStoredBytes, toRawBytes, requireRawBytes } from "./raw-input.ts";
+export { hasEncodedBytesPrefix, toRawBytes, requireRawBytes } from "./raw-input.ts";
 export {
   isWebhookDeliveryId,
-  isSafeContentType,
-  isVerificationResponse,
-  RECEIVED_AT_HEADER,
+  isWellFormedMediaType,
+  isWebhookVerdictMessage,
+  WEBHOOK_RECEIVED_AT_HEADER,
   WEBHOOK_URL_HEADER,
   parseWebhookVerdict,
   encodeWebhookVerdict,
@@ -264,19 +278,19 @@ export {
   WEBHOOK_VERIFY_SUFFIX,
   type Verification,
 } from "./webhook-verification.ts";
-export { toLegacyEncoding } from "./value-type-markers.ts";
+export { toUntypedValueBytes } from "./value-type-markers.ts";
 export { VALUE_TYPE_TAGS } from "./value-type-tags.ts";
 export { QUERY_EXAMPLES } from "./query-examples.ts";
 export { toCsv, formatQueryValue, rowsAsObjects } from "./query-result-format.ts";
 export { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "./change-feed.ts";
-export { errorCauses, errorMessage, describeError, withCauses } from "./error-causes.ts";
+export { formatCauses, errorMessage, describeError, appendCauses } from "./error-causes.ts";
 export { bareFailureMessage, stripStepPrefix, maskMessageValues } from "./failure-text.ts";
 export {
   attemptPeriods,
-  TIME_SPENT_LABELS,
-  BREAKDOWN_ENTRIES_MAX,
-  type TimeSpentKind,
-  timeSpent,
+  TIME_BREAKDOWN_LABELS,
+  TIME_BREAKDOWN_ENTRIES_MAX,
+  type TimeBreakdownCategory,
+  callTimeSpent,
 } from "./time-breakdown.ts";
 export { explainTlsError } from "./tls-errors.ts";
 export { formatBytes } from "./format-bytes.ts";
@@ -287,10 +301,10 @@ export {
   HOUR,
   MINUTE,
   SECOND,
-  durationAmbiguity,
+  explainAmbiguousDuration,
   formatDuration,
   parseDuration,
-  parseStoredDuration,
+  parseLegacyDuration,
   type Duration,
 } from "./duration.ts";
 export { parseInstant } from "./parse-instant.ts";
@@ -301,41 +315,41 @@ export {
   errorDocsLink,
   HoldfastError,
   isErrorCode,
-  problemJson,
-  type ProblemJson,
+  toErrorBody,
+  type ErrorBody,
   reasonText,
   stringifyRequest,
 } from "./errors.ts";
 
 export {
-  type CompletionResponse,
+  type CompleteAwakeableResponse,
   IngressHeader,
   type IngressHealth,
-  type LookupResponse,
+  type IdLookupResult,
   type PromiseState,
   type WebhookQueuedResponse,
   type SendResponse,
   type SettlePromiseResponse,
 } from "./ingress.ts";
 export {
-  ACTION_NAMES,
-  type ActionField,
-  type ActionFieldKinds,
-  actionFields,
-  actionInfo,
+  CALL_ACTION_NAMES,
+  type CallActionParamSpec,
+  type InvocationActionFields,
+  callActionFields,
+  callActionInfo,
   type ActionButtonSpec,
-  type ActionValueTypes,
+  type ActionFieldJsonTypes,
   type InvocationAction,
   type InvocationActionRequest,
 } from "./admin/invocation-actions.ts";
-export { isRole, roleCovers, ROLES, type Identity, type Role } from "./roles.ts";
+export { isRole, roleCovers, ADMIN_API_ROLES, type Identity, type Role } from "./roles.ts";
 export {
-  comparableNumber,
-  isExactNumber,
+  normalizeJsonNumber,
+  isRawJsonNumber,
   isJsonObject,
   isSameJson,
   needsExactParsing,
-  oversizedNumbers,
+  unsafeJsonNumbers,
   parseExactJson,
   stringifyExactJson,
 } from "./exact-json.ts";
@@ -343,40 +357,45 @@ export { findLossyInteger, precisionLossMessage } from "./json-precision-loss.ts
 export {
   type ComparedStepOutcome,
   type ComparedStep,
-  compareRuns,
-  stepDifferenceText,
+  compareInvocationSteps,
+  comparedStepDiffText,
 } from "./run-comparison.ts";
 export { HighChurnMap } from "./high-churn-map.ts";
-export { redactAddress, redactAddresses } from "./redact-address.ts";
+export { redactUrl, redactUrlsInText } from "./redact-address.ts";
 export {
   formatJsonPath,
   formatTagFilter,
   parseTagFilter,
-  tagColumns,
+  pickTagColumns,
   hasTags,
   isTagValue,
-  JSON_PATH_RULE,
+  JSON_PATH_RULE_TEXT,
   parseJsonPath,
   splitTag,
-  TAG_LENGTH_MAX,
+  TAG_VALUE_LENGTH_MAX,
   TAG_NAME_PATTERN,
-  TAG_NAME_RULE,
+  TAG_NAME_HELP,
   getTag,
   TAGS_MAX,
   formatTags,
   type JsonPath,
-  type TagInfo,
-  type TagPath,
+  type TagPathInfo,
+  type TagJsonPath,
   type Tags,
-  type TagValues,
+  type TagValueDistribution,
 } from "./tags.ts";
-export { ACCEPTS_RELEASE_HEADER, isReleaseName, RELEASE_NAME_RULE, releaseId } from "./release-name.ts";
+export {
+  ACCEPTS_RELEASE_HEADER,
+  isReleaseName,
+  RELEASE_NAME_RULE_TEXT,
+  toReleaseId,
+} from "./release-name.ts";
 export {
   finalVerdict,
-  GUARD_ERROR_HINT,
+  VERSION_GUARD_HINT,
   MISSING_EVENTS_FINDING,
   needsReplayBaseline,
-  SCHEMA_FIX_HINT,
+  INPUT_SCHEMA_HINT,
   removedWaitFinding,
   type ReplayBaseline,
   toReplayBaseline,
@@ -384,37 +403,37 @@ export {
 export type { LookAheadFailure, LookAheadResult } from "./replay-look-ahead-result.ts";
 export {
   EVENT_LOOKUP_ROUNDS_MAX,
-  type EventLookup,
+  type LookAheadEventWait,
   type EventWaitQuery,
-  eventQueryKey,
-  isEventQuery,
+  eventWaitQueryKey,
+  isValidEventWaitQuery,
   type ListTail,
-  toEventQuery,
+  toEventWaitQuery,
 } from "./replay-look-ahead-data.ts";
 export {
-  COMPATIBLE,
+  COMPATIBLE_VERDICT,
   missingHandlerFinding,
-  isUncheckable,
-  runReplayCheck,
+  isUncheckableFinding,
+  runInProcessReplayCheck,
   noResponseFinding,
   REPLAY_VERDICT_CODE,
   parseReplayVerdict,
   encodeReplayVerdict,
-  verdictOfManifest,
+  manifestReplayFinding,
   type ReplayFinding,
   type ReplayCheckSubject,
   type Verdict,
 } from "./replay-check-verdict.ts";
-export { usesStrictCancellation, STRICT_CANCEL_UNSUPPORTED } from "./strict-cancellation.ts";
+export { usesStrictCancellation, NO_STRICT_CANCEL_ERROR } from "./strict-cancellation.ts";
 export {
   type DeclaredSchedule,
   declaredScheduleName,
-  type Overlap,
+  type OverlapPolicy,
   OVERLAP_POLICIES,
   SCHEDULE_DUE_HEADER,
-  SCHEDULE_HEADER,
-  type ScheduleFields,
-  scheduleJson,
+  SCHEDULE_NAME_HEADER,
+  type ScheduleJson,
+  toScheduleJson,
   type ScheduleOptions,
   type ScheduleSettings,
 } from "./schedules.ts";
@@ -426,22 +445,22 @@ export {
 } from "./schedule-text.ts";
 export {
   CONCURRENCY_MAX,
-  isUnlimited,
+  isUnlimitedRule,
   formatRate,
-  readRuleLimits,
+  parseRuleLimits,
   normalizeLimitRule,
   toRuleOptions,
   formatLimitRule,
   type LimitRuleOptions,
-  type Rate,
+  type RateLimit,
   type RuleLimits,
 } from "./limit-rule.ts";
 export {
-  PRIORITY_STEP_MS,
-  queueingToOptions,
-  formatQueueing,
-  readQueueOptions,
-  parseQueueing,
+  PRIORITY_HEAD_START_MS,
+  fromQueueConfig,
+  formatQueueConfig,
+  parseQueueConfig,
+  parseQueueOptions,
   type Queueing,
   type QueueOptions,
 } from "./queue-options.ts";
@@ -451,45 +470,45 @@ export {
   type EventBatchRule,
   EVENT_BYTES_MAX,
   EVENT_NAME_PATTERN,
-  EVENT_NAME_RULE,
-  type EventHeader,
+  EVENT_NAME_RULE_TEXT,
+  type EventMetadata,
   eventValidationError,
   type EventRef,
   EVENTS_HEADER,
   expiredEventFailure,
-  expiredEventPosition,
-  type InvalidEvent,
-  joinEventBatch,
-  splitEventBatch,
+  expiredPositionOfFailure,
+  type BatchEventIssue,
+  encodeEventBatch,
+  decodeEventBatch,
 } from "./events.ts";
 export {
-  decodeListRange,
+  decodeListSlice,
   decodeReceivedEvent,
-  encodeListRange,
+  encodeListReadResult,
   encodeReceivedEvent,
 } from "./extension-codec.ts";
 export {
-  ExtensionType,
+  ExtensionMessageType,
   type AppendListCommand,
   type EmitEventCommand,
   type ExtensionCommand,
-  type ListRange,
+  type ListSlice,
   type ReadListCommand,
   type CancelCallsCommand,
-  type EndCallsCommand,
-  type RequestEventCommand,
+  type CancelAllCallsCommand,
+  type WaitForEventCommand,
   type StepOutputMessage,
   type StreamWrite,
   type WriteStreamCommand,
 } from "./extension-messages.ts";
 export {
   STREAM_BYTES_MAX,
-  STREAM_END_ID,
+  STREAM_END_EVENT_ID,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
   type StreamEvent,
-  type StreamName,
+  type StreamRef,
   type StreamOutcome,
 } from "./streams.ts";
 export {
@@ -509,9 +528,9 @@ export {
   encodeEvent,
   EVENTS_PER_EMIT_MAX,
   requireEventListLength,
-  invalidEvent,
+  invalidEventError,
   requireValidEvent,
-  throwEventListError,
+  rethrowWithEventIndex,
   validateEventPayload,
   type EmitResponse,
   type EmitResult,
@@ -524,27 +543,27 @@ export {
 } from "./event-api.ts";
 export * from "./admin-exports.ts";
 export {
-  CANCEL_STREAM_OPTIONS,
-  durationOption,
-  EVENT_OPTIONS,
-  FLOW_CONTROL_OPTIONS,
-  headersOption,
-  idempotencyKeyOption,
-  READ_STREAM_OPTIONS,
+  CANCEL_STREAM_OPTION_KEYS,
+  durationOptionToString,
+  EVENT_OPTION_KEYS,
+  FLOW_CONTROL_OPTION_KEYS,
+  readHeadersOption,
+  readIdempotencyKeyOption,
+  READ_STREAM_OPTION_KEYS,
   readFlowOptions,
-  STREAM_TOKEN_OPTIONS,
-  warnOfWorkflowReplace,
+  STREAM_TOKEN_OPTION_KEYS,
+  warnOfWorkflowSingleton,
 } from "./client-options.ts";
 export {
   describeNumberRule,
   formatInvalidValue,
-  isUnlimitedTime,
-  limitOption,
-  readNumber,
+  isFarFutureTime,
+  readLimitOption,
+  parseNumberOption,
   UNLIMITED,
-  type NumberRule,
+  type NumberOptionRule,
 } from "./number-option.ts";
-export { ACTION_HELP } from "./admin/action-help.ts";
+export { INVOCATION_ACTION_HELP } from "./admin/action-help.ts";
 export { closestName } from "./closest-name.ts";
 export { stringifyFiniteJson } from "./finite-json.ts";
 export { isFirstWarning, warnOfUnknownOptions, type OptionNames } from "./unknown-options.ts";
@@ -554,13 +573,13 @@ export {
   CANCEL_REASON_KEY,
   readCancelReason,
   detectKillOrCancel,
-  toStopDetails,
-  type StopDetails,
-  type CancellationRule,
+  toCancellationDetails,
+  type CancellationDetails,
+  type CancellationMode,
   type CancelReason,
 } from "./cancellation.ts";
-export { FAILURE_HEADER, failureHandlerProblem, type FailureHeader } from "./failure-handler.ts";
-export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_OPTIONS } from "./negotiated-options.ts";
-export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, dedupeRenamed } from "./renames.ts";
+export { FAILURE_INFO_HEADER, failureHandlerProblem, type OnFailureHeader } from "./failure-handler.ts";
+export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_MANIFEST_FIELDS } from "./negotiated-options.ts";
+export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, dedupeByFormerNames } from "./renames.ts";
 
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";

@@ -1,4 +1,4 @@
-/** Bodies and headers of the ingress, the HTTP API for callers. Error responses have a `ProblemJson` body. */
+/** Bodies and headers of the ingress, the HTTP API for callers. Error responses have a `ErrorBody` body. */
 
 /** The headers that the ingress reads or writes. Their names are lowercase and compatible with Restate's clients. */
 export const IngressHeader = {
@@ -33,10 +33,10 @@ export type SendResponse = {
 };
 
 /** The response to a lookup. The id is derived from the address, so the invocation might not exist. */
-export type LookupResponse = { readonly invocationId: string };
+export type IdLookupResult = { readonly invocationId: string };
 
 /** Response to completing an awakeable (202). */
-export type CompletionResponse = {
+export type CompleteAwakeableResponse = {
   /** `ignored`: the awakeable was already settled, or its invocation has completed or is unknown. */
   readonly status: "accepted" | "ignored";
 };

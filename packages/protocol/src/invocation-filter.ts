@@ -95,10 +95,10 @@ export type InvocationFilter = {
  * The type of a filter's value. In JSON it is a string, an array or an object. In a query string and in the CLI, a list is
  * comma-separated.
  */
-export type FilterKind = "text" | "texts" | "tags" | "statuses" | "reasons" | "result" | "time" | "duration";
+export type FilterType = "text" | "texts" | "tags" | "statuses" | "reasons" | "result" | "time" | "duration";
 
-export type FilterInfo = {
-  readonly kind: FilterKind;
+export type InvocationFilterSpec = {
+  readonly kind: FilterType;
   /** The option of `holdfast invocations`. Absent for ids, which are positional arguments. */
   readonly option?: string;
   /** The placeholder for the value in the option's help. */
@@ -191,9 +191,9 @@ export const INVOCATION_FILTERS = {
     help: "only invocations in this failure group, as listed by invocations failures",
   },
   caller: { kind: "text", option: "caller", value: "ID", help: "only invocations called by this invocation" },
-} as const satisfies Readonly<Record<keyof InvocationFilter, FilterInfo>>;
+} as const satisfies Readonly<Record<keyof InvocationFilter, InvocationFilterSpec>>;
 
-export type FilterName = keyof typeof INVOCATION_FILTERS;
+export type CallFilterName = keyof typeof INVOCATION_FILTERS;
 
 /**
  * The sort keys of `GET /invocations`. Sorting by duration lists only completed invocations. Sorting by start lists only
@@ -221,10 +221,10 @@ export function defaultSortDirection(sort: InvocationSort): SortDirection {
 }
 
 /** The fields that `GET /invocations/count` can group by. */
-export const COUNT_GROUP_FIELDS = ["status", "service", "handler", "deployment", "reason"] as const;
+export const COUNT_GROUP_BY_FIELDS = ["status", "service", "handler", "deployment", "reason"] as const;
 /** The prefix that selects grouping by a tag's values, as in "tag:customer". */
-export const TAG_GROUP_PREFIX = "tag:";
-export type CountedBy = (typeof COUNT_GROUP_FIELDS)[number] | `${typeof TAG_GROUP_PREFIX}${string}`;
+export const GROUP_BY_TAG_PREFIX = "tag:";
+export type CountedBy = (typeof COUNT_GROUP_BY_FIELDS)[number] | `${typeof GROUP_BY_TAG_PREFIX}${string}`;
 
 /**
  * The response of `GET /invocations/count`: the number of matching invocations, grouped by status, service, handler,
@@ -239,10 +239,10 @@ export type InvocationCounts = {
    */
   readonly distinct?: number;
   /** The largest group first. */
-  readonly items: readonly InvocationCount[];
+  readonly items: readonly InvocationGroupCount[];
 };
 
-export type InvocationCount = {
+export type InvocationGroupCount = {
   readonly status?: InvocationStatus;
   /** Set when grouping by service or by handler. */
   readonly service?: string;

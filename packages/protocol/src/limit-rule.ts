@@ -1,7 +1,7 @@
 /** Defines the settings of a limit rule in three forms: user input, stored form and display text. */
 import { formatDuration, parseDuration } from "./duration.ts";
 import { HANDLER_RULE_PREFIX } from "./flow-control.ts";
-import { queueingToOptions, readQueueOptions, type Queueing, type QueueOptions } from "./queue-options.ts";
+import { fromQueueConfig, parseQueueConfig, type Queueing, type QueueOptions } from "./queue-options.ts";
 
 /** The settings of a limit rule. Any queue options in the rule act as defaults for the calls that it matches. */
 export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
@@ -25,13 +25,13 @@ export type LimitRuleOptions = Omit<QueueOptions, "group" | "timeout"> & {
   readonly refuse?: boolean;
 };
 
-export type Rate = { readonly limit: number; readonly periodMs: number; readonly burst: number };
+export type RateLimit = { readonly limit: number; readonly periodMs: number; readonly burst: number };
 
 /** `LimitRuleOptions` as they are stored. */
 export type RuleLimits = {
   /** Undefined if the rule sets no concurrency limit. */
   readonly concurrency: number | undefined;
-  readonly rate?: Rate;
+  readonly rate?: RateLimit;
   readonly weight?: number;
   readonly unlimited?: true;
   readonly refuse?: true;
@@ -59,21 +59,21 @@ export function normalizeLimitRule<Rule extends LimitRuleOptions>(rule: Rule): R
   const normal = Object.fromEntries(entries) as Rule;
   if (rule.concurrency !== Infinity) return normal;
   // A rule with other settings would inherit the concurrency limit of a less specific rule.
-  const limits = readRuleLimits(HANDLER_RULE_PREFIX, normal);
-  return typeof limits === "string" || isUnlimited(limits)
+  const limits = parseRuleLimits(HANDLER_RULE_PREFIX, normal);
+  return typeof limits === "string" || isUnlimitedRule(limits)
     ? normal
     : { ...normal, concurrency: CONCURRENCY_MAX };
 }
 
 /** Validates a rule's settings. Returns the stored form, or an error message. */
-export function readRuleLimits(pattern: string, input: RawRule): RuleLimits | string {
+export function parseRuleLimits(pattern: string, input: RawRule): RuleLimits | string {
   const { concurrency, weight } = input;
   if (!isCount(concurrency, 0, CONCURRENCY_MAX))
     return `concurrency must be an integer from 0 to ${CONCURRENCY_MAX}`;
   if (!isCount(weight, 1, WEIGHT_MAX)) return `weight must be an integer from 1 to ${WEIGHT_MAX}`;
   const rate = readRate(input);
   if (typeof rate === "string") return rate;
-  const queueing = readQueueOptions({ ...input, group: undefined, timeout: undefined });
+  const queueing = parseQueueConfig({ ...input, group: undefined, timeout: undefined });
   if (typeof queueing === "string") return queueing;
   const isOfHandler = pattern.startsWith(HANDLER_RULE_PREFIX);
   if (!isOfHandler && (queueing?.debounceMs ?? queueing?.debounceMaxMs ?? queueing?.singleton) !== undefined)
@@ -92,7 +92,7 @@ export function readRuleLimits(pattern: string, input: RawRule): RuleLimits | st
     ...(input.refuse === true ? { refuse: true as const } : {}),
     ...(queueing === undefined ? {} : { queueing }),
   };
-  return input.unlimited === true && !isUnlimited(limits) ? { ...limits, unlimited: true } : limits;
+  return input.unlimited === true && !isUnlimitedRule(limits) ? { ...limits, unlimited: true } : limits;
 }
 
 function isCount(value: unknown, least: number, most: number): value is number | undefined {
@@ -100,7 +100,7 @@ function isCount(value: unknown, least: number, most: number): value is number |
   return typeof value === "number" && Number.isInteger(value) && value >= least && value <= most;
 }
 
-function readRate({ rate, burst }: RawRule): Rate | string | undefined {
+function readRate({ rate, burst }: RawRule): RateLimit | string | undefined {
   if (rate === undefined) return burst === undefined ? undefined : "burst requires a rate";
   const [, count, period = ""] = (typeof rate === "string" && /^\s*(\d+)\s*\/\s*(.+)$/.exec(rate)) || [];
   const limit = Number(count);
@@ -113,11 +113,11 @@ function readRate({ rate, burst }: RawRule): Rate | string | undefined {
 }
 
 /** Returns true if the rule is exempt from the concurrency and rate limits of less specific rules. */
-export function isUnlimited({ concurrency, rate, weight, queueing, unlimited }: RuleLimits): boolean {
+export function isUnlimitedRule({ concurrency, rate, weight, queueing, unlimited }: RuleLimits): boolean {
   return unlimited ?? (concurrency ?? rate ?? weight ?? queueing) === undefined;
 }
 
-/** Converts stored limits to the form that users write. This is the inverse of `readRuleLimits`. */
+/** Converts stored limits to the form that users write. This is the inverse of `parseRuleLimits`. */
 export function toRuleOptions(limits: RuleLimits): LimitRuleOptions {
   const { concurrency, rate, weight, unlimited, refuse, queueing = {} } = limits;
   return {
@@ -126,11 +126,11 @@ export function toRuleOptions(limits: RuleLimits): LimitRuleOptions {
     ...(weight === undefined ? {} : { weight }),
     ...(unlimited === undefined ? {} : { unlimited }),
     ...(refuse === undefined ? {} : { refuse }),
-    ...queueingToOptions(queueing),
+    ...fromQueueConfig(queueing),
   };
 }
 
-export function formatRate({ limit, periodMs }: Rate): string {
+export function formatRate({ limit, periodMs }: RateLimit): string {
   return `${limit}/${formatDuration(periodMs).replaceAll(" ", "")}`;
 }
 

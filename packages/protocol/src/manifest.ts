@@ -15,7 +15,7 @@ export const NATIVE_UPGRADE_TOKEN = "holdfast/1";
  * In an upgrade request, the id of the engine's process. In the response, the id of the process that the request reached.
  * Both ids change at every start, and consist of 1 to 64 base64url characters. Older SDKs do not send this header.
  */
-export const INSTANCE_HEADER = "holdfast-instance";
+export const INSTANCE_ID_HEADER = "holdfast-instance";
 
 /**
  * Sent in an upgrade request by an engine with a shared log. Contains the log's id and the epoch in which the engine is the
@@ -40,7 +40,7 @@ export type ServiceKind = "service" | "object" | "workflow";
 export type HandlerKind = "plain" | "exclusive" | "shared" | "run";
 
 /** The requirements that a Restate SDK handler places on requests. An absent field imposes no requirement. */
-export type InputRule = {
+export type HandlerInputSpec = {
   /** True if a request must have a body. */
   readonly isRequired?: boolean;
   /** Media type that a request's body must have; wildcards as in "application/*". */
@@ -50,7 +50,7 @@ export type InputRule = {
 };
 
 /** The response properties that a Restate SDK handler declares. */
-export type OutputRule = {
+export type HandlerOutputSpec = {
   readonly contentType?: string;
   /** True if the content type is also set on an empty response. */
   readonly setContentTypeIfEmpty?: boolean;
@@ -130,8 +130,8 @@ export type HandlerManifest = HandlerOptions & {
   readonly onFailure?: OnFailureTarget;
   /** The names of the events that cancel the handler's invocations with the same key. */
   readonly cancelOn?: readonly string[];
-  readonly inputRule?: InputRule;
-  readonly outputRule?: OutputRule;
+  readonly inputRule?: HandlerInputSpec;
+  readonly outputRule?: HandlerOutputSpec;
   /**
    * For a workflow, maps the name of each declared durable promise to the JSON Schema of its payload. `true` allows any
    * payload.
@@ -148,7 +148,7 @@ export type ServiceManifest = HandlerOptions & {
 };
 
 /** The properties of an endpoint that uses the Restate service protocol. */
-export type RestateEndpoint = {
+export type RestateProtocolSupport = {
   readonly minProtocolVersion: number;
   readonly maxProtocolVersion: number;
   /** In `request-response` mode the endpoint receives nothing after the journal, so every wait ends the attempt. */
@@ -184,7 +184,7 @@ export type EndpointManifest = {
   readonly keepsKeys?: true;
   /** The SDK supports `passedEntries` and `givenEntries` in Start. */
   readonly takesPassed?: true;
-  /** The SDK reads `FAILURE_HEADER`, so its handlers can be failure handlers. It also supports strict cancellation. */
+  /** The SDK reads `FAILURE_INFO_HEADER`, so its handlers can be failure handlers. It also supports strict cancellation. */
   readonly takesFailures?: true;
   /** The SDK supports `kept` in Start. */
   readonly takesKeptCommands?: true;
@@ -193,7 +193,7 @@ export type EndpointManifest = {
   /** The SDK can run a replay check on a journal without executing anything. See `replay-check-verdict.ts`. */
   readonly judges?: true;
   /** Present if and only if `wires` contains "restate". */
-  readonly restate?: RestateEndpoint;
+  readonly restate?: RestateProtocolSupport;
   readonly services: readonly ServiceManifest[];
 };
 

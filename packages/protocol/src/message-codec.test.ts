@@ -11,7 +11,7 @@ import {
   encodeMessage,
   messageTypeName,
 } from "./message-codec.ts";
-import { isCommandType, MessageType, type Message, type StartMessage } from "./message.ts";
+import { isCommandType, MessageType, type ProtocolMessage, type StartMessage } from "./message.ts";
 import { getCompletionType } from "./notification-codec.ts";
 import { ProtocolError, type ProtocolErrorReason } from "./protocol-error.ts";
 import { anyMessage, messageArbitraries } from "./testing/message-arbitrary.ts";
@@ -40,7 +40,7 @@ const START: StartMessage = {
   deployment: "",
 };
 
-const GOLDEN: ReadonlyArray<readonly [what: string, body: string, message: Message]> = [
+const GOLDEN: ReadonlyArray<readonly [what: string, body: string, message: ProtocolMessage]> = [
   ["Start of a counter", GOLDEN_START, START],
   ["cancel signal", "10012200", { type: MessageType.Signal, index: 1, result: { kind: "void" } }],
   [
@@ -103,7 +103,7 @@ test("large messages survive, and do not disturb earlier ones", () => {
   const small = encodeMessage(START);
   const copy = small.slice();
   for (const size of [127, 128, 2047, 2048, 8000, 8192, 16_383, 16_384, 3_000_000]) {
-    const message: Message = {
+    const message: ProtocolMessage = {
       type: MessageType.Input,
       headers: [["name", "v".repeat(size)]],
       value: new Uint8Array(size).fill(7),
@@ -133,7 +133,7 @@ test("bytes from the first version keep their meaning, for every type", () => {
   >;
   assert.deepEqual(Object.keys(fixtures).sort(), Object.keys(MessageType).sort());
   for (const [name, { body, message }] of Object.entries(fixtures)) {
-    const expected = decodeValue(new TextEncoder().encode(JSON.stringify(message))) as Message;
+    const expected = decodeValue(new TextEncoder().encode(JSON.stringify(message))) as ProtocolMessage;
     assert.deepEqual(decodeMessage(expected.type, unhex(body)), expected, name);
     assert.equal(hex(encodeMessage(expected)), body, name);
   }
@@ -182,7 +182,7 @@ test("a Start without its textual id gets one from the raw id", () => {
 
 test("a byte order mark and NUL are preserved in a string", () => {
   const name = `\u{feff}a\0b${"x".repeat(60)}`;
-  const message: Message = { type: MessageType.Run, completionId: 1, name };
+  const message: ProtocolMessage = { type: MessageType.Run, completionId: 1, name };
   assert.deepEqual(decodeMessage(MessageType.Run, encodeMessage(message)), message);
 });
 
@@ -254,7 +254,7 @@ test("only commands and notifications are accepted as journal messages", () => {
 });
 
 test("values that a field cannot hold are not encoded", () => {
-  const wrong: Message[] = [
+  const wrong: ProtocolMessage[] = [
     { type: MessageType.Run, completionId: -1 },
     { type: MessageType.Run, completionId: 1.5 },
     { type: MessageType.Run, completionId: 2 ** 32 },

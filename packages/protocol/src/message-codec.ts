@@ -6,8 +6,8 @@
  * decoded body, so a caller must copy them if they need to outlive it.
  */
 
-import { readCommand } from "./command-decoder.ts";
-import { writeCommand } from "./command-encoder.ts";
+import { decodeProtoCommand } from "./command-decoder.ts";
+import { writeJournalCommand } from "./command-encoder.ts";
 import { readControlMessage, writeControlMessage, writeRestateStart } from "./control-codec.ts";
 import {
   MessageType,
@@ -16,7 +16,7 @@ import {
   type Command,
   type CompletionType,
   type JournalMessage,
-  type Message,
+  type ProtocolMessage,
   type StartMessage,
 } from "./message.ts";
 import { readNotification, writeNotification } from "./notification-codec.ts";
@@ -28,9 +28,9 @@ const sharedWriter = new ProtobufWriter();
 const sharedReader = new ProtobufReader();
 
 /** Encodes the body of a message, without its type. Throws a RangeError for values that a field cannot hold. */
-export function encodeMessage(message: Message): Uint8Array {
+export function encodeMessage(message: ProtocolMessage): Uint8Array {
   sharedWriter.truncate(0);
-  writeMessage(sharedWriter, message);
+  writeProtocolMessage(sharedWriter, message);
   return sharedWriter.finish();
 }
 
@@ -40,17 +40,17 @@ export function encodeRestateStart(start: StartMessage, version: number): Uint8A
   return sharedWriter.finish();
 }
 
-export function writeMessage(writer: ProtobufWriter, message: Message): void {
+export function writeProtocolMessage(writer: ProtobufWriter, message: ProtocolMessage): void {
   if (!isJournalMessage(message)) writeControlMessage(writer, message);
-  else if (isCommand(message)) writeCommand(writer, message);
+  else if (isCommand(message)) writeJournalCommand(writer, message);
   else writeNotification(writer, message);
 }
 
 /** Decodes a body. Throws only ProtocolError. */
-export function decodeMessage(type: number, body: Uint8Array): Message {
+export function decodeMessage(type: number, body: Uint8Array): ProtocolMessage {
   sharedReader.open(body);
   const message = isCommandType(type)
-    ? readCommand(sharedReader, type)
+    ? decodeProtoCommand(sharedReader, type)
     : isNotificationType(type)
       ? readNotification(sharedReader, type)
       : readControlMessage(sharedReader, type);
@@ -69,7 +69,7 @@ export function decodeJournalMessage(type: number, body: Uint8Array): JournalMes
 }
 
 /** Returns undefined for a journal entry that cannot be decoded, so that one bad entry does not hide the others. */
-export function tryDecodeEntry(entry: { type: number; body: Uint8Array }): JournalMessage | undefined {
+export function tryDecodeJournalEntry(entry: { type: number; body: Uint8Array }): JournalMessage | undefined {
   try {
     return decodeJournalMessage(entry.type, entry.body);
   } catch {
@@ -82,7 +82,7 @@ export function tryDecodeEntry(entry: { type: number; body: Uint8Array }): Journ
  * has two ids, it is the id of the result. For a completion, proposal or acknowledgement, it is the id of the corresponding
  * command. Returns undefined for other messages.
  */
-export function getCompletionId(message: Message): number | undefined {
+export function getCompletionId(message: ProtocolMessage): number | undefined {
   if ("completionId" in message) return message.completionId;
   return message.type === MessageType.OneWayCall ? message.invocationIdCompletionId : undefined;
 }
@@ -105,7 +105,7 @@ export function messageTypeName(type: number): string {
   return typeNames.get(type) ?? hex(type);
 }
 
-function isJournalMessage(message: Message): message is JournalMessage {
+function isJournalMessage(message: ProtocolMessage): message is JournalMessage {
   return message.type >= MessageType.Input;
 }
 

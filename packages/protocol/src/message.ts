@@ -9,10 +9,10 @@
  */
 
 import type { CancelReason } from "./cancellation.ts";
-import type { CommandMeta, Header } from "./command-meta.ts";
-import type { InvalidEvent } from "./events.ts";
+import type { CommandMeta, HeaderPair } from "./command-meta.ts";
+import type { BatchEventIssue } from "./events.ts";
 import {
-  ExtensionType,
+  ExtensionMessageType,
   type ExtensionCommand,
   type StepOutputMessage,
   type StepStoppedMessage,
@@ -87,19 +87,19 @@ export const MessageType = {
   RescheduleCompletion: 0x8040,
   Signal: 0xfbff,
 
-  ...ExtensionType,
+  ...ExtensionMessageType,
 } as const;
 
-/** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_SIGNAL`. */
-export const CANCEL_SIGNAL = 1;
+/** Signal index that means "cancel". Indexes 1-16 are reserved; awakeables count from `FIRST_AWAKEABLE_INDEX`. */
+export const CANCEL_SIGNAL_INDEX = 1;
 /** Holdfast extension: the signal index for a `SchemaNote`. Older SDKs never wait for it and ignore such signals. */
-export const SCHEMA_SIGNAL = 16;
-export const FIRST_AWAKEABLE_SIGNAL = 17;
+export const SCHEMA_SIGNAL_INDEX = 16;
+export const FIRST_AWAKEABLE_INDEX = 17;
 
 export type { Failure };
 
 /** The "holdfast.code" metadata value of the failure with which the SDK rejects a handler's input. */
-export const INPUT_REJECTED = "input-invalid";
+export const INPUT_INVALID_CODE = "input-invalid";
 
 /** The outcome of an operation: a value, void, or a failure. */
 export type Result =
@@ -107,7 +107,7 @@ export type Result =
   | { readonly kind: "void" }
   | { readonly kind: "failure"; readonly failure: Failure };
 
-export type { CommandMeta, Header };
+export type { CommandMeta, HeaderPair };
 
 /** Scope and limit key of an invocation. Both take part in the replay comparison. */
 export type FlowControl = {
@@ -157,7 +157,7 @@ export type StartMessage = FlowControl & {
    * commands are not in the journal. Older engines send neither this field nor `failedEntries`.
    */
   lostEntries?: number;
-  /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_SIGNAL`. */
+  /** Index of the first awakeable, if it is not `FIRST_AWAKEABLE_INDEX`. */
   firstAwakeable?: number;
   /** The deployment that recorded the earlier entries, or "" if it is the current one. Used in mismatch reports. */
   readonly recordedOn: string;
@@ -192,12 +192,12 @@ export type StartMessage = FlowControl & {
   /** Set for a replay check, in which the SDK only returns a verdict (`replay-check-verdict.ts`). Requires `judges` in the manifest. */
   isTrial?: true;
   /** In a replay check of a suspended invocation, what the invocation is waiting for. */
-  awaitedBefore?: AwaitingSet;
-  lookAhead?: ReplayLookAhead;
+  awaitedBefore?: AwaitedIds;
+  lookAhead?: LookAheadRequest;
 };
 
 /** Asks a replay check to simulate waking the invocation, and to run the handler up to its next step. */
-export type ReplayLookAhead = ReplayLookAheadData & {
+export type LookAheadRequest = ReplayLookAheadData & {
   /** Start of the simulated clock, in milliseconds since the Unix epoch. */
   readonly now: number;
   /** The settled promises of the workflow. Absent if they are unknown. */
@@ -230,7 +230,7 @@ export type SchemaNote = {
 
 export type SetTagsMessage = { readonly type: typeof MessageType.SetTags; readonly tags: Tags };
 
-/** Asks the engine to record a note. Once it is durable, the engine sends the note and its result in a `SCHEMA_SIGNAL`. */
+/** Asks the engine to record a note. Once it is durable, the engine sends the note and its result in a `SCHEMA_SIGNAL_INDEX`. */
 export type ProposeSchemaNoteMessage = {
   readonly type: typeof MessageType.ProposeSchemaNote;
   readonly note: SchemaNote;
@@ -256,17 +256,17 @@ export function mayHaveCodeChanged({ recordedOn, mayBeReplaced, isTrial }: Start
 
 const SINCE_PREFIX = "since ";
 
-export function sinceSubject(name: string): string {
+export function versionMarkerKey(name: string): string {
   return SINCE_PREFIX + name;
 }
 
 /** Returns the name from the subject of a `ctx.since` note, or undefined for other notes. */
-export function parseSinceName({ subject }: SchemaNote): string | undefined {
+export function parseVersionMarkerName({ subject }: SchemaNote): string | undefined {
   return subject.startsWith(SINCE_PREFIX) ? subject.slice(SINCE_PREFIX.length) : undefined;
 }
 
 /** The notifications that an invocation is waiting for. Any of them wakes the invocation if no attempt is running. */
-export type AwaitingSet = {
+export type AwaitedIds = {
   readonly completions: readonly number[];
   readonly signals: readonly number[];
   /** The awaited named signals, each with the number of signals of that name that the handler has already consumed. */
@@ -274,7 +274,7 @@ export type AwaitingSet = {
 };
 
 /** Ends an attempt without a result. The invocation resumes when any listed notification arrives. */
-export type SuspensionMessage = AwaitingSet &
+export type SuspensionMessage = AwaitedIds &
   SuspensionFlags & { readonly type: typeof MessageType.Suspension };
 
 /** What the engine does after an attempt that ended with an error. */
@@ -295,11 +295,11 @@ export type ErrorMessage = {
   readonly nextRetryDelayMs?: number;
   readonly behavior: ErrorBehavior;
   /** Holdfast extension: what the handler awaits besides the failed step. If it arrives, the next attempt starts early. */
-  readonly awaiting?: AwaitingSet;
+  readonly awaiting?: AwaitedIds;
   /** Holdfast extension: the SDK had received a cancellation when the attempt failed. Older SDKs do not set this. */
   readonly sawCancel?: true;
   /** Holdfast extension: the events of the input batch that caused the error. The engine may fail them and retry the others. */
-  readonly invalidEvents?: readonly InvalidEvent[];
+  readonly invalidEvents?: readonly BatchEventIssue[];
 };
 
 /** Ends an attempt and the invocation, with the last Output as the outcome (empty success when there was none). */
@@ -335,13 +335,13 @@ export type RunAttemptFailedMessage = {
  *   pending operations may have lost a race, and the handler may be awaiting a promise that is not from `ctx`.
  * - "provisional": suspend in that case too.
  */
-export type EarlySuspension = "if-blocked" | "provisional";
+export type SuspendMode = "if-blocked" | "provisional";
 export type SuspendRequestMessage = {
   readonly type: typeof MessageType.SuspendRequest;
   /** If set, the attempt must not start any more steps. Older SDKs ignore this, and suspend only when the handler waits. */
   readonly drains?: true;
   /** Sent only to SDKs that announce their session limit, because older SDKs would ignore the field. */
-  readonly early?: EarlySuspension;
+  readonly early?: SuspendMode;
 };
 
 export type SuspensionFlags = {
@@ -351,14 +351,14 @@ export type SuspensionFlags = {
   readonly isBlocked?: true;
 };
 
-export type AwaitingRequestMessage = { readonly type: typeof MessageType.AwaitingRequest };
-export type AwaitingMessage = AwaitingSet & { readonly type: typeof MessageType.Awaiting };
+export type RequestAwaitingSetMessage = { readonly type: typeof MessageType.AwaitingRequest };
+export type AwaitingMessage = AwaitedIds & { readonly type: typeof MessageType.Awaiting };
 
 // -- commands ------------------------------------------------------------------------------------------------------
 
 export type InputCommand = CommandMeta & {
   readonly type: typeof MessageType.Input;
-  readonly headers: readonly Header[];
+  readonly headers: readonly HeaderPair[];
   readonly value: Uint8Array;
 };
 export type OutputCommand = CommandMeta & {
@@ -427,7 +427,7 @@ export type CallCommand = CommandMeta &
     /** "" for plain services. */
     readonly key: string;
     readonly parameter: Uint8Array;
-    readonly headers: readonly Header[];
+    readonly headers: readonly HeaderPair[];
     readonly idempotencyKey?: string;
     /** Completes immediately with the callee's invocation id. */
     readonly invocationIdCompletionId: number;
@@ -445,7 +445,7 @@ export type OneWayCallCommand = CommandMeta &
     readonly parameter: Uint8Array;
     /** 0 means now. */
     readonly invokeAt: number;
-    readonly headers: readonly Header[];
+    readonly headers: readonly HeaderPair[];
     readonly idempotencyKey?: string;
     readonly invocationIdCompletionId: number;
   };
@@ -461,7 +461,7 @@ export type RunCommand = CommandMeta & {
   readonly type: typeof MessageType.Run;
   readonly completionId: number;
 };
-export type InvocationTarget =
+export type AttachTarget =
   | { readonly kind: "invocation"; readonly id: string }
   | {
       readonly kind: "idempotent";
@@ -473,7 +473,7 @@ export type InvocationTarget =
     }
   | { readonly kind: "workflow"; readonly service: string; readonly key: string; readonly scope?: string };
 type InvocationRead = CommandMeta & {
-  readonly target: InvocationTarget;
+  readonly target: AttachTarget;
   readonly completionId: number;
 };
 export type AttachInvocationCommand = InvocationRead & { readonly type: typeof MessageType.AttachInvocation };
@@ -551,9 +551,9 @@ export type SignalNotification = {
    * engine sets this only for SDKs that support it, so signals that were recorded without it are delivered as before.
    */
   readonly toNewest?: boolean;
-  /** Holdfast extension, present with `SCHEMA_SIGNAL`. */
+  /** Holdfast extension, present with `SCHEMA_SIGNAL_INDEX`. */
   readonly note?: SchemaNote;
-  /** Holdfast extension for `CANCEL_SIGNAL`. Absent means "request". */
+  /** Holdfast extension for `CANCEL_SIGNAL_INDEX`. Absent means "request". */
   readonly reason?: CancelReason;
 };
 
@@ -566,7 +566,7 @@ export type EngineMessage =
   | JournalMessage
   | RunAckMessage
   | SuspendRequestMessage
-  | AwaitingRequestMessage;
+  | RequestAwaitingSetMessage;
 
 export type SdkMessage =
   | Exclude<Command, InputCommand>
@@ -581,13 +581,13 @@ export type SdkMessage =
   | ErrorMessage
   | EndMessage;
 
-export type Message = EngineMessage | SdkMessage;
+export type ProtocolMessage = EngineMessage | SdkMessage;
 
-export function attemptError(code: number, message: string): ErrorMessage {
+export function toProtocolError(code: number, message: string): ErrorMessage {
   return { type: MessageType.Error, code, message, stacktrace: "", behavior: ErrorBehavior.Retry };
 }
 
-export function endsAttempt({ type }: SdkMessage): boolean {
+export function isFinalAttemptMessage({ type }: SdkMessage): boolean {
   return type === MessageType.End || type === MessageType.Suspension || type === MessageType.Error;
 }
 

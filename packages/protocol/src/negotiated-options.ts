@@ -1,10 +1,10 @@
 /** Handler options that older servers would ignore. An endpoint that uses one rejects discovery by such a server. */
 
-/** In a discovery request, the comma-separated manifest fields from `NEGOTIATED_OPTIONS` that the server supports. */
+/** In a discovery request, the comma-separated manifest fields from `NEGOTIATED_MANIFEST_FIELDS` that the server supports. */
 export const ACCEPTS_OPTIONS_HEADER = "holdfast-accepts-options";
 
 /** Maps the fields of a handler's manifest to the names of the options. */
-export const NEGOTIATED_OPTIONS = {
+export const NEGOTIATED_MANIFEST_FIELDS = {
   timeoutMs: "timeout",
   onFailure: "onFailure",
   cancelOn: "cancelOn",

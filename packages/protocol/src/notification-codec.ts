@@ -4,8 +4,8 @@
  */
 
 import { parseCancelReason, type CancelReason } from "./cancellation.ts";
-import { readStateKeys } from "./command-decoder.ts";
-import { SIGNAL_PROTO_FIELDS, writeStateKeys } from "./command-encoder.ts";
+import { readProtoStateKeys } from "./command-decoder.ts";
+import { SIGNAL_PROTO_FIELDS, writeProtoStateKeys } from "./command-encoder.ts";
 import {
   MessageType,
   type CompletionNotification,
@@ -19,7 +19,7 @@ import {
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
-import { readResult, requireCompletionId, writeResult, type Mutable } from "./result-codec.ts";
+import { readProtoResult, requireCompletionId, writeProtoResult, type Mutable } from "./result-codec.ts";
 
 const NOTE_FIELD = 101;
 const REASON_FIELD = 102;
@@ -36,8 +36,8 @@ export function writeNotification(writer: ProtobufWriter, notification: Notifica
   }
   const { result } = notification;
   if (result.kind === "invocation-id") writer.presentString(16, result.id);
-  else if (result.kind === "state-keys") writeStateKeys(writer, 17, result.keys);
-  else writeResult(writer, SIGNAL_PROTO_FIELDS, result);
+  else if (result.kind === "state-keys") writeProtoStateKeys(writer, 17, result.keys);
+  else writeProtoResult(writer, SIGNAL_PROTO_FIELDS, result);
 }
 
 const COMPLETION_BY_COMMAND = new Map<number, CompletionType>([
@@ -76,9 +76,9 @@ function readCompletion(reader: ProtobufReader, type: CompletionType): Completio
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) completionId = reader.uint32();
     else if (field === 16) result = { kind: "invocation-id", id: reader.string() };
-    else if (field === 17) result = { kind: "state-keys", keys: readStateKeys(reader) };
+    else if (field === 17) result = { kind: "state-keys", keys: readProtoStateKeys(reader) };
     else {
-      const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
+      const read = readProtoResult(reader, SIGNAL_PROTO_FIELDS, field);
       if (read === undefined) reader.skip();
       else result = read;
     }
@@ -109,7 +109,7 @@ function readSignal(reader: ProtobufReader): SignalNotification {
     } else if (field === NOTE_FIELD) {
       note = readNote(reader);
     } else {
-      const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
+      const read = readProtoResult(reader, SIGNAL_PROTO_FIELDS, field);
       if (read === undefined) reader.skip();
       else result = read;
     }
@@ -123,19 +123,19 @@ function readSignal(reader: ProtobufReader): SignalNotification {
 }
 
 /** Encodes a note proposal. It uses the same fields as the signal that will store the note. */
-export function writeSchemaNoteProposal(
+export function encodeSchemaNoteProposal(
   writer: ProtobufWriter,
   { note, result }: ProposeSchemaNoteMessage,
 ): void {
   writeNote(writer, note);
-  writeResult(writer, SIGNAL_PROTO_FIELDS, result);
+  writeProtoResult(writer, SIGNAL_PROTO_FIELDS, result);
 }
 
 export function readSchemaNoteProposal(reader: ProtobufReader): ProposeSchemaNoteMessage {
   let note: SchemaNote | undefined;
   let result: SignalNotification["result"] | undefined;
   for (let field = reader.next(); field !== 0; field = reader.next()) {
-    const read = readResult(reader, SIGNAL_PROTO_FIELDS, field);
+    const read = readProtoResult(reader, SIGNAL_PROTO_FIELDS, field);
     if (read !== undefined) result = read;
     else if (field === NOTE_FIELD) note = readNote(reader);
     else reader.skip();

@@ -1,4 +1,4 @@
-import { durationAmbiguity, parseDuration } from "./duration.ts";
+import { explainAmbiguousDuration, parseDuration } from "./duration.ts";
 
 /**
  * Stands for `Infinity`, which neither JSON nor the log can store. As a duration, it is about 140,000 years, so adding it
@@ -7,11 +7,11 @@ import { durationAmbiguity, parseDuration } from "./duration.ts";
 export const UNLIMITED: number = 2 ** 52;
 
 /** Returns true if an ISO 8601 time is the end of an unlimited period. */
-export function isUnlimitedTime(iso: string | undefined): boolean {
+export function isFarFutureTime(iso: string | undefined): boolean {
   return Date.parse(iso ?? "") >= UNLIMITED;
 }
 
-export type NumberRule = {
+export type NumberOptionRule = {
   readonly unit: "bytes" | "ms" | "count";
   readonly min: number;
   readonly max?: number;
@@ -22,8 +22,8 @@ export type NumberRule = {
 const SIZE_UNITS: Readonly<Record<string, number>> = { KiB: 1024, MiB: 1024 ** 2, GiB: 1024 ** 3 };
 
 /** Reads a number, or a string such as "5", "10m" or "10MiB". Returns a finite number, or undefined if the value is invalid. */
-export function readNumber(
-  { unit, min, max = Infinity, unlimited }: NumberRule,
+export function parseNumberOption(
+  { unit, min, max = Infinity, unlimited }: NumberOptionRule,
   raw: unknown,
 ): number | undefined {
   const value = typeof raw === "string" ? parseNumber(unit, raw.trim()) : raw;
@@ -32,7 +32,7 @@ export function readNumber(
   return Math.min(value, unlimited ?? value);
 }
 
-function parseNumber(unit: NumberRule["unit"], text: string): number | undefined {
+function parseNumber(unit: NumberOptionRule["unit"], text: string): number | undefined {
   if (/^(\d+(\.\d+)?|Infinity)$/.test(text)) return Number(text);
   if (unit === "ms") return parseDuration(text);
   const match = unit === "bytes" ? /^(\d+)\s*(KiB|MiB|GiB)$/.exec(text) : null;
@@ -40,12 +40,12 @@ function parseNumber(unit: NumberRule["unit"], text: string): number | undefined
 }
 
 /** Describes the valid values, for the error about the invalid value `raw`. */
-export function describeNumberRule({ unit, min, max }: NumberRule, raw: unknown): string {
+export function describeNumberRule({ unit, min, max }: NumberOptionRule, raw: unknown): string {
   if (unit === "count")
     return max === undefined ? `a number of at least ${min}` : `a number from ${min} to ${max}`;
   const range = raw === Infinity || raw === "Infinity" ? `minimum ${min}, not unlimited` : `minimum ${min}`;
   if (unit === "bytes") return `a size such as "10MiB", or a number of bytes (${range})`;
-  const ambiguity = durationAmbiguity(raw);
+  const ambiguity = explainAmbiguousDuration(raw);
   return `a duration such as "10m", or a number of milliseconds (${range})${ambiguity === undefined ? "" : `. ${ambiguity}`}`;
 }
 
@@ -56,15 +56,15 @@ export function formatInvalidValue(raw: unknown): string {
 }
 
 /** Reads an optional limit, for which `Infinity` means unlimited. Throws a TypeError that starts with `name`. */
-export function limitOption(
+export function readLimitOption(
   raw: unknown,
   name: string,
-  unit: NumberRule["unit"],
+  unit: NumberOptionRule["unit"],
   min = 1,
 ): number | undefined {
   if (raw === undefined || raw === null) return undefined;
   const rule = { unit, min, unlimited: UNLIMITED };
-  const value = readNumber(rule, raw);
+  const value = parseNumberOption(rule, raw);
   if (value !== undefined) return value;
   throw new TypeError(`${name} must be ${describeNumberRule(rule, raw)}, but is ${formatInvalidValue(raw)}.`);
 }

@@ -5,7 +5,7 @@ export function formatNumber(count: number): string {
 }
 
 /** Returns the plural of a noun that a user chose, such as "customers" or "companies". */
-export function pluralize(noun: string): string {
+export function pluralNoun(noun: string): string {
   return noun.replace(/(?<![aeiou])y$/, "ie").replace(/s?$/, "s");
 }
 

@@ -29,7 +29,7 @@ const textEncoder = new TextEncoder();
 const wordView = new DataView(new ArrayBuffer(8));
 
 /** A byte field that is not copied into the buffer. In the output it follows the buffer's first `at` bytes. */
-export type BytesReference = { readonly at: number; readonly bytes: Uint8Array };
+export type ZeroCopyBytesField = { readonly at: number; readonly bytes: Uint8Array };
 
 export class ProtobufWriter {
   #bytes: Uint8Array;
@@ -38,7 +38,7 @@ export class ProtobufWriter {
   #taken = 0;
   readonly #bufferSize: number;
   readonly #copiedBytesMax: number;
-  #reference: BytesReference | undefined = undefined;
+  #reference: ZeroCopyBytesField | undefined = undefined;
   /**
    * The number of open sub-messages. Byte fields inside a sub-message are always copied, because the sub-message's length is
    * computed from the buffer when it is closed.
@@ -55,12 +55,12 @@ export class ProtobufWriter {
     this.#bytes = new Uint8Array(bufferSize);
   }
 
-  get reference(): BytesReference | undefined {
+  get reference(): ZeroCopyBytesField | undefined {
     return this.#reference;
   }
 
   /** Returns what was written before the reference, like `take`, and forgets the reference. */
-  takeReference({ at }: BytesReference): Uint8Array {
+  takeReference({ at }: ZeroCopyBytesField): Uint8Array {
     const end = this.#taken + at;
     const result = this.#bytes.subarray(this.#taken, end);
     this.#taken = end;

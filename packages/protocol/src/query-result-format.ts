@@ -1,7 +1,7 @@
-import type { QueryResponse, QueryValue } from "./admin/query.ts";
+import type { QueryResponse, SqlQueryValue } from "./admin/query.ts";
 import { escapeLine } from "./format-text.ts";
 
-export function formatQueryValue(value: QueryValue): string {
+export function formatQueryValue(value: SqlQueryValue): string {
   if (value === null) return "";
   return typeof value === "object" ? value.join(", ") : String(value);
 }
@@ -20,7 +20,7 @@ const FORMULA = /(^|[;\t\n])(?=[ \u00a0\u3000"]*[=+\-@\uff1d\uff0b\uff0d\uff20])
 /** Matches a numeric string. Integers that are too large for a JSON number arrive as strings. */
 const NUMBER = /^-?\d+(\.\d+)?$/;
 
-function csvField(value: QueryValue): string {
+function csvField(value: SqlQueryValue): string {
   const text = value !== null && typeof value === "object" ? JSON.stringify(value) : formatQueryValue(value);
   if (typeof value === "number" || NUMBER.test(text)) return text;
   const visible = text.replaceAll(
@@ -36,6 +36,6 @@ function csvField(value: QueryValue): string {
 export function* rowsAsObjects({
   columns,
   rows,
-}: QueryResponse): Generator<Readonly<Record<string, QueryValue>>, void, void> {
+}: QueryResponse): Generator<Readonly<Record<string, SqlQueryValue>>, void, void> {
   for (const row of rows) yield Object.fromEntries(columns.map((name, index) => [name, row[index] ?? null]));
 }

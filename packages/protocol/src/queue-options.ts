@@ -1,5 +1,5 @@
 /** Options that control how a call is queued. Callers set them per call, and limit rules provide defaults. */
-import { durationAmbiguity, formatDuration, parseDuration, type Duration } from "./duration.ts";
+import { explainAmbiguousDuration, formatDuration, parseDuration, type Duration } from "./duration.ts";
 
 /** Queueing options for calls and sends. They are not part of the replay comparison, so a release may change them. */
 export type QueueOptions = {
@@ -50,14 +50,14 @@ type RawOptions = { readonly [Name in keyof QueueOptions]?: unknown };
 
 const PRIORITY_MAX = 10;
 /** How much earlier a call is considered to have arrived for each priority level, in milliseconds. */
-export const PRIORITY_STEP_MS = 60_000;
+export const PRIORITY_HEAD_START_MS = 60_000;
 const GROUP_CHARACTERS_MAX = 1_024;
 const WAIT_MS_MAX = 366 * 24 * 3_600_000;
 const DURATIONS = ["expireAfter", "debounce", "debounceMax", "timeout"] as const;
 const QUEUE_OPTION_NAMES = ["priority", ...DURATIONS, "singleton", "group"] as const;
 
 /** Validates the options. Returns the stored form, an error message, or `undefined` if no option is set. */
-export function readQueueOptions(input: RawOptions | undefined): Queueing | string | undefined {
+export function parseQueueConfig(input: RawOptions | undefined): Queueing | string | undefined {
   if (input === undefined || input === null) return undefined;
   const { priority, singleton, group } = input;
   if (
@@ -81,7 +81,7 @@ export function readQueueOptions(input: RawOptions | undefined): Queueing | stri
     const value = input[name];
     if (!isSet(value)) continue;
     const ms = typeof value === "string" ? parseDuration(value) : value;
-    const ambiguity = ms === undefined ? durationAmbiguity(value) : undefined;
+    const ambiguity = ms === undefined ? explainAmbiguousDuration(value) : undefined;
     if (ambiguity !== undefined) return `${name}: ${ambiguity}`;
     if (typeof ms !== "number" || !(ms >= 0 && ms <= WAIT_MS_MAX))
       return `${name} must be a duration of at most one year, such as "30s"`;
@@ -105,7 +105,7 @@ function isSet(value: unknown): boolean {
 }
 
 /** Converts stored options to the form that users write. */
-export function queueingToOptions(queueing: Queueing): QueueOptions {
+export function fromQueueConfig(queueing: Queueing): QueueOptions {
   const { priority, singleton, group } = queueing;
   const durations = DURATIONS.flatMap((name) => {
     const ms = queueing[`${name}Ms`];
@@ -120,14 +120,14 @@ export function queueingToOptions(queueing: Queueing): QueueOptions {
 }
 
 /** Formats options as "priority=3, debounce=5s", the form used in the `x-holdfast-queue` header and in journal commands. */
-export function formatQueueing(queueing: Queueing): string {
-  return Object.entries(queueingToOptions(queueing))
+export function formatQueueConfig(queueing: Queueing): string {
+  return Object.entries(fromQueueConfig(queueing))
     .map(([name, value]) => `${name}=${encodeURIComponent(value)}`)
     .join(", ");
 }
 
-/** Like `readQueueOptions`, but parses the format of `formatQueueing`. */
-export function parseQueueing(text: string): Queueing | string | undefined {
+/** Like `parseQueueConfig`, but parses the format of `formatQueueConfig`. */
+export function parseQueueOptions(text: string): Queueing | string | undefined {
   const input: Record<string, unknown> = {};
   for (const part of text.split(",")) {
     if (part.trim() === "") continue;
@@ -141,5 +141,5 @@ export function parseQueueing(text: string): Queueing | string | undefined {
       return `${name} contains an invalid percent-encoding: write "%" as %25`;
     }
   }
-  return readQueueOptions(input);
+  return parseQueueConfig(input);
 }

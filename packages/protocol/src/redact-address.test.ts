@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { redactAddress, redactAddresses } from "./redact-address.ts";
+import { redactUrl, redactUrlsInText } from "./redact-address.ts";
 
 test("an address is shown without its password or token", () => {
   for (const [address, formatted] of [
@@ -14,14 +14,14 @@ test("an address is shown without its password or token", () => {
     ["nats://hush@one/log", "nats://***@one/log"],
     ["https://me:hush@one/users/a@b", "https://me:***@one/users/a@b"],
   ])
-    assert.equal(redactAddress(address), formatted);
+    assert.equal(redactUrl(address), formatted);
   for (const plain of ["postgres://me@one/db", "http://one:8080/users/a@b/get", "s3://bucket/a", "./a@b"])
-    assert.equal(redactAddress(plain), plain);
+    assert.equal(redactUrl(plain), plain);
 });
 
 test("addresses inside a longer string are redacted too", () => {
   assert.equal(
-    redactAddresses('"nats://a:hush@one" is not http://two, says a@b'),
+    redactUrlsInText('"nats://a:hush@one" is not http://two, says a@b'),
     '"nats://a:***@one" is not http://two, says a@b',
   );
 });

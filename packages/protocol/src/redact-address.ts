@@ -7,7 +7,7 @@ const LOGIN = /^(https?:\/\/)([^/]*)@|^(?!https?:)([a-z][a-z0-9+.:-]{0,30}:\/\/)
 const SECRET_OPTION = /([?&][\w-]{0,30}(?:password|secret|token|signature)=)[^&]*/gi;
 const ADDRESS = /\b[a-z][a-z0-9+]{0,20}:\/\/[^\s"]+/gi;
 
-export function redactAddress(address: string): string {
+export function redactUrl(address: string): string {
   return address
     .trim()
     .replace(SECRET_OPTION, `$1${HIDDEN}`)
@@ -20,6 +20,6 @@ export function redactAddress(address: string): string {
     });
 }
 
-export function redactAddresses(text: string): string {
-  return text.replace(ADDRESS, redactAddress);
+export function redactUrlsInText(text: string): string {
+  return text.replace(ADDRESS, redactUrl);
 }

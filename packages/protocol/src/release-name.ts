@@ -4,7 +4,7 @@
  */
 export const ACCEPTS_RELEASE_HEADER = "holdfast-accepts-release";
 
-export const RELEASE_NAME_RULE: string =
+export const RELEASE_NAME_RULE_TEXT: string =
   'a release name must have 1 to 100 characters (letters, digits or "._+@/:-"), must start with a letter or digit, and must not look ' +
   'like an ID ("release-3", "dp_…")';
 
@@ -20,6 +20,6 @@ export function isReleaseName(value: unknown): value is string {
 }
 
 /** Returns the ID of a release, which is unique within its service. It also serves as the name of an unnamed release. */
-export function releaseId(number: number): string {
+export function toReleaseId(number: number): string {
   return `release-${number}`;
 }

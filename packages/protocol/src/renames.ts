@@ -14,7 +14,7 @@ type Renamed = { readonly name: string; readonly formerNames: readonly string[] 
  * Keeps one item of each group that renames connect: the one with the fewest former names, which the oldest code declares.
  * The result is sorted by name.
  */
-export function dedupeRenamed<Item extends Renamed>(items: readonly Item[]): Item[] {
+export function dedupeByFormerNames<Item extends Renamed>(items: readonly Item[]): Item[] {
   const byName = (a: Item, b: Item): number => (a.name < b.name ? -1 : Number(a.name > b.name));
   const current = new Set(items.map(({ name }) => name));
   const seen = new Set<string>();
@@ -34,7 +34,7 @@ type ActiveSchedule = Renamed & { readonly settings: ScheduleSettings };
 
 /** Returns the declared schedules that run if these services receive new calls, sorted by name. */
 export function activeSchedules(services: readonly ServiceManifest[]): ActiveSchedule[] {
-  return dedupeRenamed(
+  return dedupeByFormerNames(
     services.flatMap(({ name: service, handlers }) =>
       handlers.flatMap(({ name: handler, renamedFrom: formerHandlers = [], schedules = [] }) =>
         schedules.map(({ name, renamedFrom = [], ...fields }) => ({

@@ -22,10 +22,10 @@ export type ReplayBaseline = LookAheadResult | "incompatible" | "unreachable";
  * The suggested fix for a new error. The `ctx.since` guard must be at the start of the handler. Placed next to the `throw`,
  * the guard would return true for an old invocation that has not reached that point yet.
  */
-export const GUARD_ERROR_HINT: string =
+export const VERSION_GUARD_HINT: string =
   'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
 
-export const SCHEMA_FIX_HINT: string =
+export const INPUT_SCHEMA_HINT: string =
   "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
 
 export const MISSING_EVENTS_FINDING: ReplayFinding = {
@@ -138,7 +138,7 @@ function rejectionFinding(
   const [now, old] = [Map.groupBy(rejected, String), Map.groupBy(before.rejected, String)];
   if ([...now].every(([name, { length }]) => length <= (old.get(name)?.length ?? 0))) return undefined;
   const reason = "a signal, event, promise or awakeable that has arrived does not match the new schema";
-  return { kind: "stops", cause: "schema", reason, edit: SCHEMA_FIX_HINT, detail: verdict.detail ?? "" };
+  return { kind: "stops", cause: "schema", reason, edit: INPUT_SCHEMA_HINT, detail: verdict.detail ?? "" };
 }
 
 function failsSinceReplacement({ name, message = "", place }: LookAheadFailure): ReplayFinding {
@@ -147,7 +147,7 @@ function failsSinceReplacement({ name, message = "", place }: LookAheadFailure):
     cause: "no-baseline",
     ...(place === undefined ? {} : { place }),
     reason: `the new code throws ${name}, and so does the current code, which replaced earlier code at the same address`,
-    edit: GUARD_ERROR_HINT,
+    edit: VERSION_GUARD_HINT,
     detail: message,
   };
 }
@@ -170,7 +170,7 @@ function failureFinding(
     cause: "throws",
     ...(now.place === undefined ? {} : { place: now.place }),
     reason: `the new code throws ${now.name}${condition}`,
-    edit: GUARD_ERROR_HINT,
+    edit: VERSION_GUARD_HINT,
     detail: now.message ?? "",
   });
   if (now.isTerminal && now.followsTimeout) {

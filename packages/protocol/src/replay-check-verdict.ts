@@ -6,7 +6,7 @@
 import type { HandlerEndpoint } from "./endpoint.ts";
 import type { EndpointManifest, HandlerKind } from "./manifest.ts";
 import {
-  attemptError,
+  toProtocolError,
   type ErrorMessage,
   type JournalMessage,
   MessageType,
@@ -87,7 +87,7 @@ export type ReplayFindingCause =
   | "sdk"
   | "unreachable";
 
-export const COMPATIBLE: Verdict = { kind: "goes-on" };
+export const COMPATIBLE_VERDICT: Verdict = { kind: "goes-on" };
 
 /** The code of the Error message that ends a replay check. Its `message` is the verdict as JSON. */
 export const REPLAY_VERDICT_CODE = 572;
@@ -95,7 +95,7 @@ export const REPLAY_VERDICT_CODE = 572;
 const TEXT_MAX = 1_000;
 
 export function encodeReplayVerdict(verdict: Verdict): ErrorMessage {
-  return attemptError(REPLAY_VERDICT_CODE, JSON.stringify(verdict));
+  return toProtocolError(REPLAY_VERDICT_CODE, JSON.stringify(verdict));
 }
 
 /** Extracts and validates the verdict from the response to a replay check, which comes from another program. */
@@ -133,7 +133,7 @@ function parseFields(json: string): Readonly<Record<string, unknown>> {
  * Returns true for an unknown verdict that `--unchecked` can override in a rollback. Returns false if the target deployment
  * did not respond, because that check is repeated instead.
  */
-export function isUncheckable({ kind, cause }: ReplayFinding): boolean {
+export function isUncheckableFinding({ kind, cause }: ReplayFinding): boolean {
   return kind === "cannot-tell" && cause !== "unreachable";
 }
 
@@ -164,7 +164,7 @@ export type ReplayCheckSubject = {
 };
 
 /** Returns the objection that follows from the manifest alone, or undefined if a replay check is needed. */
-export function verdictOfManifest(
+export function manifestReplayFinding(
   manifest: EndpointManifest,
   subject: ReplayCheckSubject,
 ): ReplayFinding | undefined {
@@ -233,7 +233,7 @@ export function missingHandlerFinding({
 }
 
 /** Runs a replay check against in-process handlers. Their manifest must have `judges`. */
-export function runReplayCheck(
+export function runInProcessReplayCheck(
   endpoint: HandlerEndpoint,
   start: StartMessage,
   journal: readonly JournalMessage[],

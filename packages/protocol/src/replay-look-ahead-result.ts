@@ -1,5 +1,5 @@
 /** Describes how a handler behaves beyond the end of its journal, in a form that allows two code versions to be compared. */
-import { isEventQuery, type EventWaitQuery } from "./replay-look-ahead-data.ts";
+import { isValidEventWaitQuery, type EventWaitQuery } from "./replay-look-ahead-data.ts";
 
 /** The result of a look-ahead. A wait for external input is written as "signal:NAME", "promise:NAME" or "awakeable:INDEX". */
 export type LookAheadResult = {
@@ -31,14 +31,14 @@ export type LookAheadResult = {
   readonly rejected?: readonly string[];
   /** True if the handler received a retained event or read a list during the look-ahead. */
   readonly hasReadRetained?: boolean;
-  /** The events that the handler requested and that `ReplayLookAhead.events` does not cover. Their waits stayed pending. */
+  /** The events that the handler requested and that `LookAheadRequest.events` does not cover. Their waits stayed pending. */
   readonly eventQueries?: readonly EventWaitQuery[];
   readonly failure?: LookAheadFailure;
   readonly detour?: SuspiciousNextStep;
   /** The next send and the next step or call, formatted like `SuspiciousNextStep.at`. Older SDKs do not report them. */
   readonly nextWork?: readonly string[];
   /** The verdict to use if no other problem is found, for example because an undo was removed. */
-  readonly doubt?: InconclusiveReason;
+  readonly doubt?: InconclusiveFinding;
   /**
    * Set by the server on a baseline if the baseline's code replaced other code at the same address after the invocation or
    * schedule was created.
@@ -54,7 +54,7 @@ export type SuspiciousNextStep = {
   readonly at: string;
 };
 
-export type InconclusiveReason = {
+export type InconclusiveFinding = {
   readonly kind: "cannot-tell";
   readonly cause: "other-values" | "undo-removed" | "throws";
   readonly at?: string;
@@ -88,7 +88,7 @@ export function isLookAheadResult(value: unknown): value is LookAheadResult {
       (list) => Array.isArray(list) && list.every(isString),
     ) &&
     Array.isArray(eventQueries) &&
-    eventQueries.every(isEventQuery) &&
+    eventQueries.every(isValidEventWaitQuery) &&
     Array.isArray(untaken) &&
     untaken.every((entry) => Array.isArray(entry) && isString(entry[0]) && typeof entry[1] === "number") &&
     (failure === undefined || isFailure(failure)) &&

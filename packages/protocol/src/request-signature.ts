@@ -38,7 +38,7 @@ const DEPLOYMENT = /^[A-Za-z0-9_-]{1,64}$/;
 const TIME = /^[1-9][0-9]{0,14}$/;
 
 /** The signed parts of a request. The engine and the endpoint each determine them independently. */
-export type SignedRequest = {
+export type SignedRequestParts = {
   readonly method: string;
   /** Host and port, as in the Host header. */
   readonly authority: string;
@@ -73,7 +73,7 @@ export function parsePublicKey(text: string): Uint8Array | undefined {
 }
 
 /** Returns the string that is signed. No field can contain a line break, so different requests produce different strings. */
-export function stringToSign(request: SignedRequest, claims: SignatureClaims): string {
+export function signedRequestText(request: SignedRequestParts, claims: SignatureClaims): string {
   return [
     "holdfast signed request",
     VERSION,
@@ -93,7 +93,7 @@ export function formatSignature(claims: SignatureClaims, signature: Uint8Array):
  * Parses the signature header. Returns undefined if the version is unsupported, or if the text is not exactly in the format
  * that `formatSignature` writes.
  */
-export function parseSignature(
+export function parseRequestSignature(
   text: string,
 ): { readonly claims: SignatureClaims; readonly signature: Uint8Array } | undefined {
   const parts = text.split(".");
@@ -142,9 +142,9 @@ function decodeBytes(text: string, length: number): Uint8Array | undefined {
  * bytes), the length and the payload.
  */
 export const AUTH_TAG_BYTES = 16;
-export const CHANNEL_HEADER_BYTES: number = 4 + AUTH_TAG_BYTES;
+export const AUTH_RECORD_HEADER_BYTES: number = 4 + AUTH_TAG_BYTES;
 /** Larger writes are split, so that a receiver never buffers more than this before it has checked the tag. */
-export const CHANNEL_PAYLOAD_BYTES_MAX: number = 256 * 1024;
+export const SIGNED_WRITE_BYTES_MAX: number = 256 * 1024;
 
 /** Returns the HKDF `info` string for deriving the channel key. The salt is the SHA-256 of the signed text. */
 export function channelHkdfInfo(endpointShare: string): string {

@@ -3,7 +3,7 @@
  * format is a tree whose leaves are completions and signals, and whose inner nodes specify how their children are combined.
  * Only the leaves are used, because nothing else can settle the tree.
  */
-import { MessageType, type AwaitingSet, type SuspensionMessage } from "./message.ts";
+import { MessageType, type AwaitedIds, type SuspensionMessage } from "./message.ts";
 import { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
 
@@ -21,7 +21,7 @@ export function readRestateSuspension(body: Uint8Array): SuspensionMessage {
  * Decodes the tree in field `root` of a message. Avoids recursion because the tree can be arbitrarily deep, for example if a
  * handler loop keeps racing its previous promise against a new one.
  */
-export function readRestateFuture(body: Uint8Array, root: number): AwaitingSet {
+export function readRestateFuture(body: Uint8Array, root: number): AwaitedIds {
   const completions: number[] = [];
   const signals: number[] = [];
   const names = new Set<string>();

@@ -1,6 +1,6 @@
 /** Encodings that many messages share: failures, results, headers, and the fields that every command may have. */
 
-import type { CommandMeta, Failure, Header, Message, MessageType, Result } from "./message.ts";
+import type { CommandMeta, Failure, HeaderPair, ProtocolMessage, MessageType, Result } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import type { ProtobufWriter } from "./protobuf-writer.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -11,7 +11,7 @@ export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 
 /** The message with this name, while it is being read. */
 export type Decoded<Name extends keyof typeof MessageType> = Mutable<
-  Extract<Message, { readonly type: (typeof MessageType)[Name] }>
+  Extract<ProtocolMessage, { readonly type: (typeof MessageType)[Name] }>
 >;
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
@@ -33,52 +33,52 @@ const ROLE_FIELD = 112;
 const KEPT_FIELD = 113;
 
 /** Field numbers of a result's variants in one message; 0 where the message has no such field. */
-export type ResultFieldNumbers = { readonly void: number; readonly value: number; readonly failure: number };
+export type ResultProtoFields = { readonly void: number; readonly value: number; readonly failure: number };
 
 /**
  * Writes a result. If the message has no field for void, a void result is encoded by writing no field. This is unambiguous,
  * because Restate's SDKs always send a value or a failure in such messages.
  */
-export function writeResult(writer: ProtobufWriter, fields: ResultFieldNumbers, result: Result): void {
+export function writeProtoResult(writer: ProtobufWriter, fields: ResultProtoFields, result: Result): void {
   switch (result.kind) {
     case "value":
       return writer.wrappedBytes(fields.value, result.value);
     case "failure":
-      return writeFailure(writer, fields.failure, result.failure);
+      return writeProtoFailure(writer, fields.failure, result.failure);
     case "void":
       if (fields.void !== 0) writer.presentBytes(fields.void, EMPTY_BYTES);
   }
 }
 
 /** Reads the result from the field that `reader.next()` returned. Returns undefined if that field is not part of the result. */
-export function readResult(
+export function readProtoResult(
   reader: ProtobufReader,
-  fields: ResultFieldNumbers,
+  fields: ResultProtoFields,
   field: number,
 ): Result | undefined {
   if (field === fields.value) return { kind: "value", value: reader.wrappedBytes() };
-  if (field === fields.failure) return { kind: "failure", failure: readFailure(reader) };
+  if (field === fields.failure) return { kind: "failure", failure: readProtoFailure(reader) };
   if (field !== fields.void) return undefined;
   reader.bytes();
   return VOID_RESULT;
 }
 
-export function writeFailure(writer: ProtobufWriter, field: number, failure: Failure): void {
+export function writeProtoFailure(writer: ProtobufWriter, field: number, failure: Failure): void {
   const mark = writer.begin(field);
   writer.uint32(1, failure.code);
   writer.string(2, failure.message);
-  if (failure.metadata !== undefined) writeKeyValues(writer, 3, failure.metadata);
+  if (failure.metadata !== undefined) writeProtoPairs(writer, 3, failure.metadata);
   writer.end(mark);
 }
 
-export function readFailure(reader: ProtobufReader): Failure {
+export function readProtoFailure(reader: ProtobufReader): Failure {
   const failure: Mutable<Failure> = { code: 0, message: "" };
-  let metadata: Header[] | undefined;
+  let metadata: HeaderPair[] | undefined;
   const outer = reader.enter();
   for (let field = reader.next(); field !== 0; field = reader.next()) {
     if (field === 1) failure.code = reader.uint32();
     else if (field === 2) failure.message = reader.string();
-    else if (field === 3) (metadata ??= []).push(readKeyValue(reader));
+    else if (field === 3) (metadata ??= []).push(readProtoKeyValue(reader));
     else reader.skip();
   }
   reader.leave(outer);
@@ -86,7 +86,7 @@ export function readFailure(reader: ProtobufReader): Failure {
   return failure;
 }
 
-export function writeKeyValues(writer: ProtobufWriter, field: number, pairs: readonly Header[]): void {
+export function writeProtoPairs(writer: ProtobufWriter, field: number, pairs: readonly HeaderPair[]): void {
   for (const [key, value] of pairs) {
     const mark = writer.begin(field);
     writer.string(1, key);
@@ -95,7 +95,7 @@ export function writeKeyValues(writer: ProtobufWriter, field: number, pairs: rea
   }
 }
 
-export function readKeyValue(reader: ProtobufReader): Header {
+export function readProtoKeyValue(reader: ProtobufReader): HeaderPair {
   let key = "";
   let value = "";
   const outer = reader.enter();
@@ -117,7 +117,7 @@ export function writeCommandMeta(writer: ProtobufWriter, meta: CommandMeta): voi
   if (meta.hasNoUndo === true) writer.bool(NO_UNDO_FIELD, true);
   if (meta.cancelsBefore !== undefined) writer.presentUint32(CANCELS_BEFORE_FIELD, meta.cancelsBefore);
   if (meta.waitsBeforeCancel !== undefined) writer.uint32(WAITS_BEFORE_CANCEL_FIELD, meta.waitsBeforeCancel);
-  if (meta.positions !== undefined) writeKeyValues(writer, POSITIONS_FIELD, meta.positions);
+  if (meta.positions !== undefined) writeProtoPairs(writer, POSITIONS_FIELD, meta.positions);
   if (meta.undoes !== undefined) writer.uint32(UNDOES_FIELD, meta.undoes);
   if (meta.cancellation !== undefined)
     writer.uint32(CANCELLATION_FIELD, meta.cancellation === "once" ? 1 : 2);
@@ -173,7 +173,7 @@ export function readCommandMeta(reader: ProtobufReader, field: number, meta: Mut
       meta.waitsBeforeCancel = reader.uint32();
       return;
     case POSITIONS_FIELD:
-      ((meta.positions ??= []) as Header[]).push(readKeyValue(reader));
+      ((meta.positions ??= []) as HeaderPair[]).push(readProtoKeyValue(reader));
       return;
     default:
       reader.skip();

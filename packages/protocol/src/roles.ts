@@ -1,7 +1,7 @@
 /** The roles of the admin API. Each role includes the permissions of the roles before it. */
 
-export const ROLES = ["viewer", "operator", "admin"] as const;
-export type Role = (typeof ROLES)[number];
+export const ADMIN_API_ROLES = ["viewer", "operator", "admin"] as const;
+export type Role = (typeof ADMIN_API_ROLES)[number];
 
 /** The response of `GET /whoami`: the caller's identity. */
 export type Identity = {
@@ -11,10 +11,10 @@ export type Identity = {
 };
 
 export function isRole(text: string): text is Role {
-  return ROLES.some((role) => role === text);
+  return ADMIN_API_ROLES.some((role) => role === text);
 }
 
 /** Returns true if the role `has` includes the permissions of the role `needs`. */
 export function roleCovers(has: Role, needs: Role): boolean {
-  return ROLES.indexOf(has) >= ROLES.indexOf(needs);
+  return ADMIN_API_ROLES.indexOf(has) >= ADMIN_API_ROLES.indexOf(needs);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import type { JournalEntryInfo } from "./admin/invocations.ts";
-import { compareRuns, stepDifferenceText } from "./run-comparison.ts";
+import { compareInvocationSteps, comparedStepDiffText } from "./run-comparison.ts";
 
 type Step = {
   readonly name: string;
@@ -28,7 +28,7 @@ function runOf(...steps: readonly Step[]): { readonly journal: readonly JournalE
 }
 
 function differences(one: ReturnType<typeof runOf>, other: ReturnType<typeof runOf>): string[] {
-  return compareRuns(one, other).map((step) => `${step.name}: ${stepDifferenceText(step)}`);
+  return compareInvocationSteps(one, other).map((step) => `${step.name}: ${comparedStepDiffText(step)}`);
 }
 
 test("steps are aligned by name and order, and their differences are reported", () => {
@@ -51,16 +51,19 @@ test("steps are aligned by name and order, and their differences are reported", 
 test("as many steps as possible are aligned, even in long runs", () => {
   const numbered = (from: number, to: number): Step[] =>
     Array.from({ length: to - from }, (_, index) => ({ name: `step ${from + index}` }));
-  const steps = compareRuns(
+  const steps = compareInvocationSteps(
     runOf({ name: "x" }, ...numbered(0, 900)),
     runOf(...numbered(5, 900), { name: "y" }),
   );
   assert.equal(steps.filter(({ differences: found }) => found.length === 0).length, 895);
-  const long = compareRuns(runOf({ name: "x" }, ...numbered(0, 3_000)), runOf(...numbered(0, 3_000)));
+  const long = compareInvocationSteps(
+    runOf({ name: "x" }, ...numbered(0, 3_000)),
+    runOf(...numbered(0, 3_000)),
+  );
   assert.ok(long.length >= 3_001);
 });
 
 test("the time before a restart does not count toward a step that it executes again", () => {
   const restart = { ...runOf({ name: "ship", ms: 60_001 }), createdAt: new Date(60_000).toISOString() };
-  assert.equal(compareRuns(runOf({ name: "ship" }), restart)[0].sides[1].tookMs, 1);
+  assert.equal(compareInvocationSteps(runOf({ name: "ship" }), restart)[0].sides[1].tookMs, 1);
 });

@@ -2,7 +2,7 @@
 import type { FailureInfo, InvocationDetail, JournalEntryInfo, ValuePreview } from "./admin/invocations.ts";
 
 /** How a step differs: it is missing from one run, or its input, failure, result or duration is different. */
-export type StepDifference = "missing" | "input" | "failure" | "result" | "duration";
+export type StepDifferenceKind = "missing" | "input" | "failure" | "result" | "duration";
 
 export type ComparedStepOutcome = {
   readonly entry: JournalEntryInfo;
@@ -18,7 +18,7 @@ export type ComparedStep = {
   readonly name: string;
   /** The step in each run, or undefined for a run that does not have it. */
   readonly sides: readonly [ComparedStepOutcome | undefined, ComparedStepOutcome | undefined];
-  readonly differences: readonly StepDifference[];
+  readonly differences: readonly StepDifferenceKind[];
 };
 
 type Run = Pick<InvocationDetail, "journal"> & { readonly createdAt?: string };
@@ -32,7 +32,7 @@ const DURATION_FACTOR = 2;
 /** The maximum number of step pairs considered for an optimal alignment. Beyond that, steps are matched greedily. */
 const PAIRS_MAX = 4_000_000;
 
-export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
+export function compareInvocationSteps(one: Run, other: Run): readonly ComparedStep[] {
   const [left, right] = [comparedSides(one), comparedSides(other)];
   return alignLists(left.map(alignmentKey), right.map(alignmentKey)).map(([a, b]) =>
     compareStep(left[a ?? -1], right[b ?? -1]),
@@ -40,7 +40,7 @@ export function compareRuns(one: Run, other: Run): readonly ComparedStep[] {
 }
 
 /** Describes a step's differences, such as "different result". */
-export function stepDifferenceText({ sides: [one, other], differences }: ComparedStep): string {
+export function comparedStepDiffText({ sides: [one, other], differences }: ComparedStep): string {
   const labels = differences.map((difference) => {
     switch (difference) {
       case "missing":
@@ -95,7 +95,7 @@ function compareStep(
   other: ComparedStepOutcome | undefined,
 ): ComparedStep {
   const { type = "", name = "" } = (one ?? other)?.entry ?? {};
-  const differences: StepDifference[] = [];
+  const differences: StepDifferenceKind[] = [];
   if (one === undefined || other === undefined) differences.push("missing");
   else {
     if (!isOutput(one.entry) && !isSame(one.entry.value, other.entry.value)) differences.push("input");

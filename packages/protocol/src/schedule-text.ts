@@ -1,10 +1,10 @@
 /** Formats schedules as text, for the CLI and the console. */
 
 import type { ScheduleInfo, ScheduleTime } from "./admin/schedules.ts";
-import type { ScheduleFields, ScheduleSettings } from "./schedules.ts";
+import type { ScheduleJson, ScheduleSettings } from "./schedules.ts";
 
 /** E.g. "0 2 * * * Europe/Berlin" or "every 15m". */
-export function scheduleTimingText({ cron = [], every, zone = "UTC" }: ScheduleFields): string {
+export function scheduleTimingText({ cron = [], every, zone = "UTC" }: ScheduleJson): string {
   return every === undefined ? `${[cron].flat().join(" and ")} ${zone}` : `every ${every}`;
 }
 

@@ -4,12 +4,12 @@ import type { Duration } from "./duration.ts";
 import { encodeValue } from "./value-encoder.ts";
 
 /** The headers that each run of a schedule receives: the schedule's name, and the occurrence's due time as an ISO date. */
-export const SCHEDULE_HEADER = "x-holdfast-schedule";
+export const SCHEDULE_NAME_HEADER = "x-holdfast-schedule";
 export const SCHEDULE_DUE_HEADER = "x-holdfast-due";
 
 export const OVERLAP_POLICIES = ["skip", "queue-one", "queue", "cancel", "kill", "allow"] as const;
 /** The policy for an occurrence that is due while an earlier run of the schedule is still in flight. */
-export type Overlap = (typeof OVERLAP_POLICIES)[number];
+export type OverlapPolicy = (typeof OVERLAP_POLICIES)[number];
 
 /** When and how a schedule calls its handler. Either `cron` or `every` is required. */
 export type ScheduleOptions<Input = unknown> = {
@@ -28,7 +28,7 @@ export type ScheduleOptions<Input = unknown> = {
   /** Delays each run by up to this long, but never past the next occurrence. */
   readonly jitter?: Duration;
   /** What to do if an earlier run is still in flight. Defaults to "skip". */
-  readonly overlap?: Overlap;
+  readonly overlap?: OverlapPolicy;
   /**
    * How late an occurrence may still run after an outage. By default, occurrences up to one minute late run, and the most
    * recent one always runs.
@@ -49,7 +49,7 @@ export type ScheduleOptions<Input = unknown> = {
 };
 
 /** `ScheduleOptions` as JSON. */
-export type ScheduleFields = Omit<ScheduleOptions, "every" | "start" | "end" | "jitter" | "catchUp"> & {
+export type ScheduleJson = Omit<ScheduleOptions, "every" | "start" | "end" | "jitter" | "catchUp"> & {
   readonly every?: string;
   readonly start?: string;
   readonly end?: string;
@@ -57,17 +57,17 @@ export type ScheduleFields = Omit<ScheduleOptions, "every" | "start" | "end" | "
   readonly catchUp?: string;
 };
 
-export type ScheduleSettings = ScheduleFields & { readonly service: string; readonly handler: string };
+export type ScheduleSettings = ScheduleJson & { readonly service: string; readonly handler: string };
 
 /** A schedule in a manifest. `name` distinguishes several schedules of one handler. */
-export type DeclaredSchedule = ScheduleFields & {
+export type DeclaredSchedule = ScheduleJson & {
   readonly name?: string;
   /** The full former names of the schedule. Those that follow from the handler's former names are not listed. */
   readonly renamedFrom?: string | readonly string[];
 };
 
 /** New values for some options. `null` removes a value, so that the declared value or the default applies again. */
-export type ScheduleChanges<Fields = ScheduleOptions> = {
+export type ScheduleOptionsPatch<Fields = ScheduleOptions> = {
   readonly [Name in keyof Fields]?: Fields[Name] | null;
 };
 
@@ -80,7 +80,7 @@ export function declaredScheduleName(service: string, handler: string, name: str
 }
 
 /** Prepares options for `JSON.stringify`, which serializes the dates. The input is encoded like the input of any call. */
-export function scheduleJson<Options extends { readonly input?: unknown; readonly end?: unknown }>(
+export function toScheduleJson<Options extends { readonly input?: unknown; readonly end?: unknown }>(
   raw: Options,
 ): Options {
   const options = raw.end === Infinity ? { ...raw, end: null } : raw;

@@ -4,7 +4,7 @@
  */
 
 /** The `lastCompletionId` value that makes a base apply to all steps. */
-export const ALL_STEPS = 0xffff_ffff;
+export const ALL_STEPS_ID = 0xffff_ffff;
 
 /** Step keys that do not start with the invocation's own id. */
 export type InheritedStepKeys = {
@@ -22,7 +22,7 @@ export type InheritedStepKeys = {
   readonly unknown?: readonly string[];
 };
 
-export class StepKeys {
+export class StepKeyGenerator {
   readonly #invocationId: string;
   readonly #bases: InheritedStepKeys["bases"];
   readonly #named = new Map<string, { seen: number; readonly keys: Map<number, string> }>();
@@ -43,10 +43,10 @@ export class StepKeys {
     const key = named?.keys.get(named.seen);
     if (named !== undefined) named.seen += 1;
     const [base = this.#invocationId] = this.#bases.find(([, last]) => completionId <= last) ?? [];
-    return key ?? stepKey(base, completionId);
+    return key ?? stepIdempotencyKey(base, completionId);
   }
 }
 
-export function stepKey(base: string, completionId: number): string {
+export function stepIdempotencyKey(base: string, completionId: number): string {
   return `${base}:${completionId}`;
 }

@@ -1,11 +1,11 @@
 /** What is known about the effect of a step. See docs/reference/restarts.md. */
 import type { Failure } from "./message.ts";
 
-export type StepOutcome = "no-effect" | "unknown" | "done" | "undone";
+export type StepEffectOutcome = "no-effect" | "unknown" | "done" | "undone";
 /** The outcomes that an operator can record. The position of an outcome is its stored code, so only append to this list. */
 export const MANUAL_STEP_OUTCOMES = ["no-effect", "done", "undone"] as const;
 export type ManualStepOutcome = (typeof MANUAL_STEP_OUTCOMES)[number];
-export type FailedStepOutcome = Extract<StepOutcome, "no-effect" | "unknown">;
+export type FailedStepOutcome = Extract<StepEffectOutcome, "no-effect" | "unknown">;
 
 /** The key of a failed step's metadata that contains its `FailedStepOutcome`. */
 export const STEP_OUTCOME_KEY = "holdfast.outcome";
@@ -13,24 +13,24 @@ export const STEP_OUTCOME_KEY = "holdfast.outcome";
  * The key of a failed step's metadata that is present if the step must be undone: it may have timed out, it lost a race, or its
  * outcome is unknown and it has `undoIfUnknown`. Older SDKs read the same key, so they replay the same undo steps.
  */
-export const STEP_ABORTED_KEY = "holdfast.may-have-happened";
+export const STEP_NEEDS_UNDO_KEY = "holdfast.may-have-happened";
 /** The key of a failed invocation's metadata that names a step whose outcome is unknown, and whose undo did not run. */
 export const SKIPPED_UNDO_KEY = "holdfast.skipped-undo";
 /** The error code after which a transaction takes a new ticket. */
 export const TICKET_USED_CODE = "transaction-ticket-used";
 /** The message of that error. Older SDKs compare it on replay, so it must never change. */
-export const TICKET_USED = "the ticket of this transaction is used up, so it takes a new one";
+export const TICKET_USED_MESSAGE = "the ticket of this transaction is used up, so it takes a new one";
 
 function metadataValue({ metadata }: Failure, key: string): string | undefined {
   return metadata?.find(([other]) => other === key)?.[1];
 }
 
 /** Returns false for older SDKs and Restate's SDKs. Their failures do not show whether an earlier execution was interrupted. */
-export function hasRecordedOutcome(failure: Failure): boolean {
+export function failureHasStepOutcome(failure: Failure): boolean {
   return metadataValue(failure, STEP_OUTCOME_KEY) !== undefined;
 }
 
-export function outcomeOfFailure(failure: Failure): FailedStepOutcome {
+export function stepOutcomeOfFailure(failure: Failure): FailedStepOutcome {
   const recorded = metadataValue(failure, STEP_OUTCOME_KEY);
   if (recorded !== undefined) return recorded === "no-effect" ? recorded : "unknown";
   // Only Holdfast's SDKs record the name of the error.
@@ -40,14 +40,14 @@ export function outcomeOfFailure(failure: Failure): FailedStepOutcome {
 }
 
 export function wasStepAborted(failure: Failure): boolean {
-  return metadataValue(failure, STEP_ABORTED_KEY) !== undefined;
+  return metadataValue(failure, STEP_NEEDS_UNDO_KEY) !== undefined;
 }
 
 /** Returns true if a transaction failed only because it needs a new ticket. Older SDKs recorded no error code. */
 export function isTransactionTicketUsed(failure: Failure): boolean {
-  return hasRecordedOutcome(failure)
+  return failureHasStepOutcome(failure)
     ? metadataValue(failure, "holdfast.code") === TICKET_USED_CODE
-    : failure.message === TICKET_USED;
+    : failure.message === TICKET_USED_MESSAGE;
 }
 
 /** Returns the names of the steps that may have taken effect, and were not undone because they lack `undoIfUnknown`. */
@@ -57,7 +57,7 @@ export function readSkippedUndos({ metadata = [] }: Pick<Failure, "metadata">): 
 
 /** Formats the outcome of a journal entry, such as "no effect" or "done (recorded by an operator)". */
 export function formatStepOutcome(entry: {
-  readonly outcome?: StepOutcome;
+  readonly outcome?: StepEffectOutcome;
   readonly isOutcomeRecorded?: true;
 }): string {
   const { outcome = "", isOutcomeRecorded = false } = entry;

@@ -22,7 +22,7 @@ export const STEP_ROLES = [
 export type StepRole = (typeof STEP_ROLES)[number];
 
 /** The names of the SDK's own steps are compared on replay, so they must never change. */
-export const CLOCK_STEP = "now";
+export const CLOCK_STEP_NAME = "now";
 export const UNDO_PREFIX = "undo ";
 export const TICKET_PREFIX = "transaction ticket: ";
 export const UNDO_TICKET_PREFIX = "undo ticket: ";
@@ -35,7 +35,7 @@ type RecordedStep = { readonly role?: StepRole | undefined; readonly name?: stri
  */
 export function stepRole({ role, name = "" }: RecordedStep): StepRole {
   if (role !== undefined) return role;
-  if (name === CLOCK_STEP) return "clock";
+  if (name === CLOCK_STEP_NAME) return "clock";
   if (name.startsWith(UNDO_TICKET_PREFIX)) return "undo-ticket";
   if (name.startsWith(UNDO_PREFIX)) return "undo";
   return name.startsWith(TICKET_PREFIX) ? "ticket" : "step";
@@ -47,7 +47,7 @@ export function isUndoStep(step: RecordedStep): boolean {
 }
 
 /** Returns the name under which a restart passes on a step's key. A user's step must not share it with the SDK's own steps. */
-export function stepKeyName({ role, name = "" }: RecordedStep): string {
+export function stepDedupName({ role, name = "" }: RecordedStep): string {
   const isOwn = role === undefined || role === "clock" || role === "ticket" || isUndoStep({ role });
   return isOwn || stepRole({ name }) === "step" ? name : `\0${name}`;
 }

@@ -1,6 +1,6 @@
 /** The API for reading streams, which the HTTP client, the embedded engine and the test engine share. */
 import type { Duration } from "./duration.ts";
-import type { StreamEvent, StreamName } from "./streams.ts";
+import type { StreamEvent, StreamRef } from "./streams.ts";
 import { decodeValue } from "./value-decoder.ts";
 
 /** How often the server sends a comment on an idle connection, in milliseconds. */
@@ -66,7 +66,7 @@ export type CancelStreamResponse = { readonly cancelled: number };
 /** Converts the value of an item from its stored form. */
 export function decodeStreamEvent<Item>(
   event: StreamEvent<Uint8Array>,
-  { name, scope }: StreamName,
+  { name, scope }: StreamRef,
   codec: StreamCodec | undefined,
 ): StreamEvent<Item> {
   if (event.type !== "item") return event;

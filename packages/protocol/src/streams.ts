@@ -6,10 +6,10 @@ export const STREAM_NAME_LENGTH_MAX = 1_024;
 export const STREAM_BYTES_MAX = 256 * 1024 * 1024;
 export const STREAM_RETENTION_MS_MIN = 1_000;
 /** The ID of the last event that a reader of one invocation receives. */
-export const STREAM_END_ID = "end";
+export const STREAM_END_EVENT_ID = "end";
 
 /** Identifies a stream. The same name in a different scope is a different stream. */
-export type StreamName = { readonly name: string; readonly scope?: string | undefined };
+export type StreamRef = { readonly name: string; readonly scope?: string | undefined };
 
 /** Returns the reason why a string cannot name a stream, or undefined if it can. */
 export function streamNameProblem(name: string): string | undefined {

@@ -7,7 +7,7 @@
 export type Tags = Readonly<Record<string, string>>;
 
 export const TAG_NAME_PATTERN = /^[A-Za-z][\w.-]{0,63}$/;
-export const TAG_NAME_RULE =
+export const TAG_NAME_HELP =
   'a letter followed by letters, digits, "_", "-" or ".", up to 64 characters in total';
 /** The maximum number of tags from a handler, and also of operator-defined tags for one service. */
 export const TAGS_MAX = 16;
@@ -15,7 +15,7 @@ export const TAGS_MAX = 16;
  * The maximum length of a tag value. Longer values are dropped, because truncation could make two different values, such as
  * customer names, identical.
  */
-export const TAG_LENGTH_MAX = 256;
+export const TAG_VALUE_LENGTH_MAX = 256;
 const PATH_LENGTH_MAX = 500;
 
 export function getTag(tags: Tags | undefined, name: string): string | undefined {
@@ -27,7 +27,7 @@ export function hasTags(tags: Tags | undefined, requested: Tags): boolean {
 }
 
 export function isTagValue(value: string): boolean {
-  return value !== "" && value.length <= TAG_LENGTH_MAX;
+  return value !== "" && value.length <= TAG_VALUE_LENGTH_MAX;
 }
 
 /** Formats each tag as "name=value", the form used in filters. */
@@ -61,7 +61,7 @@ export function parseTagFilter(text: string): Tags | undefined {
 }
 
 /** Returns the tags to show as table columns: the three that occur in the most rows. */
-export function tagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): readonly string[] {
+export function pickTagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): readonly string[] {
   const counts = new Map<string, number>();
   for (const { tags = {} } of rows)
     for (const name of Object.keys(tags)) counts.set(name, (counts.get(name) ?? 0) + 1);
@@ -72,7 +72,7 @@ export function tagColumns(rows: ReadonlyArray<{ readonly tags?: object }>): rea
 /** Field names, outermost first. A numeric name also matches an array index. */
 export type JsonPath = readonly string[];
 
-export const JSON_PATH_RULE =
+export const JSON_PATH_RULE_TEXT =
   'a JSON path to one field, such as $.customer.id, $.items[0].sku or $["e-mail address"]';
 
 const PLAIN_FIELD = /^[A-Za-z_][\w-]*$/;
@@ -107,7 +107,7 @@ export function formatJsonPath(path: JsonPath): string {
 }
 
 /** A tag that an operator has defined by a JSON path. It persists across deployments. */
-export type TagPath = {
+export type TagJsonPath = {
   readonly service: string;
   /** If absent, the tag applies to all handlers of the service. */
   readonly handler?: string;
@@ -117,14 +117,14 @@ export type TagPath = {
 };
 
 /** An item of `GET /tags`. It describes where new invocations get a tag from. */
-export type TagInfo = Omit<TagPath, "path"> & {
+export type TagPathInfo = Omit<TagJsonPath, "path"> & {
   /** Absent if the handler computes the tag. An invocation then gets the tag at its first attempt. */
   readonly path?: string;
   readonly setBy: "handler" | "operator";
 };
 
 /** How many invocations have each value of a tag. */
-export type TagValues = {
+export type TagValueDistribution = {
   readonly distinct: number;
   /** The most frequent values, in descending order. */
   readonly top: ReadonlyArray<{ readonly value: string; readonly count: number }>;

@@ -4,9 +4,9 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
-import { attemptPeriods, timeSpent, type TimeSpentKind } from "./time-breakdown.ts";
+import { attemptPeriods, callTimeSpent, type TimeBreakdownCategory } from "./time-breakdown.ts";
 
-type Detail = Parameters<typeof timeSpent>[0];
+type Detail = Parameters<typeof callTimeSpent>[0];
 type Break = NonNullable<InvocationDetail["breaks"]>[number];
 
 /** Returns the timestamp this many seconds after the invocation was created. */
@@ -25,9 +25,9 @@ function pause(why: Break["why"], from: number, to?: number): Break {
 function parts(
   detail: Partial<Detail>,
   entries: readonly JournalEntryInfo[] = [],
-): Partial<Record<TimeSpentKind, number>> {
+): Partial<Record<TimeBreakdownCategory, number>> {
   const whole = { createdAt: at(0), journalEntries: entries.length, ...detail };
-  const { totalMs, parts: found } = timeSpent(whole, entries, NOW);
+  const { totalMs, parts: found } = callTimeSpent(whole, entries, NOW);
   assert.equal(
     found.reduce((sum, { ms }) => sum + ms, 0),
     totalMs,
@@ -122,7 +122,7 @@ test("the parts add up to the invocation's duration, however the spans overlap",
         journalEntries: entries.length,
         breaks: pauses.map(([why, from, length]) => ({ why, from: iso(from), to: iso(from + length) })),
       };
-      const { totalMs, parts: found } = timeSpent(detail, entries, NOW);
+      const { totalMs, parts: found } = callTimeSpent(detail, entries, NOW);
       assert.equal(
         found.reduce((sum, part) => sum + part.ms, 0),
         totalMs,

@@ -2,7 +2,7 @@
 
 import type { InvocationDetail, JournalEntryInfo } from "./admin/invocations.ts";
 
-export const TIME_SPENT_LABELS = {
+export const TIME_BREAKDOWN_LABELS = {
   /** Executing steps. For a step with its own `retry`, this includes the delays between executions. */
   steps: "steps",
   /** Waiting for the next attempt to become due. */
@@ -19,15 +19,15 @@ export const TIME_SPENT_LABELS = {
   /** The time after the last entry that was read. */
   unread: "not analyzed",
 } as const;
-export type TimeSpentKind = keyof typeof TIME_SPENT_LABELS;
+export type TimeBreakdownCategory = keyof typeof TIME_BREAKDOWN_LABELS;
 
 /** The maximum number of journal entries to read. The time after them is reported as "not analyzed". */
-export const BREAKDOWN_ENTRIES_MAX = 20_000;
+export const TIME_BREAKDOWN_ENTRIES_MAX = 20_000;
 
-export type TimeSpent = {
+export type CallTimeSpent = {
   readonly totalMs: number;
   /** The non-empty parts, longest first. Overlapping times count once, so the parts add up to the total. */
-  readonly parts: ReadonlyArray<{ readonly kind: TimeSpentKind; readonly ms: number }>;
+  readonly parts: ReadonlyArray<{ readonly kind: TimeBreakdownCategory; readonly ms: number }>;
 };
 
 type Timed = Pick<
@@ -78,10 +78,14 @@ const TENTHS_BELOW = 10 * SECOND;
  * Computes the time breakdown. `entries` is the prefix of the journal that was read. `now` is the end time for anything
  * still in progress, in epoch milliseconds.
  */
-export function timeSpent(detail: Timed, entries: readonly JournalEntryInfo[], now: number): TimeSpent {
+export function callTimeSpent(
+  detail: Timed,
+  entries: readonly JournalEntryInfo[],
+  now: number,
+): CallTimeSpent {
   const from = Date.parse(detail.createdAt);
   const to = Math.max(from, detail.completedAt === undefined ? now : Date.parse(detail.completedAt));
-  const spent = new Map<TimeSpentKind, number>();
+  const spent = new Map<TimeBreakdownCategory, number>();
   for (const { kind, ms } of slices(collectSpans(detail, entries, to), from, to))
     spent.set(kind, (spent.get(kind) ?? 0) + ms);
   return roundParts(spent, to - from);
@@ -113,7 +117,7 @@ function* slices(
   spans: readonly Span[],
   from: number,
   to: number,
-): Generator<{ readonly kind: TimeSpentKind; readonly ms: number }> {
+): Generator<{ readonly kind: TimeBreakdownCategory; readonly ms: number }> {
   const marks = spans
     .filter((span) => span.to > span.from)
     .flatMap((span) => [
@@ -131,7 +135,7 @@ function* slices(
   }
 }
 
-function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeSpentKind {
+function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeBreakdownCategory {
   const covers = SPAN_KINDS.filter((cover) => (open.get(cover) ?? 0) > 0);
   const [first, ...others] = covers;
   if (first === undefined) return "other";
@@ -145,7 +149,7 @@ function classifyTime(open: ReadonlyMap<SpanKind, number>): TimeSpentKind {
 }
 
 /** Rounds the parts to readable units with the largest remainder method, so that the displayed numbers add up. */
-function roundParts(spent: ReadonlyMap<TimeSpentKind, number>, total: number): TimeSpent {
+function roundParts(spent: ReadonlyMap<TimeBreakdownCategory, number>, total: number): CallTimeSpent {
   const unit = total >= TENTHS_BELOW ? SECOND : total >= SECOND ? TENTH : 1;
   const totalMs = Math.floor(total / unit) * unit;
   const parts = [...spent].map(([kind, ms]) => ({ kind, ms: Math.floor(ms / unit) * unit, lost: ms % unit }));

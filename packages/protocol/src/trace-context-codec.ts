@@ -9,7 +9,11 @@ export type AttemptTraceContext = {
   isNewTrace: boolean;
 };
 
-export function writeAttemptTrace(writer: ProtobufWriter, field: number, trace: AttemptTraceContext): void {
+export function encodeAttemptTraceContext(
+  writer: ProtobufWriter,
+  field: number,
+  trace: AttemptTraceContext,
+): void {
   const mark = writer.begin(field);
   writer.string(1, trace.traceId);
   writer.string(2, trace.traceparent ?? "");

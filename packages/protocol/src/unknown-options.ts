@@ -52,7 +52,7 @@ export function warnOfUnknownOptions(
   };
   if (typeof options === "object" && options !== null && !(Symbol.iterator in options))
     visit(options, names, "");
-  else if (!isAbsent(options) && Object.keys(names).length > 0) {
+  else if (!isNullishOrFalse(options) && Object.keys(names).length > 0) {
     // This is not an error, because `array.map(fn)` passes an index. The value is not shown, because it can be a secret.
     const subject = `${where}: ignoring the options, because they are not a plain object.`;
     if (isFirstWarning(recipient, subject))
@@ -61,7 +61,7 @@ export function warnOfUnknownOptions(
 }
 
 /** `false` is included because programs write `condition && { … }`. */
-export function isAbsent(options: unknown): options is undefined | null | false {
+export function isNullishOrFalse(options: unknown): options is undefined | null | false {
   return options === undefined || options === null || options === false;
 }
 

@@ -4,8 +4,8 @@ import { decodeBase64 } from "./base64url.ts";
 import { registeredErrorClass } from "./error-class-registry.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_MARKER, BYTES_PREFIX } from "./value-type-markers.ts";
-import { isValueTypeTag, type ValueTypeTag } from "./value-type-tags.ts";
+import { BUFFER_JSON_PREFIX, BYTES_JSON_PREFIX } from "./value-type-markers.ts";
+import { isValueTypeTag, type JsonTypeTag } from "./value-type-tags.ts";
 
 const textDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 /** Up to this length, a loop is faster than a call to `TextDecoder`. */
@@ -25,7 +25,9 @@ export function decodeValue(bytes: Uint8Array): unknown {
     // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
     // nothing.
     isTagged = text.includes("$") && text.includes('"$');
-    parsed = JSON.parse(isTagged ? text.replaceAll(BUFFER_MARKER, `${BYTES_PREFIX}${BUFFER_ESCAPE}`) : text);
+    parsed = JSON.parse(
+      isTagged ? text.replaceAll(BUFFER_JSON_PREFIX, `${BYTES_JSON_PREFIX}${BUFFER_ESCAPE}`) : text,
+    );
   } catch (cause) {
     throw new ValueDecodeError("The stored value is not JSON in UTF-8", { cause });
   }
@@ -75,7 +77,7 @@ function reviveList(list: unknown[], depth: number): unknown[] {
  */
 type Reviver = (content: unknown, depth: number) => unknown;
 
-const revivers: Readonly<Record<ValueTypeTag, Reviver>> = {
+const revivers: Readonly<Record<JsonTypeTag, Reviver>> = {
   $undefined: (content) => (content === true ? undefined : malformed("$undefined")),
   $number: reviveNumber,
   $bigint: reviveBigint,
@@ -214,7 +216,7 @@ function reviveEscaped(content: unknown, depth: number): object {
   return object;
 }
 
-function reviveEntries(content: unknown, tag: ValueTypeTag, depth: number): Array<[unknown, unknown]> {
+function reviveEntries(content: unknown, tag: JsonTypeTag, depth: number): Array<[unknown, unknown]> {
   const entries = requireArray(content, tag).map((entry) => requirePair(entry, tag));
   return entries.map(([key, value]) => [revive(key, depth + 1), revive(value, depth + 1)]);
 }
@@ -223,26 +225,26 @@ function define(target: object, key: string, value: unknown, enumerable: boolean
   Object.defineProperty(target, key, { value, enumerable, writable: true, configurable: true });
 }
 
-function requireBytes(content: unknown, tag: ValueTypeTag): Uint8Array<ArrayBuffer> {
+function requireBytes(content: unknown, tag: JsonTypeTag): Uint8Array<ArrayBuffer> {
   return decodeBase64(requireString(content, tag)) ?? malformed(tag);
 }
 
-function requireString(content: unknown, tag: ValueTypeTag): string {
+function requireString(content: unknown, tag: JsonTypeTag): string {
   return typeof content === "string" ? content : malformed(tag);
 }
 
-function requirePair(content: unknown, tag: ValueTypeTag): readonly [unknown, unknown] {
+function requirePair(content: unknown, tag: JsonTypeTag): readonly [unknown, unknown] {
   const list = requireArray(content, tag);
   return list.length === 2 ? [list[0], list[1]] : malformed(tag);
 }
 
-function requireArray(content: unknown, tag: ValueTypeTag): unknown[] {
+function requireArray(content: unknown, tag: JsonTypeTag): unknown[] {
   return Array.isArray(content) ? content : malformed(tag);
 }
 
 /** The content of a tag is not in the form that the encoder writes. */
 class MalformedTag extends Error {}
 
-function malformed(tag: ValueTypeTag): never {
+function malformed(tag: JsonTypeTag): never {
   throw new MalformedTag(tag);
 }

@@ -9,7 +9,7 @@ import { encodeBase64 } from "./base64url.ts";
 import { nearestErrorClass, storedErrorName } from "./error-class-registry.ts";
 import { ProtobufWriter } from "./protobuf-writer.ts";
 import { UnstorableValueError } from "./value-error.ts";
-import { BUFFER_MARKER, BYTES_PREFIX, errorClassMarker } from "./value-type-markers.ts";
+import { BUFFER_JSON_PREFIX, BYTES_JSON_PREFIX, errorClassJsonField } from "./value-type-markers.ts";
 import { isValueTypeTag } from "./value-type-tags.ts";
 
 /** Deeper nesting is rejected. It is most likely a mistake, and could overflow a reader's stack. */
@@ -222,7 +222,7 @@ class ValueWriter {
     const bytes = new Uint8Array(view.buffer, view.byteOffset, view.byteLength);
     const name = Object.prototype.toString.call(view).slice(8, -1);
     return name === "Uint8Array"
-      ? `${isNamed(view, "Buffer") ? BUFFER_MARKER : BYTES_PREFIX}${encodeBase64(bytes)}"}`
+      ? `${isNamed(view, "Buffer") ? BUFFER_JSON_PREFIX : BYTES_JSON_PREFIX}${encodeBase64(bytes)}"}`
       : `{"$typed":["${name}","${encodeBase64(bytes)}"]}`;
   }
 
@@ -234,7 +234,7 @@ class ValueWriter {
     const error = value as Error;
     const name = storedErrorName(error);
     const className = nearestErrorClass(error);
-    let text = className === name || className === "Error" ? "" : errorClassMarker(className);
+    let text = className === name || className === "Error" ? "" : errorClassJsonField(className);
     text += `"name":${JSON.stringify(name)},"message":${JSON.stringify(String(error.message))}`;
     if (typeof error.stack === "string") text += `,"stack":${JSON.stringify(error.stack)}`;
     const keys = Object.keys(error).filter((key) => !ERROR_KEYS.has(key));

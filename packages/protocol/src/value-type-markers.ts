@@ -8,14 +8,14 @@
  * The prefix of a stored Buffer. A Buffer is stored like a Uint8Array, but with a space before the key. This sequence cannot
  * occur inside a JSON string, because the quotes would be escaped there.
  */
-export const BUFFER_MARKER = '{ "$bytes":"';
-export const BYTES_PREFIX = '{"$bytes":"';
+export const BUFFER_JSON_PREFIX = '{ "$bytes":"';
+export const BYTES_JSON_PREFIX = '{"$bytes":"';
 
 /**
  * Returns the JSON field that records an error's class. The field is written first, and only if the error's name differs
  * from its class name.
  */
-export function errorClassMarker(className: string): string {
+export function errorClassJsonField(className: string): string {
   return `"$class":${JSON.stringify(className)},`;
 }
 
@@ -25,13 +25,13 @@ const decoder = new TextDecoder();
 const encoder = new TextEncoder();
 
 /** Converts a stored value to the bytes that the first release would have written for it. */
-export function toLegacyEncoding(value: Uint8Array): Uint8Array {
+export function toUntypedValueBytes(value: Uint8Array): Uint8Array {
   return encoder.encode(stripTypeMarkers(decoder.decode(value)));
 }
 
-/** Like `toLegacyEncoding`, for a string. */
+/** Like `toUntypedValueBytes`, for a string. */
 export function stripTypeMarkers(text: string): string {
   return text.includes("$")
-    ? text.replaceAll(BUFFER_MARKER, BYTES_PREFIX).replaceAll(ERROR_CLASS_MARK, "")
+    ? text.replaceAll(BUFFER_JSON_PREFIX, BYTES_JSON_PREFIX).replaceAll(ERROR_CLASS_MARK, "")
     : text;
 }

@@ -17,10 +17,10 @@ export const VALUE_TYPE_TAGS = [
   "$object",
 ] as const;
 
-export type ValueTypeTag = (typeof VALUE_TYPE_TAGS)[number];
+export type JsonTypeTag = (typeof VALUE_TYPE_TAGS)[number];
 
 const tags: ReadonlySet<string> = new Set(VALUE_TYPE_TAGS);
 
-export function isValueTypeTag(key: string | undefined): key is ValueTypeTag {
+export function isValueTypeTag(key: string | undefined): key is JsonTypeTag {
   return key !== undefined && tags.has(key);
 }

@@ -4,7 +4,7 @@
  * responds with one message. Nothing of the session is stored.
  */
 
-import { attemptError, type ErrorMessage, MessageType, type SdkMessage } from "./message.ts";
+import { toProtocolError, type ErrorMessage, MessageType, type SdkMessage } from "./message.ts";
 
 /**
  * Appended to the handler's name in Start. No handler can have the resulting name, so an SDK without support for verifiers
@@ -12,7 +12,7 @@ import { attemptError, type ErrorMessage, MessageType, type SdkMessage } from ".
  */
 export const WEBHOOK_VERIFY_SUFFIX = ".verify";
 /** In the Input of a verification: the server's time when it received the request, in epoch milliseconds. */
-export const RECEIVED_AT_HEADER = "x-holdfast-received-at";
+export const WEBHOOK_RECEIVED_AT_HEADER = "x-holdfast-received-at";
 /** In the Input of a verification: the path and query of the request. Older servers omit it. */
 export const WEBHOOK_URL_HEADER = "x-holdfast-url";
 /** In the Input of an invocation: the request passed verification. The ingress strips this header from requests. */
@@ -39,7 +39,7 @@ export function isWebhookDeliveryId(id: unknown): id is string {
 }
 
 /** Returns true for a content type that is safe to send as a header, such as "text/xml; charset=utf-8". */
-export function isSafeContentType(type: unknown): type is string {
+export function isWellFormedMediaType(type: unknown): type is string {
   return typeof type === "string" && /^[\w.+-]{1,100}\/[\w.+-]{1,100}(?:;[\w .+=;-]{1,100})?$/.test(type);
 }
 
@@ -53,17 +53,17 @@ export function toWebhookVerdict(result: unknown): Verification | undefined {
 
 /** `verification` is undefined if the verifier failed. */
 export function encodeWebhookVerdict(verification: Verification | undefined): ErrorMessage {
-  return attemptError(VERIFICATION_CODE, JSON.stringify(verification ?? {}));
+  return toProtocolError(VERIFICATION_CODE, JSON.stringify(verification ?? {}));
 }
 
 /** Returns true if the SDK has processed a verification, with or without a result. */
-export function isVerificationResponse(message: SdkMessage): message is ErrorMessage {
+export function isWebhookVerdictMessage(message: SdkMessage): message is ErrorMessage {
   return message.type === MessageType.Error && message.code === VERIFICATION_CODE;
 }
 
 /** Reads the response to a verification, which comes from another program. Returns undefined if it contains no result. */
 export function parseWebhookVerdict(message: SdkMessage): Verification | undefined {
-  if (!isVerificationResponse(message)) return undefined;
+  if (!isWebhookVerdictMessage(message)) return undefined;
   try {
     return toWebhookVerdict(JSON.parse(message.message));
   } catch {

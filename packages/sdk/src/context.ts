@@ -4,13 +4,13 @@
  */
 import type {
   AnyHandlerRef,
-  ArgsOf,
+  HandlerArgsOf,
   Duration,
   EventRef,
   FlowControl,
   QueueOptions,
   HandlerRef,
-  OutputOfRef,
+  HandlerOutputOf,
 } from "@holdfast/protocol";
 
 import type { CheckDurable } from "./durable-value.ts";
@@ -115,8 +115,8 @@ export interface Context {
    */
   call<Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...ArgsOf<Ref>, options?: CallOptions]
-  ): CallPromise<OutputOfRef<Ref>>;
+    ...args: [...HandlerArgsOf<Ref>, options?: CallOptions]
+  ): CallPromise<HandlerOutputOf<Ref>>;
 
   /**
    * Submits a call to another handler without waiting for its outcome. The invocation starts immediately or after `delay`.
@@ -127,8 +127,8 @@ export interface Context {
    */
   send<Ref extends AnyHandlerRef>(
     handler: Ref,
-    ...args: [...ArgsOf<Ref>, options?: SendOptions]
-  ): Promise<SendHandle<OutputOfRef<Ref>>>;
+    ...args: [...HandlerArgsOf<Ref>, options?: SendOptions]
+  ): Promise<SendHandle<HandlerOutputOf<Ref>>>;
 
   /**
    * Waits for the outcome of any invocation, identified by its id, its workflow key or its idempotency key.
@@ -273,7 +273,7 @@ export interface ObjectContext<State = OpenState> extends Context {
 export interface WorkflowContext<Promises = SchemaRecord, State = OpenState> extends Context {
   readonly state: State;
   /** Returns one of the promises that the workflow declares. Await it, or use its methods. */
-  promise<Name extends keyof Promises & string>(name: Name): SchemaPromise<Promises[Name]>;
+  promise<Name extends keyof Promises & string>(name: Name): NamedPromiseOfSchema<Promises[Name]>;
 }
 
 /**
@@ -282,10 +282,10 @@ export interface WorkflowContext<Promises = SchemaRecord, State = OpenState> ext
  */
 export interface WorkflowSharedContext<Promises = SchemaRecord, State = OpenStateView> extends Context {
   readonly state: State;
-  promise<Name extends keyof Promises & string>(name: Name): SchemaPromise<Promises[Name]>;
+  promise<Name extends keyof Promises & string>(name: Name): NamedPromiseOfSchema<Promises[Name]>;
 }
 
-export type SchemaPromise<Schema> =
+export type NamedPromiseOfSchema<Schema> =
   Schema extends StandardSchema<infer Input, infer Value> ? NamedPromise<Input, Value> : never;
 
 /** Identifies an invocation by its id, the handle from `ctx.send`, its workflow key, or its idempotency key. */
@@ -512,7 +512,7 @@ export interface TypedStateView<Schemas extends SchemaRecord> {
 export type ObjectState<Schemas extends SchemaRecord> = string extends keyof Schemas
   ? OpenState
   : TypedState<Schemas>;
-export type ObjectStateView<Schemas extends SchemaRecord> = string extends keyof Schemas
+export type ReadonlyStateApi<Schemas extends SchemaRecord> = string extends keyof Schemas
   ? OpenStateView
   : TypedStateView<Schemas>;
 

@@ -169,7 +169,7 @@ export function isRetryableError(error: unknown): error is RetryableError {
  */
 export function asTerminalError(error: unknown): TerminalError | undefined {
   if (isTerminalError(error)) return error;
-  if (!isInstance(error, AggregateError) || !Array.isArray(error.errors)) return undefined;
+  if (!safeInstanceOf(error, AggregateError) || !Array.isArray(error.errors)) return undefined;
   const reasons = error.errors.map(asTerminalError).filter((reason) => reason !== undefined);
   const [first] = reasons;
   if (first === undefined || reasons.length < error.errors.length) return undefined;
@@ -205,7 +205,7 @@ const READ_PROPERTIES = ["name", "message", "cause", "status", "code", "data", "
  * Returns the thrown value if its properties can be read, and otherwise an error that reports the problem. A getter or a
  * Proxy can throw on any access, and an AggregateError can contain itself.
  */
-export function toReadableError(thrown: unknown): unknown {
+export function toSafelyReadableError(thrown: unknown): unknown {
   try {
     asTerminalError(thrown);
     if (isError(thrown))
@@ -230,7 +230,7 @@ function isOfFirstRelease(error: unknown): boolean {
 }
 
 /** A safe `instanceof` for values from user code. The plain operator throws on a revoked Proxy. */
-export function isInstance<T>(value: unknown, ofClass: abstract new (...args: never[]) => T): value is T {
+export function safeInstanceOf<T>(value: unknown, ofClass: abstract new (...args: never[]) => T): value is T {
   try {
     return value instanceof ofClass;
   } catch {
@@ -239,7 +239,7 @@ export function isInstance<T>(value: unknown, ofClass: abstract new (...args: ne
 }
 
 export function isError(value: unknown): value is Error {
-  return isInstance(value, Error);
+  return safeInstanceOf(value, Error);
 }
 
 /** Converts the value to a string. An object without a prototype cannot be converted, so it is shown as "[object Object]". */
@@ -252,11 +252,11 @@ export function safeString(value: unknown): string {
 }
 
 /** Returns a short description of an invalid argument, for use in an error message. */
-export function formatValue(value: unknown): string {
+export function describeArg(value: unknown): string {
   if (typeof value === "string") return JSON.stringify(truncate(value));
   if (typeof value === "function") return "a function";
-  if (isInstance(value, Promise)) return "a promise";
-  if (isInstance(value, Date)) return truncate(safeString(value));
+  if (safeInstanceOf(value, Promise)) return "a promise";
+  if (safeInstanceOf(value, Date)) return truncate(safeString(value));
   return typeof value === "object" && value !== null ? "an object" : truncate(safeString(value));
 }
 

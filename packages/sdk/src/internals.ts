@@ -2,11 +2,11 @@
  * The building blocks of an endpoint, for programs that assemble their own, such as the simulator with its simulated clock
  * and network. This is not a public API, and these names may change without notice.
  */
-export { toDefinitions } from "./definition/definition.ts";
+export { toRuntimeDefinitions } from "./definition/definition.ts";
 export { endpointManifest } from "./endpoint/manifest.ts";
-export { type ByteTransport, NativeConnection } from "./endpoint/native-connection.ts";
-export { HandlerTable } from "./endpoint/handler-table.ts";
-export { LeaderTerms } from "./node/leader-terms.ts";
-export { type Environment, systemEnvironment } from "./replay/environment.ts";
+export { type ByteTransport, SdkNativeConnection } from "./endpoint/native-connection.ts";
+export { HandlerRegistry } from "./endpoint/handler-table.ts";
+export { LeaderEpochTracker } from "./node/leader-terms.ts";
+export { type Environment, defaultSessionEnvironment } from "./replay/environment.ts";
 export { OrphanedExecutions } from "./replay/step-executions.ts";
-export { createDrainTracker, systemDefer } from "./replay/microtask-drain.ts";
+export { trackMicrotaskDrain, pickDeferFunction } from "./replay/microtask-drain.ts";

@@ -1,4 +1,4 @@
-import { formatValue } from "./errors.ts";
+import { describeArg } from "./errors.ts";
 
 /**
  * The subset of Standard Schema (version 1) that this package uses. zod, valibot, arktype and others implement it, so the
@@ -36,7 +36,7 @@ export type OutputOf<Schema extends StandardSchema> = NonNullable<Schema["~stand
 export type SchemaRecord = Readonly<Record<string, StandardSchema>>;
 
 /** Validates a value, and returns the schema's output or its issues. Returns a promise only if the schema is asynchronous. */
-export function validate(
+export function validateWithSchema(
   schema: StandardSchema,
   value: unknown,
 ): StandardResult<unknown> | Promise<StandardResult<unknown>> {
@@ -44,7 +44,7 @@ export function validate(
 }
 
 /** Formats issues, e.g. "items[2].price: expected number". */
-export function describeIssues(issues: readonly StandardIssue[]): string {
+export function schemaIssuesText(issues: readonly StandardIssue[]): string {
   return issues
     .map(({ message, path }) =>
       path === undefined || path.length === 0 ? message : `${pathText(path)}: ${message}`,
@@ -67,7 +67,7 @@ export function requireSchema(schema: StandardSchema | undefined, what: string):
   if (schema === undefined || schema === null) return undefined;
   if (typeof schema["~standard"]?.validate === "function") return schema;
   throw new TypeError(
-    `The ${what} is ${formatValue(schema)}, which is not a schema. Pass a schema from a library that implements Standard Schema, ` +
+    `The ${what} is ${describeArg(schema)}, which is not a schema. Pass a schema from a library that implements Standard Schema, ` +
       "such as zod 3.24 or later, valibot or arktype.",
   );
 }

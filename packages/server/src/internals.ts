@@ -5,15 +5,15 @@
 export { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 export type { AdminSettings } from "./admin/routes/admin-settings.ts";
-export { createAdmin } from "./admin/admin.ts";
-export { checkInvocations } from "./admin/operations/check/compatibility-check.ts";
+export { createAdminApi } from "./admin/admin.ts";
+export { runCompatCheck } from "./admin/operations/check/compatibility-check.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
 export { type Clock, createClock, systemClock } from "./base/clock.ts";
 export { VirtualClock } from "./base/virtual-clock.ts";
 export { LeaderEligibility } from "./cluster/leader-eligibility.ts";
-export { ClusterMember, type Standby } from "./cluster/member.ts";
-export { toWriterId } from "./cluster/node.ts";
-export { openReplica, type ReplicaLocation } from "./cluster/replica.ts";
+export { ClusterMember, type StandbyEngine } from "./cluster/member.ts";
+export { toLogWriterId } from "./cluster/node.ts";
+export { openStoreReplica, type StoreReplicaLocation } from "./cluster/replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { createStandby } from "./cluster/standby.ts";
 export { LocalClient } from "./hosts/embedded/local-client.ts";
@@ -23,34 +23,34 @@ export {
   type EngineOptions,
 } from "./runtime/engine/engine-options.ts";
 export { Engine } from "./runtime/engine/engine.ts";
-export { eventRecord } from "./runtime/engine/send-events.ts";
+export { buildEmitEventRecord } from "./runtime/engine/send-events.ts";
 export { StreamFeed } from "./runtime/engine/stream-feed.ts";
 export type { HttpHandler } from "./base/http/http-messages.ts";
 export { ReceiveBudget } from "./base/http/receive-budget.ts";
 export { FastPathConnection } from "./base/http/fast-path-connection.ts";
 export { FastPathParser } from "./base/http/fast-path-request.ts";
-export { readPath } from "./base/http/request-path.ts";
+export { parseUrlPath } from "./base/http/request-path.ts";
 export { headerFilter } from "./base/http/stored-headers.ts";
-export { decodeUtf8, exceededJsonLimit, findUnsafeKey } from "./base/strict-json.ts";
+export { tryDecodeUtf8, exceededJsonLimit, findUnsafeKey } from "./base/strict-json.ts";
 export type { IngressSettings } from "./ingress/ingress-settings.ts";
-export { createEndpoints } from "./runtime/invoker/in-process-endpoints.ts";
+export { createInProcessEndpoints } from "./runtime/invoker/in-process-endpoints.ts";
 export { createIngress } from "./ingress/ingress.ts";
 export { checkInput } from "./base/bodies/input-check.ts";
-export { parseManifest, parseRestateManifest } from "./runtime/invoker/discovery.ts";
-export { NativeConnection as EngineConnection } from "./runtime/invoker/native-connection.ts";
+export { parseEndpointManifest, parseRestateManifest } from "./runtime/invoker/discovery.ts";
+export { NativeEndpointLink as EngineConnection } from "./runtime/invoker/native-connection.ts";
 export { NativeTransport } from "./runtime/invoker/native-transport.ts";
-export type { HttpExchange, ExchangeListener } from "./runtime/invoker/restate/http-exchange.ts";
+export type { EndpointStream, HttpExchangeEvents } from "./runtime/invoker/restate/http-exchange.ts";
 export { RestateSession } from "./runtime/invoker/restate/restate-session.ts";
 export type {
-  RestateAttempt,
-  Session,
+  RestateAttemptInfo,
+  SdkSession,
   SessionListener,
-  WhenLeading,
-  Transport,
+  RunIfLeader,
+  DeploymentLink,
 } from "./runtime/invoker/transport.ts";
 export type { CheckpointThresholds } from "./runtime/processor/checkpointer.ts";
 export { CompletionWaiters } from "./runtime/processor/completion-waiters.ts";
-export { IdSecret } from "./runtime/processor/id-secret.ts";
-export { changeRules, requireRule } from "./runtime/engine/limit-rule-changes.ts";
+export { InvocationIdSecret } from "./runtime/processor/id-secret.ts";
+export { changeRules, validateLimitRule } from "./runtime/engine/limit-rule-changes.ts";
 export { evenLayout, partitionOfId, routeToPartition } from "@holdfast/engine";
-export type { MessageBatch, LinkProgress } from "./runtime/processor/partition-links.ts";
+export type { LinkMessageBatch, PartitionLinkAck } from "./runtime/processor/partition-links.ts";

@@ -4,7 +4,7 @@
  * instead.
  */
 
-import { ACTION_KINDS, timerDue, type Tables } from "@holdfast/engine";
+import { OPERATOR_RECORD_KINDS, timerDueAt, type Tables } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import type { AppliedRecord } from "./invariants/durable-state.ts";
@@ -37,13 +37,13 @@ export const RECORD_MARKERS: Readonly<Record<string, MarkerPredicate>> = {
     findEndMessage(body)?.type === MessageType.Suspension &&
     effects.some((effect) => effect.kind === "start-attempt" && effect.id === body.id),
   "timer: fired long after it was due": ({ record: { body, at } }) =>
-    body.kind === "timers-fired" && body.keys.some((key) => at - timerDue(key) > LATE_MS),
+    body.kind === "timers-fired" && body.keys.some((key) => at - timerDueAt(key) > LATE_MS),
   "lock: the queue was full": isRejection("overloaded"),
   "retention: removed an invocation": ({ record: { body }, removed }) =>
     body.kind === "expire" && removed.length > 0,
   "operator: changed state": ({ record: { body }, outcome }) => body.kind === "patch-state" && outcome.ok,
   ...Object.fromEntries(
-    ACTION_KINDS.map((kind): [string, MarkerPredicate] => [
+    OPERATOR_RECORD_KINDS.map((kind): [string, MarkerPredicate] => [
       `operator: ${kind} was accepted`,
       ({ record: { body }, outcome }) =>
         body.kind === (kind === "restart" ? "restart-slice" : kind) && outcome.ok,

@@ -1,6 +1,6 @@
 /** Runs a seed's plan, or a subset of it, with all monitors. */
 
-import { budgetPerRecord, defaultApplySettings } from "@holdfast/engine";
+import { workBudgetPerRecord, defaultApplySettings } from "@holdfast/engine";
 
 import { Invariants, type InvariantsOptions } from "./invariants/invariants.ts";
 import { PartitionedInvariants } from "./invariants/partitioned-invariants.ts";
@@ -78,7 +78,7 @@ export async function runSeed(seed: string, plan: Plan = planOf(seed), traced = 
   const options: InvariantsOptions = {
     impossible: impossibleIn(plan),
     accidents: ACCIDENTS,
-    usesModel: budgetPerRecord(plan.tuning.fold) >= defaultApplySettings.sliceSize,
+    usesModel: workBudgetPerRecord(plan.tuning.fold) >= defaultApplySettings.sliceSize,
     hasStreams: plan.tuning.hasStreams === true,
     further: (durable) => {
       markers = new Markers(coverage, durable.tables);

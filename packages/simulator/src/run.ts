@@ -3,7 +3,7 @@
  * complete. Safety is checked throughout, and liveness at the end.
  */
 
-import { checkTables, type Tables } from "@holdfast/engine";
+import { verifyTables, type Tables } from "@holdfast/engine";
 import type { Engine } from "@holdfast/server/internals";
 
 import type { FinalState } from "./invariants/monitor.ts";
@@ -243,7 +243,7 @@ function requireNoLostSession(world: World): void {
 
 /** Detects stuck queues early, because their timers could exhaust the event budget before the final liveness check. */
 function requireConsistentTables(tables: Tables): void {
-  const [found] = checkTables(tables).problems;
+  const [found] = verifyTables(tables).problems;
   if (found !== undefined) throw new Error(`INV-1: ${found.subject} ${found.problem}`);
 }
 

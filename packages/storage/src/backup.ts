@@ -10,21 +10,21 @@ export {
   readBackupManifest,
   unpackBackup,
 } from "./backup/archive.ts";
-export { directoryOwner } from "./backup/directory-owner.ts";
+export { dataDirectoryFingerprint } from "./backup/directory-owner.ts";
 export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";
 export {
   createEmptyLog,
   DirectoryNotEmptyError,
-  removeStore,
-  replaceStore,
+  removeStoreFiles,
+  restoreStore,
   requireDiskSpace,
   restoreBackup,
-  SYNC_CHUNK_BYTES,
+  FSYNC_CHUNK_BYTES,
 } from "./backup/restore.ts";
 export {
   clearMovedMarker,
   DirectoryMovedError,
   isDirectoryMoved,
   markDirectoryMoved,
-  requireNotMoved,
+  requireDirectoryNotMoved,
 } from "./moved-directory.ts";

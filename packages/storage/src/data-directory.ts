@@ -9,10 +9,10 @@ import { join } from "node:path";
 import { validateDataPaths } from "./data-path-check.ts";
 import { lockDirectory, type DirectoryLock } from "./directory-lock.ts";
 import { errorMessage } from "./error-message.ts";
-import { LogPositionWriter, readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
+import { LogPositionWriter, readDurableTailFile, requireLogOrCheckpoint } from "./log-position.ts";
 import { EmbeddedLog } from "./log/embedded-log.ts";
 import { NodeDisk } from "./log/node-disk.ts";
-import { requireNotMoved } from "./moved-directory.ts";
+import { requireDirectoryNotMoved } from "./moved-directory.ts";
 import { requireOnePartition } from "./partition-layout.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 import { FILE_MODE } from "./system-files.ts";
@@ -20,16 +20,16 @@ import { FILE_MODE } from "./system-files.ts";
 export { DirectoryLockedError } from "./directory-lock.ts";
 export { DirectoryObstructedError, validateDataPaths } from "./data-path-check.ts";
 export {
-  createLayout,
+  createPartitionLayout,
   partitionDirectories,
   partitionDirectory,
-  readLayout,
-  requireLayoutFile,
+  readLayoutFile,
+  requirePartitionLayoutFile,
   requireOnePartition,
   requirePartitionData,
-  writeLayout,
+  writeLayoutFile,
   writePlaceholderStore,
-  type StoredLayout,
+  type LayoutFileData,
 } from "./partition-layout.ts";
 
 /**
@@ -68,9 +68,9 @@ export async function openDataDirectory(
   const lock = await lockDirectory(dir);
   opened.defer(() => lock.release());
   requireOnePartition(dir);
-  requireNotMoved(dir);
+  requireDirectoryNotMoved(dir);
   const onWarning = options.onWarning ?? console.warn;
-  const tailWitness = readLogPosition(dir);
+  const tailWitness = readDurableTailFile(dir);
   if (tailWitness !== undefined) requireLogOrCheckpoint(dir, tailWitness);
   const store = await SqliteStore.open({ dir, onNotice: onWarning });
   opened.defer(() => store.close());

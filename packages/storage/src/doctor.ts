@@ -22,15 +22,15 @@ import { pathToFileURL } from "node:url";
 import { crc32 } from "node:zlib";
 
 import {
-  checkPartitionLinks,
-  checkTables,
+  checkLinkInvariants,
+  verifyTables,
   readPartitionLinks,
-  type PartitionLinkEnds,
+  type PartitionLinkSnapshot,
   decodeRecords,
   RecordVersionError,
   StateMachine,
   Tables,
-  type RowSource,
+  type StoreReader,
   type TableCheckReport,
 } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
@@ -38,22 +38,22 @@ import { STORE_VERSION } from "@holdfast/engine/versions";
 import { validateDataPaths } from "./data-path-check.ts";
 import { DirectoryLockedError, lockDirectory } from "./directory-lock.ts";
 import { errorMessage } from "./error-message.ts";
-import { readLogPosition, requireLogOrCheckpoint } from "./log-position.ts";
+import { readDurableTailFile, requireLogOrCheckpoint } from "./log-position.ts";
 import { inspectLog, type LogInspection } from "./log/inspect.ts";
-import { readBatches } from "./log/log-reader.ts";
+import { readLogBatches } from "./log/log-reader.ts";
 import { NodeDisk } from "./log/node-disk.ts";
-import { requireNotMoved } from "./moved-directory.ts";
+import { requireDirectoryNotMoved } from "./moved-directory.ts";
 import {
   partitionDirectories,
-  readLayout,
-  requireLayoutFile,
+  readLayoutFile,
+  requirePartitionLayoutFile,
   requirePartitionData,
-  type StoredLayout,
+  type LayoutFileData,
 } from "./partition-layout.ts";
 import { StoreFormatError } from "./store/checkpoint-store.ts";
 import { requireStoreFormat } from "./store/store-connection.ts";
-import { StoreRows } from "./store/store-rows.ts";
-import { findDamage, type FoundDamage } from "./store/store-verification.ts";
+import { StoreRowReader } from "./store/store-rows.ts";
+import { findStoreDamage, type StoreDamage } from "./store/store-verification.ts";
 
 const CHECKPOINT_FILE = "checkpoint.db";
 /** The maximum number of findings reported. One damaged page can hold many rows. */
@@ -105,17 +105,17 @@ const NO_STORE: OpenedStore = {
  * shared log, or if one of its paths has the wrong file type. All other problems are listed in the report.
  */
 export function inspectDataDirectory(directory: string): Promise<DataDirectoryReport> {
-  return inspectTables(directory);
+  return inspectDirectoryWithTables(directory);
 }
 
 /** Like `inspectDataDirectory`. `onTables` receives the tables of each readable partition, which are valid only during the call. */
-export async function inspectTables(
+export async function inspectDirectoryWithTables(
   directory: string,
   onTables?: (tables: Tables) => void,
 ): Promise<DataDirectoryReport> {
   validateDataPaths(directory);
-  requireLayoutFile(directory);
-  const layout = readLayout(directory);
+  requirePartitionLayoutFile(directory);
+  const layout = readLayoutFile(directory);
   return layout === undefined
     ? inspectPartition(directory, onTables)
     : inspectPartitions(directory, layout, onTables);
@@ -123,14 +123,14 @@ export async function inspectTables(
 
 async function inspectPartitions(
   directory: string,
-  stored: StoredLayout,
+  stored: LayoutFileData,
   onTables: ((tables: Tables) => void) | undefined,
 ): Promise<DataDirectoryReport> {
   const { generation: _generation, ...layout } = stored;
   const lock = isWritable(directory) ? await tryLock(directory) : NO_LOCK;
   try {
     const partitions: DataDirectoryReport[] = [];
-    const ends = new Map<number, PartitionLinkEnds>();
+    const ends = new Map<number, PartitionLinkSnapshot>();
     for (const [partition, path] of partitionDirectories(directory, stored).entries()) {
       const problems: string[] = [];
       attempt(problems, "The directory cannot be read", () => requirePartitionData(path));
@@ -156,7 +156,7 @@ async function inspectPartitions(
       ...partitions.flatMap((each, partition) =>
         each.problems.map((text) => `Partition ${partition}: ${text}`),
       ),
-      ...checkPartitionLinks(layout, ends),
+      ...checkLinkInvariants(layout, ends),
     ];
     return { directory, inUseBy, store, log, tables: sumTableReports(partitions), problems, partitions };
   } finally {
@@ -188,14 +188,14 @@ async function inspectPartition(
 ): Promise<DataDirectoryReport> {
   const logDirectory = join(directory, "log");
   const hasStore = existsSync(join(directory, CHECKPOINT_FILE));
-  const tailWitness = readLogPosition(directory);
+  const tailWitness = readDurableTailFile(directory);
   if (tailWitness !== undefined) requireLogOrCheckpoint(directory, tailWitness);
   if (!hasStore && !existsSync(logDirectory)) {
     throw new Error(
       `There is no Holdfast data in ${directory}: ${CHECKPOINT_FILE} and log/ are both missing`,
     );
   }
-  if (!existsSync(logDirectory)) requireNotMoved(directory);
+  if (!existsSync(logDirectory)) requireDirectoryNotMoved(directory);
   const filesBefore = readdirSync(directory);
   const canWrite = isWritable(directory);
   const store = hasStore ? openStore(join(directory, CHECKPOINT_FILE), canWrite) : NO_STORE;
@@ -273,7 +273,7 @@ type OpenedStore = {
   readonly format: number;
   readonly appliedPosition: number;
   /** Undefined if the store is damaged. */
-  readonly rows: RowSource | undefined;
+  readonly rows: StoreReader | undefined;
   readonly damage: readonly string[];
   close(): void;
 };
@@ -293,7 +293,7 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
   try {
     database.exec("BEGIN");
     const format = requireStoreFormat(database, path);
-    for (const found of findDamage(database, format)) {
+    for (const found of findStoreDamage(database, format)) {
       damage.push(formatDamage(found));
       if (damage.length === DAMAGE_SHOWN) break;
     }
@@ -302,7 +302,7 @@ function openStore(path: string, canWrite: boolean): OpenedStore {
     return {
       format: format.version,
       appliedPosition: summary?.appliedPosition ?? 0,
-      rows: isIntact ? new StoreRows(database, path, format.selectInvocations) : undefined,
+      rows: isIntact ? new StoreRowReader(database, path, format.selectInvocations) : undefined,
       damage,
       close,
     };
@@ -333,7 +333,7 @@ function whereReadOnly(path: string): { readonly location: URL | string; remove(
   return { location, remove: () => rmSync(copies, { recursive: true, force: true }) };
 }
 
-function formatDamage({ table, key, what }: FoundDamage): string {
+function formatDamage({ table, key, what }: StoreDamage): string {
   return key === undefined ? `${table}: ${what}` : `${table}, row ${JSON.stringify(key)}: ${what}`;
 }
 
@@ -349,7 +349,7 @@ function attempt<T>(problems: string[], what: string, run: () => T): T | undefin
 
 /** Rebuilds the tables as recovery would, without starting anything. */
 function rebuildTables(
-  store: { readonly rows: RowSource; readonly appliedPosition: number },
+  store: { readonly rows: StoreReader; readonly appliedPosition: number },
   log: LogInspection,
   logDirectory: string,
   onTables: ((tables: Tables) => void) | undefined,
@@ -358,7 +358,7 @@ function rebuildTables(
   const partition = new StateMachine(tables);
   const from = store.appliedPosition + 1;
   const segments = log.segments.filter(({ fileName }) => !log.obsoleteFiles.includes(fileName));
-  const batches = readBatches({
+  const batches = readLogBatches({
     disk: new NodeDisk(),
     directory: logDirectory,
     crc32,
@@ -371,5 +371,5 @@ function rebuildTables(
     for (const record of decodeRecords(payload)) partition.apply(record);
   }
   onTables?.(tables);
-  return checkTables(tables);
+  return verifyTables(tables);
 }

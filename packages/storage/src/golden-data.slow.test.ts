@@ -19,13 +19,13 @@ import { defaultApplySettings, Tables } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 import { object, service, workflow, type Servable } from "@holdfast/sdk";
 import { Holdfast, LocalClient, Engine } from "@holdfast/server";
-import { systemClock, createEndpoints } from "@holdfast/server/internals";
+import { systemClock, createInProcessEndpoints } from "@holdfast/server/internals";
 import { IS_UPDATING, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
-import { rowSource, StoreCorruptError } from "./store/checkpoint-store.ts";
+import { storeRowReader, StoreCorruptError } from "./store/checkpoint-store.ts";
 
 /** Every format that was ever released. */
 const FORMATS = [3, 4, 5, 6, 7, 8, 9];
@@ -101,7 +101,7 @@ async function withEngine(
     log: directory.log,
     store: directory.store,
     settings,
-    endpoints: createEndpoints(services),
+    endpoints: createInProcessEndpoints(services),
     onFailed: (reason) => {
       throw reason;
     },
@@ -290,7 +290,7 @@ test("doctor reports a store from a newer version as newer, not as damaged", asy
 
 test("the newest fixture has the newest edition, so every new edition needs a new format", async (t) => {
   const directory = await openDataDirectory(copyOfFixture(t, STORE_VERSION));
-  const { edition } = new Tables(rowSource(directory.store)).settings;
+  const { edition } = new Tables(storeRowReader(directory.store)).settings;
   await directory.close();
   assert.equal(edition, defaultApplySettings.edition);
 });

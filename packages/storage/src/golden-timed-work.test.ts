@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { cpSync } from "node:fs";
 import { test } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { inspectDataDirectory } from "./doctor.ts";
@@ -66,7 +66,7 @@ test("debounced, rate-limited, backfilled and cancelled work of format 6 continu
     "checkpoint replaced suspended",
     "log replaced suspended",
   ]);
-  assert.deepEqual(checkTables(engine.tables).problems, []);
+  assert.deepEqual(verifyTables(engine.tables).problems, []);
 });
 
 test("stored schedules of format 6 keep running after an outage, whatever their expression", async () => {

@@ -5,7 +5,7 @@ import { fileURLToPath } from "node:url";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { openDataDirectory, partitionDirectories, readLayout } from "./data-directory.ts";
+import { openDataDirectory, partitionDirectories, readLayoutFile } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
 import { growPartitionCount } from "./growth.ts";
 import { markDirectoryMoved } from "./moved-directory.ts";
@@ -65,7 +65,7 @@ test("a crash at any step leaves the old partitions or the new ones, and the com
     assert.equal(crashes.size, from === 1 ? 6 : 5);
     for (const [step, crashed] of crashes) {
       const count = ["switched", "replaced"].includes(step) ? to : from;
-      assert.equal(readLayout(crashed)?.count ?? 1, count, step);
+      assert.equal(readLayoutFile(crashed)?.count ?? 1, count, step);
       assert.deepEqual(await summaryOf(crashed), before, step);
       assert.equal(await growPartitionCount(crashed, to), count, step);
       assert.deepEqual(await summaryOf(crashed), before, step);
@@ -74,7 +74,7 @@ test("a crash at any step leaves the old partitions or the new ones, and the com
     }
   }
   await assert.rejects(growPartitionCount(data, 6), { name: "GrowthError", message: /from 4 to 6/ });
-  const [, second] = partitionDirectories(data, readLayout(data));
+  const [, second] = partitionDirectories(data, readLayoutFile(data));
   const running = await openDataDirectory(second);
   await assert.rejects(growPartitionCount(data, 8), { name: "DirectoryLockedError" });
   await running.close();

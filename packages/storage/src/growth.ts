@@ -16,22 +16,26 @@ import { LOG_POSITION_FILE } from "./log-position.ts";
 import { NodeDisk } from "./log/node-disk.ts";
 import { isDirectoryMoved } from "./moved-directory.ts";
 import {
-  generationDirName,
-  listGenerations,
+  partitionsDirName,
+  listLayoutGenerations,
   partitionDirectories,
   partitionDirectory,
-  readLayout,
-  requireLayoutFile,
+  readLayoutFile,
+  requirePartitionLayoutFile,
   requirePartitionData,
-  writeLayout,
+  writeLayoutFile,
   writePlaceholderStore,
-  type StoredLayout,
+  type LayoutFileData,
 } from "./partition-layout.ts";
-import { rowSource, type RowWrite } from "./store/checkpoint-store.ts";
-import { growPartitions, type NewPartition, type OldPartition } from "./store/repartition-stores.ts";
+import { storeRowReader, type RowWrite } from "./store/checkpoint-store.ts";
+import {
+  repartitionStores,
+  type RepartitionTargetStore,
+  type RepartitionSource,
+} from "./store/repartition-stores.ts";
 import { SqliteStore } from "./store/sqlite-store.ts";
 
-export { growPartitions, type NewPartition };
+export { repartitionStores, type RepartitionTargetStore };
 
 export { GrowthError };
 
@@ -52,8 +56,8 @@ export async function growPartitionCount(
   count: number,
   options: RepartitionOptions = {},
 ): Promise<number> {
-  requireLayoutFile(directory);
-  const old = readLayout(directory);
+  requirePartitionLayoutFile(directory);
+  const old = readLayoutFile(directory);
   const paths = old === undefined ? [directory] : partitionDirectories(directory, old);
   if ([directory, ...paths].some(isDirectoryMoved))
     throw new GrowthError(
@@ -69,7 +73,7 @@ export async function growPartitionCount(
   for (const path of paths) requirePartitionData(path);
   await using locked = new AsyncDisposableStack();
   if (old !== undefined) locked.adopt(await lockDirectory(directory), (lock) => lock.release());
-  if (readLayout(directory)?.generation !== old?.generation)
+  if (readLayoutFile(directory)?.generation !== old?.generation)
     throw new GrowthError(`Another process has just changed ${directory}`, "Repeat the command.");
   const generation = old?.generation ?? 0;
   if (old?.count !== count) {
@@ -86,7 +90,7 @@ export async function growPartitionCount(
       throw error;
     });
     options.onStep?.("built");
-    writeLayout(directory, layout);
+    writeLayoutFile(directory, layout);
     options.onStep?.("switched");
   }
   // With one partition, closing the old data has released the lock.
@@ -97,7 +101,7 @@ export async function growPartitionCount(
     for (const name of [LOG_POSITION_FILE, "running", "log"])
       rmSync(join(directory, name), { recursive: true, force: true });
   }
-  removeGenerations(directory, readLayout(directory)?.generation ?? generation);
+  removeGenerations(directory, readLayoutFile(directory)?.generation ?? generation);
   return old?.count ?? 1;
 }
 
@@ -125,12 +129,12 @@ async function openOld(
 }
 
 function removeGenerations(directory: string, retained: number): void {
-  for (const name of listGenerations(directory))
-    if (name !== generationDirName(retained)) rmSync(join(directory, name), { recursive: true });
+  for (const name of listLayoutGenerations(directory))
+    if (name !== partitionsDirName(retained)) rmSync(join(directory, name), { recursive: true });
 }
 
 type Growth = {
-  readonly old: StoredLayout | undefined;
+  readonly old: LayoutFileData | undefined;
   readonly sources: readonly DataDirectory[];
   readonly count: number;
 };
@@ -139,7 +143,7 @@ async function build(
   directory: string,
   { old, sources, count }: Growth,
   { onStep }: RepartitionOptions,
-): Promise<StoredLayout> {
+): Promise<LayoutFileData> {
   const generation = (old?.generation ?? 0) + 1;
   // Fencing tokens are derived from log positions, so every new log starts above all old ones.
   const position = Math.max(...sources.map(({ log }) => log.tail())) + 1;
@@ -147,30 +151,30 @@ async function build(
     partitionDirectory(directory, generation, partition),
   );
   await using stores = new AsyncDisposableStack();
-  const targets: NewPartition[] = [];
+  const targets: RepartitionTargetStore[] = [];
   for (const dir of paths) {
     new NodeDisk().makeDirectory(dir);
     createEmptyLog(join(dir, "log"), position + 1);
     const store = stores.use(await SqliteStore.open({ dir }));
     targets.push({
-      rows: rowSource(store),
+      rows: storeRowReader(store),
       commit: (writes) =>
         store.commit(writes as Iterable<RowWrite>, position).then(() => onStep?.("committed")),
     });
   }
   onStep?.("created");
-  const layout = await growPartitions(old ?? evenLayout(1), sources.map(oldPartition), targets);
+  const layout = await repartitionStores(old ?? evenLayout(1), sources.map(oldPartition), targets);
   await stores.disposeAsync();
-  const root = join(directory, generationDirName(generation));
+  const root = join(directory, partitionsDirName(generation));
   for (const name of ["", ...readdirSync(root, { recursive: true, encoding: "utf8" })])
     chownToDirectoryOwner(join(root, name), directory);
   for (const path of paths) fsyncPartitionDirectory(path);
   return { ...layout, generation };
 }
 
-function oldPartition({ store, log }: DataDirectory): OldPartition {
+function oldPartition({ store, log }: DataDirectory): RepartitionSource {
   async function* records(): AsyncGenerator<LogRecord, void, undefined> {
     for await (const { payload } of log.read(store.appliedPosition() + 1)) yield* decodeRecords(payload);
   }
-  return { rows: rowSource(store), records: records() };
+  return { rows: storeRowReader(store), records: records() };
 }

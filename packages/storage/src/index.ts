@@ -6,29 +6,29 @@ export {
   LogFailedError,
   LogTrimmedError,
   LogVersionError,
-  type NewBatch,
+  type BatchToAppend,
   type PartitionLog,
   SHARED_LOG,
 } from "./log/log.ts";
 export { MemoryLogData, MemoryLog } from "./log/memory-log.ts";
-export { COPY_SLICE_BYTES, copyInSlices } from "./sliced-copy.ts";
+export { COPY_BYTES_PER_TICK, concatWithoutBlocking } from "./sliced-copy.ts";
 export { startWorker } from "./start-worker.ts";
 export {
   type CheckpointStore,
-  type IndexedConditions,
+  type IndexedCallFilter,
   type FailureGroup,
-  type FailureQuery,
-  type FoundFailures,
+  type FailureGroupQuery,
+  type FailureGroupScan,
   type TagAndKeyMatches,
   type InvocationConditions,
   type InvocationCount,
   type InvocationCursor,
-  type InvocationHit,
+  type CallSearchHit,
   type InvocationOrder,
   type KeyPrefixQuery,
-  rowSource,
+  storeRowReader,
   type RowWrite,
-  type SearchQuery,
+  type SlowCallQuery,
   StoreCorruptError,
   StoreFormatError,
   StoreUpgradeError,
@@ -36,10 +36,10 @@ export {
 } from "./store/checkpoint-store.ts";
 export { failingSince } from "./store/failure-groups.ts";
 export {
-  compareInvocations,
+  compareByListOrder,
   compareSortCursors,
-  meetsConditions,
-  sortPosition,
+  invocationMeetsConditions,
+  sortCursor,
   withCurrentWaitReason,
 } from "./store/invocation-filter-sort.ts";
 export { TagAndKeyMatcher } from "./store/tag-and-key-matcher.ts";

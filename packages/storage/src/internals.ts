@@ -2,8 +2,8 @@
 export type { Disk, DiskFile } from "./log/disk.ts";
 export { type DirectoryLock, lockDirectory } from "./directory-lock.ts";
 export { EmbeddedLog } from "./log/embedded-log.ts";
-export { decodeFrame, decodeFrameHeader, encodeFrame, frameBytes } from "./log/frame.ts";
-export { readBatches } from "./log/log-reader.ts";
+export { decodeLogFrame, decodeFrameHeader, encodeLogFrame, logFrameSize } from "./log/frame.ts";
+export { readLogBatches } from "./log/log-reader.ts";
 export { NodeDisk } from "./log/node-disk.ts";
 export { measureSyncLatency } from "./log/sync-latency-probe.ts";
 export { recoverLog, scanLog } from "./log/recover.ts";
@@ -14,10 +14,10 @@ export {
   SEGMENT_HEADER_BYTES,
   segmentFileName,
 } from "./log/segment.ts";
-export { parseChunkKey, ENTRY_INDEX_BITS } from "./store/journal-chunk-key.ts";
-export { STORE_TABLES, unpackWrites } from "./store/packed-writes.ts";
-export { readBlob } from "./store/invocation-rows.ts";
+export { parseJournalChunkKey, JOURNAL_INDEX_BITS } from "./store/journal-chunk-key.ts";
+export { STORE_TABLES, unpackRowWrites } from "./store/packed-writes.ts";
+export { decompressBlob } from "./store/invocation-rows.ts";
 export { SqliteStore } from "./store/sqlite-store.ts";
-export { StoreRows } from "./store/store-rows.ts";
+export { StoreRowReader } from "./store/store-rows.ts";
 export { startWorker } from "./start-worker.ts";
 export { isOsCreatedFile } from "./system-files.ts";

@@ -7,7 +7,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { openDataDirectory } from "./data-directory.ts";
 import { inspectDataDirectory } from "./doctor.ts";
-import { LOG_POSITION_FILE, readLogPosition } from "./log-position.ts";
+import { LOG_POSITION_FILE, readDurableTailFile } from "./log-position.ts";
 import { LogCorruptError } from "./log/log.ts";
 
 /** Opens the directory, and appends three batches. */
@@ -50,7 +50,7 @@ it("is written while the log is open, so that it survives a crash", async (t) =>
   const dir = temporaryDirectory(t);
   const opened = await append(dir);
   try {
-    await until(() => readLogPosition(dir)?.position === 3);
+    await until(() => readDurableTailFile(dir)?.position === 3);
   } finally {
     await opened.close();
   }
@@ -61,7 +61,7 @@ it("a damaged file is ignored", async (t) => {
   const file = join(dir, LOG_POSITION_FILE);
   writeFileSync(file, readFileSync(file, "latin1").replace("0006", "0009"));
   await (await append(dir)).close();
-  assert.equal(readLogPosition(dir).position, 9);
+  assert.equal(readDurableTailFile(dir).position, 9);
 });
 
 it("a directory without log and checkpoint starts empty only after the file is deleted too", async (t) => {
@@ -73,5 +73,5 @@ it("a directory without log and checkpoint starts empty only after the file is d
   assert.equal(readdirSync(dir).includes("checkpoint.db"), false);
   rmSync(join(dir, LOG_POSITION_FILE));
   await (await append(dir)).close();
-  assert.equal(readLogPosition(dir).position, 3);
+  assert.equal(readDurableTailFile(dir).position, 3);
 });

@@ -13,7 +13,7 @@ import { setTimeout, clearTimeout } from "node:timers";
 import { crc32 } from "node:zlib";
 
 import { LogCorruptError } from "./log/log.ts";
-import type { DurableTailRecord } from "./log/recover.ts";
+import type { DurableTailFile } from "./log/recover.ts";
 import { FILE_MODE } from "./system-files.ts";
 
 export const LOG_POSITION_FILE = "log-position";
@@ -27,7 +27,7 @@ function formatPosition(position: number): string {
 }
 
 /** Returns the recorded position, or undefined if the file is missing or damaged. */
-export function readLogPosition(directory: string): DurableTailRecord | undefined {
+export function readDurableTailFile(directory: string): DurableTailFile | undefined {
   const file = join(directory, LOG_POSITION_FILE);
   let text: string;
   try {
@@ -43,7 +43,7 @@ export function readLogPosition(directory: string): DurableTailRecord | undefine
  * Throws if both the log and the checkpoint are missing. Call this before opening the store, because opening it creates an
  * empty checkpoint.
  */
-export function requireLogOrCheckpoint(directory: string, { file, position }: DurableTailRecord): void {
+export function requireLogOrCheckpoint(directory: string, { file, position }: DurableTailFile): void {
   if (["log", "checkpoint.db"].some((name) => existsSync(join(directory, name)))) return;
   const witness = `${file} states that the log had reached position ${position}`;
   throw new LogCorruptError(

@@ -27,7 +27,7 @@ export function isDirectoryMoved(directory: string): boolean {
   return existsSync(join(directory, MOVED_FILE));
 }
 
-export function requireNotMoved(directory: string): void {
+export function requireDirectoryNotMoved(directory: string): void {
   const path = join(directory, MOVED_FILE);
   let to: string;
   try {

@@ -15,36 +15,36 @@ import { NodeDisk } from "./log/node-disk.ts";
 import { SQLITE_APPLICATION_ID } from "./store/store-schema.ts";
 import { FILE_MODE } from "./system-files.ts";
 
-export const LAYOUT_FILE = "partitions.json";
+export const PARTITIONS_FILE = "partitions.json";
 const STORE_FILE = "checkpoint.db";
 /** The store format of the placeholder. No version opens a store with this format. */
 const PLACEHOLDER_FORMAT = 1_000_000;
 const FORMAT = 1;
 
-export type StoredLayout = PartitionLayout & { readonly generation: number };
+export type LayoutFileData = PartitionLayout & { readonly generation: number };
 
-export function generationDirName(generation: number): string {
+export function partitionsDirName(generation: number): string {
   return `partitions-${generation}`;
 }
 
 /** Returns the names of all generations in a directory, including incomplete and replaced ones. */
-export function listGenerations(directory: string): string[] {
+export function listLayoutGenerations(directory: string): string[] {
   return existsSync(directory) ? readdirSync(directory).filter((name) => /^partitions-\d+$/.test(name)) : [];
 }
 
 export function partitionDirectory(directory: string, generation: number, partition: number): string {
-  return join(directory, generationDirName(generation), String(partition));
+  return join(directory, partitionsDirName(generation), String(partition));
 }
 
-export function partitionDirectories(directory: string, { generation, count }: StoredLayout): string[] {
+export function partitionDirectories(directory: string, { generation, count }: LayoutFileData): string[] {
   return Array.from({ length: count }, (_, partition) =>
     partitionDirectory(directory, generation, partition),
   );
 }
 
 /** Returns undefined if the directory has one partition, or does not exist. */
-export function readLayout(directory: string): StoredLayout | undefined {
-  const path = join(directory, LAYOUT_FILE);
+export function readLayoutFile(directory: string): LayoutFileData | undefined {
+  const path = join(directory, PARTITIONS_FILE);
   if (!existsSync(path)) return undefined;
   const { format, ...layout } = parseLayout(readFileSync(path, "utf8"));
   if (format === FORMAT) return layout;
@@ -53,16 +53,16 @@ export function readLayout(directory: string): StoredLayout | undefined {
   );
 }
 
-function parseLayout(text: string): StoredLayout & { readonly format?: number } {
+function parseLayout(text: string): LayoutFileData & { readonly format?: number } {
   try {
-    return { ...(JSON.parse(text) as StoredLayout) };
+    return { ...(JSON.parse(text) as LayoutFileData) };
   } catch {
-    return {} as StoredLayout;
+    return {} as LayoutFileData;
   }
 }
 
-export function writeLayout(directory: string, layout: StoredLayout): void {
-  const path = join(directory, LAYOUT_FILE);
+export function writeLayoutFile(directory: string, layout: LayoutFileData): void {
+  const path = join(directory, PARTITIONS_FILE);
   writeFileSync(`${path}.new`, JSON.stringify({ format: FORMAT, ...layout }), {
     mode: FILE_MODE,
     flush: true,
@@ -79,10 +79,10 @@ function moveIntoPlace(directory: string, path: string): void {
 }
 
 /** Creates the partitions of a new directory. They exist before the layout does, so a missing one is always an error. */
-export function createLayout(directory: string, layout: StoredLayout): void {
-  requireLayoutFile(directory);
+export function createPartitionLayout(directory: string, layout: LayoutFileData): void {
+  requirePartitionLayoutFile(directory);
   for (const path of partitionDirectories(directory, layout)) new NodeDisk().makeDirectory(join(path, "log"));
-  writeLayout(directory, layout);
+  writeLayoutFile(directory, layout);
 }
 
 /**
@@ -102,12 +102,12 @@ export function writePlaceholderStore(directory: string): void {
 }
 
 /** Rejects a directory without a layout file that has partitions with data, and no log of its own. */
-export function requireLayoutFile(directory: string): void {
-  const [path, log] = [join(directory, LAYOUT_FILE), join(directory, "log")];
+export function requirePartitionLayoutFile(directory: string): void {
+  const [path, log] = [join(directory, PARTITIONS_FILE), join(directory, "log")];
   if (existsSync(path) || (existsSync(log) && readdirSync(log).length > 0)) return;
   const hasData = (name: string): boolean =>
     readdirSync(join(directory, name)).some((each) => existsSync(join(directory, name, each, STORE_FILE)));
-  if (!listGenerations(directory).some(hasData)) return;
+  if (!listLayoutGenerations(directory).some(hasData)) return;
   throw new DirectoryObstructedError(
     `${path} is missing, but the directory contains partitions. If holdfast log copy was interrupted, repeat it. Otherwise, put the file back or restore a backup`,
   );
@@ -123,8 +123,8 @@ export function requirePartitionData(path: string): void {
 
 /** Rejects a directory that only a server with several partitions can use. */
 export function requireOnePartition(directory: string): void {
-  requireLayoutFile(directory);
-  const layout = readLayout(directory);
+  requirePartitionLayoutFile(directory);
+  const layout = readLayoutFile(directory);
   if (layout === undefined) return;
   throw new DirectoryObstructedError(
     `The data in ${directory} has ${layout.count} partitions, which only holdfast serve can run`,

@@ -8,8 +8,8 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 import { parseAllDocuments } from "yaml";
 
-import { withConfigFile } from "../../src/platform/config-file.ts";
-import { readConfig, SERVER_SETTINGS } from "../../src/platform/config.ts";
+import { mergeConfigFileIntoEnv } from "../../src/platform/config-file.ts";
+import { readSlipwayConfig, SLIPWAY_SETTINGS } from "../../src/platform/config.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
 import { SLIPWAY_CHART } from "./cluster-setup.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
@@ -30,7 +30,11 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     const objects = await render({ server: { config } });
     using folder = new TemporaryDirectory();
     writeFileSync(folder.file("config.json"), objects["ConfigMap/slipway"].data["config.json"]);
-    const read = readConfig({}, withConfigFile({ config: "config.json" }, {}, folder.path), folder.path);
+    const read = readSlipwayConfig(
+      {},
+      mergeConfigFileIntoEnv({ config: "config.json" }, {}, folder.path),
+      folder.path,
+    );
     assert.equal(read.applications, "images");
     assert.deepEqual(read.backups, { to: { address: config.backupTo }, everyMs: 21_600_000, keep: 28 });
     assert.deepEqual(
@@ -47,7 +51,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     const accepted = Object.keys(schema.properties.server.properties.config.properties);
     const fixed = ["edgePort", "controlPort", "host", "apiHost", "applications", "limitedTokens"];
     const local = /^(?:acme|container|tlsPort$|certificates$|linger$|regions$)/;
-    const expected = Object.keys(SERVER_SETTINGS).filter(
+    const expected = Object.keys(SLIPWAY_SETTINGS).filter(
       (name) => !fixed.includes(name) && !local.test(name),
     );
     assert.deepEqual(accepted.toSorted(), expected.toSorted());
@@ -149,7 +153,7 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     using folder = new TemporaryDirectory();
     writeFileSync(folder.file("config.json"), objects["ConfigMap/slipway"].data["config.json"]);
     assert.partialDeepStrictEqual(
-      readConfig({}, withConfigFile({ config: "config.json" }, {}, folder.path), folder.path),
+      readSlipwayConfig({}, mergeConfigFileIntoEnv({ config: "config.json" }, {}, folder.path), folder.path),
       {
         publicDomains: ["apps.example"],
         publicProxy: { scheme: "https" },

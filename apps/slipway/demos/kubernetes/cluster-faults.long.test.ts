@@ -4,7 +4,7 @@
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { readServerInfo } from "../../src/platform/data-lock.ts";
+import { readSlipwayProcessInfo } from "../../src/platform/data-lock.ts";
 import { KubernetesNode } from "../../test-servers/kubernetes-node.ts";
 import { enterNetns } from "../../test-servers/network-namespace.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
@@ -86,7 +86,7 @@ const DAYS = {
     const { cluster } = west;
     const path = "/api/v1/namespaces/west/pods";
     const { resourceVersion } = JSON.parse(await cluster.read(path)).metadata;
-    const { pid } = readServerInfo(harness.data);
+    const { pid } = readSlipwayProcessInfo(harness.data);
     // Suspend Slipway. The first restart breaks its watches before the change, and the second discards the change from the
     // watch history.
     sendSignal(pid, "SIGSTOP");

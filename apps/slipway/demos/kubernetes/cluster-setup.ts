@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
-import { getCondition, type ClusterObject } from "../../src/runtimes/kubernetes/resource-kinds.ts";
+import { k8sCondition, type K8sObject } from "../../src/runtimes/kubernetes/resource-kinds.ts";
 import { buildKubeconfig, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode, nodeMissing } from "../../test-servers/kubernetes-node.ts";
 import { helm, toolMissing } from "../../test-servers/kubernetes-tools.ts";
@@ -131,10 +131,10 @@ export interface Pod {
 /** Returns the pods that are ready and not terminating. */
 export async function readyPods({ cluster, namespace }: DemoNamespace): Promise<readonly Pod[]> {
   const list = (await cluster.read(`/api/v1/namespaces/${namespace}/pods`)) ?? "{}";
-  const { items = [] } = JSON.parse(list) as { items?: readonly ClusterObject[] };
+  const { items = [] } = JSON.parse(list) as { items?: readonly K8sObject[] };
   return items
     .filter(
-      (pod) => pod.metadata.deletionTimestamp === undefined && getCondition(pod, "Ready")?.status === "True",
+      (pod) => pod.metadata.deletionTimestamp === undefined && k8sCondition(pod, "Ready")?.status === "True",
     )
     .map(({ metadata, spec, status }) => ({
       name: metadata.name,

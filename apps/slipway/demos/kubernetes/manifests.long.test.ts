@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { PATCH_FILE } from "../../src/model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../src/model/patch/cluster-patch.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";
@@ -34,7 +34,7 @@ describe("a patch in a real cluster", { skip, concurrency: 3 }, () => {
     const folder = join(harness.folder, project);
     mkdirSync(folder, { recursive: true });
     writeFileSync(join(folder, "slipway.json"), JSON.stringify({ name: project, grace: "2s", ...settings }));
-    writeFileSync(join(folder, PATCH_FILE), typeof patch === "string" ? patch : JSON.stringify(patch));
+    writeFileSync(join(folder, K8S_PATCH_FILE), typeof patch === "string" ? patch : JSON.stringify(patch));
     const said = await harness.slipway("deploy", folder, "--image", site.image);
     const [id] = new RegExp(`${project}-[0-9a-f]{8}`).exec(said.text) ?? [];
     return { id, status: said.code, text: said.text.replaceAll(/\s+/g, " ") };

@@ -9,7 +9,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { findStopReason } from "../../src/runtimes/kubernetes/pod-events.ts";
+import { podStopReason } from "../../src/runtimes/kubernetes/pod-events.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { get } from "../../src/runtimes/local/testing/region-harness.ts";
 import { registryMissing } from "../../src/testing/docker-registry.ts";
@@ -264,7 +264,7 @@ describe("a rollout in a cluster", { skip }, () => {
       const events = await kubectl(
         `get events --field-selector=involvedObject.name=${victim.name} --output=json`,
       );
-      assert.match(findStopReason(JSON.parse(events).items), /stopped its container/);
+      assert.match(podStopReason(JSON.parse(events).items), /stopped its container/);
       assert.match(await resultOf(late), /^release_failed: .*exceeded its deadline/);
     });
 

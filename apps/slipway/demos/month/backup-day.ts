@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 
-import { ExitCode } from "../../src/cli/command-context.ts";
+import { CliExitCode } from "../../src/cli/command-context.ts";
 import { Company } from "./company.ts";
 
 /** Takes a backup while clients write, then restores it to a second Slipway, which must pass the usual end-of-day checks. */
@@ -15,7 +15,7 @@ export async function backUpAndRestore(company: Company, log: (sentence: string)
 
   await using harness = company.harness.beside();
   const { code, text } = await harness.slipway("restore", file);
-  assert.equal(code, ExitCode.ok, `The backup cannot be restored:\n${text}`);
+  assert.equal(code, CliExitCode.ok, `The backup cannot be restored:\n${text}`);
   await harness.start();
   await using restored = new Company(harness, 0);
   for (const { name, url, live } of sites) {

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import { IN_FLIGHT_STATUSES } from "../../src/model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../../src/model/deployment-status.ts";
 import { sendSignal } from "../demo-harness.ts";
 import { type InjectedBug, type AppName, APP_NAMES } from "./applications.ts";
 import { backUpAndRestore } from "./backup-day.ts";
@@ -163,7 +163,7 @@ async function deployUntil(
   });
   await harness.until(`The step "${step}" has started.`, async () => {
     const { status, steps } = await harness.client.deployment(deployment);
-    return steps.some(({ name }) => name === step) || !IN_FLIGHT_STATUSES.includes(status);
+    return steps.some(({ name }) => name === step) || !DEPLOYING_STATUSES.includes(status);
   });
   return { shipment, deployment };
 }

@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorReason } from "../../src/model/error-reason.ts";
+import { errorSummary } from "../../src/model/error-reason.ts";
 import type { TimedRequest, Site } from "./site.ts";
 
 /** The interval between requests to a site, regardless of response times. */
@@ -156,7 +156,7 @@ export class SiteClients {
       this.#record(call, answer, version);
       return body;
     } catch (error) {
-      this.#site.calls.push({ ...call, failure: errorReason(error) });
+      this.#site.calls.push({ ...call, failure: errorSummary(error) });
       return undefined;
     }
   }
@@ -189,7 +189,7 @@ export class SiteClients {
       response.resume();
       throw new Error(`${response.statusCode} ${String(response.headers["x-slipway-error"] ?? "")}`);
     } catch (error) {
-      this.#site.calls.push({ what, afterMs, from, to: Date.now(), failure: errorReason(error) });
+      this.#site.calls.push({ what, afterMs, from, to: Date.now(), failure: errorSummary(error) });
       return undefined;
     }
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { ExitCode } from "../../src/cli/command-context.ts";
+import { CliExitCode } from "../../src/cli/command-context.ts";
 import { PRODUCTION } from "../../src/model/environment-names.ts";
 import type { DeploymentDetail } from "../../src/operations/views.ts";
 import type { CommandResult, DemoHarness } from "../demo-harness.ts";
@@ -77,12 +77,12 @@ export class Team {
     if (cause !== undefined) {
       const isTold = text.includes(`${deployment} failed`) && text.includes(cause) && url === undefined;
       assert(
-        code === ExitCode.failed && isTold,
+        code === CliExitCode.failed && isTold,
         `Expected version ${version} to fail with "${cause}":\n${text}`,
       );
       return;
     }
-    assert(code === ExitCode.ok && url !== undefined, `Expected version ${version} to go live:\n${text}`);
+    assert(code === CliExitCode.ok && url !== undefined, `Expected version ${version} to go live:\n${text}`);
     if (site.url === "") site.url = url;
     assert.equal(url, site.url, `The URL of ${site.title} changed:\n${text}`);
     site.recordLive({ version, deployment }, from);
@@ -100,7 +100,7 @@ export class Team {
     await this.command("cancel", deployment);
     const { code, text } = await said;
     assert(
-      code === ExitCode.overtaken && text.includes(`${deployment} was cancelled`),
+      code === CliExitCode.overtaken && text.includes(`${deployment} was cancelled`),
       `Expected the deployment to be cancelled:\n${text}`,
     );
   }
@@ -127,7 +127,7 @@ export class Team {
   async deleteBranch(site: Site): Promise<void> {
     const { code, text } = await this.#push(site, this.#siteFolder(site), `:refs/heads/${site.branch}`);
     assert(
-      code === ExitCode.ok && text.includes(" was removed."),
+      code === CliExitCode.ok && text.includes(" was removed."),
       `Expected ${site.title} to be removed:\n${text}`,
     );
   }
@@ -143,7 +143,7 @@ export class Team {
   /** Runs a command and asserts that it succeeds. */
   async command(...args: readonly string[]): Promise<CommandResult> {
     const said = await this.#harness.slipway(...args);
-    assert.equal(said.code, ExitCode.ok, `slipway ${args.join(" ")} failed:\n${said.text}`);
+    assert.equal(said.code, CliExitCode.ok, `slipway ${args.join(" ")} failed:\n${said.text}`);
     return said;
   }
 

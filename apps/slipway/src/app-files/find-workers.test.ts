@@ -6,12 +6,12 @@ import { describe, it } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { planBuild } from "../builders/build-plan.ts";
-import { parseSettings } from "../model/app-settings.ts";
+import { parseSlipwayJson } from "../model/app-settings.ts";
 
 function workersOf(t, files, settings = {}) {
   const root = temporaryDirectory(t);
   for (const [name, text] of Object.entries(files)) writeFileSync(join(root, name), text);
-  const { build } = parseSettings(JSON.stringify(settings, null, 2));
+  const { build } = parseSlipwayJson(JSON.stringify(settings, null, 2));
   const { workers, findStart } = planBuild({ root, folder: "", settings: build });
   findStart();
   return workers.map(({ name, count, start }) => `${count} ${name}: ${start}`);

@@ -1,6 +1,6 @@
 import type { BuildSettings } from "../model/app-settings.ts";
-import { WORKER_NAME_PATTERN, type Worker } from "../model/workers.ts";
-import { detectionError } from "./package-json.ts";
+import { WORKER_NAME_PATTERN, type AppWorker } from "../model/workers.ts";
+import { appConfigError } from "./package-json.ts";
 import type { Procfile } from "./procfile.ts";
 
 const NO_WORKERS = new Set(["web", "release"]);
@@ -25,21 +25,21 @@ const BY_HAND = new Set([
  *
  * @throws TerminalError "build_detect_failed" if a worker has no command or an invalid name.
  */
-export function findWorkers(
+export function findAppWorkers(
   procfile: Procfile,
   processes: BuildSettings["processes"] = [],
-): readonly Worker[] {
+): readonly AppWorker[] {
   const names = new Set([...procfile.keys(), ...processes.map(({ name }) => name)]);
   return [...names]
     .filter((name) => !NO_WORKERS.has(name))
     .map((name) => {
       if (!WORKER_NAME_PATTERN.test(name))
-        throw detectionError(`Procfile: the name "${name}" is longer than 40 characters.`);
+        throw appConfigError(`Procfile: the name "${name}" is longer than 40 characters.`);
       const own = processes.find((each) => each.name === name);
       const start = own?.start ?? procfile.get(name);
       if (start !== undefined)
         return { name, start, count: own?.count ?? (own === undefined && BY_HAND.has(name) ? 0 : 1) };
-      throw detectionError(
+      throw appConfigError(
         `The process "${name}" in slipway.json has no command. Set its "start" field, or add it to the Procfile.`,
       );
     });
@@ -52,13 +52,13 @@ export function findWorkers(
  *
  * @throws TerminalError "build_detect_failed" if there are workers and no web process.
  */
-export function rejectWorkersOnly(workers: readonly Worker[], web: string | undefined): void {
+export function requireWebProcess(workers: readonly AppWorker[], web: string | undefined): void {
   const plain = (command: string): string => command.replace(/^python3 /, "python ").replace(" ./", " ");
-  const isWeb = ({ start }: Worker): boolean =>
+  const isWeb = ({ start }: AppWorker): boolean =>
     web === undefined || plain(start) === plain(web) || /^(npm|pnpm|yarn)( run)? start$/.test(start);
   const worker = workers.find((each) => each.count > 0 && isWeb(each));
   if (worker === undefined) return;
-  throw detectionError(
+  throw appConfigError(
     `The worker "${worker.name}" requires a web process, but none is defined. Add a "web:" line to the Procfile or ` +
       '"start" to slipway.json, with a command that listens on $PORT.',
   );

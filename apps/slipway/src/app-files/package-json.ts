@@ -4,10 +4,10 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { asRecord } from "../model/as-record.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";
-import { readText } from "./text-files.ts";
+import { readAppTextFile } from "./text-files.ts";
 
 /** A parsed package.json. Fields that are missing or have the wrong type are empty. */
-export interface PackageJson {
+export interface AppPackageJson {
   readonly name: string | undefined;
   readonly version: string | undefined;
   readonly main: string | undefined;
@@ -27,8 +27,8 @@ const DEPENDENCIES = ["dependencies", "devDependencies", "optionalDependencies"]
  * Reads a directory's package.json, or returns undefined if there is none. Throws TerminalError "build_detect_failed" if it
  * cannot be read.
  */
-export function readPackageJson(folder: string): PackageJson | undefined {
-  const content = readText(join(folder, "package.json"));
+export function readAppPackageJson(folder: string): AppPackageJson | undefined {
+  const content = readAppTextFile(join(folder, "package.json"));
   if (content === undefined) return undefined;
   const manifest = asRecord(parsePackageJson(content));
   const { name, version, main, scripts, packageManager, workspaces, engines, config } = manifest;
@@ -53,12 +53,12 @@ function parsePackageJson(content: string): unknown {
     const fault =
       jsonSyntaxError(content, { disallowComments: true }) ??
       "it contains a character that JSON does not allow.";
-    throw detectionError(`package.json is not valid JSON: ${fault}`);
+    throw appConfigError(`package.json is not valid JSON: ${fault}`);
   }
 }
 
 /** Creates the error for an application that cannot be built or started without changes. */
-export function detectionError(message: string): TerminalError {
+export function appConfigError(message: string): TerminalError {
   return new TerminalError(message, { code: "build_detect_failed", status: 422 });
 }
 

@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import { detectionError } from "./package-json.ts";
-import { readLines } from "./text-files.ts";
+import { appConfigError } from "./package-json.ts";
+import { readAppFileLines } from "./text-files.ts";
 
 /** Command lines keyed by lowercase process type, such as "web" or "release". */
 export type Procfile = ReadonlyMap<string, string>;
@@ -20,7 +20,7 @@ const MEANT_TO_RUN = /^["']?((web|release|clock|scheduler)(?![\w-])|[\w-]*worker
  * @throws TerminalError "build_detect_failed" with the line number. The message does not quote the line.
  */
 export function readProcfile(directory: string, warn: (warning: string) => void): Procfile {
-  const lines = readLines(join(directory, "Procfile"), warn).map((line) => line.trim());
+  const lines = readAppFileLines(join(directory, "Procfile"), warn).map((line) => line.trim());
   const processes = new Map<string, string>();
   for (let index = 0; index < lines.length; index++) {
     const location = `Procfile: line ${index + 1}`;
@@ -33,7 +33,7 @@ export function readProcfile(directory: string, warn: (warning: string) => void)
         warn(`${location} is ignored, because an earlier line has the same name.`);
       else processes.set(kind.toLowerCase(), command);
     } else if (MEANT_TO_RUN.test(line) && !/^(?!web\b)[\w-]+\s*:$/i.test(line)) {
-      throw detectionError(`${location} must have the form NAME: COMMAND. For example: web: node server.js`);
+      throw appConfigError(`${location} must have the form NAME: COMMAND. For example: web: node server.js`);
     } else {
       warn(`${location} is ignored, because it does not have the form NAME: COMMAND.`);
     }

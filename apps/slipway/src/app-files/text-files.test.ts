@@ -7,7 +7,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 
 import { planBuild } from "../builders/build-plan.ts";
 import { IgnoreRules } from "../builders/ignore-rules.ts";
-import { findSource } from "../builders/source.ts";
+import { inspectApp } from "../builders/source.ts";
 import { readProcfile } from "./procfile.ts";
 import { convertFilesToUtf8 } from "./text-files.ts";
 
@@ -55,7 +55,7 @@ describe("the text files of an application", () => {
       ["5", "3", "4"],
     );
     assert.doesNotMatch(warnings.join(), /hush/);
-    const source = findSource(root, "/data");
+    const source = inspectApp(root, "/data");
     assert.equal(source.leaveOut("a.log", false), true);
     assert.match(source.notices.join(), /^\.gitignore: line 1 .*are ignored/);
     assert.deepEqual(convertFilesToUtf8(root), []);
@@ -63,7 +63,7 @@ describe("the text files of an application", () => {
 
   it("include the example environment file, unless .slipwayignore lists it", (t) => {
     const files = { "server.js": "", ".gitignore": ".env*", ".slipwayignore": ".env.dist" };
-    const { leaveOut } = findSource(folder(t, files), "/data");
+    const { leaveOut } = inspectApp(folder(t, files), "/data");
     const names = [".env", ".env.local", ".env.dist", ".env.example"];
     assert.deepEqual(
       names.filter((name) => !leaveOut(name, false)),
@@ -86,7 +86,7 @@ describe("the text files of an application", () => {
     ] as const) {
       assert.throws(
         () =>
-          findSource(folder(t, { "server.js": "", [name]: content }), "/data").leaveOut("server.js", false),
+          inspectApp(folder(t, { "server.js": "", [name]: content }), "/data").leaveOut("server.js", false),
         ({ message }) => message.startsWith(name) && cause.test(message) && !message.includes("hush"),
         content,
       );
@@ -113,7 +113,7 @@ describe("the text files of an application", () => {
 
 it("rejects an oversized settings file before parsing it", (t) => {
   const root = folder(t, { "slipway.json": Buffer.alloc(8 * 1024 * 1024 + 1, " ") });
-  assert.throws(() => findSource(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
+  assert.throws(() => inspectApp(root, ""), { message: "slipway.json is larger than the limit of 8 MB." });
 });
 
 it("rejects an ignore pattern with catastrophic backtracking", (t) => {

@@ -24,7 +24,7 @@ const LOCK_FILE = /(^|[/\\])(package-lock\.json|pnpm-lock\.yaml|yarn\.lock)$/;
  *
  * @throws TerminalError "build_detect_failed" if the file is too large or has lines that cannot be decoded reliably.
  */
-export function readText(path: string): string | undefined {
+export function readAppTextFile(path: string): string | undefined {
   const text = decodeFile(path);
   const fault = nulBytesError(text ?? "");
   if (fault === undefined) return text;
@@ -35,7 +35,7 @@ export function readText(path: string): string | undefined {
  * Reads a file in which each line can be interpreted on its own. Replaces lines that cannot be decoded reliably with empty
  * lines, and reports the first such line to `onPassedOver`.
  */
-export function readLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
+export function readAppFileLines(path: string, onPassedOver: (warning: string) => void): readonly string[] {
   const text = decodeFile(path);
   const fault = nulBytesError(text ?? "");
   if (fault !== undefined) onPassedOver(`${basename(path)}: line ${fault} The affected lines are ignored.`);

@@ -12,11 +12,11 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
-import { GuardedProcess } from "../processes/guarded-process.ts";
+import { WatchdogGuardedProcess } from "../processes/guarded-process.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
-import { FolderCaches } from "./folder-caches.ts";
+import { DiskBuildCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
-import { findSource } from "./source.ts";
+import { inspectApp } from "./source.ts";
 
 type Files = Readonly<Record<string, string | object>>;
 
@@ -32,7 +32,7 @@ describe("applications of many kinds build and serve requests", () => {
     builder = new LocalBuilder({
       store,
       workDirectory: data.make("work"),
-      caches: new FolderCaches(data.file("cache")),
+      caches: new DiskBuildCaches(data.file("cache")),
       logPath: (deployment) => data.file(`${deployment}.log`),
       onOutput: () => undefined,
       owner: data.path,
@@ -50,7 +50,7 @@ describe("applications of many kinds build and serve requests", () => {
       mkdirSync(dirname(join(root, file)), { recursive: true });
       writeFileSync(join(root, file), typeof content === "string" ? content : JSON.stringify(content));
     }
-    const source = findSource(join(root, folder), data.path);
+    const source = inspectApp(join(root, folder), data.path);
     const { digest } = await store.put(source.root, name, source.leaveOut);
     const request = { deployment: name, source: digest, key: name };
     const built = await builder.build(
@@ -62,7 +62,7 @@ describe("applications of many kinds build and serve requests", () => {
     const port = await freePort();
     const target = { owner: data.path, root: home, directory: join(home, built.folder ?? "") };
     const variables = { PORT: String(port), HOST: "127.0.0.1", NODE_ENV: "production" };
-    const program = GuardedProcess.start({
+    const program = WatchdogGuardedProcess.start({
       commandLine: built.start,
       directory: target.directory,
       environment: childEnvironment(process.env, target, variables),

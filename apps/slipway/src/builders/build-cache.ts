@@ -3,9 +3,9 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
-import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
-import { cacheScope } from "./build-environment.ts";
+import { cacheDirName } from "./build-environment.ts";
 
 /** The cache version. Increment it whenever a change to Slipway alters the build output for the same source. */
 const CACHE_VERSION = 3;
@@ -25,13 +25,13 @@ interface Entry {
  * Maps build inputs to build results. The store keeps an artifact only while a deployment references it, so a cache entry is
  * used only if its artifact still exists.
  */
-export class BuildCache {
+export class BuildCacheIndex {
   readonly #directory: string;
-  readonly #store: TreeStore;
+  readonly #store: FileTreeStore;
   readonly #version: number | string;
 
   /** `usesDockerfiles` is part of the cache key, because it can change the build output for the same source. */
-  constructor(directory: string, store: TreeStore, usesDockerfiles = false) {
+  constructor(directory: string, store: FileTreeStore, usesDockerfiles = false) {
     this.#version = usesDockerfiles ? `${CACHE_VERSION} with images` : CACHE_VERSION;
     this.#directory = directory;
     this.#store = store;
@@ -70,7 +70,7 @@ export class BuildCache {
     const input = JSON.stringify([
       this.#version,
       process.version,
-      cacheScope(request),
+      cacheDirName(request),
       source,
       folder,
       sorted,

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
 import { delimiter, join } from "node:path";
 
-import type { CacheOwner } from "../model/interfaces/builder.ts";
+import type { BuildCacheOwner } from "../model/interfaces/builder.ts";
 import { childEnvironment } from "../processes/child-environment.ts";
-import { OWNER_VARIABLE } from "../processes/orphans.ts";
+import { PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
 
 /** Set to the build's directory in every process that the build starts. Used to find leftover processes. */
 export const BUILD_DIR_VARIABLE = "SLIPWAY_BUILD";
@@ -30,7 +30,7 @@ export interface BuildEnvOptions {
   readonly owner: string;
   /** The directory that package managers reuse between builds. */
   readonly cacheDirectory: string;
-  readonly cacheOwner: CacheOwner;
+  readonly cacheOwner: BuildCacheOwner;
   readonly root: string;
   /** The command's working directory: `root` or a subdirectory. */
   readonly directory: string;
@@ -48,16 +48,16 @@ export function buildEnvironment(location: BuildEnvOptions): Readonly<Record<str
     CI: "1",
     NO_UPDATE_NOTIFIER: "1",
     NEXT_TELEMETRY_DISABLED: "1",
-    ...cacheVariables(cacheDirectory, location.cacheOwner),
+    ...buildCacheEnvVars(cacheDirectory, location.cacheOwner),
   };
-  const additions = { ...Object.fromEntries(settings), ...own, ...variables, [OWNER_VARIABLE]: owner };
+  const additions = { ...Object.fromEntries(settings), ...own, ...variables, [PROCESS_OWNER_ENV_VAR]: owner };
   const child = childEnvironment(environment, { owner, directory, root }, additions);
   const path = [...location.path, child["PATH"]].join(delimiter);
   return { ...child, PATH: path, [BUILD_DIR_VARIABLE]: root };
 }
 
 /** Returns a directory name that identifies the owner of a cache. */
-export function cacheScope({ project = "", priority = "production" }: CacheOwner): string {
+export function cacheDirName({ project = "", priority = "production" }: BuildCacheOwner): string {
   return `${createHash("sha256").update(project).digest("hex").slice(0, 16)}-${priority}`;
 }
 
@@ -65,8 +65,11 @@ export function cacheScope({ project = "", priority = "production" }: CacheOwner
  * Returns the variables that set the cache directories of package managers and compilers. Used for builds and for release
  * commands that build something.
  */
-export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Readonly<Record<string, string>> {
-  const cache = (name: string): string => join(cacheDirectory, cacheScope(owner), name);
+export function buildCacheEnvVars(
+  cacheDirectory: string,
+  owner: BuildCacheOwner,
+): Readonly<Record<string, string>> {
+  const cache = (name: string): string => join(cacheDirectory, cacheDirName(owner), name);
   return {
     npm_config_cache: cache("npm"),
     PNPM_HOME: cache("pnpm"),
@@ -76,7 +79,7 @@ export function cacheVariables(cacheDirectory: string, owner: CacheOwner): Reado
     YARN_NODE_LINKER: "node-modules",
     PIP_CACHE_DIR: cache("pip"),
     UV_CACHE_DIR: cache("uv"),
-    UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheScope(owner)),
+    UV_PYTHON_INSTALL_DIR: join(cacheDirectory, "python", cacheDirName(owner)),
     GOCACHE: cache("go-build"),
     GOMODCACHE: cache("go-modules"),
     GOFLAGS: "-modcacherw", // Otherwise the module cache is read-only and cannot be deleted.

@@ -4,7 +4,7 @@ import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { listPids, processGroup, readProcFile } from "../processes/orphans.ts";
+import { listPids, readProcessGroupId, readProcFile } from "../processes/orphans.ts";
 import { memoryWithPs } from "../processes/ps-and-lsof.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 
@@ -149,7 +149,7 @@ export async function sizeOnDisk(folder: string): Promise<number> {
 function measureMemory(groups: ReadonlySet<number>): number {
   if (process.platform !== "linux") return 0;
   return listPids()
-    .filter((name) => groups.has(processGroup(name)))
+    .filter((name) => groups.has(readProcessGroupId(name)))
     .map((pid) => Number(/^RssAnon:\s*(\d+)/m.exec(readProcFile(pid, "status"))?.[1] ?? 0) * BYTES_PER_KB)
     .reduce((sum, bytes) => sum + bytes, 0);
 }

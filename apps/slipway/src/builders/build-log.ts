@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 
-import { LogTimesWriter } from "../processes/log-times.ts";
+import { AppLogTimesWriter } from "../processes/log-times.ts";
 
 const LINE_CHARACTERS_MAX = 4_000;
 /** How many trailing lines are kept when the log is truncated, and how many of those appear in the failure message. */
@@ -146,7 +146,7 @@ export class BuildLog {
     const { path } = this.#options;
     // The file is shorter than `#bytes` if the disk was full.
     const start = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
-    const times = new LogTimesWriter(path);
+    const times = new AppLogTimesWriter(path);
     times.record(start, start + bytes, at);
     times.close();
   }

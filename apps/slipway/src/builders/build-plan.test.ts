@@ -5,9 +5,9 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { parseSettings } from "../model/app-settings.ts";
+import { parseSlipwayJson } from "../model/app-settings.ts";
 import { planBuild } from "./build-plan.ts";
-import { explainMissingFiles } from "./local-builder.ts";
+import { rejectIgnoredStartFiles } from "./local-builder.ts";
 import { isWindowsShell } from "./shell-quoting.ts";
 
 type Files = Readonly<Record<string, string | object>>;
@@ -24,7 +24,7 @@ function plan(t: TestContext, files: Files, made: Files = {}, folder = "") {
   const root = temporaryDirectory(t);
   write(root, files);
   const settings = files["slipway.json"];
-  const { build } = parseSettings(settings === undefined ? undefined : JSON.stringify(settings));
+  const { build } = parseSlipwayJson(settings === undefined ? undefined : JSON.stringify(settings));
   const { steps, tools, findStart } = planBuild({ root, folder, settings: build });
   write(root, made);
   const { command, release } = findStart();
@@ -246,7 +246,7 @@ describe("the build plan", () => {
   it("explains a file that is missing because it is ignored", (t) => {
     const root = temporaryDirectory(t);
     write(root, { ".gitignore": ".env\ndist\n", "server.js": "" });
-    const check = (command: string): void => explainMissingFiles(root, "", command);
+    const check = (command: string): void => rejectIgnoredStartFiles(root, "", command);
     check("node server.js --mode=prod");
     check("node missing.js");
     check("node --env-file=/etc/shop/.env /opt/dist/main.js");

@@ -3,24 +3,24 @@ import { join } from "node:path";
 
 import type { TerminalError } from "@holdfast/sdk";
 
-import { findWorkers, rejectWorkersOnly } from "../app-files/find-workers.ts";
-import { detectionError } from "../app-files/package-json.ts";
+import { findAppWorkers, requireWebProcess } from "../app-files/find-workers.ts";
+import { appConfigError } from "../app-files/package-json.ts";
 import { type Procfile, readProcfile } from "../app-files/procfile.ts";
-import type { Worker } from "../model/workers.ts";
-import { planGo } from "./go-plan.ts";
-import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
-import { callsIgnoredScript, planNode } from "./node-plan.ts";
-import { planPython } from "./python-plan.ts";
-import { findStaticSite, staticSiteStart } from "./static-site.ts";
+import type { AppWorker } from "../model/workers.ts";
+import { planGoBuild } from "./go-plan.ts";
+import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
+import { callsIgnoredStartScript, planNodeBuild } from "./node-plan.ts";
+import { planPythonBuild } from "./python-plan.ts";
+import { findStaticSite, staticSiteStartPlan } from "./static-site.ts";
 import { workspacePackages } from "./workspace.ts";
 
 export interface BuildPlan extends Required<
   Omit<LanguagePlan, "setup" | "install" | "build" | "isServer" | "findStart">
 > {
   readonly steps: readonly BuildStep[];
-  readonly workers: readonly Worker[];
+  readonly workers: readonly AppWorker[];
   /** @throws TerminalError "build_detect_failed", listing the files that Slipway looked for. */
-  readonly findStart: () => StartPlan;
+  readonly findStart: () => AppStartPlan;
 }
 
 const EXPECTED_FILES = [
@@ -51,12 +51,12 @@ const HINTS = [
  *
  * @throws TerminalError "build_detect_failed", listing the files that Slipway looked for.
  */
-export function planBuild(location: AppLocation): BuildPlan {
+export function planBuild(location: AppSourceLocation): BuildPlan {
   const { settings, folder } = location;
   const languages = detectLanguages(location);
   const warnings = languages.flatMap((language) => language.warnings ?? []);
   const procfile = readProcfile(join(location.root, folder), (warning) => warnings.push(warning));
-  const workers = findWorkers(procfile, settings.processes);
+  const workers = findAppWorkers(procfile, settings.processes);
   const isKnown =
     languages.some(({ isServer, build }) => isServer || build.length > 0) ||
     (settings.build ?? "") !== "" ||
@@ -65,7 +65,7 @@ export function planBuild(location: AppLocation): BuildPlan {
     settings.static !== undefined ||
     findStaticSite(join(location.root, folder)) !== undefined;
   if (!isKnown) {
-    rejectWorkersOnly(workers, undefined);
+    requireWebProcess(workers, undefined);
     throw noStartError(location);
   }
 
@@ -100,34 +100,37 @@ function mergePlans(
   return Object.fromEntries(records.flatMap((record) => Object.entries(record ?? {})));
 }
 
-function configuredStart({ settings, root, folder }: AppLocation, procfile: Procfile): StartPlan | undefined {
+function configuredStart(
+  { settings, root, folder }: AppSourceLocation,
+  procfile: Procfile,
+): AppStartPlan | undefined {
   if (settings.start !== undefined && settings.start !== "") return { command: settings.start };
   const directory = join(root, folder);
   if (settings.static !== undefined) {
     const site = findStaticSite(directory, [settings.static]);
-    if (site !== undefined) return staticSiteStart(site);
-    throw detectionError(
+    if (site !== undefined) return staticSiteStartPlan(site);
+    throw appConfigError(
       `The directory "${settings.static}" has no index.html. Check the "static" setting in slipway.json.`,
     );
   }
   const web = procfile.get("web");
-  return web === undefined || callsIgnoredScript(directory, web) ? undefined : { command: web };
+  return web === undefined || callsIgnoredStartScript(directory, web) ? undefined : { command: web };
 }
 
 function guessStart(
-  location: AppLocation,
+  location: AppSourceLocation,
   languages: readonly LanguagePlan[],
-  workers: readonly Worker[],
-): StartPlan {
+  workers: readonly AppWorker[],
+): AppStartPlan {
   for (const language of languages) {
     const start = language.findStart();
     if (start === undefined) continue;
-    rejectWorkersOnly(workers, start.command);
+    requireWebProcess(workers, start.command);
     return start;
   }
   const site = findStaticSite(join(location.root, location.folder));
-  if (site !== undefined) return staticSiteStart(site);
-  rejectWorkersOnly(workers, undefined);
+  if (site !== undefined) return staticSiteStartPlan(site);
+  requireWebProcess(workers, undefined);
   throw noStartError(location);
 }
 
@@ -135,8 +138,8 @@ function guessStart(
  * Detects the languages. If one provides the server, the others are included only if they build something, such as the front
  * end of a Django application.
  */
-function detectLanguages(location: AppLocation): readonly LanguagePlan[] {
-  const found = [planNode(location), planGo(location), planPython(location)].filter(
+function detectLanguages(location: AppSourceLocation): readonly LanguagePlan[] {
+  const found = [planNodeBuild(location), planGoBuild(location), planPythonBuild(location)].filter(
     (plan) => plan !== undefined,
   );
   const server = found.find(({ isServer }) => isServer);
@@ -144,7 +147,7 @@ function detectLanguages(location: AppLocation): readonly LanguagePlan[] {
   return [...found.filter((plan) => plan !== server && !plan.isServer && plan.build.length > 0), server];
 }
 
-function noStartError({ root, folder }: AppLocation): TerminalError {
+function noStartError({ root, folder }: AppSourceLocation): TerminalError {
   const directory = join(root, folder);
   const applications = workspacePackages(directory)
     .filter(
@@ -153,10 +156,10 @@ function noStartError({ root, folder }: AppLocation): TerminalError {
     .map((local) => local.folder);
   if (applications.length > 0) {
     const names = applications.join(", ");
-    return detectionError(
+    return appConfigError(
       `This directory is a workspace root, not an application. Deploy one of its applications: ${names}.`,
     );
   }
   const hint = HINTS.find(([path]) => existsSync(join(directory, path)))?.[1] ?? "";
-  return detectionError(`No start command was detected. ${hint}Looked for: ${EXPECTED_FILES}.`);
+  return appConfigError(`No start command was detected. ${hint}Looked for: ${EXPECTED_FILES}.`);
 }

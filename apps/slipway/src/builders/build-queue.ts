@@ -1,6 +1,6 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import type { BuildRequest, QueuePosition } from "../model/interfaces/builder.ts";
+import type { BuildRequest, BuildQueuePosition } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
 /**
@@ -42,7 +42,7 @@ export class BuildQueue {
   }
 
   /** Returns the deployment's position in the queue, or undefined if it is not waiting. */
-  placeOf(deployment: string): QueuePosition | undefined {
+  placeOf(deployment: string): BuildQueuePosition | undefined {
     const waiting = this.#sorted();
     const own = waiting.find((one) => one.deployment === deployment);
     if (own === undefined) return undefined;

@@ -7,11 +7,11 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { Builder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
+import type { AppBuilder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { BuildLimits } from "./build-limits.ts";
 
 export interface BuilderUnderTest {
-  readonly builder: Builder;
+  readonly builder: AppBuilder;
   /** The lines of all build logs. */
   readonly output: readonly string[];
   /**

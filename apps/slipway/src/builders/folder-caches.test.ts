@@ -5,13 +5,13 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { cacheScope } from "./build-environment.ts";
-import { FolderCaches } from "./folder-caches.ts";
+import { cacheDirName } from "./build-environment.ts";
+import { DiskBuildCaches } from "./folder-caches.ts";
 
 const KB = 1024;
 
 it("projects and their previews have separate caches", async () => {
-  const caches = new FolderCaches("/cache");
+  const caches = new DiskBuildCaches("/cache");
   const owners = [{ project: "a" }, { project: "a", priority: "preview" }, { project: "b" }] as const;
   const all = await Promise.all(
     owners.map((owner) => caches.use(owner, (values) => Promise.resolve(values))),
@@ -29,13 +29,13 @@ it("build caches are evicted largest first, and never while a build uses them", 
     mkdirSync(folder.file(name), { recursive: true });
     writeFileSync(join(folder.file(name), "package"), Buffer.alloc(bytes, 1));
   };
-  const caches = new FolderCaches(folder.path, 500 * KB);
+  const caches = new DiskBuildCaches(folder.path, 500 * KB);
   await caches.limit();
   fill("npm", 200 * KB);
   fill("go-modules", 400 * KB);
   fill("python", 900 * KB);
   await caches.use({}, async ({ GOMODCACHE }) => {
-    assert.equal(GOMODCACHE, join(folder.path, cacheScope({}), "go-modules"));
+    assert.equal(GOMODCACHE, join(folder.path, cacheDirName({}), "go-modules"));
     await caches.limit();
     assert.deepEqual(readdirSync(folder.path).toSorted(), ["go-modules", "npm", "python"]);
   });

@@ -3,8 +3,8 @@ import { mkdirSync, renameSync } from "node:fs";
 import { readdir, rm, statfs } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { CacheOwner, BuildCaches } from "../model/interfaces/builder.ts";
-import { cacheVariables } from "./build-environment.ts";
+import type { BuildCacheOwner, BuildCaches } from "../model/interfaces/builder.ts";
+import { buildCacheEnvVars } from "./build-environment.ts";
 import { sizeOnDisk } from "./build-limits.ts";
 
 const BYTES_MAX = 10 * 1024 ** 3;
@@ -15,7 +15,7 @@ const CLEARED = "cleared";
 const NEVER_EVICTED = new Set(["python", "builds", CLEARED]);
 
 /** Stores build caches in a directory, with one subdirectory per owner. */
-export class FolderCaches implements BuildCaches {
+export class DiskBuildCaches implements BuildCaches {
   readonly directory: string;
   readonly #bytesMax: number;
   #users = 0;
@@ -28,13 +28,13 @@ export class FolderCaches implements BuildCaches {
   }
 
   async use<Result>(
-    owner: CacheOwner,
+    owner: BuildCacheOwner,
     work: (variables: Readonly<Record<string, string>>) => Promise<Result>,
   ): Promise<Result> {
     this.#users += 1;
     this.#mayHaveGrown = true;
     try {
-      return await work(cacheVariables(this.directory, owner));
+      return await work(buildCacheEnvVars(this.directory, owner));
     } finally {
       this.#users -= 1;
     }

@@ -1,21 +1,21 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join, posix, sep } from "node:path";
 
-import { detectionError } from "../app-files/package-json.ts";
-import { readText, readTextLossy } from "../app-files/text-files.ts";
-import type { LanguagePlan, AppLocation } from "./language-plan.ts";
+import { appConfigError } from "../app-files/package-json.ts";
+import { readAppTextFile, readTextLossy } from "../app-files/text-files.ts";
+import type { LanguagePlan, AppSourceLocation } from "./language-plan.ts";
 import { isWindowsShell, quoteArgument } from "./shell-quoting.ts";
-import { SLIPWAY_FOLDER } from "./static-site.ts";
+import { ARTIFACT_SLIPWAY_DIR } from "./static-site.ts";
 
-const PROGRAM = isWindowsShell ? `${SLIPWAY_FOLDER}\\program.exe` : `${SLIPWAY_FOLDER}/program`;
+const PROGRAM = isWindowsShell ? `${ARTIFACT_SLIPWAY_DIR}\\program.exe` : `${ARTIFACT_SLIPWAY_DIR}/program`;
 
 /**
  * Plans a Go build, or returns undefined if there is no go.mod. The artifact keeps the program's other files, such as
  * templates.
  */
-export function planGo({ root, folder }: AppLocation): LanguagePlan | undefined {
+export function planGoBuild({ root, folder }: AppSourceLocation): LanguagePlan | undefined {
   const directory = join(root, folder);
-  const module = readText(join(directory, "go.mod"));
+  const module = readAppTextFile(join(directory, "go.mod"));
   if (module === undefined) return undefined;
   return {
     install: [],
@@ -35,7 +35,7 @@ function mainPackage(directory: string, module: string): string {
   const preferred = ["server", "web", "api", posix.basename(path)].find((name) => commands.includes(name));
   const [only] = commands.length === 1 ? commands : [preferred];
   if (only !== undefined) return `./cmd/${only}`;
-  throw detectionError(
+  throw appConfigError(
     commands.length === 0
       ? 'The Go module has no "package main" in its root or in a subdirectory of cmd.'
       : `The Go module has several main packages (${commands.join(", ")}). Choose one in slipway.json: ` +

@@ -5,7 +5,7 @@ import { createContext, runInContext, type Context } from "node:vm";
 import { TerminalError } from "@holdfast/sdk";
 import ignore, { type Ignore } from "ignore";
 
-import { readLines } from "../app-files/text-files.ts";
+import { readAppFileLines } from "../app-files/text-files.ts";
 
 export const SLIPWAY_IGNORE_FILE = ".slipwayignore";
 /** Read in this order, so the second file takes precedence. */
@@ -76,7 +76,7 @@ export class IgnoreRules {
 
   #read(folder: string): Matcher | undefined {
     const warn = (warning: string): void => void this.warnings.push(warning);
-    const lines = this.#files.flatMap((name) => readLines(join(folder, name), warn));
+    const lines = this.#files.flatMap((name) => readAppFileLines(join(folder, name), warn));
     return lines.length === 0 ? undefined : createMatcher(lines);
   }
 }

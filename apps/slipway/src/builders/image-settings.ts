@@ -1,11 +1,11 @@
 import { statSync } from "node:fs";
 import { join } from "node:path";
 
-import { readText } from "../app-files/text-files.ts";
-import { SETTINGS_FILE, parseRawSettings } from "../model/app-settings.ts";
-import { invalidPatch, PATCH_FILE } from "../model/patch/cluster-patch.ts";
-import { readPatch } from "../model/patch/read-patch.ts";
-import { parsePatchYaml } from "./patch-yaml.ts";
+import { readAppTextFile } from "../app-files/text-files.ts";
+import { SLIPWAY_JSON, parseRawSlipwayJson } from "../model/app-settings.ts";
+import { k8sPatchError, K8S_PATCH_FILE } from "../model/patch/cluster-patch.ts";
+import { toStoredK8sPatch } from "../model/patch/read-patch.ts";
+import { parseK8sPatchYaml } from "./patch-yaml.ts";
 
 const PATCH_KB_MAX = 1_024;
 
@@ -16,18 +16,18 @@ const PATCH_KB_MAX = 1_024;
  * @throws TerminalError "settings_invalid".
  */
 export function readImageSettings(directory: string): Readonly<Record<string, unknown>> {
-  const settings = parseRawSettings(readText(join(directory, SETTINGS_FILE)));
-  const path = join(directory, PATCH_FILE);
+  const settings = parseRawSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
+  const path = join(directory, K8S_PATCH_FILE);
   if (fileSize(path) > PATCH_KB_MAX * 1_024)
-    throw invalidPatch([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
-  const yaml = readText(path);
+    throw k8sPatchError([`the file is larger than ${PATCH_KB_MAX} KB. Shorten it.`]);
+  const yaml = readAppTextFile(path);
   if (yaml === undefined) return settings;
   if (settings["kubernetes"] !== undefined)
-    throw invalidPatch([`${SETTINGS_FILE} also has the setting "kubernetes". Keep only one of them.`]);
-  return { ...settings, kubernetes: readPatch(parsePatchYaml(yaml)) };
+    throw k8sPatchError([`${SLIPWAY_JSON} also has the setting "kubernetes". Keep only one of them.`]);
+  return { ...settings, kubernetes: toStoredK8sPatch(parseK8sPatchYaml(yaml)) };
 }
 
-/** Returns the file size, or 0 if `readText` would find no file, as with a circular link. */
+/** Returns the file size, or 0 if `readAppTextFile` would find no file, as with a circular link. */
 function fileSize(path: string): number {
   try {
     return statSync(path).size;

@@ -1,7 +1,7 @@
 import type { BuildSettings } from "../model/app-settings.ts";
 
 /** An application's location and the build settings from its slipway.json. */
-export interface AppLocation {
+export interface AppSourceLocation {
   /** Root of the unpacked tree. */
   readonly root: string;
   /** The application's directory relative to `root`, or "" for the root itself. */
@@ -39,10 +39,10 @@ export interface LanguagePlan {
    */
   readonly isServer: boolean;
   /** Finds the start command. Called after all steps have run. */
-  readonly findStart: () => StartPlan | undefined;
+  readonly findStart: () => AppStartPlan | undefined;
 }
 
-export interface StartPlan {
+export interface AppStartPlan {
   readonly command: string;
   /** True if the result is a static site. A static site does not need its build dependencies at run time. */
   readonly isSite?: boolean;

@@ -10,7 +10,7 @@ import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
-import { FolderCaches } from "./folder-caches.ts";
+import { DiskBuildCaches } from "./folder-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
 
 const HUNGRY = `node -e "globalThis.kept = Buffer.alloc(200e6, 1); setInterval(() => {}, 1000)"`;
@@ -37,7 +37,7 @@ describe("the builder", () => {
     return new LocalBuilder({
       store,
       workDirectory: join(root, "work"),
-      caches: new FolderCaches(join(root, "cache")),
+      caches: new DiskBuildCaches(join(root, "cache")),
       logPath: (deployment) => join(root, `${deployment}.log`),
       onOutput: (_deployment, line) => output.push(line),
       owner: root,

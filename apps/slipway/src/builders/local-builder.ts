@@ -4,26 +4,31 @@ import { join, posix } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { detectionError } from "../app-files/package-json.ts";
-import { readText, convertFilesToUtf8 } from "../app-files/text-files.ts";
-import type { ImageService } from "../images/image-service.ts";
-import { duplicateKeyWarnings, parseSettings, SETTINGS_FILE } from "../model/app-settings.ts";
-import type { Builder, BuildRequest, BuildResult, QueuePosition } from "../model/interfaces/builder.ts";
-import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import { appConfigError } from "../app-files/package-json.ts";
+import { readAppTextFile, convertFilesToUtf8 } from "../app-files/text-files.ts";
+import type { ImageResolver } from "../images/image-service.ts";
+import { duplicateKeyWarnings, parseSlipwayJson, SLIPWAY_JSON } from "../model/app-settings.ts";
+import type {
+  AppBuilder,
+  BuildRequest,
+  BuildResult,
+  BuildQueuePosition,
+} from "../model/interfaces/builder.ts";
+import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
-import { BuildCache, type CachedBuild } from "./build-cache.ts";
-import { buildEnvironment, cacheScope } from "./build-environment.ts";
+import { BuildCacheIndex, type CachedBuild } from "./build-cache.ts";
+import { buildEnvironment, cacheDirName } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, BuildLimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
-import type { FolderCaches } from "./folder-caches.ts";
+import type { DiskBuildCaches } from "./folder-caches.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 import type { BuildStep } from "./language-plan.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
 import { findDockerfile } from "./source.ts";
-import { addStartFiles } from "./start-environment.ts";
+import { writeAppStartFiles } from "./start-environment.ts";
 import { installTools } from "./tool-installer.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";
 
@@ -38,11 +43,11 @@ const NOT_IN_ARTIFACTS = /(^|\/)(\.git|\.next\/cache|node_modules\/\.cache)$/;
 const NOT_IN_SITES = /(^|\/)(\.git|\.next|node_modules)$/;
 
 export interface LocalBuilderOptions {
-  readonly store: TreeStore;
+  readonly store: FileTreeStore;
   /** The working directory for builds. Slipway clears it at startup. */
   readonly workDirectory: string;
   /** The caches kept between builds. The cache directory also holds the index that maps build inputs to artifacts. */
-  readonly caches: FolderCaches;
+  readonly caches: DiskBuildCaches;
   readonly logPath: (deployment: string) => string;
   /** Called with every line of a build's log. */
   readonly onOutput: (deployment: string, line: string) => void;
@@ -52,7 +57,7 @@ export interface LocalBuilderOptions {
   /** The command line that runs npm. */
   readonly npm: string;
   /** The image storage. If undefined, images cannot run and Dockerfiles are ignored. */
-  readonly images?: ImageService | undefined;
+  readonly images?: ImageResolver | undefined;
   readonly limits?: Partial<BuildLimits>;
 }
 
@@ -60,11 +65,11 @@ export interface LocalBuilderOptions {
  * Builds applications on this machine, either with their language's tools or as container images. Every build attempt uses a
  * new directory.
  */
-export class LocalBuilder implements Builder {
+export class LocalBuilder implements AppBuilder {
   readonly #options: LocalBuilderOptions;
   readonly #limits: BuildLimits;
   readonly #queue: BuildQueue;
-  readonly #cache: BuildCache;
+  readonly #cache: BuildCacheIndex;
   readonly #watches = new Set<BuildLimitMonitor>();
   #imageBuilds: ImageBuilder | undefined = undefined;
   #builds = 0;
@@ -73,14 +78,14 @@ export class LocalBuilder implements Builder {
     this.#options = options;
     this.#limits = { ...BUILD_LIMITS, ...options.limits };
     this.#queue = new BuildQueue({ ...this.#limits, hasCapacity: () => this.#hasCapacity() });
-    this.#cache = new BuildCache(
+    this.#cache = new BuildCacheIndex(
       join(options.caches.directory, "builds"),
       options.store,
       options.images !== undefined,
     );
   }
 
-  placeOf(deployment: string): QueuePosition | undefined {
+  placeOf(deployment: string): BuildQueuePosition | undefined {
     return this.#queue.placeOf(deployment);
   }
 
@@ -145,8 +150,8 @@ export class LocalBuilder implements Builder {
     const { folder = "" } = request;
     const { store, workDirectory, images } = this.#options;
     const directory = join(root, folder);
-    const text = readText(join(directory, SETTINGS_FILE));
-    const settings = parseSettings(text);
+    const text = readAppTextFile(join(directory, SLIPWAY_JSON));
+    const settings = parseSlipwayJson(text);
     const dockerfile = images && findDockerfile(directory, settings.build);
     if (images !== undefined && dockerfile !== undefined) return this.#buildImage(build, dockerfile, images);
     const plan = planBuild({ root, folder, settings: settings.build });
@@ -162,8 +167,8 @@ export class LocalBuilder implements Builder {
     await this.#runSteps(build, plan);
 
     const { command, release, files = {}, isSite = false } = plan.findStart();
-    explainMissingFiles(root, folder, command);
-    const before = addStartFiles(directory, plan, files);
+    rejectIgnoredStartFiles(root, folder, command);
+    const before = writeAppStartFiles(directory, plan, files);
     const workers = plan.workers.map((worker) => ({ ...worker, start: before + worker.start }));
     const isLeftOut =
       isSite && release === undefined && workers.length === 0 ? NOT_IN_SITES : NOT_IN_ARTIFACTS;
@@ -187,7 +192,7 @@ export class LocalBuilder implements Builder {
     };
   }
 
-  async #buildImage(build: BuildState, dockerfile: string, images: ImageService): Promise<BuildResult> {
+  async #buildImage(build: BuildState, dockerfile: string, images: ImageResolver): Promise<BuildResult> {
     const loaded = await import("./dockerfile/image-build.ts");
     this.#imageBuilds ??= new loaded.ImageBuilder({
       ...this.#options,
@@ -202,7 +207,7 @@ export class LocalBuilder implements Builder {
     // Use a project-specific tool directory, because the project's variables can select a different package registry for the
     // installation.
     const tools = await installTools(plan.tools, environment["PATH"] ?? "", {
-      directory: join(caches.directory, cacheScope(build.request), "tools"),
+      directory: join(caches.directory, cacheDirName(build.request), "tools"),
       workDirectory,
       run: (command, directory) => this.#run(build, { command, folder: "", isInstall: true }, [], directory),
     });
@@ -294,7 +299,7 @@ async function treeContainsAny(root: string, names: readonly string[]): Promise<
  *
  * @throws TerminalError "build_detect_failed" with suggested fixes.
  */
-export function explainMissingFiles(root: string, folder: string, command: string): void {
+export function rejectIgnoredStartFiles(root: string, folder: string, command: string): void {
   const rules = new IgnoreRules(root, []);
   const missing = NEEDED_FILES.flatMap((pattern) => [...command.matchAll(pattern)])
     .map(([, path = ""]) => path)
@@ -308,7 +313,7 @@ export function explainMissingFiles(root: string, folder: string, command: strin
   const variables = command.includes(`--env-file=${missing}`)
     ? "set its variables with env set and remove --env-file, or "
     : "";
-  throw detectionError(
+  throw appConfigError(
     `"${command}" needs ${missing}, which is not uploaded because .gitignore lists it. Generate the file during the build, or ${variables}add ` +
       `"!${missing}" to .slipwayignore.`,
   );

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type PackageJson, readPackageJson } from "../app-files/package-json.ts";
-import { readText, readTextLossy } from "../app-files/text-files.ts";
-import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
+import { type AppPackageJson, readAppPackageJson } from "../app-files/package-json.ts";
+import { readAppTextFile, readTextLossy } from "../app-files/text-files.ts";
+import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
 import { chainCommands, isWindowsShell, quoteArgument } from "./shell-quoting.ts";
 import { findStaticSite } from "./static-site.ts";
 import { workspaceDependencies } from "./workspace.ts";
@@ -34,11 +34,11 @@ const NEXT = isWindowsShell ? "next start --hostname %HOST%" : 'next start --hos
 const BUILD = "build";
 
 /** Plans a Node build. Returns undefined if the directory has no Node application. */
-export function planNode(location: AppLocation): LanguagePlan | undefined {
+export function planNodeBuild(location: AppSourceLocation): LanguagePlan | undefined {
   const { root, folder } = location;
   const directory = join(root, folder);
-  const manifest = readPackageJson(directory);
-  const findStart = (): StartPlan | undefined => planStart(directory, manifest);
+  const manifest = readAppPackageJson(directory);
+  const findStart = (): AppStartPlan | undefined => planStart(directory, manifest);
   const warnings = nodeVersionWarnings([directory, root], manifest?.engines["node"]);
   if (manifest === undefined) {
     if (findEntryPoint(directory, undefined) === undefined) return undefined;
@@ -46,7 +46,7 @@ export function planNode(location: AppLocation): LanguagePlan | undefined {
     const files = { "package.json": '{ "private": true }\n' };
     return { install: [], build: [], files, warnings, isServer: true, findStart };
   }
-  const rootManifest = folder === "" ? manifest : readPackageJson(root);
+  const rootManifest = folder === "" ? manifest : readAppPackageJson(root);
   const installer = detectInstaller(root, rootManifest);
   const needed = folder === "" ? [] : workspaceDependencies(root, folder);
   const hasDependencies =
@@ -68,7 +68,7 @@ export function planNode(location: AppLocation): LanguagePlan | undefined {
   };
 }
 
-function startScript({ scripts, dependencies }: PackageJson): string | undefined {
+function startScript({ scripts, dependencies }: AppPackageJson): string | undefined {
   const { start } = scripts;
   // Ignore the start script that `react-scripts eject` generates, which runs a development server.
   if (start?.endsWith("node scripts/start.js") === true && dependencies.includes("react-dev-utils"))
@@ -77,8 +77,8 @@ function startScript({ scripts, dependencies }: PackageJson): string | undefined
 }
 
 /** Returns whether `line` only calls a start script that Slipway ignores in favor of the build output. */
-export function callsIgnoredScript(directory: string, line: string): boolean {
-  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readPackageJson(directory) : undefined;
+export function callsIgnoredStartScript(directory: string, line: string): boolean {
+  const manifest = /^(npm|pnpm|yarn)( run)? start$/.test(line) ? readAppPackageJson(directory) : undefined;
   if (manifest?.scripts["start"] === undefined || manifest.scripts[BUILD] === undefined) return false;
   return startScript(manifest) === undefined;
 }
@@ -87,7 +87,7 @@ export function callsIgnoredScript(directory: string, line: string): boolean {
  * Returns whether the script's last command is a development server. A script that starts several commands concurrently does
  * not count, because one may be a real server.
  */
-function isForDevelopment(line: string, scripts: PackageJson["scripts"]): boolean {
+function isForDevelopment(line: string, scripts: AppPackageJson["scripts"]): boolean {
   const commands = line.split(/&&|;/).filter((command) => !/^\s*(set|export) /i.test(command));
   const last = (commands.at(-1) ?? "").trim().replace(WRAPPERS, "");
   // These programs can also start a production server. If other commands come first, keep the script, because those commands
@@ -103,7 +103,7 @@ function isForDevelopment(line: string, scripts: PackageJson["scripts"]): boolea
   return DEVELOPMENT_SERVER.test(command) || /^(@11ty\/)?eleventy\b.* --serve\b/.test(last);
 }
 
-function planStart(directory: string, manifest: PackageJson | undefined): StartPlan | undefined {
+function planStart(directory: string, manifest: AppPackageJson | undefined): AppStartPlan | undefined {
   const script = manifest === undefined ? undefined : startScript(manifest);
   if (script !== undefined) {
     if (/^next start\b/.test(script) && isExported(directory)) return undefined;
@@ -132,7 +132,7 @@ function isExported(directory: string): boolean {
  * Finds the server's entry point. If the directory has HTML pages, a script may be browser code, so the script is accepted
  * only if it listens on a port.
  */
-function findEntryPoint(directory: string, manifest: PackageJson | undefined): string | undefined {
+function findEntryPoint(directory: string, manifest: AppPackageJson | undefined): string | undefined {
   const names = manifest?.main === undefined ? ENTRIES : [manifest.main, ...ENTRIES];
   const hasPages = findStaticSite(directory) !== undefined;
   return names.find((name) => {
@@ -143,7 +143,7 @@ function findEntryPoint(directory: string, manifest: PackageJson | undefined): s
 }
 
 /** Returns the package variables that `npm start` would set. */
-function scriptVariables(manifest: PackageJson, start: string): Readonly<Record<string, string>> {
+function scriptVariables(manifest: AppPackageJson, start: string): Readonly<Record<string, string>> {
   const { name, version, config, engines } = manifest;
   return {
     npm_lifecycle_event: "start",
@@ -157,7 +157,7 @@ function scriptVariables(manifest: PackageJson, start: string): Readonly<Record<
   };
 }
 
-export interface PackageInstaller {
+export interface PackageManagerCommands {
   /** The npm package that provides the package manager, such as "pnpm@10.0.0". Undefined for npm itself. */
   readonly tool: string | undefined;
   readonly install: string;
@@ -170,7 +170,7 @@ const YARN = "yarn";
 const YARN_BERRY = "@yarnpkg/cli-dist";
 
 /** Detects the package manager of a package or workspace root, from `packageManager` or from the lock file. */
-function detectInstaller(root: string, manifest: PackageJson | undefined): PackageInstaller {
+function detectInstaller(root: string, manifest: AppPackageJson | undefined): PackageManagerCommands {
   const has = (name: string): boolean => existsSync(join(root, name));
   const [, name, version] = /^(npm|pnpm|yarn)@(\d[^+]*)/.exec(manifest?.packageManager ?? "") ?? [];
   if (name === PNPM || (name === undefined && (has("pnpm-lock.yaml") || has("pnpm-workspace.yaml")))) {
@@ -194,13 +194,13 @@ function detectInstaller(root: string, manifest: PackageJson | undefined): Packa
 /** Returns the newest major pnpm version that reads the lock file without converting it. */
 function pnpmVersion(root: string): string {
   const [, lockVersion = "9"] =
-    /^lockfileVersion: *'?(\d+)/m.exec(readText(join(root, "pnpm-lock.yaml")) ?? "") ?? [];
+    /^lockfileVersion: *'?(\d+)/m.exec(readAppTextFile(join(root, "pnpm-lock.yaml")) ?? "") ?? [];
   const versions: Readonly<Record<string, string>> = { "5": "7", "6": "8" };
   return versions[lockVersion] ?? "10";
 }
 
-function yarn(root: string, version: string | undefined): PackageInstaller {
-  const lock = readText(join(root, "yarn.lock"));
+function yarn(root: string, version: string | undefined): PackageManagerCommands {
+  const lock = readAppTextFile(join(root, "yarn.lock"));
   const isFirst = version === undefined ? !(lock ?? "").includes("__metadata:") : version.startsWith("1.");
   const isLocked = lock !== undefined && lock.trim() !== "";
   // In CI, newer Yarn versions do not write a lock file unless explicitly allowed to.

@@ -12,8 +12,8 @@ import {
   type Document,
 } from "yaml";
 
-import { invalidPatch } from "../model/patch/cluster-patch.ts";
-import { PATCH_DEPTH_MAX } from "../model/patch/read-patch.ts";
+import { k8sPatchError } from "../model/patch/cluster-patch.ts";
+import { K8S_PATCH_DEPTH_MAX } from "../model/patch/read-patch.ts";
 
 const TOKENS_MAX = 120_000;
 const ALIASES_MAX = 500;
@@ -28,7 +28,7 @@ const BOOLEAN_FIELD =
 const STRING_MAP = /^(labels|annotations|nodeSelector|matchLabels)$/;
 
 /** @throws TerminalError "settings_invalid". The message quotes nothing from the file, which may contain secrets. */
-export function parsePatchYaml(text: string): readonly unknown[] {
+export function parseK8sPatchYaml(text: string): readonly unknown[] {
   checkLimits(text);
   // Disable the library's duplicate key check, which takes quadratic time. `prepare` checks for duplicates instead.
   const documents = parseAllDocuments(text, {
@@ -42,14 +42,14 @@ export function parsePatchYaml(text: string): readonly unknown[] {
     const advice = /\{\{-? ?[.a-z$]/.test(text)
       ? ' If this is a Helm template, use the output of "helm template".'
       : "";
-    return invalidPatch([`line ${lineAt(offset)} is not valid YAML (${code}).${advice}`]);
+    return k8sPatchError([`line ${lineAt(offset)} is not valid YAML (${code}).${advice}`]);
   };
   let size = 0;
   for (const document of documents) {
     const [error] = document.errors;
     if (error !== undefined) throw invalid(error.pos[0], error.code);
     size += prepare(document, invalid);
-    if (size > EXPANDED_MAX) throw invalidPatch(["the aliases expand to too much data. Use fewer aliases."]);
+    if (size > EXPANDED_MAX) throw k8sPatchError(["the aliases expand to too much data. Use fewer aliases."]);
   }
   return documents.map(toValue).filter((document) => document !== null);
 }
@@ -61,11 +61,11 @@ function checkLimits(text: string): void {
   for (const token of new Lexer().lex(text)) {
     Array.from(parser.next(token));
     if (++tokens > TOKENS_MAX)
-      throw invalidPatch([`the file has more than ${TOKENS_MAX} YAML tokens. Shorten it.`]);
+      throw k8sPatchError([`the file has more than ${TOKENS_MAX} YAML tokens. Shorten it.`]);
     if (token.startsWith("*") && ++aliases > ALIASES_MAX)
-      throw invalidPatch([`the file has more than ${ALIASES_MAX} aliases. Use fewer aliases.`]);
-    if (parser.stack.length > PATCH_DEPTH_MAX)
-      throw invalidPatch([`the file is nested more than ${PATCH_DEPTH_MAX} levels deep.`]);
+      throw k8sPatchError([`the file has more than ${ALIASES_MAX} aliases. Use fewer aliases.`]);
+    if (parser.stack.length > K8S_PATCH_DEPTH_MAX)
+      throw k8sPatchError([`the file is nested more than ${K8S_PATCH_DEPTH_MAX} levels deep.`]);
   }
 }
 
@@ -112,7 +112,7 @@ function toValue(document: Document): unknown {
   try {
     return JSON.parse(JSON.stringify(document.toJS({ maxAliasCount: -1 }))) as unknown;
   } catch {
-    throw invalidPatch([
+    throw k8sPatchError([
       'a merge key ("<<") refers to something other than a map, or aliases are nested too deeply.',
     ]);
   }

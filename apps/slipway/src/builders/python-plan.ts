@@ -1,12 +1,12 @@
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 
-import { detectionError } from "../app-files/package-json.ts";
-import { readText, readTextLossy } from "../app-files/text-files.ts";
-import type { LanguagePlan, AppLocation, StartPlan, BuildStep } from "./language-plan.ts";
+import { appConfigError } from "../app-files/package-json.ts";
+import { readAppTextFile, readTextLossy } from "../app-files/text-files.ts";
+import type { LanguagePlan, AppSourceLocation, AppStartPlan, BuildStep } from "./language-plan.ts";
 
 /** The tool that installs Python packages. It also downloads Python if the machine has no compatible version. */
-export const UV_INSTALLER = "uv";
+export const UV_TOOL_NAME = "uv";
 const ENVIRONMENT = ".venv";
 /** Creates a relocatable environment, so that its programs run wherever the artifact is unpacked. */
 const CREATE = `uv venv --quiet --allow-existing --relocatable`;
@@ -14,15 +14,15 @@ const ADDRESS = '"${HOST:-127.0.0.1}:$PORT"';
 const WSGI = `gunicorn --threads 8 --bind ${ADDRESS}`;
 
 /** The server for a kind of application. `needs` is the package that provides it. */
-interface Server extends StartPlan {
+interface Server extends AppStartPlan {
   readonly needs?: string;
 }
 
 /** Plans a Python build. Returns undefined if the directory has no Python application. */
-export function planPython({ root, folder, settings }: AppLocation): LanguagePlan | undefined {
+export function planPythonBuild({ root, folder, settings }: AppSourceLocation): LanguagePlan | undefined {
   const directory = join(root, folder);
   const has = (name: string): boolean => existsSync(join(directory, name));
-  const project = readText(join(directory, "pyproject.toml"));
+  const project = readAppTextFile(join(directory, "pyproject.toml"));
   const isPython = project !== undefined || ["requirements.txt", "manage.py", "Pipfile"].some(has);
   const server = detectServer(directory);
   if (!isPython && server === undefined) return undefined;
@@ -39,7 +39,7 @@ export function planPython({ root, folder, settings }: AppLocation): LanguagePla
     settings.install === undefined &&
     (has("Pipfile") || project?.includes("[tool.poetry") === true)
   ) {
-    throw detectionError(
+    throw appConfigError(
       "Slipway installs Python packages from requirements.txt or from the [project] table of pyproject.toml. Export a " +
         'requirements.txt from Poetry or Pipenv, or set "install" in slipway.json.',
     );
@@ -51,7 +51,7 @@ export function planPython({ root, folder, settings }: AppLocation): LanguagePla
     ? [{ command: "python manage.py collectstatic --noinput", folder }]
     : [];
   return {
-    tools: [UV_INSTALLER],
+    tools: [UV_TOOL_NAME],
     setup: steps(setup),
     install: steps(install),
     build,
@@ -100,7 +100,7 @@ function findSettings(directory: string): string | undefined {
   const module = djangoModule(directory);
   return module === undefined
     ? undefined
-    : readText(join(directory, module.replaceAll(".", "/"), "settings.py"));
+    : readAppTextFile(join(directory, module.replaceAll(".", "/"), "settings.py"));
 }
 
 /**

@@ -4,7 +4,7 @@ import { StringDecoder } from "node:string_decoder";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { GuardedProcess } from "../processes/guarded-process.ts";
+import { WatchdogGuardedProcess } from "../processes/guarded-process.ts";
 import { killByEnvVar } from "../processes/orphans.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
 import type { BuildLimitMonitor } from "./build-limits.ts";
@@ -39,7 +39,7 @@ export async function runBuildStep(options: BuildStepOptions): Promise<void> {
   const signal = AbortSignal.any([options.signal, watch.signal]);
   signal.throwIfAborted();
   log.write([`$ ${command}`]);
-  const child = GuardedProcess.start({
+  const child = WatchdogGuardedProcess.start({
     commandLine: process.platform === "win32" ? options.commandLine : LOWER_PRIORITY + options.commandLine,
     directory,
     environment,

@@ -5,7 +5,7 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { findSource } from "./source.ts";
+import { inspectApp } from "./source.ts";
 
 type Files = Readonly<Record<string, string | object>>;
 
@@ -22,10 +22,10 @@ describe("the source of an application", () => {
   const app = { "package.json": { name: "@acme/Web_Shop", scripts: { start: "node x.js" } } };
 
   it("takes its name from slipway.json, package.json or its directory", (t) => {
-    assert.equal(findSource(folder(t, app), "/data").name, "Web_Shop");
-    assert.equal(findSource(folder(t, { "server.js": "" }), "/data").name, "My Shop_");
+    assert.equal(inspectApp(folder(t, app), "/data").name, "Web_Shop");
+    assert.equal(inspectApp(folder(t, { "server.js": "" }), "/data").name, "My Shop_");
     assert.equal(
-      findSource(folder(t, { ...app, "slipway.json": { name: "Bakery" } }), "/data").name,
+      inspectApp(folder(t, { ...app, "slipway.json": { name: "Bakery" } }), "/data").name,
       "Bakery",
     );
   });
@@ -33,14 +33,14 @@ describe("the source of an application", () => {
   it("reads settings in any encoding that an editor or shell produces", (t) => {
     const root = folder(t, app);
     writeFileSync(join(root, "slipway.json"), Buffer.from('\uFEFF{ "name": "bakery" }\r\n', "utf16le"));
-    assert.equal(findSource(root, "/data").name, "bakery");
+    assert.equal(inspectApp(root, "/data").name, "bakery");
     writeFileSync(join(root, "slipway.json"), '\uFEFF{ "name": "cafe" }\r\n');
-    assert.equal(findSource(root, "/data").name, "cafe");
+    assert.equal(inspectApp(root, "/data").name, "cafe");
   });
 
   it("omits installed and generated files, and Slipway's own data", (t) => {
     const root = folder(t, { ...app, "env/pyvenv.cfg": "", "src/node_modules/x/index.js": "" });
-    const { leaveOut } = findSource(root, join(root, "own data"));
+    const { leaveOut } = inspectApp(root, join(root, "own data"));
     const isLeftOut = (path: string): boolean => leaveOut(path, true);
     assert.deepEqual(["env", "src/node_modules", ".git", "own data"].map(isLeftOut), [
       true,
@@ -61,7 +61,7 @@ describe("the source of an application", () => {
       "shop/src/.gitignore": "!kept.log",
       "shop/.env": "KEY=1",
     });
-    const { leaveOut, notices } = findSource(join(repository, "shop"), "/data");
+    const { leaveOut, notices } = inspectApp(join(repository, "shop"), "/data");
     const files = ["a.log", "src/kept.log", "src/a.log", "x.ts", ".env"];
     assert.deepEqual(
       files.filter((path) => leaveOut(path, false)),
@@ -82,7 +82,7 @@ describe("the source of an application", () => {
       ".slipwayignore": "drafts",
       ".dockerignore": "**/*.map\nsrc/private.gen",
     });
-    const source = findSource(root, "/data");
+    const source = inspectApp(root, "/data");
     const uploaded = [
       "dist/",
       "dist/a.js",
@@ -110,14 +110,14 @@ describe("the source of an application", () => {
 
   it("omits the rest of a virtual environment in which a Dockerfile's pattern may match", (t) => {
     const root = folder(t, { Dockerfile: "FROM a\nCOPY */requirements.txt /", "venv/pyvenv.cfg": "" });
-    const { leaveOut } = findSource(root, "/data");
+    const { leaveOut } = inspectApp(root, "/data");
     assert.equal(leaveOut("venv", true), false);
     assert.equal(leaveOut("venv/bin", true), true);
   });
 
   it("does not depend on a Dockerfile that the server does not build", (t) => {
     const root = folder(t, { ...app, Dockerfile: "FROM a\nCOPY dist . /", ".gitignore": "dist\nlog" });
-    const source = findSource(root, "/data", { buildsImages: false });
+    const source = inspectApp(root, "/data", { buildsImages: false });
     assert.ok(source.leaveOut("dist", true) && source.leaveOut("log", false));
     assert.deepEqual(source.notices, []);
   });
@@ -129,7 +129,7 @@ describe("the source of an application", () => {
       "dist/index.html": "",
       "dist/a.css": "",
     });
-    const { leaveOut } = findSource(join(repository, "dist"), "/data");
+    const { leaveOut } = inspectApp(join(repository, "dist"), "/data");
     assert.equal(leaveOut("a.css", false), false);
   });
 
@@ -146,9 +146,9 @@ describe("the source of an application", () => {
     ];
     for (const root of roots) {
       const directory = folder(t, { ...root, ...web, "apps/old/package.json": app["package.json"] });
-      const source = findSource(join(directory, "apps/web"), "/data");
+      const source = inspectApp(join(directory, "apps/web"), "/data");
       assert.deepEqual([source.root, source.folder], [directory, "apps/web"], JSON.stringify(root));
-      assert.equal(findSource(join(directory, "other"), "/data").folder, undefined);
+      assert.equal(inspectApp(join(directory, "other"), "/data").folder, undefined);
     }
   });
 
@@ -157,7 +157,7 @@ describe("the source of an application", () => {
     const refused =
       (path: string): (() => unknown) =>
       () =>
-        findSource(path, "/data");
+        inspectApp(path, "/data");
     assert.throws(refused(join(root, "gone")), /The directory .* does not exist/);
     assert.throws(refused(join(root, "notes.txt")), /is a file\. Specify the directory/);
     assert.throws(

@@ -3,20 +3,20 @@ import { basename, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { detectionError, readPackageJson } from "../app-files/package-json.ts";
-import { isFile, readText } from "../app-files/text-files.ts";
+import { appConfigError, readAppPackageJson } from "../app-files/package-json.ts";
+import { isFile, readAppTextFile } from "../app-files/text-files.ts";
 import {
   type BuildSettings,
   duplicateKeyWarnings,
-  parseSettings,
-  SETTINGS_FILE,
+  parseSlipwayJson,
+  SLIPWAY_JSON,
 } from "../model/app-settings.ts";
 import type { ExcludeFilter } from "../model/interfaces/tree-store.ts";
 import { planBuild } from "./build-plan.ts";
-import { DockerUploadFilter } from "./dockerfile/include-ignored-files.ts";
+import { DockerfileUploadIncludes } from "./dockerfile/include-ignored-files.ts";
 import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
 import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
-import { workspaceRoot } from "./workspace.ts";
+import { findAppWorkspaceRoot } from "./workspace.ts";
 
 /** Files and directories that are not part of an application's source, at any depth. */
 const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
@@ -25,7 +25,7 @@ const PYTHON_ENVIRONMENT = "pyvenv.cfg";
 const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
 
 /** The files to upload in order to deploy the application in a directory. */
-export interface AppSource {
+export interface AppUploadSelection {
   /** The application's own name, without the npm scope. */
   readonly name: string;
   /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
@@ -40,7 +40,7 @@ export interface AppSource {
   readonly notices: readonly string[];
 }
 
-export interface SourceOptions {
+export interface InspectAppOptions {
   /** True if the directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
   readonly isCommit?: boolean;
   /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
@@ -53,16 +53,20 @@ export interface SourceOptions {
  *
  * @throws TerminalError with the cause if the application definitely cannot be deployed.
  */
-export function findSource(directory: string, ownData: string, options: SourceOptions = {}): AppSource {
+export function inspectApp(
+  directory: string,
+  ownData: string,
+  options: InspectAppOptions = {},
+): AppUploadSelection {
   const { isCommit = false, buildsImages = true } = options;
   requireDirectory(directory);
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
 
-  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+  const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
   const dockerfile = findDockerfile(directory, build);
-  if (dockerfile === undefined) requireBuildPlan(directory);
-  const name = build.name ?? readPackageJson(directory)?.name ?? basename(resolve(directory));
-  const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateApp(directory);
+  if (dockerfile === undefined) requireBuildableApp(directory);
+  const name = build.name ?? readAppPackageJson(directory)?.name ?? basename(resolve(directory));
+  const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateAppSource(directory);
   const ownRules = new IgnoreRules(root, [], [SLIPWAY_IGNORE_FILE]);
   const rules = isCommit ? ownRules : new IgnoreRules(root);
   // The build reads the example files to warn about unset variables. Upload them even if `.gitignore` contains `.env*`,
@@ -72,7 +76,7 @@ export function findSource(directory: string, ownData: string, options: SourceOp
   const upload =
     dockerfile === undefined || !buildsImages
       ? undefined
-      : new DockerUploadFilter(root, posix.join(folder ?? "", dockerfile));
+      : new DockerfileUploadIncludes(root, posix.join(folder ?? "", dockerfile));
   // Traverse a generated directory if the Dockerfile may need a file in it. The directory's other contents are still
   // omitted.
   const generated = new Set<string>();
@@ -103,8 +107,8 @@ export function findSource(directory: string, ownData: string, options: SourceOp
 }
 
 /** @throws TerminalError unless the application can be built without a Dockerfile. */
-export function requireBuildPlan(directory: string): void {
-  const { build } = parseSettings(readText(join(directory, SETTINGS_FILE)));
+export function requireBuildableApp(directory: string): void {
+  const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
   planBuild({ root: directory, folder: "", settings: build });
 }
 
@@ -119,7 +123,8 @@ export async function readFolderSettings(
   requireDirectory(directory);
   const { readImageSettings } = await import("./image-settings.ts");
   const settings = readImageSettings(directory);
-  for (const warning of duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE)))) onWarning(warning);
+  for (const warning of duplicateKeyWarnings(readAppTextFile(join(directory, SLIPWAY_JSON))))
+    onWarning(warning);
   return settings;
 }
 
@@ -131,8 +136,8 @@ function requireDirectory(directory: string): void {
 }
 
 /** Returns the source root (the workspace root or the application's own directory) and the application's path within it. */
-export function locateApp(directory: string): Pick<AppSource, "root" | "folder"> {
-  const root = workspaceRoot(resolve(directory));
+export function locateAppSource(directory: string): Pick<AppUploadSelection, "root" | "folder"> {
+  const root = findAppWorkspaceRoot(resolve(directory));
   const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
   return { root, folder: folder === "" ? undefined : folder };
 }
@@ -153,7 +158,7 @@ export function findDockerfile(directory: string, { dockerfile }: BuildSettings)
   if (dockerfile === false) return undefined;
   const isThere = (name: string): boolean => isFile(join(directory, name));
   if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? DOCKERFILE_NAMES.find(isThere);
-  throw detectionError(
+  throw appConfigError(
     `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
   );
 }

@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { addStartFiles, applyStartFile } from "./start-environment.ts";
+import { writeAppStartFiles, applyStartEnvFile } from "./start-environment.ts";
 
 it("a build's variables and PATH can be applied without a POSIX shell", (t) => {
   const directory = temporaryDirectory(t);
@@ -20,9 +20,13 @@ it("a build's variables and PATH can be applied without a POSIX shell", (t) => {
     "Zoë",
   ];
   const variables = Object.fromEntries(values.map((value, index) => [`V${index}`, value]));
-  const prefix = addStartFiles(directory, { environment: variables, path: ["a/bin", "b"], files: {} }, {});
+  const prefix = writeAppStartFiles(
+    directory,
+    { environment: variables, path: ["a/bin", "b"], files: {} },
+    {},
+  );
   const environment = { PATH: "system", PORT: "80" };
-  assert.deepEqual(applyStartFile(directory, { commandLine: `${prefix}node .`, environment }), {
+  assert.deepEqual(applyStartEnvFile(directory, { commandLine: `${prefix}node .`, environment }), {
     commandLine: "node .",
     environment: {
       ...variables,
@@ -31,5 +35,5 @@ it("a build's variables and PATH can be applied without a POSIX shell", (t) => {
     },
   });
   const plain = { commandLine: "node .", environment };
-  assert.deepEqual(applyStartFile(directory, plain), plain);
+  assert.deepEqual(applyStartEnvFile(directory, plain), plain);
 });

@@ -3,19 +3,19 @@ import { delimiter, dirname, join } from "node:path";
 
 import type { BuildPlan } from "./build-plan.ts";
 import { quotePosix } from "./shell-quoting.ts";
-import { SLIPWAY_FOLDER } from "./static-site.ts";
+import { ARTIFACT_SLIPWAY_DIR } from "./static-site.ts";
 
-const FILE = `${SLIPWAY_FOLDER}/environment.sh`;
+const FILE = `${ARTIFACT_SLIPWAY_DIR}/environment.sh`;
 /** Stored builds contain this prefix and the file, in the same format on every platform. */
 const PREFIX = `. ./${FILE}; `;
-/** Matches the two kinds of statement that `addStartFiles` writes. A quoted value can span lines. */
+/** Matches the two kinds of statement that `writeAppStartFiles` writes. A quoted value can span lines. */
 const EXPORT = /export (?:PATH="(?<path>.*)\$PATH"|(?<name>\w+)=(?<value>(?:'[^']*'|\\'|[^'\\\n])*))\n/gy;
 
 /**
  * Adds the files that an application needs to start. Returns a prefix for the application's command lines. The prefix sets
  * the variables and extends `PATH`, wherever the artifact is unpacked.
  */
-export function addStartFiles(
+export function writeAppStartFiles(
   directory: string,
   plan: Pick<BuildPlan, "environment" | "path" | "files">,
   files: Readonly<Record<string, string>>,
@@ -39,8 +39,8 @@ interface Command {
   readonly environment: Readonly<Record<string, string>>;
 }
 
-/** Removes the prefix of `addStartFiles` from a command and applies it to the environment, because cmd.exe cannot run it. */
-export function applyStartFile(directory: string, command: Command): Command {
+/** Removes the prefix of `writeAppStartFiles` from a command and applies it to the environment, because cmd.exe cannot run it. */
+export function applyStartEnvFile(directory: string, command: Command): Command {
   if (!command.commandLine.startsWith(PREFIX)) return command;
   const environment = { ...command.environment };
   for (const { groups = {} } of readFileSync(join(directory, FILE), "utf8").matchAll(EXPORT)) {

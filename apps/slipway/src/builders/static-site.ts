@@ -1,17 +1,17 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { StartPlan } from "./language-plan.ts";
+import type { AppStartPlan } from "./language-plan.ts";
 import { quoteArgument } from "./shell-quoting.ts";
 
 /** The directory in an artifact for files that Slipway adds. */
-export const SLIPWAY_FOLDER = ".slipway";
+export const ARTIFACT_SLIPWAY_DIR = ".slipway";
 const SERVER = new URL("site-server.ts", import.meta.url);
 /**
  * The server's path in the artifact. The extension is `.mts`, because the application's package.json could make Node treat a
  * `.ts` file as CommonJS.
  */
-const SERVER_PATH = `${SLIPWAY_FOLDER}/site-server.mts`;
+const SERVER_PATH = `${ARTIFACT_SLIPWAY_DIR}/site-server.mts`;
 /**
  * Common output directories, in search order. The application's own directory comes last, because its HTML files might be
  * unbuilt templates.
@@ -37,7 +37,7 @@ function angularFolders(directory: string, folder: string): readonly string[] {
  * Returns the start command for a site. The server is part of the artifact, so an old deployment behaves the same after
  * Slipway is upgraded.
  */
-export function staticSiteStart(folder: string): StartPlan {
+export function staticSiteStartPlan(folder: string): AppStartPlan {
   const files = { [SERVER_PATH]: readFileSync(SERVER, "utf8") };
   return { command: `node ${SERVER_PATH} ${quoteArgument(folder)}`, files, isSite: true };
 }

@@ -3,8 +3,8 @@ import { accessSync, constants, existsSync, renameSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { delimiter, join } from "node:path";
 
-import { detectionError } from "../app-files/package-json.ts";
-import { UV_INSTALLER } from "./python-plan.ts";
+import { appConfigError } from "../app-files/package-json.ts";
+import { UV_TOOL_NAME } from "./python-plan.ts";
 import { quoteArgument } from "./shell-quoting.ts";
 
 interface InstallOptions {
@@ -26,11 +26,11 @@ export async function installTools(
 ): Promise<readonly string[]> {
   const folders: string[] = [];
   for (const tool of tools) {
-    if (tool === UV_INSTALLER && process.platform === "win32")
-      throw detectionError(
+    if (tool === UV_TOOL_NAME && process.platform === "win32")
+      throw appConfigError(
         "Slipway cannot build Python applications on Windows. Run Slipway in WSL instead.",
       );
-    if (tool === UV_INSTALLER && isOnPath(UV_INSTALLER, path)) continue;
+    if (tool === UV_TOOL_NAME && isOnPath(UV_TOOL_NAME, path)) continue;
     folders.push(await install(tool, options));
   }
   return folders;
@@ -38,7 +38,7 @@ export async function installTools(
 
 async function install(tool: string, { directory, workDirectory, run }: InstallOptions): Promise<string> {
   const home = join(directory, tool.replaceAll("/", "+"));
-  const programs = tool === UV_INSTALLER ? join(home, "bin") : join(home, "node_modules", ".bin");
+  const programs = tool === UV_TOOL_NAME ? join(home, "bin") : join(home, "node_modules", ".bin");
   if (existsSync(home)) return programs;
   // Install into a temporary directory and then rename it, so that a directory with the final name is always complete.
   const aside = join(workDirectory, `tool.${randomBytes(4).toString("hex")}`);
@@ -46,8 +46,8 @@ async function install(tool: string, { directory, workDirectory, run }: InstallO
   await mkdir(directory, { recursive: true });
   try {
     const command =
-      tool === UV_INSTALLER
-        ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_INSTALLER}`
+      tool === UV_TOOL_NAME
+        ? `python3 -m pip install --quiet --disable-pip-version-check --target . ${UV_TOOL_NAME}`
         : `npm install --prefix . --no-audit --no-fund --loglevel=error ${quoteArgument(tool)}`;
     await run(command, aside);
     // Another build might have installed the tool in the meantime. Builds install tools independently, so that one hung

@@ -3,13 +3,13 @@
 import { globSync } from "node:fs";
 import { dirname, join, matchesGlob, relative } from "node:path";
 
-import { type PackageJson, readPackageJson } from "../app-files/package-json.ts";
-import { readText } from "../app-files/text-files.ts";
+import { type AppPackageJson, readAppPackageJson } from "../app-files/package-json.ts";
+import { readAppTextFile } from "../app-files/text-files.ts";
 
 const PNPM_FILE = "pnpm-workspace.yaml";
 
 /** Returns the root of the workspace that contains the directory, or the directory itself if there is no workspace. */
-export function workspaceRoot(folder: string): string {
+export function findAppWorkspaceRoot(folder: string): string {
   for (let above = dirname(folder), last = folder; above !== last; last = above, above = dirname(above)) {
     if (isMember(relative(above, folder).replaceAll("\\", "/"), workspaceGlobs(above))) return above;
   }
@@ -18,10 +18,10 @@ export function workspaceRoot(folder: string): string {
 
 /** Returns the glob patterns of a workspace's package directories. A pattern that starts with "!" excludes directories. */
 function workspaceGlobs(root: string): readonly string[] {
-  const pnpm = readText(join(root, PNPM_FILE));
+  const pnpm = readAppTextFile(join(root, PNPM_FILE));
   if (pnpm !== undefined) return pnpmPatterns(pnpm);
   try {
-    return readPackageJson(root)?.workspaces ?? [];
+    return readAppPackageJson(root)?.workspaces ?? [];
   } catch {
     return []; // An invalid file in a parent directory must not affect the application.
   }
@@ -51,7 +51,7 @@ function isMember(path: string, patterns: readonly string[]): boolean {
 export interface WorkspacePackage {
   /** The package's directory, relative to the workspace root. */
   readonly folder: string;
-  readonly manifest: PackageJson;
+  readonly manifest: AppPackageJson;
 }
 
 /**
@@ -65,7 +65,7 @@ export function workspaceDependencies(root: string, folder: string): readonly Wo
   }
   const needed = new Set<WorkspacePackage>();
   const seen = new Set<string>();
-  const visit = (manifest: PackageJson | undefined): void => {
+  const visit = (manifest: AppPackageJson | undefined): void => {
     for (const name of manifest?.dependencies ?? []) {
       const local = byName.get(name);
       if (local === undefined || seen.has(name)) continue;
@@ -74,7 +74,7 @@ export function workspaceDependencies(root: string, folder: string): readonly Wo
       needed.add(local);
     }
   };
-  visit(readPackageJson(join(root, folder)));
+  visit(readAppPackageJson(join(root, folder)));
   return [...needed].filter((local) => local.folder !== folder);
 }
 
@@ -91,7 +91,7 @@ export function workspacePackages(root: string): readonly WorkspacePackage[] {
   return [...new Set(manifests.map((path) => dirname(path).replaceAll("\\", "/")))]
     .filter((folder) => isMember(folder, patterns))
     .flatMap((folder) => {
-      const manifest = readPackageJson(join(root, folder));
+      const manifest = readAppPackageJson(join(root, folder));
       return manifest === undefined ? [] : [{ folder, manifest }];
     });
 }

@@ -1,45 +1,45 @@
 import type { Writable } from "node:stream";
 
-import { workingDirectory, type EnvVars } from "../platform/config.ts";
-import { launchCommand } from "../platform/installation.ts";
-import { printable } from "../text/printable.ts";
-import { formatCommand, type CliInvocation } from "../text/report.ts";
+import { userWorkingDirectory, type EnvVars } from "../platform/config.ts";
+import { slipwayCommandName } from "../platform/installation.ts";
+import { escapeForTerminal } from "../text/printable.ts";
+import { formatCliCommand, type CliInvocationPrefix } from "../text/report.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
 import {
   connectionFlags,
-  findSlipway,
-  retryBehindProxy,
-  type ConnectionOptions,
-  type ServerConnection,
+  findSlipwayServer,
+  retryOnGatewayError,
+  type CliConnectOptions,
+  type SlipwayConnection,
 } from "./connection.ts";
 import { openTerminal, type Terminal } from "./terminal.ts";
 
-export interface GlobalCliOptions extends ConnectionOptions {
+export interface SlipwayGlobalOptions extends CliConnectOptions {
   readonly config?: string;
   readonly json?: boolean;
 }
 
 /** Gives a command access to its caller, its options and the Slipway server. */
-export class CommandContext {
+export class SlipwayCli {
   readonly caller: CliProcess;
-  readonly options: GlobalCliOptions;
+  readonly options: SlipwayGlobalOptions;
   /** The command-line arguments, as given. */
   readonly line: readonly string[];
-  #found: ServerConnection | undefined = undefined;
+  #found: SlipwayConnection | undefined = undefined;
 
-  constructor(caller: CliProcess, options: GlobalCliOptions, line: readonly string[] = []) {
+  constructor(caller: CliProcess, options: SlipwayGlobalOptions, line: readonly string[] = []) {
     this.line = line;
     this.caller = caller;
     this.options = options;
   }
 
   /** The Slipway server that the command targets. Throws `NotRunningError`. */
-  get slipway(): ServerConnection {
+  get slipway(): SlipwayConnection {
     const { environment, folder, printError } = this.caller;
     // With --json, standard error holds only the final error.
     const onWait = (message: string): void => void (this.options.json !== true && printError(message));
-    return (this.#found ??= findSlipway(this.options, environment, folder, (send) =>
-      retryBehindProxy(send, onWait),
+    return (this.#found ??= findSlipwayServer(this.options, environment, folder, (send) =>
+      retryOnGatewayError(send, onWait),
     ));
   }
 
@@ -52,13 +52,13 @@ export class CommandContext {
     return this.slipway.client;
   }
 
-  get words(): CliInvocation {
+  get words(): CliInvocationPrefix {
     return { program: this.caller.program, flags: connectionFlags(this.options, this.caller.folder) };
   }
 
   /** Formats another command so that the user can copy and run it. */
   command(text: string): string {
-    return formatCommand(this.words, text);
+    return formatCliCommand(this.words, text);
   }
 
   print(text: string): void {
@@ -72,18 +72,18 @@ export class CommandContext {
 }
 
 /** The implementation of a command. Returns the exit code, or nothing on success. */
-export type CommandHandler<Args extends readonly unknown[]> = (
-  context: CommandContext,
+export type CliCommandHandler<Args extends readonly unknown[]> = (
+  context: SlipwayCli,
   ...args: Args
 ) => Promise<number | undefined | void> | number | void;
 
 /** Creates a command's action handler. `work` receives the command-line arguments followed by the options. */
-export type CommandRunner = <Args extends readonly unknown[]>(
-  work: CommandHandler<Args>,
+export type CliActionWrapper = <Args extends readonly unknown[]>(
+  work: CliCommandHandler<Args>,
 ) => (...input: unknown[]) => Promise<void>;
 
 /** Exit codes of all commands. Scripts may rely on them; docs/slipway/commands.md lists them. */
-export const ExitCode = {
+export const CliExitCode = {
   /** Success. For a deployment, this means that it is live. */
   ok: 0,
   failed: 1,
@@ -97,7 +97,7 @@ export const ExitCode = {
   interrupted: 130,
 } as const;
 
-export type ExitCode = (typeof ExitCode)[keyof typeof ExitCode];
+export type CliExitCode = (typeof CliExitCode)[keyof typeof CliExitCode];
 
 /** The context in which a command was invoked, and the process resources that it may use. */
 export interface CliProcess {
@@ -118,11 +118,11 @@ export function toCliProcess(process: NodeJS.Process): CliProcess {
   stderr.on("error", () => undefined); // The reader has closed the stream.
   return {
     environment,
-    folder: workingDirectory(environment, process.cwd()),
-    program: launchCommand(environment),
+    folder: userWorkingDirectory(environment, process.cwd()),
+    program: slipwayCommandName(environment),
     terminal: openTerminal({ input, output }, environment),
     input,
     outputs: { stdout: output, stderr },
-    printError: (text) => void stderr.write(`${printable(text)}\n`),
+    printError: (text) => void stderr.write(`${escapeForTerminal(text)}\n`),
   };
 }

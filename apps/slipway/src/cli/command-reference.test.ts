@@ -2,17 +2,17 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { createStyle } from "../text/printable.ts";
-import { createProgram } from "./program.ts";
+import { ansiColors } from "../text/printable.ts";
+import { createSlipwayCliProgram } from "./program.ts";
 import { commandReference } from "./testing/command-reference.ts";
 
 it("the command reference lists all commands and their options", () => {
   const terminal = {
     screen: { isTerminal: false, columns: 80, write: () => undefined },
-    style: createStyle(false),
+    style: ansiColors(false),
     keys: undefined,
   };
-  const program = createProgram(() => () => Promise.resolve(), {
+  const program = createSlipwayCliProgram(() => () => Promise.resolve(), {
     program: "slipway",
     terminal,
     printError: () => undefined,

@@ -4,7 +4,7 @@ import type { AddressInfo } from "node:net";
 import { it, type TestContext } from "node:test";
 
 import { SlipwayError } from "../web/api/client.ts";
-import { retryBehindProxy } from "./connection.ts";
+import { retryOnGatewayError } from "./connection.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 
 /**
@@ -70,7 +70,7 @@ it("retries end at the timeout, and do not apply to Slipway's own errors", async
     const error = new SlipwayError({ detail: "", status: 503, code });
     const messages: string[] = [];
     await assert.rejects(
-      retryBehindProxy(
+      retryOnGatewayError(
         () => Promise.reject(error),
         (text) => messages.push(text),
         timeoutMs,

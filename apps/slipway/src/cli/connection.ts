@@ -4,13 +4,13 @@ import { DatabaseError } from "../database/database-error.ts";
 import {
   dataDirFlags,
   resolveDataDir,
-  readSetting,
-  SERVER_SETTINGS,
+  parseSettingValue,
+  SLIPWAY_SETTINGS,
   UsageError,
   type EnvVars,
 } from "../platform/config.ts";
-import { isProcessAlive, readServerInfo } from "../platform/data-lock.ts";
-import { SlipwayClient, SlipwayError, type ClientOptions } from "../web/api/client.ts";
+import { isProcessAlive, readSlipwayProcessInfo } from "../platform/data-lock.ts";
+import { SlipwayClient, SlipwayError, type SlipwayClientOptions } from "../web/api/client.ts";
 
 /**
  * The HTTP status that a Slipway server returns if the request was meant for a different process that previously used the
@@ -25,17 +25,17 @@ const READ_TIMEOUT_MS = 30_000;
 const GATEWAY_STATUSES: readonly number[] = [502, 503, 504];
 
 /** How long to wait for a remote Slipway to restart. Kubernetes can take six minutes to detach a volume from a failed node. */
-export const REMOTE_RESTART_MS = 600_000;
+export const SLIPWAY_RECONNECT_WAIT_MS = 600_000;
 const RETRY_MS = 1_000;
 
-export interface ConnectionOptions {
+export interface CliConnectOptions {
   readonly data?: string;
   readonly url?: string;
   readonly token?: string;
   readonly controlPort?: string;
 }
 
-export interface ServerConnection {
+export interface SlipwayConnection {
   readonly client: SlipwayClient;
   /** True if Slipway runs on this machine and sees the same files. */
   readonly isHere: boolean;
@@ -50,17 +50,17 @@ export class NotRunningError extends Error {
  * Finds the Slipway server to connect to. Uses the first of these that applies: the address in --url, the local port in
  * --control-port, or the server that is running on the data directory. `retry` applies only to a server with an address.
  */
-export function findSlipway(
-  options: ConnectionOptions,
+export function findSlipwayServer(
+  options: CliConnectOptions,
   environment: EnvVars,
   folder: string,
-  retry?: ClientOptions["retry"],
-): ServerConnection {
+  retry?: SlipwayClientOptions["retry"],
+): SlipwayConnection {
   const token = options.token ?? environment["SLIPWAY_TOKEN"] ?? "";
   const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
   const named = explicitServerUrl(options, environment);
   const dataDirectory = resolveDataDir(options, environment, folder);
-  const { control, pid, token: own, waitsFor } = readServerInfo(dataDirectory) ?? {};
+  const { control, pid, token: own, waitsFor } = readSlipwayProcessInfo(dataDirectory) ?? {};
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isProcessAlive(pid);
   if (named !== undefined && !isItsPort)
@@ -80,14 +80,14 @@ export function findSlipway(
  * Returns the flags that another command needs to reach the same Slipway server. Omits settings that come from environment
  * variables, because the other command inherits them.
  */
-export function connectionFlags(options: ConnectionOptions, folder: string): string {
+export function connectionFlags(options: CliConnectOptions, folder: string): string {
   if (options.url !== undefined) return ` --url ${toAddress(options.url)}`;
   if (options.data !== undefined) return dataDirFlags({ dataDirectory: resolveDataDir(options, {}, folder) });
   return portAddress(options) === undefined ? "" : ` --control-port ${options.controlPort}`;
 }
 
 /** Returns the address that the user specified, or undefined if the data directory determines it. */
-export function explicitServerUrl(options: ConnectionOptions, environment: EnvVars): string | undefined {
+export function explicitServerUrl(options: CliConnectOptions, environment: EnvVars): string | undefined {
   const fallback = options.data === undefined ? environment["SLIPWAY_URL"] : undefined;
   const url = options.url ?? portAddress(options) ?? fallback ?? "";
   return url === "" ? undefined : toAddress(url);
@@ -97,9 +97,9 @@ export function explicitServerUrl(options: ConnectionOptions, environment: EnvVa
  * Returns the local address for --control-port. Returns undefined if --data or --url is given, because those options then
  * select the server and --control-port applies only at startup.
  */
-function portAddress({ url, data, controlPort = "" }: ConnectionOptions): string | undefined {
+function portAddress({ url, data, controlPort = "" }: CliConnectOptions): string | undefined {
   if (url !== undefined || data !== undefined || controlPort === "") return undefined;
-  const port = readSetting(SERVER_SETTINGS.controlPort, controlPort);
+  const port = parseSettingValue(SLIPWAY_SETTINGS.controlPort, controlPort);
   return port === 0 ? undefined : `http://127.0.0.1:${port}`;
 }
 
@@ -118,10 +118,10 @@ export function isGatewayError(
  * Repeats a request while a proxy reports that Slipway is unavailable. The request must be safe to repeat, because a proxy
  * responds in the same way if Slipway has accepted the request and then stopped. `onWait` is called before the first retry.
  */
-export async function retryBehindProxy<Result>(
+export async function retryOnGatewayError<Result>(
   send: () => Promise<Result>,
   onWait: (message: string) => void,
-  timeoutMs = REMOTE_RESTART_MS,
+  timeoutMs = SLIPWAY_RECONNECT_WAIT_MS,
 ): Promise<Result> {
   for (let deadline: number | undefined; ; await sleep(RETRY_MS)) {
     try {

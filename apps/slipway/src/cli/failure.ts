@@ -4,9 +4,9 @@ import { DatabaseError } from "../database/database-error.ts";
 import { BackupError } from "../platform/backup-error.ts";
 import { resolveDataDir, UsageError } from "../platform/config.ts";
 import { SecretsKeyError } from "../secrets/key-file.ts";
-import { formatMessage } from "../text/report.ts";
+import { formatMultiline } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import { ExitCode, type CommandContext } from "./command-context.ts";
+import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 import {
   isConnectionLost,
   isGatewayError,
@@ -16,17 +16,17 @@ import {
 } from "./connection.ts";
 
 /** Prints why a command failed, with suggested fixes. Returns the exit code. */
-export async function explainFailure(error: unknown, context: CommandContext): Promise<ExitCode> {
+export async function printCliFailure(error: unknown, context: SlipwayCli): Promise<CliExitCode> {
   const { caller, options } = context;
   const { printError } = caller;
   const print = (message: string, code: string, more: readonly string[] = []): void =>
     options.json === true
       ? printError(JSON.stringify({ error: message, code, ...(more.length > 0 ? { more } : {}) }))
-      : printError([formatMessage(message), ...more.map(escapeLine)].join("\n"));
+      : printError([formatMultiline(message), ...more.map(escapeLine)].join("\n"));
   if (error instanceof UsageError) {
     const [message = "", ...lines] = error.message.split("\n");
     print(message, "usage", [...lines, `See ${caller.program} --help`]);
-    return ExitCode.usage;
+    return CliExitCode.usage;
   }
   if (isServerDownError(error)) {
     const where = explicitServerUrl(options, caller.environment);
@@ -47,29 +47,29 @@ export async function explainFailure(error: unknown, context: CommandContext): P
         ? [`Start it in another terminal: ${start}`, ...(await runningAppsNotice(context))]
         : [],
     );
-    return ExitCode.notRunning;
+    return CliExitCode.notRunning;
   }
   if (error instanceof SlipwayError) {
     const lines = error.lines.map((line) => `  | ${line}`);
     print(error.message, error.code, [...lines, ...(error.hint === undefined ? [] : [error.hint])]);
     const isOvertaken = error.code === "cancelled_by_user" || error.code === "superseded_by_newer";
-    return isOvertaken ? ExitCode.overtaken : ExitCode.failed;
+    return isOvertaken ? CliExitCode.overtaken : CliExitCode.failed;
   }
   if (error instanceof BackupError || error instanceof DatabaseError || error instanceof SecretsKeyError) {
     const [message = "", ...lines] = error.message.split("\n");
     print(message, error.code, lines);
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
   // This error comes from reading a local application directory. Match it by name, because most commands do not load the SDK
   // that defines the class.
   if (error instanceof Error && error.name === "TerminalError" && "code" in error) {
     print(error.message, String(error.code));
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
   throw error;
 }
 
-export async function runningAppsNotice(context: CommandContext): Promise<readonly string[]> {
+export async function runningAppsNotice(context: SlipwayCli): Promise<readonly string[]> {
   const { isEdgeRunning } = await import("../platform/detached-processes.ts");
   const { options, caller } = context;
   if (!(await isEdgeRunning(resolveDataDir(options, caller.environment, caller.folder)))) return [];

@@ -2,29 +2,29 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { flushCompileCache } from "node:module";
 
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentView } from "../operations/views.ts";
 import { dataDirFlags, type Config } from "../platform/config.ts";
-import { lockData, type DataLock } from "../platform/data-lock.ts";
+import { lockDataDir, type DataDirectoryLock } from "../platform/data-lock.ts";
 import { Platform } from "../platform/platform.ts";
-import { ProgressView } from "../text/progress-view.ts";
+import { CliProgress } from "../text/progress-view.ts";
 import {
-  formatCommand,
+  formatCliCommand,
   deploymentTitle,
-  outcomeReport,
-  failureReport,
+  deployReport,
+  formatCliFailure,
   liveAppsTable,
-  welcomeMessage,
-  type CliInvocation,
+  slipwayWelcomeText,
+  type CliInvocationPrefix,
 } from "../text/report.ts";
-import { ApiServer, type ApiOptions } from "../web/api/api-server.ts";
-import { dashboardPage } from "../web/dashboard/dashboard-page.ts";
+import { SlipwayApiServer, type SlipwayApiOptions } from "../web/api/api-server.ts";
+import { serveDashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
-import { PushDeployments } from "../web/git/push-deployments.ts";
-import type { RegistryServer } from "../web/registry/registry-server.ts";
+import { GitPushDeployer } from "../web/git/push-deployments.ts";
+import type { ImageRegistryServer } from "../web/registry/registry-server.ts";
 import { type Terminal, watchKeyPresses } from "./terminal.ts";
 
 /** How long to wait for a previously live instance to become healthy again. */
@@ -32,7 +32,7 @@ const SERVED_TIMEOUT_MS = 60_000;
 /** The maximum number of deployments whose steps are shown concurrently. */
 const FOLLOWED_MAX = 20;
 
-export interface StartCommand {
+export interface SlipwayStartOptions {
   /**
    * The application to deploy at startup. "sample" deploys the sample application unless a deployment is already live.
    * "nothing" is intended for running under a service manager.
@@ -48,21 +48,21 @@ export interface StartCommand {
 
 interface ForegroundDeps {
   readonly config: Config;
-  readonly command: StartCommand;
+  readonly command: SlipwayStartOptions;
   readonly terminal: Terminal;
-  readonly view: ProgressView;
-  readonly lock: DataLock;
+  readonly view: CliProgress;
+  readonly lock: DataDirectoryLock;
   readonly platform: Platform;
-  readonly api: ApiServer;
+  readonly api: SlipwayApiServer;
   readonly address: string;
 }
 
 const TOKEN_BYTES = 24;
 
 /** Runs Slipway in a terminal. Shows every deployment, regardless of who started it, and shuts down on request. */
-export class ForegroundServer {
+export class SlipwayForegroundRunner {
   readonly #parts: ForegroundDeps;
-  readonly #cli: CliInvocation;
+  readonly #cli: CliInvocationPrefix;
   readonly #quit = new AbortController();
   readonly #startedAt = Date.now();
   /** The target of the `d` (deploy) and `r` (roll back) keys. */
@@ -76,11 +76,11 @@ export class ForegroundServer {
   }
 
   /** Runs until the work is done or the user quits. Returns the exit code. Throws `DataLockedError`. */
-  static async run(config: Config, command: StartCommand, terminal: Terminal): Promise<number> {
+  static async run(config: Config, command: SlipwayStartOptions, terminal: Terminal): Promise<number> {
     flushCompileCache(); // Flush now, because the cache is lost if this process is killed.
     const info = { pid: process.pid, startedAt: new Date().toISOString() };
-    const lock = lockData(config.dataDirectory, info);
-    const view = new ProgressView({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
+    const lock = lockDataDir(config.dataDirectory, info);
+    const view = new CliProgress({ screen: terminal.screen, style: terminal.style, now: () => Date.now() });
     const onWarning = (message: string): void => view.print(`  ${terminal.style.dim(message)}`);
     // Interrupted deployments resume during `Platform.open`, before the display is ready. Buffer them until it is.
     const early: StartedDeployment[] = [];
@@ -96,9 +96,9 @@ export class ForegroundServer {
     });
     const token = randomBytes(TOKEN_BYTES).toString("base64url");
     const git = openGit(platform, onWarning);
-    const api = new ApiServer({
+    const api = new SlipwayApiServer({
       product: platform,
-      page: dashboardPage,
+      page: serveDashboardPage,
       git: (request, actor, scope) => git.answer(request, actor, scope),
       registry: openRegistry(platform, config, onWarning),
       onWarning,
@@ -112,7 +112,7 @@ export class ForegroundServer {
     platform.images.servedAt(new URL(address).host);
     lock.describe({ ...info, control: address, token });
     if (config.apiHost !== undefined) await createFirstToken(platform, config.firstToken, view);
-    const foreground = new ForegroundServer({
+    const foreground = new SlipwayForegroundRunner({
       config,
       command,
       terminal,
@@ -151,7 +151,7 @@ export class ForegroundServer {
         `  stopped ${platform.leftovers} ${platform.leftovers === 1 ? "process" : "processes"} left over from an earlier run`,
       );
 
-    const open = await platform.views.deployments({ status: IN_FLIGHT_STATUSES });
+    const open = await platform.views.deployments({ status: DEPLOYING_STATUSES });
     const resumed = open
       .filter(({ liveAt }) => liveAt === undefined)
       .map(async (deployment) => {
@@ -163,7 +163,7 @@ export class ForegroundServer {
       const due = await this.#startupDirectory();
       if (due !== undefined) resumed.push(this.#deploy(due));
     } catch (error) {
-      view.print(`\n${failureReport("Nothing was deployed", error, terminal.style)}\n`);
+      view.print(`\n${formatCliFailure("Nothing was deployed", error, terminal.style)}\n`);
       resumed.push(Promise.resolve(false));
     }
     if (resumed.length === 0) return this.#showLive();
@@ -178,7 +178,7 @@ export class ForegroundServer {
     const directory = requested ?? config.sampleDirectory;
     const deployments = await platform.views.deployments();
     const same = deployments.filter((deployment) => sourceDirectory(deployment) === directory);
-    if (same.some(({ status, liveAt }) => liveAt === undefined && IN_FLIGHT_STATUSES.includes(status)))
+    if (same.some(({ status, liveAt }) => liveAt === undefined && DEPLOYING_STATUSES.includes(status)))
       return undefined;
     if (requested !== undefined) return directory;
     const latest = same.find(({ liveAt }) => liveAt !== undefined);
@@ -223,7 +223,7 @@ export class ForegroundServer {
     this.#latest = { directory: sourceDirectory(ended), project };
     const { host } = await platform.views.place(project, ended.environment);
     const info = { words: this.#cli, url: platform.urlOf(host), logs: platform.sourceDirectory(id) };
-    view.print(`\n${outcomeReport(ended, { ...info, above: view.recentOutput }, terminal.style)}\n`);
+    view.print(`\n${deployReport(ended, { ...info, above: view.recentOutput }, terminal.style)}\n`);
     if (ended.isLive) this.#welcome(project);
     return ended.isLive && failingWorkers(ended).length === 0;
   }
@@ -251,7 +251,7 @@ export class ForegroundServer {
           await platform.whenServed(host, live, AbortSignal.timeout(SERVED_TIMEOUT_MS));
           return [{ name, url: platform.urlOf(host), live }];
         } catch (error) {
-          view.print(`\n${failureReport(`${live} did not restart`, error, terminal.style)}\n`);
+          view.print(`\n${formatCliFailure(`${live} did not restart`, error, terminal.style)}\n`);
           return [undefined];
         }
       }),
@@ -276,7 +276,7 @@ export class ForegroundServer {
     const hasKeys = terminal.keys !== undefined;
     const isImagesOnly = config.applications === "images";
     const info = { words: this.#cli, dashboard, pid: process.pid, project, hasKeys, isImagesOnly };
-    view.print(welcomeMessage(info, terminal.style));
+    view.print(slipwayWelcomeText(info, terminal.style));
   }
 
   /** Listens for signals and, in a terminal, for key presses. Returns a function that stops listening. */
@@ -315,19 +315,19 @@ export class ForegroundServer {
   }
 
   #printError(what: string, error: unknown): void {
-    this.#parts.view.print(failureReport(what, error, this.#parts.terminal.style));
+    this.#parts.view.print(formatCliFailure(what, error, this.#parts.terminal.style));
   }
 
   async #close(): Promise<void> {
     const { view, platform, api, lock, command } = this.#parts;
     view.close();
     const open = await platform.presence.ifAvailable(
-      platform.views.deployments({ status: IN_FLIGHT_STATUSES }),
+      platform.views.deployments({ status: DEPLOYING_STATUSES }),
     );
     for (const { id } of open ?? []) view.print(`${id} will resume when Slipway restarts.`);
     if (command.keepApps)
       view.print(
-        `Applications keep running without Slipway. To stop them: ${formatCommand(this.#cli, "end-apps")}`,
+        `Applications keep running without Slipway. To stop them: ${formatCliCommand(this.#cli, "end-apps")}`,
       );
     else if (!command.once) view.print("Stopping applications. They will start again when Slipway restarts.");
     await api.close();
@@ -340,7 +340,7 @@ export class ForegroundServer {
 async function createFirstToken(
   { tokens }: Platform,
   supplied: string | undefined,
-  view: ProgressView,
+  view: CliProgress,
 ): Promise<void> {
   const first = await tokens.createFirst(supplied);
   if (supplied === undefined) {
@@ -356,11 +356,11 @@ function openRegistry(
   { images, deployments }: Platform,
   { previewTags }: Pick<Config, "previewTags">,
   onWarning: (message: string) => void,
-): NonNullable<ApiOptions["registry"]> {
-  let server: RegistryServer | undefined;
+): NonNullable<SlipwayApiOptions["registry"]> {
+  let server: ImageRegistryServer | undefined;
   return async (request, admit) => {
     const loaded = await import("../web/registry/registry-server.ts");
-    server ??= new loaded.RegistryServer({ images, deployments, previewTags, onWarning });
+    server ??= new loaded.ImageRegistryServer({ images, deployments, previewTags, onWarning });
     return server.answer(request, admit);
   };
 }
@@ -368,7 +368,7 @@ function openRegistry(
 function openGit(platform: Platform, onWarning: (message: string) => void): GitServer {
   const { views, deployments, environments, logs, repositories, closing: signal } = platform;
   const urlOf = (host: string): string => platform.urlOf(host);
-  const target = new PushDeployments({
+  const target = new GitPushDeployer({
     views,
     deployments,
     environments,

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { Child } from "@holdfast/testkit";
 
-import { readServerInfo } from "../platform/data-lock.ts";
+import { readSlipwayProcessInfo } from "../platform/data-lock.ts";
 import { TestData } from "../testing/slipway-process.ts";
 
 const LAUNCHER = join(import.meta.dirname, "../../bin/slipway.mjs");
@@ -15,7 +15,7 @@ test("kill -9 of the launcher stops Slipway and releases the data directory", as
   const args = [LAUNCHER, "serve", "--data", data.directory, "--edge-port", "0", "--control-port", "0"];
   const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
   await launcher.says(/traffic on port/);
-  assert.notEqual(readServerInfo(data.directory).pid, launcher.pid);
+  assert.notEqual(readSlipwayProcessInfo(data.directory).pid, launcher.pid);
   launcher.signal("SIGKILL");
   await launcher.ended; // Resolves only after Slipway exits, because Slipway holds the same output open.
   await data.start("serve").says(/traffic on port/);
@@ -30,7 +30,7 @@ test(
     const args = [LAUNCHER, "serve", "--data", data.directory, ...ports, "--token=hunter2"];
     const launcher = new Child({ command: process.execPath, args, environment: { TMPDIR: data.temporary } });
     await launcher.says(/traffic on port/);
-    const lines = [launcher.pid, readServerInfo(data.directory).pid].map((pid) =>
+    const lines = [launcher.pid, readSlipwayProcessInfo(data.directory).pid].map((pid) =>
       readFileSync(`/proc/${pid}/cmdline`, "utf8"),
     );
     launcher.signal("SIGTERM");

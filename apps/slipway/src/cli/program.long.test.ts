@@ -8,8 +8,8 @@ import { describe, it } from "node:test";
 
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DbStepRecorder } from "../database/step-recorder.ts";
-import { CommandContext } from "./command-context.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayCli } from "./command-context.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 import { watchDeployment } from "./watch-deployment.ts";
 
@@ -159,7 +159,7 @@ describe("the command line", () => {
     await using harness = await CommandHarness.open();
     const { world } = harness.api;
     const { builder, recorder, regions } = world.machine;
-    const real = new DbStepRecorder(world.machine);
+    const real = new SlipwayDbStepRecorder(world.machine);
     recorder.record = real.record.bind(real);
     const build = builder.build.bind(builder);
     builder.build = async (request, signal) => ({ ...(await build(request, signal)), image: "shop" });
@@ -180,7 +180,7 @@ describe("the command line", () => {
   it("waits a limited time for Slipway to restart", async () => {
     await using harness = await CommandHarness.open();
     const started = await harness.api.client.deployment(await harness.api.world.begin());
-    const context = new CommandContext(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
+    const context = new SlipwayCli(harness.caller(), { url: `http://127.0.0.1:${await freePort()}` });
     await assert.rejects(watchDeployment(context, started, 1), {
       name: "NotRunningError",
       message: `Slipway has stopped. ${started.id} will resume when Slipway restarts.`,

@@ -1,17 +1,17 @@
 import { Command, CommanderError, Option } from "commander";
 
-import { CONFIG_FILE, withConfigFile } from "../platform/config-file.ts";
-import { SERVER_SETTINGS } from "../platform/config.ts";
-import { installedVersion } from "../platform/installation.ts";
+import { CONFIG_FILE, mergeConfigFileIntoEnv } from "../platform/config-file.ts";
+import { SLIPWAY_SETTINGS } from "../platform/config.ts";
+import { slipwayVersion } from "../platform/installation.ts";
 import {
-  CommandContext,
-  ExitCode,
+  SlipwayCli,
+  CliExitCode,
   type CliProcess,
-  type CommandHandler,
-  type CommandRunner,
-  type GlobalCliOptions,
+  type CliCommandHandler,
+  type CliActionWrapper,
+  type SlipwayGlobalOptions,
 } from "./command-context.ts";
-import { addBackupCommand, addMoveRowsCommand } from "./commands/backup.ts";
+import { addBackupCommand, addMoveDatabaseCommand } from "./commands/backup.ts";
 import { addCanaryCommands } from "./commands/canary.ts";
 import { addDemoCommand } from "./commands/demo.ts";
 import { addDeployCommand } from "./commands/deploy.ts";
@@ -20,48 +20,48 @@ import { addEdgeCommand } from "./commands/edge.ts";
 import { addLogCommands } from "./commands/logs.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRunCommand } from "./commands/run.ts";
-import { addSettingsCommands, addTokenCommands } from "./commands/settings.ts";
-import { addStartCommands } from "./commands/start.ts";
+import { addEnvVarAndDomainCommands, addTokenCommands } from "./commands/settings.ts";
+import { addServerStartCommands } from "./commands/start.ts";
 import { addStatusCommands } from "./commands/status.ts";
-import { addSwitchCommands } from "./commands/traffic-switches.ts";
-import { explainFailure } from "./failure.ts";
+import { addTrafficSwitchCommands } from "./commands/traffic-switches.ts";
+import { printCliFailure } from "./failure.ts";
 
 const KEY_AS_OPTION =
   "error: the argument looks like a key, not an option. To set it as a variable: env set NAME < FILE";
 
 /** Runs a command line and prints any errors. Resolves with the exit code. */
-export async function runCommandLine(args: readonly string[], own: CliProcess): Promise<number> {
+export async function runSlipwayCli(args: readonly string[], own: CliProcess): Promise<number> {
   // Handle `--version` here instead of as a global option. Otherwise, `rollback --version 3` would print the version and
   // exit with 0.
   if (args.length === 1 && args[0] === "--version") {
-    own.terminal.screen.write(`${installedVersion()}\n`);
-    return ExitCode.ok;
+    own.terminal.screen.write(`${slipwayVersion()}\n`);
+    return CliExitCode.ok;
   }
   const caller = { ...own, printError: (text: string) => own.printError(withoutPasswords(text, args)) };
-  let code: number = ExitCode.ok;
-  const run: CommandRunner =
-    <Args extends readonly unknown[]>(work: CommandHandler<Args>) =>
+  let code: number = CliExitCode.ok;
+  const run: CliActionWrapper =
+    <Args extends readonly unknown[]>(work: CliCommandHandler<Args>) =>
     async (...input) => {
       const command = input.at(-1) as Command;
-      const options = command.optsWithGlobals<GlobalCliOptions>();
-      let context = new CommandContext(caller, options, args);
+      const options = command.optsWithGlobals<SlipwayGlobalOptions>();
+      let context = new SlipwayCli(caller, options, args);
       try {
         if (options.url === undefined) {
-          const environment = withConfigFile(options, caller.environment, caller.folder);
-          context = new CommandContext({ ...caller, environment }, options, args);
+          const environment = mergeConfigFileIntoEnv(options, caller.environment, caller.folder);
+          context = new SlipwayCli({ ...caller, environment }, options, args);
         }
-        code = (await work(context, ...(input.slice(0, -1) as unknown as Args))) ?? ExitCode.ok;
+        code = (await work(context, ...(input.slice(0, -1) as unknown as Args))) ?? CliExitCode.ok;
       } catch (error) {
-        code = await explainFailure(error, context);
+        code = await printCliFailure(error, context);
       }
     };
-  const program = createProgram(run, caller);
+  const program = createSlipwayCliProgram(run, caller);
   try {
     await program.parseAsync([...args], { from: "user" });
     return code;
   } catch (error) {
     if (!(error instanceof CommanderError)) throw error;
-    return error.exitCode === 0 ? ExitCode.ok : ExitCode.usage;
+    return error.exitCode === 0 ? CliExitCode.ok : CliExitCode.usage;
   }
 }
 
@@ -72,8 +72,8 @@ function withoutPasswords(text: string, args: readonly string[]): string {
 }
 
 /** Defines all commands with their options and help texts. docs/slipway/commands.md is generated from this definition. */
-export function createProgram(
-  run: CommandRunner,
+export function createSlipwayCliProgram(
+  run: CliActionWrapper,
   caller: Pick<CliProcess, "program" | "printError" | "terminal">,
 ): Command {
   const program = new Command(caller.program)
@@ -93,11 +93,11 @@ export function createProgram(
     .showHelpAfterError(`See ${caller.program} --help`)
     .exitOverride();
   addSharedOptions(program);
-  addStartCommands(program, run);
+  addServerStartCommands(program, run);
   addEdgeCommand(program, run);
   program.commandsGroup("Deploy:");
   addDeployCommand(program, run);
-  addSwitchCommands(program, run);
+  addTrafficSwitchCommands(program, run);
   addCanaryCommands(program, run);
   addRunCommand(program, run);
   program.commandsGroup("Inspect:");
@@ -106,12 +106,12 @@ export function createProgram(
   addDoctorCommand(program, run);
   addDemoCommand(program, run);
   program.commandsGroup("Configure:");
-  addSettingsCommands(program, run);
+  addEnvVarAndDomainCommands(program, run);
   addTokenCommands(program, run);
 
   addProjectCommands(program, run);
   addBackupCommand(program, run);
-  addMoveRowsCommand(program, run);
+  addMoveDatabaseCommand(program, run);
   return program;
 }
 
@@ -128,7 +128,7 @@ function addSharedOptions(program: Command): void {
       "--config <FILE>",
       `JSON file with these settings (SLIPWAY_CONFIG; default: ${CONFIG_FILE} in the data directory)`,
     );
-  for (const { flag, variable, help, standard } of Object.values(SERVER_SETTINGS)) {
+  for (const { flag, variable, help, standard } of Object.values(SLIPWAY_SETTINGS)) {
     const [name, value] = flag.split(" ");
     const fallback = standard === undefined ? "" : `; default: ${String(standard)}`;
     program.addOption(new Option(`${name} <${value}>`, `${help} (${variable}${fallback})`));

@@ -3,23 +3,23 @@ import { buffer } from "node:stream/consumers";
 
 import { decodeText, normalizeNewlines } from "../model/text-decoding.ts";
 import { UsageError } from "../platform/config.ts";
-import { printable } from "../text/printable.ts";
+import { escapeForTerminal } from "../text/printable.ts";
 import type { CliProcess } from "./command-context.ts";
 
 /** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass --yes. */
-export async function confirm(caller: CliProcess, question: string): Promise<boolean> {
+export async function promptYesNo(caller: CliProcess, question: string): Promise<boolean> {
   if (caller.terminal.keys === undefined)
     throw new UsageError(`${question}\nCannot prompt without a terminal. To confirm, add --yes.`);
   const lines = createInterface({ input: caller.input, output: process.stdout });
   try {
-    return /^y(es)?$/i.test((await lines.question(`${printable(question)} [y/N] `)).trim());
+    return /^y(es)?$/i.test((await lines.question(`${escapeForTerminal(question)} [y/N] `)).trim());
   } finally {
     lines.close();
   }
 }
 
 /** Decodes user-supplied bytes as text. Prints a warning if the encoding had to be guessed. */
-export function decodeInput({ printError }: CliProcess, bytes: Uint8Array): string {
+export function decodeUserText({ printError }: CliProcess, bytes: Uint8Array): string {
   const { text, guessedLine } = decodeText(bytes);
   if (guessedLine === undefined) return text;
   if (/[^\P{Cc}\s]/u.test(normalizeNewlines(text)))
@@ -36,11 +36,11 @@ export function decodeInput({ printError }: CliProcess, bytes: Uint8Array): stri
  * Reads a secret: one hidden line from a terminal, or all input from a pipe. Strips the newline that `echo` adds to a single
  * line. Multiline input keeps its final newline, because OpenSSH rejects a key without it.
  */
-export async function readSecret(caller: CliProcess, name: string): Promise<string> {
+export async function promptForSecret(caller: CliProcess, name: string): Promise<string> {
   const { terminal, input, printError } = caller;
   const { keys } = terminal;
   if (keys === undefined || !input.isTTY) {
-    return decodeInput(caller, await buffer(input)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
+    return decodeUserText(caller, await buffer(input)).replace(/^([^\r\n]*)[\r\n]+$/, "$1");
   }
   printError(`Enter the value of ${name} (input is hidden):`);
   keys.setRawMode(true);

@@ -2,17 +2,17 @@
 
 import { escapeLine } from "@holdfast/ui/text";
 
-import { dryRunStartup, type StartupDryRun } from "../platform/backup/startup-dry-run.ts";
+import { dryRunStartup, type BackupStartupRehearsal } from "../platform/backup/startup-dry-run.ts";
 import type { Config } from "../platform/config.ts";
-import { ExitCode, type CommandContext } from "./command-context.ts";
+import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 
-export async function reportRehearsal(context: CommandContext, config: Config): Promise<ExitCode> {
+export async function reportStartupDryRun(context: SlipwayCli, config: Config): Promise<CliExitCode> {
   const report = await dryRunStartup(config);
   context.result(report, () => format(report));
-  return report.problems.length === 0 ? ExitCode.ok : ExitCode.failed;
+  return report.problems.length === 0 ? CliExitCode.ok : CliExitCode.failed;
 }
 
-function format(report: StartupDryRun): string {
+function format(report: BackupStartupRehearsal): string {
   const sections = {
     "A start would take over these deployments": report.deployments.map(
       ({ project, environment, number, status }) => `${project} ${environment} #${number}: ${status}`,

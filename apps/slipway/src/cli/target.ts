@@ -1,30 +1,30 @@
 import { PRODUCTION } from "../model/environment-names.ts";
-import { planAfterCommand, type EnvironmentPlan } from "../model/environment-plan.ts";
-import type { CanaryView } from "../operations/canary-view.ts";
+import { envPlanAfterCommand, type EnvironmentPlan } from "../model/environment-plan.ts";
+import type { CanaryReport } from "../operations/canary-view.ts";
 import type { DeploymentView, ProjectView } from "../operations/views.ts";
 import { UsageError } from "../platform/config.ts";
-import type { EnvironmentName } from "../web/api/client.ts";
-import type { CommandContext } from "./command-context.ts";
+import type { EnvRef } from "../web/api/client.ts";
+import type { SlipwayCli } from "./command-context.ts";
 
 /** The target that a command-line argument refers to: an environment or a single deployment. */
-export type CommandTarget =
+export type EnvOrDeployArg =
   | {
       readonly kind: "environment";
-      readonly place: Required<EnvironmentName>;
+      readonly place: Required<EnvRef>;
       readonly live: string | undefined;
       readonly latest?: string | undefined;
-      readonly canary?: CanaryView | undefined;
+      readonly canary?: CanaryReport | undefined;
       readonly plan?: EnvironmentPlan | undefined;
       readonly competingSource?: string | undefined;
     }
   | { readonly kind: "deployment"; readonly id: string };
 
 /** Resolves an argument that names a project or a deployment. Without an argument, selects the only project. */
-export async function findTarget(
-  context: CommandContext,
+export async function findCliTarget(
+  context: SlipwayCli,
   arg: string | undefined,
   environment = PRODUCTION,
-): Promise<CommandTarget> {
+): Promise<EnvOrDeployArg> {
   const projects = await context.client.projects();
   const project = arg === undefined ? requireOneProject(projects) : projects.find(({ name }) => name === arg);
   if (project === undefined) return { kind: "deployment", id: arg ?? "" };
@@ -46,12 +46,12 @@ export async function findTarget(
   };
 }
 
-export async function resolveEnvironment(
-  context: CommandContext,
+export async function resolveCliEnvironment(
+  context: SlipwayCli,
   arg: string | undefined,
   environment?: string,
-): Promise<Extract<CommandTarget, { readonly kind: "environment" }>> {
-  const target = await findTarget(context, arg, environment);
+): Promise<Extract<EnvOrDeployArg, { readonly kind: "environment" }>> {
+  const target = await findCliTarget(context, arg, environment);
   if (target.kind === "environment") return target;
   const projects = await context.client.projects();
   throw new UsageError(
@@ -64,7 +64,7 @@ export async function resolveEnvironment(
  * while another deployment is replacing a version that has persistent files. The switch cannot proceed until that
  * deployment's release command and instances have stopped.
  */
-export async function printBlocker(context: CommandContext, target: CommandTarget): Promise<void> {
+export async function printBlockingDeployment(context: SlipwayCli, target: EnvOrDeployArg): Promise<void> {
   const { client, caller, options } = context;
   if (options.json === true) return;
   const ref =
@@ -78,9 +78,9 @@ export async function printBlocker(context: CommandContext, target: CommandTarge
 }
 
 /** Runs a command whose response has no body, and returns the resulting plan of the target's environment. */
-export async function runAndReadPlan(
-  { client }: CommandContext,
-  target: CommandTarget,
+export async function runAndReadEnvPlan(
+  { client }: SlipwayCli,
+  target: EnvOrDeployArg,
   command: () => Promise<void>,
 ): Promise<EnvironmentPlan | undefined> {
   const ref =
@@ -93,7 +93,7 @@ export async function runAndReadPlan(
   await command();
   // The command has succeeded, so a failure of this request must not be reported as its result.
   const after = await read().catch(() => undefined);
-  return before && after && planAfterCommand(before, after);
+  return before && after && envPlanAfterCommand(before, after);
 }
 
 export function requireOneProject(projects: readonly ProjectView[]): ProjectView {
@@ -106,7 +106,7 @@ export function requireOneProject(projects: readonly ProjectView[]): ProjectView
 }
 
 export async function environmentUrl(
-  { client }: CommandContext,
+  { client }: SlipwayCli,
   { project, environment }: Pick<DeploymentView, "project" | "environment">,
 ): Promise<string> {
   const { apps } = await client.status();

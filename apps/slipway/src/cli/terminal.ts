@@ -1,15 +1,15 @@
 import { ReadStream } from "node:tty";
 
 import type { EnvVars } from "../platform/config.ts";
-import { printable, createStyle, type TextStyle } from "../text/printable.ts";
-import type { Screen } from "../text/progress-view.ts";
+import { escapeForTerminal, ansiColors, type AnsiColors } from "../text/printable.ts";
+import type { CliScreen } from "../text/progress-view.ts";
 
 const COLUMNS = 100;
 
 /** The terminal that Slipway runs in, or a plain output. */
 export interface Terminal {
-  readonly screen: Screen;
-  readonly style: TextStyle;
+  readonly screen: CliScreen;
+  readonly style: AnsiColors;
   /** Undefined if this is not an interactive terminal. */
   readonly keys: ReadStream | undefined;
 }
@@ -28,9 +28,9 @@ export function openTerminal(
       get columns() {
         return output.columns || COLUMNS;
       },
-      write: (text) => void output.write(printable(text)),
+      write: (text) => void output.write(escapeForTerminal(text)),
     },
-    style: createStyle(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
+    style: ansiColors(isTerminal && (environment["NO_COLOR"] ?? "") === ""),
     keys: isTerminal && input instanceof ReadStream ? input : undefined,
   };
 }

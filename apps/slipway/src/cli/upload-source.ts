@@ -5,8 +5,8 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { findSource } from "../builders/source.ts";
-import type { NewUpload } from "../operations/upload-requests.ts";
+import { inspectApp } from "../builders/source.ts";
+import type { UploadGrant } from "../operations/upload-requests.ts";
 import { packArchive } from "../storage/archive-file.ts";
 import {
   isBucketUploadUrl,
@@ -32,7 +32,7 @@ export async function uploadSource<Result>(
 ): Promise<Result> {
   const work = await mkdtemp(join(tmpdir(), "slipway-"));
   try {
-    const found = findSource(directory, work);
+    const found = inspectApp(directory, work);
     const { name, root, folder, leaveOut } = found;
     const file = join(work, "source");
     await packArchive(file, root, { leaveOut });
@@ -52,7 +52,7 @@ export async function uploadSource<Result>(
   }
 }
 
-async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: string): Promise<void> {
+async function sendToSlipway(client: SlipwayClient, upload: UploadGrant, file: string): Promise<void> {
   for (let attempts = 1; ; attempts++) {
     try {
       return await client.upload(upload, await openAsBlob(file));
@@ -69,7 +69,7 @@ async function sendToSlipway(client: SlipwayClient, upload: NewUpload, file: str
  */
 async function sendToBucket(
   client: SlipwayClient,
-  first: NewUpload,
+  first: UploadGrant,
   file: string,
   onNotice: (message: string) => void,
 ): Promise<void> {

@@ -1,15 +1,15 @@
 import { createInterface } from "node:readline/promises";
 
 import { DatabaseError } from "../database/database-error.ts";
-import type { WithPlan } from "../model/environment-plan.ts";
+import type { WithEnvPlan } from "../model/environment-plan.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
 import { deployImpactLines } from "../text/plan-report.ts";
-import { ProgressView } from "../text/progress-view.ts";
-import { deploymentTitle, renameWarning, outcomeReport, formatMessage } from "../text/report.ts";
+import { CliProgress } from "../text/progress-view.ts";
+import { deploymentTitle, projectRenameWarning, deployReport, formatMultiline } from "../text/report.ts";
 import { SlipwayError } from "../web/api/client.ts";
-import { ExitCode, type CommandContext } from "./command-context.ts";
-import { isServerDownError, NotRunningError, REMOTE_RESTART_MS } from "./connection.ts";
+import { CliExitCode, type SlipwayCli } from "./command-context.ts";
+import { isServerDownError, NotRunningError, SLIPWAY_RECONNECT_WAIT_MS } from "./connection.ts";
 import { environmentUrl } from "./target.ts";
 
 const RECONNECT_MS = 500;
@@ -21,7 +21,7 @@ const LOCAL_RESTART_MS = 30_000;
  */
 const BUILD_LINES = 500;
 
-export function printStarted(context: CommandContext, started: WithPlan<DeploymentDetail>): void {
+export function printWatchHint(context: SlipwayCli, started: WithEnvPlan<DeploymentDetail>): void {
   context.result(started, () =>
     [
       deploymentTitle(started, "deploying", context.caller.terminal.style),
@@ -29,9 +29,9 @@ export function printStarted(context: CommandContext, started: WithPlan<Deployme
       ...deployImpactLines(started.plan),
       // This step has the warnings about the environment's name.
       ...started.steps.flatMap(({ name, note }) =>
-        name === "environment" && note !== undefined ? `  ${formatMessage(note)}` : [],
+        name === "environment" && note !== undefined ? `  ${formatMultiline(note)}` : [],
       ),
-      ...renameWarning(started, context.words),
+      ...projectRenameWarning(started, context.words),
     ].join("\n"),
   );
 }
@@ -41,13 +41,13 @@ export function printStarted(context: CommandContext, started: WithPlan<Deployme
  * back.
  */
 export async function watchDeployment(
-  context: CommandContext,
-  started: WithPlan<DeploymentDetail>,
-  timeoutMs = context.slipway.isHere ? LOCAL_RESTART_MS : REMOTE_RESTART_MS,
-): Promise<ExitCode> {
+  context: SlipwayCli,
+  started: WithEnvPlan<DeploymentDetail>,
+  timeoutMs = context.slipway.isHere ? LOCAL_RESTART_MS : SLIPWAY_RECONNECT_WAIT_MS,
+): Promise<CliExitCode> {
   const { terminal } = context.caller;
   const isPrinted = context.options.json !== true;
-  const view = new ProgressView({ ...terminal, words: context.words, now: () => Date.now() });
+  const view = new CliProgress({ ...terminal, words: context.words, now: () => Date.now() });
   const stop = new AbortController();
   const { signal } = stop;
   if (isPrinted)
@@ -80,9 +80,9 @@ export async function watchDeployment(
 
 /** Streams the build log alongside the steps. An unreadable log does not stop the steps from being shown. */
 async function showBuild(
-  { client }: CommandContext,
+  { client }: SlipwayCli,
   id: string,
-  view: ProgressView,
+  view: CliProgress,
   signal: AbortSignal,
 ): Promise<void> {
   try {
@@ -94,7 +94,7 @@ async function showBuild(
 }
 
 async function printOutcome(
-  context: CommandContext,
+  context: SlipwayCli,
   ended: DeploymentDetail,
   above: readonly string[],
 ): Promise<void> {
@@ -104,35 +104,35 @@ async function printOutcome(
     throw error;
   });
   const info = { words: context.words, url, logs: undefined, above };
-  context.result({ ...ended, url }, () => `\n${outcomeReport(ended, info, context.caller.terminal.style)}`);
+  context.result({ ...ended, url }, () => `\n${deployReport(ended, info, context.caller.terminal.style)}`);
 }
 
-function reportDetached(context: CommandContext, id: string, signal: AbortSignal): ExitCode {
+function reportDetached(context: SlipwayCli, id: string, signal: AbortSignal): CliExitCode {
   if (!signal.aborted) {
     context.caller.printError(`${id} has been deleted.`);
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
   context.caller.printError(
     `${id} continues in the background. To check its status: ${context.command(`status ${id}`)}`,
   );
-  return ExitCode.interrupted;
+  return CliExitCode.interrupted;
 }
 
-function toExitCode(detail: DeploymentDetail): ExitCode {
+function toExitCode(detail: DeploymentDetail): CliExitCode {
   const { status, liveAt } = detail;
-  if (status === "failed" || failingWorkers(detail).length > 0) return ExitCode.failed;
-  return liveAt === undefined ? ExitCode.overtaken : ExitCode.ok;
+  if (status === "failed" || failingWorkers(detail).length > 0) return CliExitCode.failed;
+  return liveAt === undefined ? CliExitCode.overtaken : CliExitCode.ok;
 }
 
 interface RetryOptions {
-  readonly view: ProgressView;
+  readonly view: CliProgress;
   readonly signal: AbortSignal;
   readonly timeoutMs: number;
 }
 
 /** Reads the deployment, retrying during outages. Waits up to `timeoutMs` for Slipway, and indefinitely for its database. */
 async function readWithRetry(
-  context: CommandContext,
+  context: SlipwayCli,
   id: string,
   { view, signal, timeoutMs }: RetryOptions,
 ): Promise<DeploymentDetail | undefined> {
@@ -186,9 +186,9 @@ function outageReason(error: unknown): string | undefined {
   return error instanceof SlipwayError && error.code === "database_away" ? error.message : undefined;
 }
 
-export interface InterruptOptions {
-  readonly context: CommandContext;
-  readonly view: ProgressView;
+export interface WatchCtrlCOptions {
+  readonly context: SlipwayCli;
+  readonly view: CliProgress;
   readonly deployment: string;
   /** Stops watching. The deployment continues. */
   readonly leave: () => void;
@@ -198,7 +198,7 @@ export interface InterruptOptions {
  * Handles Ctrl-C while watching a deployment. Asks whether to cancel the deployment or only stop watching. Without a
  * terminal, or on a second Ctrl-C, stops watching.
  */
-function promptOnInterrupt({ context, view, deployment, leave }: InterruptOptions): { close(): void } {
+function promptOnInterrupt({ context, view, deployment, leave }: WatchCtrlCOptions): { close(): void } {
   const { input, terminal } = context.caller;
   const asking = new AbortController();
   let isAsking = false;

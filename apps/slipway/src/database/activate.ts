@@ -6,10 +6,10 @@ import type { ActivationDecision } from "../model/activation.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 import { recordAudit } from "./audit.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { dispatchEvent, lockEnvironment } from "./environment-state.ts";
-import { appendEvent } from "./event-log.ts";
+import { dispatchEnvEvent, lockEnvironment } from "./environment-state.ts";
+import { addProjectEvent } from "./event-log.ts";
 import { updateRow, insertRow } from "./queries.ts";
-import { transitionStatus } from "./status-transition.ts";
+import { moveDeployStatus } from "./status-transition.ts";
 
 export interface ActivationResult {
   /** The decision. "not running" means that the deployment has stopped since the last check and must be started first. */
@@ -33,14 +33,14 @@ export function interruptedError(): TerminalError {
  *
  * @throws TerminalError if the request was cancelled or its deployment has ended.
  */
-export async function concludeRequest(
+export async function concludeActivationRequest(
   change: DbTransaction,
   environment: string,
   request: ActivationRequest,
   at: number,
 ): Promise<ActivationResult> {
   const { kind, deployment } = request;
-  const outcome = await dispatchEvent(change, environment, "conclude", request, at);
+  const outcome = await dispatchEnvEvent(change, environment, "conclude", request, at);
   if (outcome === "cancelled") {
     const message = `The request to start ${deployment} was cancelled.`;
     throw new TerminalError(message, { code: "cancelled_by_user", status: 409 });
@@ -59,7 +59,7 @@ export async function concludeRequest(
  *
  * @throws TerminalError "interrupted", unless the request's standing is "first".
  */
-export async function activateDeployment(
+export async function commitTrafficSwitch(
   change: DbTransaction,
   environment: string,
   request: ActivationRequest,
@@ -79,7 +79,7 @@ export async function activateDeployment(
   }
 
   const row = await findEnvironment(change, environment);
-  const outcome = await dispatchEvent(change, environment, "switchTraffic", request, at);
+  const outcome = await dispatchEnvEvent(change, environment, "switchTraffic", request, at);
   if (outcome === "interrupted" || row === undefined) throw interruptedError();
   const { routeVersion } = row;
   const result = { to: deployment, routeVersion, ...(row.liveId === null ? {} : { from: row.liveId }) };
@@ -91,7 +91,7 @@ export async function activateDeployment(
     isHandingOver: 0,
   });
   if (outcome !== "unchanged") await record(change, environment, request, { ...result, outcome }, at);
-  await appendEvent(change, {
+  await addProjectEvent(change, {
     at,
     projectId: row.projectId,
     environmentId: environment,
@@ -121,7 +121,7 @@ export async function stopIfUnrouted(
   await lockEnvironment(change, environment);
   const { liveId, replacingId } = await environmentRow(change, environment);
   if (liveId === deployment || replacingId === deployment) return "visited";
-  const isStopped = await transitionStatus(change, { deployment, from: ["ready"], to: "stopped", at });
+  const isStopped = await moveDeployStatus(change, { deployment, from: ["ready"], to: "stopped", at });
   return isStopped ? "stopped" : "not running";
 }
 

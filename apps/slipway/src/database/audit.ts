@@ -5,7 +5,7 @@ import { environmentsWithProject, insertRow } from "./queries.ts";
 
 const ID_BYTES = 9;
 
-export interface AuditEntry {
+export interface SlipwayAuditEntry {
   readonly at: number;
   readonly actor: string;
   /** The action, such as "promote" or "variable set". */
@@ -21,7 +21,7 @@ export interface AuditEntry {
  */
 export async function recordAudit(
   change: DbTransaction,
-  { detail = {}, ...entry }: AuditEntry,
+  { detail = {}, ...entry }: SlipwayAuditEntry,
 ): Promise<void> {
   const id = `audit_${randomBytes(ID_BYTES).toString("hex")}`;
   await insertRow(change, "audit", { id, ...entry, detail: JSON.stringify(detail) });

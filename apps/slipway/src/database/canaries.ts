@@ -1,12 +1,12 @@
-import { parseCanary, canarySplit, type Canary } from "../model/canary.ts";
+import { parseCanaryState, canarySplit, type Canary } from "../model/canary.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { appendEvent } from "./event-log.ts";
-import { deploymentsWithEnvironment, findRow, selectDeployment, updateRow } from "./queries.ts";
+import { addProjectEvent } from "./event-log.ts";
+import { deploymentsWithEnvironment, findDbRow, deploymentQuery, updateRow } from "./queries.ts";
 
 export async function readCanary(reader: DbReader, deployment: string): Promise<Canary | undefined> {
-  const row = await findRow(reader, "deployment", deployment, ["canary"]);
-  return parseCanary(row?.canary ?? null);
+  const row = await findDbRow(reader, "deployment", deployment, ["canary"]);
+  return parseCanaryState(row?.canary ?? null);
 }
 
 /** Stores the state. If `at` is given, also appends an event, which makes dashboard pages reload the deployment. */
@@ -18,11 +18,11 @@ export async function writeCanary(
 ): Promise<void> {
   await updateRow(change, "deployment", deployment, { canary: JSON.stringify(canary) });
   if (at === undefined) return;
-  const owner = await selectDeployment(change, deployment)
+  const owner = await deploymentQuery(change, deployment)
     .select(["deployment.environmentId", "environment.projectId"])
     .executeTakeFirstOrThrow();
   const detail = { state: canary.state, step: canary.current };
-  await appendEvent(change, { at, ...owner, deploymentId: deployment, kind: "canary", detail });
+  await addProjectEvent(change, { at, ...owner, deploymentId: deployment, kind: "canary", detail });
 }
 
 /**
@@ -42,7 +42,7 @@ export async function canarySplits(reader: DbReader): Promise<ReadonlyMap<string
     .execute();
   return new Map(
     rows.flatMap(({ id, environmentId, liveId, canary: text }) => {
-      const canary = parseCanary(text);
+      const canary = parseCanaryState(text);
       const split = canary?.baseline === liveId ? canarySplit(id, canary) : undefined;
       return split === undefined ? [] : [[environmentId, split] as const];
     }),
@@ -56,12 +56,12 @@ export async function runningCanary(reader: DbReader, deployment: string): Promi
     .where("id", "=", deployment)
     .where("status", "=", "verifying")
     .executeTakeFirst();
-  const canary = parseCanary(row?.canary ?? null);
+  const canary = parseCanaryState(row?.canary ?? null);
   return canary?.state === "running" ? canary : undefined;
 }
 
 /** Returns a canary of the live version that a command has interrupted permanently, unless a newer deployment has been live. */
-export async function findEndedCanary(reader: DbReader, environment: string): Promise<string | undefined> {
+export async function findHaltedCanary(reader: DbReader, environment: string): Promise<string | undefined> {
   const rows = await deploymentsWithEnvironment(reader)
     .select(["deployment.id", "deployment.canary", "deployment.liveAt", "deployment.supersededBy"])
     .select("environment.liveId")
@@ -77,7 +77,7 @@ export async function findEndedCanary(reader: DbReader, environment: string): Pr
     .execute();
   for (const { id, canary: text, liveAt, supersededBy, liveId } of rows) {
     if (liveAt !== null) break;
-    const canary = supersededBy === null ? parseCanary(text) : undefined;
+    const canary = supersededBy === null ? parseCanaryState(text) : undefined;
     if (canary?.baseline === liveId && (canary.state === "interrupted" || canary.isWithdrawn === true))
       return id;
   }

@@ -2,7 +2,7 @@
 
 import { sql, type Kysely } from "kysely";
 
-import { Database, sqliteDialect, type DbReader } from "./database.ts";
+import { SlipwayDb, openSqliteDialect, type DbReader } from "./database.ts";
 
 const PAGE_ROWS = 200;
 /** The maximum size of one INSERT statement, unless a single row is larger. */
@@ -18,7 +18,7 @@ interface Table {
 }
 
 /** Replaces all rows of `to` and returns the number of rows copied. The caller must prevent other writes to both databases. */
-export async function copyRows(from: DbReader, to: DbReader): Promise<number> {
+export async function replaceDbRows(from: DbReader, to: DbReader): Promise<number> {
   const tables = await allTables();
   const target = plain(to);
   for (const { name } of tables.toReversed()) await target.deleteFrom(name).execute();
@@ -52,7 +52,7 @@ export async function findDifferingTable(one: DbReader, other: DbReader): Promis
  * after the tables that it references.
  */
 async function allTables(): Promise<readonly Table[]> {
-  await using empty = await Database.open(sqliteDialect(":memory:"));
+  await using empty = await SlipwayDb.open(openSqliteDialect(":memory:"));
   const { rows } = await sql<{ name: string; column: string }>`
     select t.name, c.name as "column" from sqlite_master t, pragma_table_info(t.name) c
     where t.type = 'table' and t.name not like 'kysely%' and c.pk > 0 order by t.rowid, c.pk`.execute(
@@ -100,7 +100,7 @@ function plain(reader: DbReader): Plain {
 }
 
 /** Copies the rows into a new SQLite file. Leaves no WAL or shared-memory files behind. */
-export async function copyRowsToFile(from: DbReader, path: string): Promise<number> {
-  await using file = await Database.open(sqliteDialect(path));
-  return await file.change((change) => copyRows(from, change));
+export async function copyDatabaseToSqlite(from: DbReader, path: string): Promise<number> {
+  await using file = await SlipwayDb.open(openSqliteDialect(path));
+  return await file.change((change) => replaceDbRows(from, change));
 }

@@ -18,6 +18,6 @@ export class DatabaseError extends Error {
   }
 }
 
-export function databaseRejection(...lines: readonly string[]): DatabaseError {
+export function dbRejectedError(...lines: readonly string[]): DatabaseError {
   return new DatabaseError("database_refused", ...lines);
 }

@@ -4,16 +4,16 @@ import { describe, it } from "node:test";
 import type { Dialect } from "kysely";
 
 import { listAuditEntries } from "../operations/audit.ts";
-import { Domains } from "../operations/domains.ts";
-import { readResourceCounts } from "../operations/resource-counts.ts";
+import { CustomDomainOperations } from "../operations/domains.ts";
+import { readSlipwayEntityCounts } from "../operations/resource-counts.ts";
 import { pruneDeployments } from "../operations/retention.ts";
-import { Tokens } from "../operations/tokens.ts";
-import { UploadRequests } from "../operations/upload-requests.ts";
-import { Variables } from "../operations/variables.ts";
+import { AccessTokenOperations } from "../operations/tokens.ts";
+import { SourceUploadOperations } from "../operations/upload-requests.ts";
+import { EnvVarOperations } from "../operations/variables.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { recordAudit } from "./audit.ts";
-import { copyRows, findDifferingTable } from "./copy-rows.ts";
-import { Database, sqliteDialect } from "./database.ts";
+import { replaceDbRows, findDifferingTable } from "./copy-rows.ts";
+import { SlipwayDb, openSqliteDialect } from "./database.ts";
 import { readEnvState } from "./environment-state.ts";
 
 /**
@@ -54,9 +54,9 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
       await world.deploy();
       const { id } = await world.production();
       const [variables, domains, tokens] = [
-        new Variables(world.core),
-        new Domains(world.core),
-        new Tokens(world.core),
+        new EnvVarOperations(world.core),
+        new CustomDomainOperations(world.core),
+        new AccessTokenOperations(world.core),
       ];
       const preview = { project: "shop", environment: "next" };
       await variables.import({ ...preview, environment: "*" }, "B=one\nC=3", {
@@ -114,12 +114,12 @@ export function testDatabase(name: string, open: () => Promise<Dialect>): void {
     it("deletes old deployments, uploads and whole projects", async () => {
       await using world = await TestSlipway.open(await open());
       await world.deploy();
-      await new Variables(world.core).set(
+      await new EnvVarOperations(world.core).set(
         { project: "shop", environment: "*" },
         [{ name: "A", value: "1", isSecret: true }],
         "ada",
       );
-      await new UploadRequests(world.core).create({ bytes: 1, sha256: "0" }, "http://slipway");
+      await new SourceUploadOperations(world.core).create({ bytes: 1, sha256: "0" }, "http://slipway");
       for (let number = 0; number < 12; number++) await world.deploy();
       await world.advance("15d");
       assert.equal((await pruneDeployments(world.core)).length, 2);
@@ -145,7 +145,7 @@ function testState(open: () => Promise<Dialect>): void {
     const waiting = await world.begin({ tree: undefined });
     await world.advance("2s");
     const { createdAt = 0 } = (await world.views.deployment(waiting)) ?? {};
-    const { deployments, ...totals } = await readResourceCounts(world.core);
+    const { deployments, ...totals } = await readSlipwayEntityCounts(world.core);
     assert.ok(totals.oldestInFlightMs > 0);
     assert.deepEqual(totals, {
       projects: 1,
@@ -183,7 +183,7 @@ function testState(open: () => Promise<Dialect>): void {
 /** Tests behavior that differs between databases by default. */
 function testValues(open: () => Promise<Dialect>): void {
   it("stores strings unchanged and compares names bytewise", async () => {
-    await using database = await Database.open(await open());
+    await using database = await SlipwayDb.open(await open());
     const { read } = database;
     const names = ["A", "a", "a ", "a'; --\\?", "e", "\u00e9", "\u{1F680}".repeat(191), "\u{1F681}"];
     for (const [value, name] of names.entries())
@@ -216,7 +216,7 @@ function testValues(open: () => Promise<Dialect>): void {
   });
 
   it("rejects a foreign key violation and rolls back the whole transaction", async () => {
-    await using database = await Database.open(await open());
+    await using database = await SlipwayDb.open(await open());
     const change = database.change(async (change) => {
       await change.insertInto("counter").values({ name: "a", value: 1 }).execute();
       await change.insertInto("domain").values({ host: "a", environmentId: "none", createdAt: 0 }).execute();
@@ -226,7 +226,7 @@ function testValues(open: () => Promise<Dialect>): void {
   });
 
   it("runs transactions serially", async () => {
-    await using database = await Database.open(await open());
+    await using database = await SlipwayDb.open(await open());
     await database.read.insertInto("counter").values({ name: "a", value: 0 }).execute();
     const count = (): Promise<number> =>
       database.change(async (change) => {
@@ -251,8 +251,8 @@ function testValues(open: () => Promise<Dialect>): void {
       attempt: at,
     }));
     await database.read.insertInto("step").values(steps).execute();
-    await using other = await Database.open(sqliteDialect(":memory:"));
-    const count = await copyRows(database.read, other.read);
+    await using other = await SlipwayDb.open(openSqliteDialect(":memory:"));
+    const count = await replaceDbRows(database.read, other.read);
     assert.equal(
       (await other.read.selectFrom("step").selectAll().where("begunAt", "=", 0).execute()).length,
       450,
@@ -260,7 +260,7 @@ function testValues(open: () => Promise<Dialect>): void {
     assert.equal(await findDifferingTable(database.read, other.read), undefined);
     await other.read.updateTable("step").set({ note: "" }).where("attempt", "=", 448).execute();
     assert.equal(await findDifferingTable(database.read, other.read), "step");
-    assert.equal(await copyRows(other.read, database.read), count);
+    assert.equal(await replaceDbRows(other.read, database.read), count);
     assert.equal(await findDifferingTable(other.read, database.read), undefined);
   });
 }

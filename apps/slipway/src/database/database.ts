@@ -13,18 +13,18 @@ import {
 import { Migrator } from "kysely/migration";
 
 import { DbAvailability } from "./availability.ts";
-import { migrations } from "./migrations.ts";
-import type { Tables } from "./tables.ts";
+import { sqlMigrations } from "./migrations.ts";
+import type { SlipwayTables } from "./tables.ts";
 
 /** The SQLite busy timeout. It is needed because an operator might open the file with another program. */
 const BUSY_MS = 10_000;
 
-export type DbTransaction = Transaction<Tables>;
+export type DbTransaction = Transaction<SlipwayTables>;
 /** A handle for read-only statements, inside or outside a transaction. */
-export type DbReader = Kysely<Tables>;
+export type DbReader = Kysely<SlipwayTables>;
 
 /** Stores Slipway's domain model: the projects and the state of their deployments. */
-export class Database implements AsyncDisposable {
+export class SlipwayDb implements AsyncDisposable {
   readonly read: DbReader;
   readonly presence: DbAvailability;
   readonly #listeners = new Set<() => void>();
@@ -35,11 +35,11 @@ export class Database implements AsyncDisposable {
   }
 
   /** Opens the database and brings its schema up to date. Fails if a newer Slipway wrote it. */
-  static async open(dialect: Dialect, availability = new DbAvailability()): Promise<Database> {
-    const read: DbReader = new Kysely<Tables>({ dialect, plugins: [new CamelCasePlugin()] });
-    const provider = { getMigrations: () => Promise.resolve({ ...migrations }) };
+  static async open(dialect: Dialect, availability = new DbAvailability()): Promise<SlipwayDb> {
+    const read: DbReader = new Kysely<SlipwayTables>({ dialect, plugins: [new CamelCasePlugin()] });
+    const provider = { getMigrations: () => Promise.resolve({ ...sqlMigrations }) };
     const { error } = await new Migrator({ db: read, provider }).migrateToLatest();
-    if (error === undefined) return new Database(read, availability);
+    if (error === undefined) return new SlipwayDb(read, availability);
     await read.destroy();
     throw error instanceof Error
       ? error
@@ -73,7 +73,7 @@ export class Database implements AsyncDisposable {
 }
 
 /** Opens a SQLite database in a file, or in memory for ":memory:". Commits are synced to disk. */
-export function sqliteDialect(path: string): Dialect {
+export function openSqliteDialect(path: string): Dialect {
   const file = new DatabaseSync(path, { timeout: BUSY_MS });
   if (path !== ":memory:") chmodSync(path, 0o600);
   file.exec("PRAGMA fullfsync = ON"); // On macOS, a plain fsync leaves the data in the drive's cache.

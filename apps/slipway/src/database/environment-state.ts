@@ -2,8 +2,8 @@
 
 import type { Selectable } from "kysely";
 
-import { endCanary, parseCanary } from "../model/canary.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { endCanary, parseCanaryState } from "../model/canary.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
 import {
   applyEvent,
@@ -12,20 +12,20 @@ import {
   type TransitionResult,
 } from "../model/environment-state-machine.ts";
 import {
-  getDeployment,
-  getRequest,
-  isInFlight,
+  getDeployState,
+  getEnvRequest,
+  isEnvRequestInFlight,
   type DeploymentState,
   type EnvironmentState,
-  type RequestState,
-  type Rollout,
+  type EnvRequest,
+  type CanaryRolloutState,
 } from "../model/environment-state.ts";
 import { readCanary, writeCanary } from "./canaries.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { appendEvent } from "./event-log.ts";
-import { findRow, updateRow, insertRow, deploymentsOf } from "./queries.ts";
-import { transitionStatus } from "./status-transition.ts";
-import type { RequestTable } from "./tables.ts";
+import { addProjectEvent } from "./event-log.ts";
+import { findDbRow, updateRow, insertRow, deploymentsOf } from "./queries.ts";
+import { moveDeployStatus } from "./status-transition.ts";
+import type { EnvRequestDbTable } from "./tables.ts";
 
 /**
  * Locks the environment's row. This must be the first statement of any transaction whose decision depends on the live
@@ -41,7 +41,7 @@ export async function lockEnvironment(change: DbTransaction, environment: string
 }
 
 /** Applies an event to the environment in the caller's transaction, and returns the outcome. */
-export async function dispatchEvent<Name extends TransitionName>(
+export async function dispatchEnvEvent<Name extends TransitionName>(
   change: DbTransaction,
   environment: string,
   event: Name,
@@ -54,7 +54,7 @@ export async function dispatchEvent<Name extends TransitionName>(
   const { state, outcome } = applyEvent(before, event, input, at);
   await storeEnvironment(change, environment, before, state);
   for (const deployment of state.deployments)
-    await storeDeployment(change, getDeployment(before, deployment.id) ?? deployment, deployment, at);
+    await storeDeployment(change, getDeployState(before, deployment.id) ?? deployment, deployment, at);
   const isListChanged = await storeRequests(change, environment, before, state);
   const isOverruled = state.overruledUpTo !== before.overruledUpTo && state.live === before.live;
   if (isListChanged || isOverruled) await announce(change, environment, at);
@@ -70,7 +70,7 @@ export async function readEnvState(
   environment: string,
   named?: string,
 ): Promise<EnvironmentState> {
-  const requests = await readRequests(reader, environment);
+  const requests = await readEnvRequests(reader, environment);
   const row = await reader
     .selectFrom("environment")
     .selectAll()
@@ -89,7 +89,7 @@ export async function readEnvState(
       "supersededBy",
       "canary",
     ])
-    .where((where) => where("status", "in", IN_FLIGHT_STATUSES).or("id", "in", ids))
+    .where((where) => where("status", "in", DEPLOYING_STATUSES).or("id", "in", ids))
     .orderBy("number")
     .execute();
   return {
@@ -118,13 +118,13 @@ export async function readEnvState(
   };
 }
 
-function toRequestState(row: RequestRow): RequestState {
+function toRequestState(row: EnvRequestRow): EnvRequest {
   const { environmentId: _environment, invocationId: _invocation, ...columns } = row;
   return { ...columns, isQueued: row.isQueued === 1, wantsRelease: row.wantsRelease === 1 };
 }
 
-function toRollout(text: string | null): Rollout | undefined {
-  const canary = parseCanary(text);
+function toRollout(text: string | null): CanaryRolloutState | undefined {
+  const canary = parseCanaryState(text);
   if (canary === undefined) return undefined;
   const { state, baseline, reason, isWithdrawn } = canary;
   return state === "skipped" ? undefined : { state, baseline, reason, isWithdrawn };
@@ -165,7 +165,7 @@ async function storeDeployment(
         ? { failure }
         : status === "superseded" && supersededBy !== undefined && { supersededBy };
     if (
-      !(await transitionStatus(change, { deployment: id, from: [before.status], to: status, at, ...cause }))
+      !(await moveDeployStatus(change, { deployment: id, from: [before.status], to: status, at, ...cause }))
     )
       throw new Error(`The status of ${id} was changed concurrently.`);
   }
@@ -183,18 +183,18 @@ async function storeRequests(
   before: EnvironmentState,
   after: EnvironmentState,
 ): Promise<boolean> {
-  const columnsOf = ({ claimsAt, isQueued, wantsRelease, releasingSince, endedAs }: RequestState) => ({
+  const columnsOf = ({ claimsAt, isQueued, wantsRelease, releasingSince, endedAs }: EnvRequest) => ({
     claimsAt,
     isQueued: Number(isQueued),
     wantsRelease: Number(wantsRelease),
     releasingSince,
     endedAs,
   });
-  const removed = before.requests.filter(({ id }) => getRequest(after, id) === undefined);
-  const added: RequestState[] = [];
+  const removed = before.requests.filter(({ id }) => getEnvRequest(after, id) === undefined);
+  const added: EnvRequest[] = [];
   for (const { id } of removed) await change.deleteFrom("request").where("id", "=", id).execute();
   for (const request of after.requests) {
-    const stored = getRequest(before, request.id);
+    const stored = getEnvRequest(before, request.id);
     const columns = columnsOf(request);
     if (stored === undefined) {
       added.push(request);
@@ -210,19 +210,25 @@ function isSame<Columns extends object>(one: Columns, other: Columns): boolean {
 
 /** Appends an event that makes dashboard pages reload the environment. */
 async function announce(change: DbTransaction, environmentId: string, at: number): Promise<void> {
-  const row = await findRow(change, "environment", environmentId, ["projectId"]);
+  const row = await findDbRow(change, "environment", environmentId, ["projectId"]);
   if (row === undefined) return;
-  await appendEvent(change, { at, ...row, environmentId, kind: "environment", detail: { requests: true } });
+  await addProjectEvent(change, {
+    at,
+    ...row,
+    environmentId,
+    kind: "environment",
+    detail: { requests: true },
+  });
 }
 
 export async function readEnvPlan(reader: DbReader, environment: string): Promise<EnvironmentPlan> {
   return environmentPlan(await readEnvState(reader, environment));
 }
 
-export type RequestRow = Selectable<RequestTable>;
+export type EnvRequestRow = Selectable<EnvRequestDbTable>;
 
 /** Returns an environment's requests, oldest first. Includes ended requests whose workflows are still cleaning up. */
-export function readRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
+export function readEnvRequests(reader: DbReader, environment: string): Promise<readonly EnvRequestRow[]> {
   return reader
     .selectFrom("request")
     .selectAll()
@@ -232,21 +238,27 @@ export function readRequests(reader: DbReader, environment: string): Promise<rea
     .execute();
 }
 
-export async function pendingRequests(reader: DbReader, environment: string): Promise<readonly RequestRow[]> {
-  return (await readRequests(reader, environment)).filter(({ endedAs }) => endedAs === null);
+export async function openEnvRequests(
+  reader: DbReader,
+  environment: string,
+): Promise<readonly EnvRequestRow[]> {
+  return (await readEnvRequests(reader, environment)).filter(({ endedAs }) => endedAs === null);
 }
 
-export function findRequest(reader: DbReader, id: string): Promise<RequestRow | undefined> {
+export function findEnvRequest(reader: DbReader, id: string): Promise<EnvRequestRow | undefined> {
   return reader.selectFrom("request").selectAll().where("id", "=", id).executeTakeFirst();
 }
 
 /** The promotions, rollbacks and restarts in flight that would start the deployment. */
-export async function requestsToStart(reader: DbReader, deployment: string): Promise<readonly RequestRow[]> {
+export async function inFlightActivations(
+  reader: DbReader,
+  deployment: string,
+): Promise<readonly EnvRequestRow[]> {
   const rows = await reader
     .selectFrom("request")
     .selectAll()
     .where("deploymentId", "=", deployment)
     .where("kind", "!=", "deploy")
     .execute();
-  return rows.filter(isInFlight);
+  return rows.filter(isEnvRequestInFlight);
 }

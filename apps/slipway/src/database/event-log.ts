@@ -1,7 +1,7 @@
 import type { DbTransaction } from "./database.ts";
 import { insertRow } from "./queries.ts";
 
-export interface NewEvent {
+export interface ProjectEventRow {
   readonly at: number;
   readonly projectId: string;
   readonly environmentId?: string;
@@ -23,7 +23,7 @@ export interface NewEvent {
  * Appends an event. Its sequence number comes from a row that stays locked until the commit. The numbers therefore have no
  * gaps, and a reader that sees an event can also see all earlier ones.
  */
-export async function appendEvent(change: DbTransaction, event: NewEvent): Promise<void> {
+export async function addProjectEvent(change: DbTransaction, event: ProjectEventRow): Promise<void> {
   const { at, projectId, environmentId = null, deploymentId = null, kind, detail } = event;
   const seq = await nextNumber(change, "event");
   await insertRow(change, "event", {

@@ -150,7 +150,7 @@ function addColumn(
   return { up: ({ schema }) => schema.alterTable(table).addColumn(name, type, build).execute() };
 }
 
-export const migrations: Readonly<Record<string, Migration>> = {
+export const sqlMigrations: Readonly<Record<string, Migration>> = {
   "0001-first": { up: first },
   "0002-planned-removal": addColumn("deployment", "remove_at", TIME),
   "0003-link-port": addColumn("environment", "port", "integer"),

@@ -4,18 +4,21 @@
  */
 
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { DIGEST_PATTERN, storedImageName } from "../model/image-name.ts";
-import { parsePlan } from "../model/run-plan.ts";
+import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import { DIGEST_PATTERN, parseStoredImageName } from "../model/image-name.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
 import { deploymentsWithProject, insertRow, deploymentsWithEnvironment } from "./queries.ts";
-import type { Tables } from "./tables.ts";
+import type { SlipwayTables } from "./tables.ts";
 
 /** The maximum number of undeployed tags that are stored per project. Such tags expire only when this limit is exceeded. */
 const STORED_TAGS_MAX = 100;
 
 /** Records a tag that is not deployed, and deletes the project's oldest such tags beyond the limit. */
-export async function storeImageTag(change: DbTransaction, row: Tables["storedTag"]): Promise<void> {
+export async function recordUndeployedTag(
+  change: DbTransaction,
+  row: SlipwayTables["storedTag"],
+): Promise<void> {
   const { projectId } = row;
   await deleteImageTag(change, projectId, row.tag);
   const others = await change
@@ -33,7 +36,10 @@ export async function deleteImageTag(change: DbTransaction, projectId: string, t
 }
 
 /** Returns the digest of each tag's latest push, regardless of whether its deployment succeeded. */
-export async function readImageTags(reader: DbReader, project: string): Promise<ReadonlyMap<string, string>> {
+export async function readPushedTagDigests(
+  reader: DbReader,
+  project: string,
+): Promise<ReadonlyMap<string, string>> {
   const rows = await deploymentsWithProject(reader)
     .select("deployment.source")
     .where("project.name", "=", project)
@@ -49,7 +55,7 @@ export async function readImageTags(reader: DbReader, project: string): Promise<
     ...rows.flatMap((row) => {
       const source = JSON.parse(row.source) as DeploymentSource;
       const isPushed = source.kind === "image" && source.tag !== undefined;
-      return isPushed ? [[source.tag, storedImageName(source.image).reference] as const] : [];
+      return isPushed ? [[source.tag, parseStoredImageName(source.image).reference] as const] : [];
     }),
     ...stored.map(({ tag, digest }) => [tag, digest] as const),
   ]);
@@ -64,7 +70,7 @@ export async function imagesInUse(reader: DbReader, project?: string): Promise<R
   const rows = await (project === undefined ? all : all.where("project.name", "=", project)).execute();
   const names = rows.flatMap((row) => {
     const source = JSON.parse(row.source) as DeploymentSource;
-    return [source.kind === "image" ? source.image : undefined, parsePlan(row.plan)?.image];
+    return [source.kind === "image" ? source.image : undefined, parseRunPlan(row.plan)?.image];
   });
   const tags = reader
     .selectFrom("storedTag")
@@ -74,7 +80,7 @@ export async function imagesInUse(reader: DbReader, project?: string): Promise<R
   return new Set([
     ...stored.map(({ digest }) => digest),
     ...names
-      .flatMap((name) => (name === undefined ? [] : [storedImageName(name)]))
+      .flatMap((name) => (name === undefined ? [] : [parseStoredImageName(name)]))
       .filter(({ registry, reference }) => registry === undefined && DIGEST_PATTERN.test(reference))
       .map(({ reference }) => reference),
   ]);
@@ -108,11 +114,11 @@ export async function imagesToKeep(reader: DbReader): Promise<ReadonlySet<string
       const rank = liveAt === null ? Number.POSITIVE_INFINITY : (earlier.get(environmentId) ?? 0) + 1;
       if (liveAt !== null) earlier.set(environmentId, rank);
       return (
-        rank <= EARLIER_VERSIONS || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status)
+        rank <= EARLIER_VERSIONS || MUST_RUN_STATUSES.includes(status) || DEPLOYING_STATUSES.includes(status)
       );
     })
     .map(({ id }) => id);
   if (ids.length === 0) return new Set();
   const plans = await reader.selectFrom("deployment").select("plan").where("id", "in", ids).execute();
-  return new Set(plans.flatMap(({ plan }) => parsePlan(plan)?.image ?? []));
+  return new Set(plans.flatMap(({ plan }) => parseRunPlan(plan)?.image ?? []));
 }

@@ -3,17 +3,17 @@
 import type { Insertable, Kysely, Selectable, Updateable } from "kysely";
 
 import type { DbReader, DbTransaction } from "./database.ts";
-import type { Tables } from "./tables.ts";
+import type { SlipwayTables } from "./tables.ts";
 
 type TableWithId = "project" | "environment" | "deployment" | "request" | "deletion" | "token" | "upload";
-type Row<Table extends TableWithId> = Selectable<Tables[Table]>;
+type Row<Table extends TableWithId> = Selectable<SlipwayTables[Table]>;
 
 /** Kysely cannot check columns against a generic table, so the signatures below check them instead. */
 function untyped(reader: DbReader): Kysely<Record<string, Record<string, unknown>>> {
   return reader as never;
 }
 
-export function findRow<Table extends TableWithId, Column extends keyof Row<Table> & string>(
+export function findDbRow<Table extends TableWithId, Column extends keyof Row<Table> & string>(
   reader: DbReader,
   table: Table,
   id: string,
@@ -22,8 +22,8 @@ export function findRow<Table extends TableWithId, Column extends keyof Row<Tabl
   return selectRow(reader, table, id, columns).executeTakeFirst() as never;
 }
 
-/** Like `findRow`, but throws if the row does not exist. */
-export function readRow<Table extends TableWithId, Column extends keyof Row<Table> & string>(
+/** Like `findDbRow`, but throws if the row does not exist. */
+export function requireRowById<Table extends TableWithId, Column extends keyof Row<Table> & string>(
   reader: DbReader,
   table: Table,
   id: string,
@@ -36,10 +36,10 @@ function selectRow(reader: DbReader, table: string, id: string, columns: readonl
   return untyped(reader).selectFrom(table).select(columns).where("id", "=", id);
 }
 
-export async function insertRow<Table extends keyof Tables>(
+export async function insertRow<Table extends keyof SlipwayTables>(
   change: DbTransaction,
   table: Table,
-  row: Insertable<Tables[Table]>,
+  row: Insertable<SlipwayTables[Table]>,
 ): Promise<void> {
   await untyped(change).insertInto<string>(table).values(row).execute();
 }
@@ -48,7 +48,7 @@ export async function updateRow<Table extends TableWithId>(
   change: DbTransaction,
   table: Table,
   id: string,
-  values: Updateable<Tables[Table]>,
+  values: Updateable<SlipwayTables[Table]>,
 ): Promise<void> {
   await untyped(change)
     .updateTable<string>(table)
@@ -58,10 +58,10 @@ export async function updateRow<Table extends TableWithId>(
 }
 
 /** Updates columns that affect the environment's route, and increments its route version. */
-export async function updateRoute(
+export async function updateEnvRoute(
   change: DbTransaction,
   environment: string,
-  values: Updateable<Tables["environment"]>,
+  values: Updateable<SlipwayTables["environment"]>,
 ): Promise<void> {
   await change
     .updateTable("environment")
@@ -78,7 +78,7 @@ export function deploymentsOf(reader: DbReader, environment: string) {
   return reader.selectFrom("deployment").where("environmentId", "=", environment);
 }
 
-export function selectDeployment(reader: DbReader, id: string) {
+export function deploymentQuery(reader: DbReader, id: string) {
   return deploymentsWithEnvironment(reader).where("deployment.id", "=", id);
 }
 

@@ -4,9 +4,9 @@ import { createHash } from "node:crypto";
 
 import type { Selectable } from "kysely";
 
-import { isInFlight } from "../model/environment-state.ts";
+import { isEnvRequestInFlight } from "../model/environment-state.ts";
 import type { DbReader } from "./database.ts";
-import { readRequests, type RequestRow } from "./environment-state.ts";
+import { readEnvRequests, type EnvRequestRow } from "./environment-state.ts";
 import type { EnvironmentTable } from "./tables.ts";
 
 const REVISION_CHARACTERS = 16;
@@ -17,14 +17,14 @@ const REVISION_CHARACTERS = 16;
  *
  * @param liveAt The time at which the live version went live. It distinguishes two periods in which one version was live.
  */
-export function environmentRevision(
+export function envRevisionDigest(
   row: Selectable<EnvironmentTable>,
   liveAt: number | null,
-  requests: readonly RequestRow[],
+  requests: readonly EnvRequestRow[],
 ): string {
   const { id, liveId, isStopped, heldUpTo, heldAt, overruledUpTo, latestNumber } = row;
   const inFlight = requests
-    .filter((each) => each.kind !== "deploy" && isInFlight(each))
+    .filter((each) => each.kind !== "deploy" && isEnvRequestInFlight(each))
     .map((each) => each.id);
   return computeDigest([
     id,
@@ -40,12 +40,12 @@ export function environmentRevision(
 }
 
 /** A project's revision changes with the revision of any of its environments, and when an environment is added or removed. */
-export function projectRevision(environmentRevisions: readonly string[]): string {
+export function projectRevisionDigest(environmentRevisions: readonly string[]): string {
   return computeDigest(environmentRevisions.toSorted());
 }
 
 /** Returns the revision of one environment, or those of all environments of a project. */
-export async function readRevisions(
+export async function readEnvRevisionDigests(
   reader: DbReader,
   column: "id" | "projectId",
   id: string,
@@ -59,7 +59,7 @@ export async function readRevisions(
     .execute();
   const revisions: string[] = [];
   for (const row of rows)
-    revisions.push(environmentRevision(row, row.liveAt, await readRequests(reader, row.id)));
+    revisions.push(envRevisionDigest(row, row.liveAt, await readEnvRequests(reader, row.id)));
   return revisions;
 }
 

@@ -6,17 +6,17 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 import { Kysely, sql, type Dialect } from "kysely";
 import { Migrator } from "kysely/migration";
 
-import { Tokens } from "../operations/tokens.ts";
+import { AccessTokenOperations } from "../operations/tokens.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { testDatabase } from "./database.contract.ts";
-import { Database, sqliteDialect } from "./database.ts";
-import { migrations } from "./migrations.ts";
+import { SlipwayDb, openSqliteDialect } from "./database.ts";
+import { sqlMigrations } from "./migrations.ts";
 
-testDatabase("a database of SQLite", () => Promise.resolve(sqliteDialect(":memory:")));
+testDatabase("a database of SQLite", () => Promise.resolve(openSqliteDialect(":memory:")));
 
 /** Returns a dialect that fails every query after the first `queries`, as if the process had been killed. */
 function killedAfter(queries: number, path: string): Dialect {
-  const dialect = sqliteDialect(path);
+  const dialect = openSqliteDialect(path);
   let left = queries;
   return {
     createAdapter: () => dialect.createAdapter(),
@@ -42,10 +42,10 @@ it("a crash in the middle of a migration leaves a database that the next start c
   let crashes = 0;
   for (let queries = 0; queries < 60; queries += 3) {
     const path = folder.file(`${queries}.db`);
-    const opened = await Database.open(killedAfter(queries, path)).catch(() => undefined);
+    const opened = await SlipwayDb.open(killedAfter(queries, path)).catch(() => undefined);
     if (opened === undefined) crashes += 1;
     await opened?.close();
-    const database = await Database.open(sqliteDialect(path));
+    const database = await SlipwayDb.open(openSqliteDialect(path));
     assert.deepEqual(await database.read.selectFrom("project").selectAll().execute(), []);
     await database.close();
   }
@@ -67,7 +67,7 @@ it("the migration derives the branch of existing environments from their deploym
   }
   await world.deploy({ environment: "fix-a" });
   await world.deploy({ environment: "by-hand" });
-  const [, migration] = Object.entries(migrations).find(([name]) => name.endsWith("earlier-branches"));
+  const [, migration] = Object.entries(sqlMigrations).find(([name]) => name.endsWith("earlier-branches"));
   await migration.up(world.machine.database.read);
   const branches = [...(await world.views.branches("shop"))];
   assert.deepEqual(Object.fromEntries(branches.map(([name, { environment }]) => [name, environment])), {
@@ -78,7 +78,7 @@ it("the migration derives the branch of existing environments from their deploym
 
 it("keeps existing tokens unrestricted, and cannot be opened by a version without token scopes", async () => {
   const path = new TemporaryDirectory().file("rows.db");
-  const steps = Object.entries(migrations);
+  const steps = Object.entries(sqlMigrations);
   const earlier = Object.fromEntries(
     steps.slice(
       0,
@@ -86,15 +86,17 @@ it("keeps existing tokens unrestricted, and cannot be opened by a version withou
     ),
   );
   const provider = { getMigrations: () => Promise.resolve(earlier) };
-  await using old = new Kysely({ dialect: sqliteDialect(path) });
+  await using old = new Kysely({ dialect: openSqliteDialect(path) });
   assert.equal((await new Migrator({ db: old, provider }).migrateToLatest()).error, undefined);
   const hash = createHash("sha256").update("slipway_old").digest("hex");
   await sql`insert into token (id, name, hash, role, created_at) values ('t', 'ci', ${hash}, 'deploy', 1)`.execute(
     old,
   );
 
-  await using database = await Database.open(sqliteDialect(path));
-  const found = await new Tokens({ database, clock: { now: () => 2 } }).find({ token: "slipway_old" });
+  await using database = await SlipwayDb.open(openSqliteDialect(path));
+  const found = await new AccessTokenOperations({ database, clock: { now: () => 2 } }).find({
+    token: "slipway_old",
+  });
   assert.deepEqual(found, { id: "t", name: "ci", role: "deploy", createdAt: 1 });
   assert.match(String((await new Migrator({ db: old, provider }).migrateToLatest()).error), /token-scopes/);
 });

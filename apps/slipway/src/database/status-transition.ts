@@ -1,16 +1,16 @@
 import {
-  isFinalStatus,
-  canTransition,
-  RUNNING_STATUSES,
+  isFinalDeployStatus,
+  canChangeDeployStatus,
+  MUST_RUN_STATUSES,
   type DeploymentStatus,
 } from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
-import { parsePlan } from "../model/run-plan.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
 import type { DbTransaction, DbReader } from "./database.ts";
-import { appendEvent } from "./event-log.ts";
-import { selectDeployment } from "./queries.ts";
+import { addProjectEvent } from "./event-log.ts";
+import { deploymentQuery } from "./queries.ts";
 
-export interface StatusTransition {
+export interface DeployTransition {
   readonly deployment: string;
   /** The transition applies only if the deployment has one of these statuses. */
   readonly from: readonly DeploymentStatus[];
@@ -26,12 +26,12 @@ export interface StatusTransition {
  * Returns false if the status was changed concurrently. A transition to the current status succeeds without a change, so a
  * retried step is idempotent.
  */
-export async function transitionStatus(change: DbTransaction, requested: StatusTransition): Promise<boolean> {
+export async function moveDeployStatus(change: DbTransaction, requested: DeployTransition): Promise<boolean> {
   const { deployment, from, to, at } = requested;
-  const illegal = from.find((status) => status !== to && !canTransition(status, to));
+  const illegal = from.find((status) => status !== to && !canChangeDeployStatus(status, to));
   if (illegal !== undefined) throw new Error(`A deployment that is ${illegal} cannot become ${to}.`);
 
-  const row = await selectDeployment(change, deployment)
+  const row = await deploymentQuery(change, deployment)
     .select(["deployment.status", "deployment.statusVersion", "deployment.endedAt", "deployment.plan"])
     .select(["environment.id as environmentId", "environment.projectId"])
     .executeTakeFirst();
@@ -40,11 +40,11 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
   if (!from.includes(row.status)) return false;
 
   const isReleased =
-    isFinalStatus(to) &&
-    parsePlan(row.plan)?.release !== undefined &&
+    isFinalDeployStatus(to) &&
+    parseRunPlan(row.plan)?.release !== undefined &&
     // A deployment that has yielded to a later request returns to "building", so its status alone does not show whether the
     // release command has run.
-    (RUNNING_STATUSES.includes(row.status) || (await hasRunReleaseCommand(change, deployment)));
+    (MUST_RUN_STATUSES.includes(row.status) || (await hasRunReleaseCommand(change, deployment)));
   const reason =
     requested.supersededBy === undefined
       ? requested.failure
@@ -54,7 +54,7 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
         } as const);
   const failure = isReleased ? afterRelease(reason) : reason;
   // A held deployment stops without ever having been ready.
-  const isEnd = isFinalStatus(to) || to === "ready" || to === "stopped";
+  const isEnd = isFinalDeployStatus(to) || to === "ready" || to === "stopped";
   const { numUpdatedRows } = await change
     .updateTable("deployment")
     .set({
@@ -70,7 +70,7 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
     .where("statusVersion", "=", row.statusVersion)
     .executeTakeFirst();
   if (numUpdatedRows === 0n) return false;
-  await appendEvent(change, {
+  await addProjectEvent(change, {
     at,
     projectId: row.projectId,
     environmentId: row.environmentId,
@@ -85,7 +85,7 @@ export async function transitionStatus(change: DbTransaction, requested: StatusT
  * Allows incoming traffic to restart a stopped deployment again. Traffic triggers only one restart per status version, so
  * the version must be incremented if a restart ends without changing the status.
  */
-export async function allowWake(change: DbTransaction, deployment: string): Promise<void> {
+export async function rearmWakeOnTraffic(change: DbTransaction, deployment: string): Promise<void> {
   await change
     .updateTable("deployment")
     .set((row) => ({ statusVersion: row("statusVersion", "+", 1) }))
@@ -106,7 +106,7 @@ export async function hasRunReleaseCommand(reader: DbReader, deployment: string)
 }
 
 /** Returns the newest deployment of the same environment that is newer than `deployment` and has started its release command. */
-export async function newerRelease(reader: DbReader, deployment: string): Promise<string | undefined> {
+export async function newerReleaseRun(reader: DbReader, deployment: string): Promise<string | undefined> {
   const row = await reader
     .selectFrom("deployment as own")
     .innerJoin("deployment as newer", "newer.environmentId", "own.environmentId")

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { DbStepRecorder } from "./step-recorder.ts";
+import { SlipwayDbStepRecorder } from "./step-recorder.ts";
 
 it("a step that finished before a crash is not executed again", async () => {
   await using world = await TestSlipway.open();
   const deployment = await world.deploy();
-  const open = () => new DbStepRecorder(world.machine);
+  const open = () => new SlipwayDbStepRecorder(world.machine);
   const step = { deployment, name: "build", key: "k1" };
 
   await assert.rejects(open().record(step, () => Promise.reject(new Error("the disk is full"))));

@@ -1,20 +1,20 @@
 import { asRecord } from "../model/as-record.ts";
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Clock } from "../model/interfaces/clock.ts";
-import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { DbTransaction, Database } from "./database.ts";
-import { appendEvent } from "./event-log.ts";
-import { selectDeployment, insertRow } from "./queries.ts";
-import type { StepTable } from "./tables.ts";
+import type { SlipwayClock } from "../model/interfaces/clock.ts";
+import type { DeployStepExecution, DeployStepStore } from "../model/interfaces/step-recorder.ts";
+import type { DbTransaction, SlipwayDb } from "./database.ts";
+import { addProjectEvent } from "./event-log.ts";
+import { deploymentQuery, insertRow } from "./queries.ts";
+import type { DeploymentStepTable } from "./tables.ts";
 
 export interface DbStepRecorderOptions {
-  readonly database: Database;
-  readonly clock: Clock;
+  readonly database: SlipwayDb;
+  readonly clock: SlipwayClock;
 }
 
 /** Returns whether an execution failed because the store was unavailable. A failed execution's `result` holds the code. */
-export function isStoreOutage({ status, result }: Pick<StepTable, "status" | "result">): boolean {
+export function isStoreOutage({ status, result }: Pick<DeploymentStepTable, "status" | "result">): boolean {
   return status === "failed" && asRecord(JSON.parse(result ?? "null"))["code"] === "store_unavailable";
 }
 
@@ -22,7 +22,7 @@ export function isStoreOutage({ status, result }: Pick<StepTable, "status" | "re
  * Records each step execution and its result in the database. After a crash, the row shows that the step finished even if
  * the engine had not yet recorded it. The rows also show users how many times a step was attempted.
  */
-export class DbStepRecorder implements StepRecorder {
+export class SlipwayDbStepRecorder implements DeployStepStore {
   readonly #options: DbStepRecorderOptions;
 
   constructor(options: DbStepRecorderOptions) {
@@ -30,7 +30,7 @@ export class DbStepRecorder implements StepRecorder {
   }
 
   async record<Result>(
-    step: StepExecution,
+    step: DeployStepExecution,
     work: () => Result | Promise<Result>,
     describe: (result: Result) => string = () => "",
   ): Promise<Result> {
@@ -44,12 +44,12 @@ export class DbStepRecorder implements StepRecorder {
       return result;
     } catch (error) {
       const failure = error instanceof StoreUnavailableError ? { code: error.code } : undefined;
-      await this.#end(step, attempt, "failed", errorReason(error), failure);
+      await this.#end(step, attempt, "failed", errorSummary(error), failure);
       throw error;
     }
   }
 
-  #finished({ deployment, key }: StepExecution) {
+  #finished({ deployment, key }: DeployStepExecution) {
     return this.#options.database.read
       .selectFrom("step")
       .select("result")
@@ -59,7 +59,7 @@ export class DbStepRecorder implements StepRecorder {
       .executeTakeFirst();
   }
 
-  #begin(step: StepExecution): Promise<number> {
+  #begin(step: DeployStepExecution): Promise<number> {
     const { database, clock } = this.#options;
     const { deployment, name, key } = step;
     return database.change(async (change) => {
@@ -84,7 +84,7 @@ export class DbStepRecorder implements StepRecorder {
   }
 
   async #end(
-    step: StepExecution,
+    step: DeployStepExecution,
     attempt: number,
     status: "done" | "failed",
     note: string,
@@ -106,15 +106,15 @@ export class DbStepRecorder implements StepRecorder {
   /** Appends an event for the dashboard pages that show the deployment. */
   async #appendEvent(
     change: DbTransaction,
-    { deployment, name }: StepExecution,
+    { deployment, name }: DeployStepExecution,
     status: string,
   ): Promise<void> {
-    const target = await selectDeployment(change, deployment)
+    const target = await deploymentQuery(change, deployment)
       .select(["deployment.environmentId", "environment.projectId"])
       .executeTakeFirst();
     if (target === undefined) return; // The deployment has been deleted.
     const at = this.#options.clock.now();
     const detail = { name, status };
-    await appendEvent(change, { at, ...target, deploymentId: deployment, kind: "step", detail });
+    await addProjectEvent(change, { at, ...target, deploymentId: deployment, kind: "step", detail });
   }
 }

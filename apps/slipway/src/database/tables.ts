@@ -4,29 +4,29 @@ import type { Generated } from "kysely";
 
 import type { ActivationKind } from "../model/activation.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
-import type { FailureCode } from "../model/failure-codes.ts";
-import type { Role } from "../model/token-scope.ts";
+import type { DeployFailureCode } from "../model/failure-codes.ts";
+import type { TokenRole } from "../model/token-scope.ts";
 
 /** Milliseconds since the Unix epoch. */
 export type EpochMs = number;
 /** 0 or 1, because not every database has a boolean type. */
 export type SqlBoolean = number;
-export type JsonText = string;
+export type JsonColumn = string;
 
-export interface Tables {
+export interface SlipwayTables {
   /** Counters that issue gapless numbers in commit order. */
   readonly counter: { readonly name: string; value: number };
   readonly project: ProjectTable;
   readonly environment: EnvironmentTable;
-  readonly variable: VariableTable;
+  readonly variable: VariableDbTable;
   /**
    * Variables that all previews of a project inherit unless they override them. The rows reference the production
    * environment, because it is the last environment to be deleted.
    */
-  readonly previewVariable: VariableTable;
-  readonly domain: DomainTable;
-  readonly deployment: DeploymentTable;
-  readonly request: RequestTable;
+  readonly previewVariable: VariableDbTable;
+  readonly domain: DomainDbTable;
+  readonly deployment: DeploymentDbTable;
+  readonly request: EnvRequestDbTable;
   /** Tags of Slipway's registry that were pushed without being deployed. */
   readonly storedTag: {
     readonly projectId: string;
@@ -34,12 +34,12 @@ export interface Tables {
     readonly digest: string;
     readonly pushedAt: EpochMs;
   };
-  readonly step: StepTable;
-  readonly activation: ActivationTable;
-  readonly deletion: DeletionTable;
-  readonly event: EventTable;
-  readonly audit: AuditTable;
-  readonly upload: UploadTable;
+  readonly step: DeploymentStepTable;
+  readonly activation: TrafficSwitchTable;
+  readonly deletion: ProjectDeletionTable;
+  readonly event: ProjectEventDbTable;
+  readonly audit: AuditDbTable;
+  readonly upload: SourceUploadTable;
   readonly token: TokenTable;
 }
 
@@ -47,7 +47,7 @@ export interface ProjectTable {
   readonly id: string;
   readonly name: string;
   /** The locations that the project was deployed from, as a list of strings. */
-  origins: JsonText;
+  origins: JsonColumn;
   readonly createdAt: EpochMs;
   /** The deletion that is scheduled or in progress. */
   deletionId: string | null;
@@ -98,7 +98,7 @@ export interface EnvironmentTable {
   readonly createdAt: EpochMs;
 }
 
-export interface VariableTable {
+export interface VariableDbTable {
   readonly environmentId: string;
   readonly name: string;
   /** The encrypted value. */
@@ -107,13 +107,13 @@ export interface VariableTable {
   changedAt: EpochMs;
 }
 
-export interface DomainTable {
+export interface DomainDbTable {
   readonly host: string;
   readonly environmentId: string;
   readonly createdAt: EpochMs;
 }
 
-export interface DeploymentTable {
+export interface DeploymentDbTable {
   readonly id: string;
   readonly environmentId: string;
   readonly number: number;
@@ -121,28 +121,28 @@ export interface DeploymentTable {
   status: DeploymentStatus;
   statusVersion: Generated<number>;
   /** The origin of the source, as a `DeploymentSource`. */
-  readonly source: JsonText;
+  readonly source: JsonColumn;
   /** Digest of the source tree, once it has arrived. */
   sourceDigest: string | null;
   /** The result of the build, as a `Plan`. */
-  plan: JsonText | null;
+  plan: JsonColumn | null;
   /** The state and evidence of the canary rollout, as a `Canary`. Null if the deployment has no rollout. */
-  canary: Generated<JsonText | null>;
+  canary: Generated<JsonColumn | null>;
   /** Set if the user asked to ignore the "canary" setting. */
   readonly skipsCanary: Generated<SqlBoolean>;
   /** The number of instances that the deployment needs across all regions. Set together with `plan`. */
   instances: Generated<number>;
   /** An encrypted snapshot of the environment's variables when the deployment started. */
   readonly variables: string;
-  failureCode: FailureCode | null;
+  failureCode: DeployFailureCode | null;
   failureMessage: string | null;
   /** The log lines that explain the failure. */
-  failureLines: JsonText | null;
+  failureLines: JsonColumn | null;
   readonly trigger: string;
   readonly actor: string;
   supersededBy: string | null;
   /** The `Scope` of the token that supplied the source. It limits which images the deployment may reference. */
-  readonly scope: Generated<JsonText | null>;
+  readonly scope: Generated<JsonColumn | null>;
   /** The caller's idempotency key. Requests with the same key create only one deployment. */
   readonly clientKey: string | null;
   readonly createdAt: EpochMs;
@@ -163,7 +163,7 @@ export interface DeploymentTable {
  * A request in flight. See `model/request-order.ts`. The request's workflow deletes the row, so the row can briefly outlive
  * its environment.
  */
-export interface RequestTable {
+export interface EnvRequestDbTable {
   /** The request ID. For a deploy request, this is the deployment ID. */
   readonly id: string;
   readonly environmentId: string;
@@ -196,7 +196,7 @@ export interface RequestTable {
 }
 
 /** An execution of a step. */
-export interface StepTable {
+export interface DeploymentStepTable {
   readonly deploymentId: string;
   readonly name: string;
   /** The 1-based attempt number. */
@@ -207,11 +207,11 @@ export interface StepTable {
   readonly begunAt: EpochMs;
   endedAt: EpochMs | null;
   note: string | null;
-  result: JsonText | null;
+  result: JsonColumn | null;
 }
 
 /** A switch of an environment's traffic. */
-export interface ActivationTable {
+export interface TrafficSwitchTable {
   /** The caller's idempotency key. Requests with the same ID cause only one traffic switch. */
   readonly id: string;
   readonly environmentId: string;
@@ -225,7 +225,7 @@ export interface ActivationTable {
   readonly at: EpochMs;
 }
 
-export interface DeletionTable {
+export interface ProjectDeletionTable {
   readonly id: string;
   readonly projectId: string;
   readonly projectName: string;
@@ -239,14 +239,14 @@ export interface DeletionTable {
 }
 
 /** The ordered event log. The dashboard and the CLI follow it. */
-export interface EventTable {
+export interface ProjectEventDbTable {
   readonly seq: number;
   readonly at: EpochMs;
   readonly projectId: string;
   readonly environmentId: string | null;
   readonly deploymentId: string | null;
   readonly kind: string;
-  readonly detail: JsonText;
+  readonly detail: JsonColumn;
 }
 
 export interface TokenTable {
@@ -255,24 +255,24 @@ export interface TokenTable {
   readonly name: string;
   /** The SHA-256 hash of the token. The token itself is not stored. */
   readonly hash: string;
-  readonly role: Role;
+  readonly role: TokenRole;
   /** The token's `Scope`. Null if unrestricted. */
-  readonly scope: JsonText | null;
+  readonly scope: JsonColumn | null;
   readonly createdAt: EpochMs;
   usedAt: EpochMs | null;
 }
 
-export interface AuditTable {
+export interface AuditDbTable {
   readonly id: string;
   readonly at: EpochMs;
   readonly actor: string;
   readonly action: string;
   readonly target: string;
-  readonly detail: JsonText;
+  readonly detail: JsonColumn;
 }
 
 /** A source upload that a remote client has requested. The object store tracks whether the data has arrived. */
-export interface UploadTable {
+export interface SourceUploadTable {
   readonly id: string;
   readonly bytes: number;
   readonly sha256: string;

@@ -1,11 +1,11 @@
 import { rmSync } from "node:fs";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import {
-  addCounts,
-  emptyCounts,
-  SAMPLE_INTERVAL_MS,
+  addTrafficCounts,
+  emptyTrafficCounts,
+  TRAFFIC_SAMPLE_MS,
   type TrafficCounts,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
@@ -15,7 +15,7 @@ const HOUR_MS = 60 * MINUTE_MS;
 
 /** The stored interval lengths, shortest first, and how long each is kept. An environment has at most about 2,200 rows. */
 export const TRAFFIC_RESOLUTIONS: readonly { readonly stepMs: number; readonly keepMs: number }[] = [
-  { stepMs: SAMPLE_INTERVAL_MS, keepMs: 2 * HOUR_MS },
+  { stepMs: TRAFFIC_SAMPLE_MS, keepMs: 2 * HOUR_MS },
   { stepMs: MINUTE_MS, keepMs: 7 * HOUR_MS },
   { stepMs: 5 * MINUTE_MS, keepMs: 26 * HOUR_MS },
   { stepMs: HOUR_MS, keepMs: 31 * 24 * HOUR_MS },
@@ -70,10 +70,11 @@ export class TrafficHistory {
     this.#use((connection) => {
       connection.database.exec("BEGIN");
       for (const { stepMs, keepMs } of TRAFFIC_RESOLUTIONS) {
-        for (const sum of sumByInterval(samples, stepMs)) {
+        for (const sum of sumTrafficByInterval(samples, stepMs)) {
           const { environment, at } = sum;
           if (at < now - keepMs) continue;
-          for (const stored of readRows(connection, environment, stepMs, at, at + 1)) addCounts(sum, stored);
+          for (const stored of readRows(connection, environment, stepMs, at, at + 1))
+            addTrafficCounts(sum, stored);
           const counts = [sum.requests, sum.clientErrors, sum.serverErrors, ...sum.latency];
           connection.write.run(environment, stepMs, at, JSON.stringify(counts));
         }
@@ -113,7 +114,7 @@ export class TrafficHistory {
       this.#rollBack();
       if (isCorruption(error)) this.#discard(error);
       else if (!this.#hasWarned)
-        this.#onWarning(`Some traffic history is lost, because ${this.#path} failed: ${errorReason(error)}`);
+        this.#onWarning(`Some traffic history is lost, because ${this.#path} failed: ${errorSummary(error)}`);
       this.#hasWarned = true;
       return undefined;
     }
@@ -143,7 +144,7 @@ export class TrafficHistory {
     try {
       for (const ending of ["-wal", "-shm", ""]) rmSync(`${this.#path}${ending}`, { force: true });
       this.#onWarning(
-        `The traffic history was reset, because ${this.#path} is damaged: ${errorReason(damage)}`,
+        `The traffic history was reset, because ${this.#path} is damaged: ${errorSummary(damage)}`,
       );
     } catch (error) {
       this.#useMemory(error);
@@ -152,23 +153,26 @@ export class TrafficHistory {
 
   #useMemory(error: unknown): void {
     this.#onWarning(
-      `New traffic history is kept only until Slipway stops, because ${this.#path} cannot be used: ${errorReason(error)}`,
+      `New traffic history is kept only until Slipway stops, because ${this.#path} cannot be used: ${errorSummary(error)}`,
     );
     this.#path = IN_MEMORY;
   }
 }
 
 /** Adds up the samples of each environment in intervals of `stepMs`. The sums are in the order of their first sample. */
-export function sumByInterval(samples: readonly TrafficSample[], stepMs: number): readonly TrafficSample[] {
+export function sumTrafficByInterval(
+  samples: readonly TrafficSample[],
+  stepMs: number,
+): readonly TrafficSample[] {
   const sums = new Map<string, TrafficSample>();
   for (const sample of samples) {
     const { environment, isFallback } = sample;
     if (isFallback === true || sample.requests === 0) continue;
     const at = sample.at - (sample.at % stepMs);
     const key = `${environment} ${at}`;
-    const sum = sums.get(key) ?? { environment, at, ...emptyCounts() };
+    const sum = sums.get(key) ?? { environment, at, ...emptyTrafficCounts() };
     sums.set(key, sum);
-    addCounts(sum, sample);
+    addTrafficCounts(sum, sample);
   }
   return [...sums.values()];
 }

@@ -1,5 +1,5 @@
 import { PRODUCTION } from "../model/environment-names.ts";
-import { toServiceName } from "../model/service-discovery.ts";
+import { toK8sServiceName } from "../model/service-discovery.ts";
 import type { DbReader } from "./database.ts";
 import { environmentsWithProject } from "./queries.ts";
 
@@ -37,12 +37,12 @@ export async function projectUrlVariables(
 }
 
 /** Returns the Service name for the URL of each link. See `Discovery.links`. */
-export async function linkedServices(
+export async function readLinkedServiceNames(
   reader: DbReader,
   environmentId: string,
 ): Promise<Readonly<Record<string, string>>> {
   const rows = await linkedEnvironments(reader, environmentId);
-  return Object.fromEntries(rows.map(({ port, label }) => [linkUrl(port), toServiceName(label)]));
+  return Object.fromEntries(rows.map(({ port, label }) => [linkUrl(port), toK8sServiceName(label)]));
 }
 
 function linkUrl(port: number | null): string {

@@ -3,11 +3,11 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { DIGEST_PATTERN, parseImageName, type ImageName } from "../model/image-name.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
-import { PUSH_GRACE_MS, type ImageStore } from "./image-store.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
+import { IMAGE_PUSH_GRACE_MS, type ImageStore } from "./image-store.ts";
 import { imageNotFound, type ImageManifest } from "./manifests.ts";
 
-export interface ImageAccessOptions {
+export interface ImageBlobAuthorizerOptions {
   readonly imageStore: ImageStore;
   /** Digests of the manifests that the deployments of a project use. */
   readonly usedBy: (project: string) => Promise<ReadonlySet<string>>;
@@ -23,8 +23,8 @@ export interface ImageAccessOptions {
  * Crash safety: recent uploads are tracked only in memory. After a restart, the registry reports such a blob as missing, and
  * the client uploads it again.
  */
-export class ImageAccess {
-  readonly #options: ImageAccessOptions;
+export class ImageBlobAuthorizer {
+  readonly #options: ImageBlobAuthorizerOptions;
   /** Upload times keyed by "project digest", oldest first. */
   readonly #uploadedAt = new Map<string, number>();
   /**
@@ -33,7 +33,7 @@ export class ImageAccess {
    */
   readonly #contents = new Map<string, ReadonlyMap<string, ReadonlySet<string>>>();
 
-  constructor(options: ImageAccessOptions) {
+  constructor(options: ImageBlobAuthorizerOptions) {
     this.#options = options;
   }
 
@@ -44,7 +44,7 @@ export class ImageAccess {
     this.#uploadedAt.delete(key);
     this.#uploadedAt.set(key, now);
     for (const [oldest, at] of this.#uploadedAt) {
-      if (at > now - PUSH_GRACE_MS) break;
+      if (at > now - IMAGE_PUSH_GRACE_MS) break;
       this.#uploadedAt.delete(oldest);
     }
   }
@@ -53,7 +53,7 @@ export class ImageAccess {
    * Returns the digest of a manifest part that no project in the scope can access, if there is one. Checks nested manifests
    * too, because a client can upload a blob that is itself a manifest and references another project's layers.
    */
-  async hiddenPart(scope: TokenScope, manifest: ImageManifest): Promise<string | undefined> {
+  async hiddenPart(scope: ProjectScope, manifest: ImageManifest): Promise<string | undefined> {
     if (scope === undefined) return undefined;
     const seen = new Set<string>();
     const manifests = [manifest];
@@ -72,7 +72,7 @@ export class ImageAccess {
     return undefined;
   }
 
-  async #firstHidden(scope: TokenScope, digests: readonly string[]): Promise<string | undefined> {
+  async #firstHidden(scope: ProjectScope, digests: readonly string[]): Promise<string | undefined> {
     if (scope === undefined) return undefined;
     let hidden = digests.filter((digest) => !scope.some((name) => this.#uploadedAt.has(`${name} ${digest}`)));
     for (const project of scope) {
@@ -82,16 +82,16 @@ export class ImageAccess {
     return hidden[0];
   }
 
-  async canRead(scope: TokenScope, digest: string): Promise<boolean> {
+  async canRead(scope: ProjectScope, digest: string): Promise<boolean> {
     return (await this.#firstHidden(scope, [digest])) === undefined;
   }
 
   /** @throws TerminalError if the image belongs to a project outside the scope. */
-  async require(scope: TokenScope, image: ImageName): Promise<void> {
+  async require(scope: ProjectScope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
     const { registry, repository, reference } = image;
     const project = this.#findProject(image);
-    if (project !== undefined && !isInScope(scope, project))
+    if (project !== undefined && !isInTokenScope(scope, project))
       throw new TerminalError(
         `The image ${registry === undefined ? "" : `${registry}/`}${repository} is reserved for the project "${project}". ` +
           `The token of this deployment is limited to: ${scope.join(", ")}.`,

@@ -5,9 +5,9 @@ import { gzipSync, zstdCompressSync } from "node:zlib";
 
 import { containerCommand } from "../model/container-command.ts";
 import { clusterImageWarnings } from "../model/image-warnings.ts";
-import { buildManifests, toWorkload } from "../runtimes/kubernetes/desired-objects.ts";
-import { encodeTarHeader, tarPadding } from "../storage/tar-header.ts";
-import { inspectImage, IMAGE_PLATFORM } from "./inspect-image.ts";
+import { buildK8sManifests, toK8sWorkload } from "../runtimes/kubernetes/desired-objects.ts";
+import { encodeTarHeader, tarBlockPadding } from "../storage/tar-header.ts";
+import { deriveImageConfig, IMAGE_PLATFORM } from "./inspect-image.ts";
 
 const WRAPPER = '#!/bin/sh\nexport READY=1\nexec "$@"\n';
 const ACCOUNTS = {
@@ -19,7 +19,7 @@ function layerOf(files) {
   const entries = Object.entries(files).flatMap(([path, text]) => [
     ...encodeTarHeader({ path, type: "0", mode: 0o755, size: text.length, target: "" }),
     Buffer.from(text),
-    tarPadding(text.length),
+    tarBlockPadding(text.length),
   ]);
   return Buffer.concat(entries);
 }
@@ -32,7 +32,7 @@ function inspect(config, { layers = [], settings, procfile = {} } = {}) {
     get: async (index) => Readable.from([blobs[index]]),
   };
   const parts = [{}, ...blobs.map(({ length }, digest) => ({ digest, size: length }))];
-  return inspectImage(
+  return deriveImageConfig(
     reader,
     { config: {}, parts },
     { image: "shop", settings },
@@ -43,7 +43,8 @@ function inspect(config, { layers = [], settings, procfile = {} } = {}) {
 function podOf({ imageConfig, start }, patch, role = "web") {
   const site = { region: "eu", identity: "secret", graceMs: 1_000 };
   const spec = { deployment: "shop-1", start, cluster: { ...imageConfig, patch } };
-  return buildManifests(site, toWorkload(site, spec, role), { reference: "shop" }).at(-1).spec.template.spec;
+  return buildK8sManifests(site, toK8sWorkload(site, spec, role), { reference: "shop" }).at(-1).spec.template
+    .spec;
 }
 
 describe("ENTRYPOINT", () => {

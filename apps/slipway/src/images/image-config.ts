@@ -2,16 +2,16 @@
 
 import { z } from "zod";
 
-import { namesEntrypoint } from "../model/container-command.ts";
+import { runsEntrypoint } from "../model/container-command.ts";
 import { resolveEntrypoint, programSearchPaths, type ImageSearchPath } from "../model/entrypoint-wrappers.ts";
 import { exposedPorts } from "../model/image-ports.ts";
-import { needsPasswdLookup, resolveUser, fallbackImageUser, type ImageUser } from "../model/image-user.ts";
+import { needsPasswdLookup, findImageUser, fallbackImageUser, type ImageUser } from "../model/image-user.ts";
 import type { ImageConfig, ImageHealthcheck } from "../model/interfaces/builder.ts";
-import { signalNumber } from "../model/stop-signal.ts";
-import { OWNER_VARIABLE } from "../processes/orphans.ts";
-import type { ImageFiles } from "./image-files.ts";
+import { parseUnixSignal } from "../model/stop-signal.ts";
+import { PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
+import type { ImageFs } from "./image-files.ts";
 
-const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", OWNER_VARIABLE];
+const RESERVED_VARIABLES = ["REGION", "DEPLOYMENT", PROCESS_OWNER_ENV_VAR];
 const NS_PER_MS = 1_000_000;
 const DURATION_MS_MAX = 24 * 3_600_000;
 /** Docker's defaults. */
@@ -52,11 +52,11 @@ export interface ImageRunOptions {
 
 export async function resolveImageConfig(
   config: Config,
-  files: ImageFiles,
+  files: ImageFs,
   use: ImageRunOptions,
 ): Promise<{ readonly imageConfig: ImageConfig; readonly warnings: readonly string[] }> {
   const { wrapper, warnings } = await resolveWrapper(config, files, use);
-  const stopSignal = config.StopSignal ? signalNumber(config.StopSignal) : undefined;
+  const stopSignal = config.StopSignal ? parseUnixSignal(config.StopSignal) : undefined;
   if (config.StopSignal && stopSignal === undefined)
     warnings.push(`The image's STOPSIGNAL "${config.StopSignal}" is not a signal. Slipway sends SIGTERM.`);
   warnings.push(...overriddenVariables(config));
@@ -103,16 +103,19 @@ function overriddenVariables({ Env }: Config): readonly string[] {
  * Resolves USER to numeric IDs where needed. The kubelet handles a bare user ID correctly, but it cannot verify a user name
  * and it ignores a group.
  */
-async function resolveAccount(user: string, files: ImageFiles): Promise<ImageUser | undefined> {
+async function resolveAccount(user: string, files: ImageFs): Promise<ImageUser | undefined> {
   if (!needsPasswdLookup(user) && !user.includes(":")) return undefined;
   const texts = await files.read(needsPasswdLookup(user) ? ["/etc/passwd", "/etc/group"] : []);
   if (texts === undefined) return fallbackImageUser(user);
-  return resolveUser(user, { passwd: texts.get("/etc/passwd") ?? "", group: texts.get("/etc/group") ?? "" });
+  return findImageUser(user, {
+    passwd: texts.get("/etc/passwd") ?? "",
+    group: texts.get("/etc/group") ?? "",
+  });
 }
 
 async function resolveWrapper(
   config: Config,
-  files: ImageFiles,
+  files: ImageFs,
   { commandLines, entrypoint: setting }: ImageRunOptions,
 ) {
   const entrypoint = config.Entrypoint?.[0] ? config.Entrypoint : [];
@@ -123,7 +126,7 @@ async function resolveWrapper(
   // Only shell scripts can be analyzed, not binaries or scripts in other languages.
   const script = text !== undefined && /^(#!.*sh\b|(?!#!)[^\0]*$)/.test(text) ? text : undefined;
   const { wrapper, isCertain } = resolveEntrypoint({ entrypoint, cmd: config.Cmd ?? [], setting, script });
-  const skips = (line: string): boolean => line !== "" && !namesEntrypoint(line, entrypoint, lookup);
+  const skips = (line: string): boolean => line !== "" && !runsEntrypoint(line, entrypoint, lookup);
   const warnings: string[] = [];
   if (!isCertain && commandLines.some(skips)) {
     warnings.push(

@@ -4,7 +4,7 @@ import { posix } from "node:path";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createZstdDecompress } from "node:zlib";
 
-import { readTarContent, tarEntries } from "../storage/tar-entries.ts";
+import { readTarContent, streamTarEntries } from "../storage/tar-entries.ts";
 import { TarError } from "../storage/tar-header.ts";
 import type { OciDescriptor, ImageReader } from "./manifests.ts";
 
@@ -28,7 +28,7 @@ interface Entry {
 class UnreadableLayer extends Error {}
 
 /** Every method resolves with undefined if the layers that it needs cannot be read. */
-export class ImageFiles {
+export class ImageFs {
   readonly #reader: ImageReader;
   readonly #layers: readonly OciDescriptor[];
   #bytesLeft = READ_BYTES_MAX;
@@ -80,7 +80,7 @@ export class ImageFiles {
     const chunks = this.#uncompressed(content);
     try {
       // Some builders omit the blocks that end an archive.
-      for await (const entry of tarEntries(chunks, { isEndOptional: true })) {
+      for await (const entry of streamTarEntries(chunks, { isEndOptional: true })) {
         if ((this.#entriesLeft -= 1) < 0) throw new UnreadableLayer();
         const path = posix.resolve("/", entry.path);
         const isNeeded = requested.has(path) && entry.type === "file";

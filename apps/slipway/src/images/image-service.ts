@@ -2,24 +2,29 @@ import { randomBytes } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { Database } from "../database/database.ts";
-import { imagesInUse, readImageTags } from "../database/pushed-images.ts";
+import type { SlipwayDb } from "../database/database.ts";
+import { imagesInUse, readPushedTagDigests } from "../database/pushed-images.ts";
 import {
   DIGEST_PATTERN,
   formatImageName,
   parseImageName,
-  storedImageName,
+  parseStoredImageName,
   type ImageName,
 } from "../model/image-name.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import type { PullResolver, ImageSources, ImagePull, ExternalImage } from "../model/interfaces/images.ts";
-import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type {
+  PullSpecProvider,
+  ImageProvider,
+  ImagePullSpec,
+  ExternalImage,
+} from "../model/interfaces/images.ts";
+import type { DirTreeRef, FileTreeStore } from "../model/interfaces/tree-store.ts";
 import { pullSecretWarnings } from "../model/registry-credentials.ts";
-import type { TokenScope } from "../model/token-scope.ts";
-import { normalizeRegistryHost, ImageAccess } from "./image-access.ts";
+import type { ProjectScope } from "../model/token-scope.ts";
+import { normalizeRegistryHost, ImageBlobAuthorizer } from "./image-access.ts";
 import { ImageStore, type ImageWriter } from "./image-store.ts";
-import { inspectImage, type ImageRunSettings } from "./inspect-image.ts";
+import { deriveImageConfig, type ImageRunSettings } from "./inspect-image.ts";
 import { imageNotFound, type ImageReader, type ImageManifest } from "./manifests.ts";
 import { RegistryLogins } from "./registry-logins.ts";
 import type { RegistrySessionOptions } from "./registry-session.ts";
@@ -28,9 +33,9 @@ const PASS_BYTES = 24;
 const PROBE_MS = 60_000;
 
 export interface ImageServiceOptions {
-  readonly database: Database;
+  readonly database: SlipwayDb;
   readonly blobs: BlobStore;
-  readonly store: TreeStore;
+  readonly store: FileTreeStore;
   readonly workDirectory: string;
   readonly canRun: boolean;
   readonly hasClusters?: boolean;
@@ -45,10 +50,10 @@ export interface ImageServiceOptions {
 }
 
 /** Finds and stores images, in Slipway's own registry and in external registries. */
-export class ImageService implements PullResolver, ImageSources {
+export class ImageResolver implements PullSpecProvider, ImageProvider {
   readonly canRun: boolean;
   readonly imageStore: ImageStore;
-  readonly access: ImageAccess;
+  readonly access: ImageBlobAuthorizer;
   readonly logins: RegistryLogins;
   readonly workDirectory: string;
   /** The pull-only password that regions use for Slipway's own registry. Regenerated on every start. */
@@ -63,7 +68,7 @@ export class ImageService implements PullResolver, ImageSources {
     this.canRun = options.canRun;
     this.workDirectory = options.workDirectory;
     this.imageStore = new ImageStore(options.blobs, options.now);
-    this.access = new ImageAccess({
+    this.access = new ImageBlobAuthorizer({
       imageStore: this.imageStore,
       usedBy: (project) => imagesInUse(options.database.read, project),
       registry: options.registry,
@@ -77,8 +82,8 @@ export class ImageService implements PullResolver, ImageSources {
     this.#ownHost.resolve(host);
   }
 
-  async pullOf(image: string): Promise<ImagePull> {
-    const { registry, repository, reference } = storedImageName(image);
+  async pullOf(image: string): Promise<ImagePullSpec> {
+    const { registry, repository, reference } = parseStoredImageName(image);
     if (registry === undefined) {
       const credentials = { username: "region", password: this.pullPass };
       return { reference: `${await this.#ownHost.promise}/${image}`, credentials };
@@ -99,7 +104,7 @@ export class ImageService implements PullResolver, ImageSources {
 
   /** Returns the digest of each of a project's tags in Slipway's own registry. */
   listTags(project: string): Promise<ReadonlyMap<string, string>> {
-    return readImageTags(this.#options.database.read, project);
+    return readPushedTagDigests(this.#options.database.read, project);
   }
 
   async findManifest(project: string, reference: string): Promise<ImageManifest | undefined> {
@@ -109,7 +114,7 @@ export class ImageService implements PullResolver, ImageSources {
       : undefined;
   }
 
-  async requireAccess(scope: TokenScope, image: ImageName): Promise<void> {
+  async requireAccess(scope: ProjectScope, image: ImageName): Promise<void> {
     if (scope === undefined) return;
     // Apply the rules for Slipway's own registry if the image uses that registry's address. Regions pull from that address
     // with a password that can read every project.
@@ -120,10 +125,10 @@ export class ImageService implements PullResolver, ImageSources {
   }
 
   async adopt(requested: ExternalImage, deployment: string, signal: AbortSignal): Promise<BuildResult> {
-    const name = storedImageName(requested.image);
+    const name = parseStoredImageName(requested.image);
     const { reader, manifest } = await this.#find(name, signal);
     if (manifest === undefined) throw imageNotFound(`There is no image ${requested.image}.`);
-    const how = await inspectImage(reader, manifest, requested);
+    const how = await deriveImageConfig(reader, manifest, requested);
     const image = formatImageName({ ...name, reference: manifest.digest });
     return {
       ...(await this.withLoginWarnings(how, name)),
@@ -165,7 +170,7 @@ export class ImageService implements PullResolver, ImageSources {
   }
 
   /** Creates the artifact that every deployment needs. For an image, the artifact contains only the image's name. */
-  async createArtifact(image: string, deployment: string): Promise<FileTree> {
+  async createArtifact(image: string, deployment: string): Promise<DirTreeRef> {
     const folder = await mkdtemp(join(this.workDirectory, "image-"));
     try {
       await writeFile(join(folder, "image"), `${image}\n`);

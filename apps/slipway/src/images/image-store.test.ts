@@ -4,18 +4,18 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { FolderBlobs } from "../storage/folder-blobs.ts";
+import { FolderBlobStore } from "../storage/folder-blobs.ts";
 import { makeImage, makeIndex } from "../testing/synthetic-images.ts";
 import { ImageStore } from "./image-store.ts";
-import { sha256Digest, parseManifest } from "./manifests.ts";
+import { sha256Digest, parseOciManifest } from "./manifests.ts";
 
 it("looks up each part of an index once, however often it is listed", async (t) => {
-  const blobs = await FolderBlobs.open(new TemporaryDirectory().path);
+  const blobs = await FolderBlobStore.open(new TemporaryDirectory().path);
   const imageStore = new ImageStore(blobs);
   const image = makeImage();
   for (const blob of [...image.blobs, image.manifest])
     await imageStore.put({ digest: sha256Digest(blob), size: blob.length }, Readable.from([blob]));
-  const index = parseManifest(makeIndex(...Array.from({ length: 50 }, () => image)).manifest);
+  const index = parseOciManifest(makeIndex(...Array.from({ length: 50 }, () => image)).manifest);
   assert.ok(index);
   const lookups = t.mock.method(blobs, "sizeOf");
   await imageStore.lacking({ ...index, parts: index.parts.slice(0, 1) });

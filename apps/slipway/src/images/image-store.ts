@@ -2,8 +2,8 @@ import { Readable } from "node:stream";
 
 import type { BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
 import {
-  digestHex,
-  parseManifest,
+  ociDigestHex,
+  parseOciManifest,
   readOciDocument,
   type OciDescriptor,
   type ImageReader,
@@ -15,7 +15,7 @@ const FOLDER = "images/";
  * The maximum time between the upload of a push's first blob and the upload of its manifest. Unreferenced blobs are kept
  * this long.
  */
-export const PUSH_GRACE_MS = 3_600_000;
+export const IMAGE_PUSH_GRACE_MS = 3_600_000;
 
 /** The destination of a built image. Write the blobs first, then the manifest. */
 export interface ImageWriter {
@@ -58,7 +58,10 @@ export class ImageStore implements ImageReader, ImageWriter {
   }
 
   async put({ digest, size }: OciDescriptor, content: AsyncIterable<Uint8Array>): Promise<void> {
-    await this.#blobs.put(await this.#protect(digest), content, { bytes: size, sha256: digestHex(digest) });
+    await this.#blobs.put(await this.#protect(digest), content, {
+      bytes: size,
+      sha256: ociDigestHex(digest),
+    });
   }
 
   /** See `BlobStore.moveIn`. */
@@ -77,7 +80,7 @@ export class ImageStore implements ImageReader, ImageWriter {
 
   async manifest(digest: string): Promise<ImageManifest | undefined> {
     const bytes = await this.document(digest);
-    return bytes && parseManifest(bytes);
+    return bytes && parseOciManifest(bytes);
   }
 
   /**
@@ -129,7 +132,7 @@ export class ImageStore implements ImageReader, ImageWriter {
   async collect(used: () => Promise<Iterable<string>>): Promise<void> {
     // Compute the cutoff before reading the rows. A row written later references only blobs that were requested after the
     // cutoff.
-    const since = this.#now() - PUSH_GRACE_MS;
+    const since = this.#now() - IMAGE_PUSH_GRACE_MS;
     if (this.#openedAt > since) return;
     const retained = await this.blobKeys(await used());
     for (const key of await this.#blobs.list(FOLDER)) {
@@ -151,5 +154,5 @@ export class ImageStore implements ImageReader, ImageWriter {
 }
 
 function blobKey(digest: string): string {
-  return FOLDER + digestHex(digest);
+  return FOLDER + ociDigestHex(digest);
 }

@@ -1,25 +1,25 @@
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { findWorkers } from "../app-files/find-workers.ts";
+import { findAppWorkers } from "../app-files/find-workers.ts";
 import type { Procfile } from "../app-files/procfile.ts";
 import {
   duplicateKeyWarnings,
-  parseSettings,
-  parseRawSettings,
-  SETTINGS_FILE,
+  parseSlipwayJson,
+  parseRawSlipwayJson,
+  SLIPWAY_JSON,
 } from "../model/app-settings.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import type { ExternalImage } from "../model/interfaces/images.ts";
 import { imageConfigSchema, resolveImageConfig } from "./image-config.ts";
-import { ImageFiles } from "./image-files.ts";
+import { ImageFs } from "./image-files.ts";
 import {
   imageInvalid,
   type ImageManifest,
   imageNotFound,
   type ImageReader,
   type OciDescriptor,
-  tryParseJson,
+  tryParseJsonBytes,
 } from "./manifests.ts";
 
 const ARCHITECTURES: Readonly<Record<string, string>> = { x64: "amd64", ia32: "386", ppc64: "ppc64le" };
@@ -49,15 +49,15 @@ export type ImageRunSettings = Pick<
  *
  * @throws TerminalError "image_invalid", "image_not_found" or "settings_invalid".
  */
-export async function inspectImage(
+export async function deriveImageConfig(
   reader: ImageReader,
   top: ImageManifest,
   requested: ExternalImage,
   procfile: Procfile = new Map(),
 ): Promise<ImageRunSettings> {
   const { config, layers } = await readConfiguration(reader, top, requested.image);
-  const label = labelSettings(config?.Labels?.[SETTINGS_FILE]);
-  const { app, build } = parseSettings(
+  const label = labelSettings(config?.Labels?.[SLIPWAY_JSON]);
+  const { app, build } = parseSlipwayJson(
     JSON.stringify({ ...requested.inherited, ...label, ...requested.settings }),
   );
   const hasCommand = [...(config?.Entrypoint ?? []), ...(config?.Cmd ?? [])].some((word) => word !== "");
@@ -70,14 +70,14 @@ export async function inspectImage(
       `${requested.image} has no CMD and no ENTRYPOINT, and there is no "start" in slipway.json.`,
     );
   const release = build.release ?? procfile.get("release") ?? "";
-  const workers = findWorkers(procfile, build.processes);
+  const workers = findAppWorkers(procfile, build.processes);
   const commandLines = [start, release, ...workers.map((worker) => worker.start)];
-  const { imageConfig, warnings } = await resolveImageConfig(config ?? {}, new ImageFiles(reader, layers), {
+  const { imageConfig, warnings } = await resolveImageConfig(config ?? {}, new ImageFs(reader, layers), {
     commandLines,
     entrypoint: build.entrypoint,
   });
   const all = [
-    ...duplicateKeyWarnings(config?.Labels?.[SETTINGS_FILE]).map((text) => `The image's label ${text}`),
+    ...duplicateKeyWarnings(config?.Labels?.[SLIPWAY_JSON]).map((text) => `The image's label ${text}`),
     ...warnings,
     ...(web !== undefined && start === "" ? [IGNORED_WEB] : []),
   ];
@@ -119,7 +119,7 @@ async function readConfiguration(reader: ImageReader, top: ImageManifest, image:
   const { config, parts } = top.config === undefined ? await ownPlatform(reader, top, image) : top;
   const bytes = config === undefined ? new Uint8Array() : await reader.document(config.digest);
   if (bytes === undefined) throw imageNotFound(`The configuration of ${image} is missing from the registry.`);
-  const { data } = configuration.safeParse(tryParseJson(bytes));
+  const { data } = configuration.safeParse(tryParseJsonBytes(bytes));
   if (data === undefined)
     throw imageInvalid(`${image} is not a runnable image. It may be a Helm chart or a signature.`);
   if (formatPlatform(data) !== IMAGE_PLATFORM) throw platformError(image, [formatPlatform(data)]);
@@ -156,7 +156,7 @@ function platformError(image: string, platforms: readonly string[]): TerminalErr
 
 function labelSettings(label: string | undefined): ExternalImage["settings"] {
   try {
-    return parseRawSettings(label);
+    return parseRawSlipwayJson(label);
   } catch (error) {
     if (!(error instanceof TerminalError)) throw error;
     throw new TerminalError(`The image's label ${error.message}`, { code: error.code, status: error.status });

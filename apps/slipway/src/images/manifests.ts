@@ -9,13 +9,13 @@ import { DIGEST_PATTERN } from "../model/image-name.ts";
 import { jsonLimitError } from "../model/json-errors.ts";
 
 /** The maximum size of a manifest, an index or an image configuration. These documents are read into memory. */
-export const DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
+export const OCI_DOCUMENT_BYTES_MAX = 4 * 1024 * 1024;
 
 const OCI_IMAGE = "application/vnd.oci.image.manifest.v1+json";
 const OCI_INDEX = "application/vnd.oci.image.index.v1+json";
 const IMAGE_TYPES = [OCI_IMAGE, "application/vnd.docker.distribution.manifest.v2+json"] as const;
 const INDEX_TYPES = [OCI_INDEX, "application/vnd.docker.distribution.manifest.list.v2+json"] as const;
-export const MANIFEST_TYPES: readonly string[] = [...IMAGE_TYPES, ...INDEX_TYPES];
+export const MANIFEST_MEDIA_TYPES: readonly string[] = [...IMAGE_TYPES, ...INDEX_TYPES];
 
 const descriptor = z.object({
   digest: z.string().regex(DIGEST_PATTERN),
@@ -62,15 +62,15 @@ export interface ImageReader {
 }
 
 /** Returns undefined if the bytes are not a valid manifest or index. */
-export function parseManifest(bytes: Uint8Array): ImageManifest | undefined {
-  const { data } = manifest.safeParse(tryParseJson(bytes));
+export function parseOciManifest(bytes: Uint8Array): ImageManifest | undefined {
+  const { data } = manifest.safeParse(tryParseJsonBytes(bytes));
   if (data === undefined) return undefined;
   const parts = data.config === undefined ? data.manifests : [data.config, ...(data.layers ?? [])];
   return { bytes, digest: sha256Digest(bytes), mediaType: data.mediaType, config: data.config, parts };
 }
 
 /** Undefined if the bytes are not JSON, or exceed the limits of `jsonLimitError`. */
-export function tryParseJson(bytes: Uint8Array): unknown {
+export function tryParseJsonBytes(bytes: Uint8Array): unknown {
   const text = new TextDecoder().decode(bytes);
   if (jsonLimitError(text) !== undefined) return undefined;
   try {
@@ -84,12 +84,12 @@ export function sha256Digest(bytes: Uint8Array): string {
   return `sha256:${createHash("sha256").update(bytes).digest("hex")}`;
 }
 
-export function digestHex(digest: string): string {
+export function ociDigestHex(digest: string): string {
   if (!DIGEST_PATTERN.test(digest)) throw new Error(`"${digest}" is not a valid digest.`);
   return digest.slice("sha256:".length);
 }
 
-/** Reads a document into memory. Returns undefined if it exceeds `DOCUMENT_BYTES_MAX`. */
+/** Reads a document into memory. Returns undefined if it exceeds `OCI_DOCUMENT_BYTES_MAX`. */
 export async function readOciDocument(
   content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>,
 ): Promise<Uint8Array | undefined> {
@@ -97,7 +97,7 @@ export async function readOciDocument(
   let bytes = 0;
   for await (const chunk of content) {
     bytes += chunk.length;
-    if (bytes > DOCUMENT_BYTES_MAX) return undefined;
+    if (bytes > OCI_DOCUMENT_BYTES_MAX) return undefined;
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
@@ -111,6 +111,6 @@ export function imageNotFound(message: string): TerminalError {
   return new TerminalError(message, { code: "image_not_found", status: 404 });
 }
 
-export function imageDenied(message: string): TerminalError {
+export function imageAuthError(message: string): TerminalError {
   return new TerminalError(message, { code: "registry_denied", status: 422 });
 }

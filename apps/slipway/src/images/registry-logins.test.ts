@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { baseImageLogins } from "../builders/dockerfile/image-build.ts";
-import { pullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
+import { encodePullSecretLogin, pullSecretWarnings } from "../model/registry-credentials.ts";
 import { listenDuringTest, startProxy } from "../network/testing/proxies.ts";
 import { openImages } from "../testing/image-harness.ts";
 import { makeImage } from "../testing/synthetic-images.ts";
@@ -98,8 +98,8 @@ describe("config.json", () => {
     const [identity, bearer] = await Promise.all(
       bases.map(async ({ registry }) => (await logins.find(registry)).credentials),
     );
-    assert.equal(atob(pullSecretLogin(identity)), "00000000-0000-0000-0000-000000000000:refresh");
-    assert.equal(pullSecretLogin(bearer), undefined);
+    assert.equal(atob(encodePullSecretLogin(identity)), "00000000-0000-0000-0000-000000000000:refresh");
+    assert.equal(encodePullSecretLogin(bearer), undefined);
     const warned = [
       ["a.azurecr.io", identity],
       ["r.test", identity],

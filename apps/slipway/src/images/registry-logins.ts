@@ -9,7 +9,7 @@ import { DOCKER_HUB, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { decodeText } from "../model/text-decoding.ts";
 import type { ProxyEnv } from "../network/proxy-choice.ts";
-import { imageDenied, tryParseJson } from "./manifests.ts";
+import { imageAuthError, tryParseJsonBytes } from "./manifests.ts";
 
 /** Docker stores the login for Docker Hub under this key. */
 const HUB_KEY = "https://index.docker.io/v1/";
@@ -44,7 +44,7 @@ const loginFile = fields({
 });
 const helperResponse = fields({ username: text, secret: z.string() });
 
-export interface LoginLookup {
+export interface RegistryLoginResult {
   readonly credentials?: RegistryCredentials | undefined;
   /**
    * Set if the credential store failed and nothing indicates that it has a login for the registry. Public images need no
@@ -69,7 +69,7 @@ export class RegistryLogins {
   }
 
   /** @throws TerminalError "registry_denied" if the file is invalid, and RegistryUnavailableError if the registry's helper fails. */
-  async find(registry: string, repository = ""): Promise<LoginLookup> {
+  async find(registry: string, repository = ""): Promise<RegistryLoginResult> {
     const matching = <Value>(entries: Readonly<Record<string, Value>>) =>
       matchingEntries(entries, canonicalRegistry(registry), repository);
     const stored = ({ auths }: z.infer<typeof loginFile>): RegistryCredentials | undefined =>
@@ -98,7 +98,7 @@ export class RegistryLogins {
   async #read(): Promise<z.infer<typeof loginFile>> {
     const bytes = await readFile(this.file).catch(({ code }: NodeJS.ErrnoException) => {
       if (code === "ENOENT") return new Uint8Array();
-      throw imageDenied(`${this.file} cannot be read (${code}).`);
+      throw imageAuthError(`${this.file} cannot be read (${code}).`);
     });
     return parse(decodeText(bytes).text, this.file);
   }
@@ -124,7 +124,7 @@ export class RegistryLogins {
     return new Promise((resolve, reject) => {
       const options = { env: this.environment, timeout: HELPER_TIMEOUT_MS, killSignal: "SIGKILL" } as const;
       const child = execFile(program, ["get"], options, (error, output) => {
-        const { data } = helperResponse.safeParse(tryParseJson(Buffer.from(output)));
+        const { data } = helperResponse.safeParse(tryParseJsonBytes(Buffer.from(output)));
         if (data?.secret === "" || (data === undefined && output.includes("credentials not found")))
           resolve(undefined);
         else if (data?.username === TOKEN_USER)
@@ -142,9 +142,9 @@ export class RegistryLogins {
 }
 
 function parse(content: string, source: string): z.infer<typeof loginFile> {
-  const { data } = loginFile.safeParse(tryParseJson(Buffer.from(content.trim() || "{}")));
+  const { data } = loginFile.safeParse(tryParseJsonBytes(Buffer.from(content.trim() || "{}")));
   if (data !== undefined) return data;
-  throw imageDenied(`${source} is not in the format that docker login writes.`);
+  throw imageAuthError(`${source} is not in the format that docker login writes.`);
 }
 
 function toCredentials(entry: z.infer<typeof login>): RegistryCredentials | undefined {

@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import { DOCKER_HUB, isLocalRegistry, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
-import { encodedLogin } from "../model/registry-credentials.ts";
-import type { TlsSettings } from "../network/outbound-request.ts";
+import { base64Login } from "../model/registry-credentials.ts";
+import type { ClientTlsConfig } from "../network/outbound-request.ts";
 import type { ProxyEnv } from "../network/proxy-choice.ts";
-import { imageDenied, tryParseJson, readOciDocument } from "./manifests.ts";
-import type { LoginLookup, RegistryLogins } from "./registry-logins.ts";
+import { imageAuthError, tryParseJsonBytes, readOciDocument } from "./manifests.ts";
+import type { RegistryLoginResult, RegistryLogins } from "./registry-logins.ts";
 import { registryTransport, type RegistryTransport } from "./registry-transport.ts";
 
 const IDLE_MS = 60_000;
@@ -35,7 +35,7 @@ export interface RegistrySessionOptions {
   readonly fetch?: RegistryTransport;
 }
 
-export interface RegistryCall {
+export interface RegistryRequestOptions {
   readonly method?: string;
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Uint8Array | AsyncIterable<Uint8Array>;
@@ -57,7 +57,7 @@ export class RegistrySession {
   readonly #options: RegistrySessionOptions;
   #origin: string;
   #authorization: string | undefined = undefined;
-  #lookup: LoginLookup = {};
+  #lookup: RegistryLoginResult = {};
   #transport: RegistryTransport | undefined;
 
   constructor(options: RegistrySessionOptions) {
@@ -76,7 +76,7 @@ export class RegistrySession {
    *
    * @throws TerminalError "registry_denied", or RegistryUnavailableError for transient failures.
    */
-  async ask(path: string | URL, call: RegistryCall = {}): Promise<RegistryResponse> {
+  async ask(path: string | URL, call: RegistryRequestOptions = {}): Promise<RegistryResponse> {
     let response = await this.#send(path, call);
     if (response.status === 401 && response.url.origin === this.#origin) {
       await this.#signIn(response.headers.get("www-authenticate") ?? "");
@@ -90,7 +90,7 @@ export class RegistrySession {
     throw this.#toError(response);
   }
 
-  async #send(path: string | URL, call: RegistryCall): Promise<RegistryResponse> {
+  async #send(path: string | URL, call: RegistryRequestOptions): Promise<RegistryResponse> {
     const { registry, repository } = this.#options;
     const url = new URL(path, `${this.#origin}/v2/${repository}/`);
     const authorization = url.origin === this.#origin ? this.#authorization : undefined;
@@ -107,7 +107,7 @@ export class RegistrySession {
 
   async #exchange(
     url: URL,
-    { method = "GET", headers, body, isStreamed }: RegistryCall,
+    { method = "GET", headers, body, isStreamed }: RegistryRequestOptions,
     authorization?: string,
   ): Promise<RegistryResponse> {
     const { registry, logins } = this.#options;
@@ -174,12 +174,12 @@ export class RegistrySession {
     const isSafe =
       realm?.protocol === "https:" || (isLocalRegistry(registry) && isLocalRegistry(realm?.host ?? ""));
     if (realm === null || !isSafe)
-      throw imageDenied(`${registry} requires authentication at a URL that does not use HTTPS.`);
+      throw imageAuthError(`${registry} requires authentication at a URL that does not use HTTPS.`);
     const response = await this.#requestToken(realm, field("service"), login).catch((error: unknown) => {
       throw this.#unreachable(realm, error);
     });
     if (response.status >= 300) throw this.#toError(response);
-    const { data } = tokenBody.safeParse(tryParseJson(response.bytes));
+    const { data } = tokenBody.safeParse(tryParseJsonBytes(response.bytes));
     const token = data?.token ?? data?.access_token ?? "";
     if (!/^[!-~]+$/.test(token)) throw new RegistryUnavailableError(`${realm.host} did not return a token.`);
     this.#authorization = `Bearer ${token}`;
@@ -216,18 +216,18 @@ export class RegistrySession {
 
   #toError({ status, bytes, url }: RegistryResponse): Error {
     const { registry, repository, logins } = this.#options;
-    const message = errorBody.safeParse(tryParseJson(bytes)).data?.errors[0]?.message;
+    const message = errorBody.safeParse(tryParseJsonBytes(bytes)).data?.errors[0]?.message;
     const reported =
       message === undefined ? "" : ` (${message.replaceAll(/\p{Cc}/gu, " ").slice(0, MESSAGE_LENGTH_MAX)})`;
     const responses = `${url.host} responded with ${status}${reported}`;
     if (status >= 500 || status === 408 || status === 429)
       return new RegistryUnavailableError(`${responses}.`);
-    if (status !== 401 && status !== 403) return imageDenied(`${responses} for ${repository}.`);
+    if (status !== 401 && status !== 403) return imageAuthError(`${responses} for ${repository}.`);
     if (this.#lookup.storeFailure !== undefined) return this.#lookup.storeFailure;
     const why = this.#lookup.credentials
       ? `using the login in ${logins.file}`
       : `and ${logins.file} has no login for ${registry}`;
-    return imageDenied(`${responses} for ${repository}, ${why}.`);
+    return imageAuthError(`${responses} for ${repository}, ${why}.`);
   }
 
   #unreachable({ host }: URL, error: unknown): unknown {
@@ -238,7 +238,7 @@ export class RegistrySession {
     const reason = NO_TLS.test(code)
       ? "it does not support HTTPS"
       : code === "ABORT_ERR"
-        ? errorReason((error as Error).cause)
+        ? errorSummary((error as Error).cause)
         : code || (error as Error).message;
     const message = `${host} is unreachable: ${reason}.`;
     return PERMANENT.test(code) ? registryUnavailable(message) : new RegistryUnavailableError(message);
@@ -256,7 +256,7 @@ export function registryUnavailable(message: string): TerminalError {
 
 /** The `Authorization` header for a registry or token service that asks for a password. */
 function basic(login: RegistryCredentials | undefined): string | undefined {
-  return login === undefined || login.username === "" ? undefined : `Basic ${encodedLogin(login)}`;
+  return login === undefined || login.username === "" ? undefined : `Basic ${base64Login(login)}`;
 }
 
 function errorCode(error: unknown): string {
@@ -270,7 +270,7 @@ function errorCode(error: unknown): string {
  *
  * @throws TerminalError "registry_denied" if a file cannot be read.
  */
-async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<TlsSettings> {
+async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<ClientTlsConfig> {
   const home = environment["HOME"] || homedir();
   const roots = [".config/containers", ".config/docker", ".docker"].map((folder) => join(home, folder));
   const files: string[] = [];
@@ -292,6 +292,6 @@ async function readRegistryCerts(registry: string, environment: ProxyEnv): Promi
 
 function read(file: string): Promise<string> {
   return readFile(file, "utf8").catch(({ code }: NodeJS.ErrnoException) => {
-    throw imageDenied(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
+    throw imageAuthError(`${file} cannot be read (${code}). Make it readable by the user that runs Slipway.`);
   });
 }

@@ -4,7 +4,7 @@ import type { ClientRequest, IncomingMessage } from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 
-import { outboundRequest, type TlsSettings } from "../network/outbound-request.ts";
+import { outboundRequest, type ClientTlsConfig } from "../network/outbound-request.ts";
 import { selectProxy, type ProxyEnv } from "../network/proxy-choice.ts";
 
 const REDIRECTS = new Set([301, 302, 303, 307, 308]);
@@ -23,7 +23,7 @@ export type RegistryTransport = (url: URL, request: RegistryRequest) => Promise<
  * Creates a transport that follows redirects. It sends the authorization header only to the original origin, and redirects a
  * request with a body only within that origin.
  */
-export function registryTransport(tls: TlsSettings, environment: ProxyEnv): RegistryTransport {
+export function registryTransport(tls: ClientTlsConfig, environment: ProxyEnv): RegistryTransport {
   return async (first, { method, headers, body, signal }) => {
     const { authorization: _, ...anonymous } = headers;
     for (let url = first, redirects = 0; ; redirects++) {

@@ -4,8 +4,8 @@ import type { ImageWriter } from "./image-store.ts";
 import {
   sha256Digest,
   imageInvalid,
-  MANIFEST_TYPES,
-  parseManifest,
+  MANIFEST_MEDIA_TYPES,
+  parseOciManifest,
   type OciDescriptor,
   type ImageReader,
   type ImageManifest,
@@ -28,7 +28,7 @@ export class RemoteRepository implements ImageReader, ImageWriter {
   async manifest(reference: string): Promise<ImageManifest | undefined> {
     const bytes = await this.#read("manifests", reference);
     if (bytes === undefined) return undefined;
-    const manifest = parseManifest(bytes);
+    const manifest = parseOciManifest(bytes);
     if (manifest !== undefined) return manifest;
     throw imageInvalid(
       `${reference} in ${this.#name} is not an OCI manifest or a manifest from Docker 1.10 or later.`,
@@ -61,7 +61,7 @@ export class RemoteRepository implements ImageReader, ImageWriter {
   }
 
   async #read(kind: "manifests" | "blobs", reference: string): Promise<Uint8Array | undefined> {
-    const headers = kind === "manifests" ? { accept: MANIFEST_TYPES.join(", ") } : {};
+    const headers = kind === "manifests" ? { accept: MANIFEST_MEDIA_TYPES.join(", ") } : {};
     const { status, bytes } = await this.#session.ask(`${kind}/${reference}`, { headers });
     if (status === 404) return undefined;
     if (!DIGEST_PATTERN.test(reference) || sha256Digest(bytes) === reference) return bytes;

@@ -62,7 +62,7 @@ export function decideActivation(info: ActivationInput): ActivationDecision {
   }
 }
 
-export interface SwitchRecord {
+export interface TrafficSwitchRecord {
   readonly kind: ActivationKind;
   readonly toId: string;
 }
@@ -75,8 +75,8 @@ export interface SwitchRecord {
  * `history` contains the environment's latest traffic switches. `startable` contains the deployments that were once live and
  * can be started again. Both lists are ordered newest first.
  */
-export function rollbackChain(
-  history: readonly SwitchRecord[],
+export function rollbackTargetOrder(
+  history: readonly TrafficSwitchRecord[],
   startable: readonly string[],
 ): readonly string[] {
   const chain: string[] = [];

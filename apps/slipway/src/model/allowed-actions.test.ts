@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { possibleActions, type DeploymentActionInfo } from "./allowed-actions.ts";
+import { allowedDeploymentActions, type DeploymentActionContext } from "./allowed-actions.ts";
 import { DEPLOYMENT_STATUSES } from "./deployment-status.ts";
 
-const LIVE: DeploymentActionInfo = {
+const LIVE: DeploymentActionContext = {
   status: "ready",
   wasLive: true,
   isLive: true,
@@ -16,7 +16,7 @@ const LIVE: DeploymentActionInfo = {
 it("a deployment's state determines its available actions", () => {
   const first = { ...LIVE, wasLive: false, isLive: false };
   const replaced = { ...LIVE, isLive: false };
-  const cases: readonly (readonly [DeploymentActionInfo, readonly string[]])[] = [
+  const cases: readonly (readonly [DeploymentActionContext, readonly string[]])[] = [
     [{ ...first, status: "awaiting_upload" }, ["cancel"]],
     [{ ...first, status: "building" }, ["cancel", "redeploy"]],
     [{ ...first, status: "failed" }, ["redeploy"]],
@@ -28,7 +28,8 @@ it("a deployment's state determines its available actions", () => {
     [{ ...replaced, status: "deploying" }, ["cancel", "promote", "redeploy"]],
     [{ ...replaced, status: "stopped", isRequested: true }, ["cancel", "promote", "redeploy"]],
   ];
-  for (const [info, actions] of cases) assert.deepEqual(possibleActions(info), actions, JSON.stringify(info));
+  for (const [info, actions] of cases)
+    assert.deepEqual(allowedDeploymentActions(info), actions, JSON.stringify(info));
   for (const status of DEPLOYMENT_STATUSES)
-    assert.deepEqual(possibleActions({ ...LIVE, status, isProjectDeleted: true }), [], status);
+    assert.deepEqual(allowedDeploymentActions({ ...LIVE, status, isProjectDeleted: true }), [], status);
 });

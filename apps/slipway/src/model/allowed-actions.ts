@@ -3,11 +3,11 @@
  * all use this module.
  */
 
-import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "./deployment-status.ts";
+import { DEPLOYING_STATUSES, type DeploymentStatus } from "./deployment-status.ts";
 
 export type DeploymentAction = (typeof DEPLOYMENT_ACTIONS)[number];
 
-export interface DeploymentActionInfo {
+export interface DeploymentActionContext {
   readonly status: DeploymentStatus;
   readonly wasLive: boolean;
   readonly isLive: boolean;
@@ -24,12 +24,15 @@ export interface DeploymentActionInfo {
 }
 
 /** Returns the reason why the action is not possible, or undefined if it is possible. */
-export function actionBlocker(action: DeploymentAction, info: DeploymentActionInfo): string | undefined {
+export function whyActionBlocked(
+  action: DeploymentAction,
+  info: DeploymentActionContext,
+): string | undefined {
   const { status, isLive } = info;
   if (info.isProjectDeleted) return "its project is scheduled for deletion. Restore the project first";
   switch (action) {
     case "cancel":
-      if (info.isRequested === true || IN_FLIGHT_STATUSES.includes(status)) return undefined;
+      if (info.isRequested === true || DEPLOYING_STATUSES.includes(status)) return undefined;
       return `it is ${status}, so there is nothing to cancel`;
     case "promote":
       if (isLive) return info.isHeld ? undefined : "it is already live";
@@ -50,7 +53,7 @@ export function actionBlocker(action: DeploymentAction, info: DeploymentActionIn
 }
 
 /** Returns whether the deployment is already in the state that the action leads to. Repeating the action is then harmless. */
-export function isActionDone(action: DeploymentAction, info: DeploymentActionInfo): boolean {
+export function isActionDone(action: DeploymentAction, info: DeploymentActionContext): boolean {
   if (info.isProjectDeleted) return false;
   if (action === "promote") return info.isLive && !info.isHeld;
   return action === "stop" ? info.status === "stopped" : action === "wake" && info.status === "ready";
@@ -58,12 +61,12 @@ export function isActionDone(action: DeploymentAction, info: DeploymentActionInf
 
 export const DEPLOYMENT_ACTIONS = ["cancel", "promote", "rollback", "stop", "wake", "redeploy"] as const;
 
-export function possibleActions(info: DeploymentActionInfo): readonly DeploymentAction[] {
-  return DEPLOYMENT_ACTIONS.filter((action) => actionBlocker(action, info) === undefined);
+export function allowedDeploymentActions(info: DeploymentActionContext): readonly DeploymentAction[] {
+  return DEPLOYMENT_ACTIONS.filter((action) => whyActionBlocked(action, info) === undefined);
 }
 
 /** Returns whether the deployment was live earlier, and a rollback can make it live again. */
-export function canRollBackTo(info: Omit<DeploymentActionInfo, "isHeld" | "hasEarlier">): boolean {
+export function canRollBackTo(info: Omit<DeploymentActionContext, "isHeld" | "hasEarlier">): boolean {
   return info.wasLive && !info.isLive && !info.isProjectDeleted && canStart(info);
 }
 
@@ -75,16 +78,16 @@ function canStart({
   status,
   wasLive,
   isRequested = false,
-}: Pick<DeploymentActionInfo, "status" | "wasLive" | "isRequested">): boolean {
+}: Pick<DeploymentActionContext, "status" | "wasLive" | "isRequested">): boolean {
   return (
     status === "ready" ||
     status === "stopped" ||
-    ((wasLive || isRequested) && IN_FLIGHT_STATUSES.includes(status))
+    ((wasLive || isRequested) && DEPLOYING_STATUSES.includes(status))
   );
 }
 
 function notStartable(status: DeploymentStatus): string {
-  return IN_FLIGHT_STATUSES.includes(status)
+  return DEPLOYING_STATUSES.includes(status)
     ? `it is still ${status}`
     : `its status is ${status}. Redeploy it instead`;
 }

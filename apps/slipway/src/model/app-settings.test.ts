@@ -3,16 +3,16 @@ import { describe, it } from "node:test";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { DEFAULT_SETTINGS, duplicateKeyWarnings, parseSettings } from "./app-settings.ts";
+import { DEFAULT_APP_SETTINGS, duplicateKeyWarnings, parseSlipwayJson } from "./app-settings.ts";
 
 describe("slipway.json", () => {
   it("may be missing or empty: every setting has a default", () => {
-    assert.deepEqual(parseSettings(undefined), { app: DEFAULT_SETTINGS, build: {} });
-    assert.deepEqual(parseSettings("{}"), { app: DEFAULT_SETTINGS, build: {} });
+    assert.deepEqual(parseSlipwayJson(undefined), { app: DEFAULT_APP_SETTINGS, build: {} });
+    assert.deepEqual(parseSlipwayJson("{}"), { app: DEFAULT_APP_SETTINGS, build: {} });
   });
 
   it("is read with comments, trailing commas and a byte-order mark", () => {
-    const { app, build } = parseSettings(`\uFEFF{
+    const { app, build } = parseSlipwayJson(`\uFEFF{
       // Both, so that one may fail.
       "$schema": "https://example.com/slipway.json",
       "regions": ["fra", "iad", "fra"], "instances": 2, "ready": "all but one", "health": "/up?deep=1",
@@ -50,7 +50,7 @@ describe("slipway.json", () => {
     ];
     for (const [content, message] of rejections) {
       assert.throws(
-        () => parseSettings(content),
+        () => parseSlipwayJson(content),
         (error) =>
           error instanceof TerminalError && error.code === "settings_invalid" && message.test(error.message),
         content,
@@ -64,7 +64,7 @@ it("warns about duplicate keys at any depth, and uses the last value", () => {
     "processes": { "one": { "start": "b" }, "two": "c",
       "two": "d" },
     "st\\u0061rt": "e", }`;
-  assert.equal(parseSettings(text).build.start, "e");
+  assert.equal(parseSlipwayJson(text).build.start, "e");
   assert.deepEqual(
     duplicateKeyWarnings(text).map((warning) => /line (\d).*"(\w+)"/.exec(warning).slice(1).join()),
     ["3,two", "4,start"],
@@ -73,16 +73,16 @@ it("warns about duplicate keys at any depth, and uses the last value", () => {
 });
 
 it("reads limits and the grace period, and rejects values without a unit or out of range", () => {
-  const { app } = parseSettings('{ "memory": "1.5GB", "cpus": 0.5, "grace": "2m", "port": 80 }');
+  const { app } = parseSlipwayJson('{ "memory": "1.5GB", "cpus": 0.5, "grace": "2m", "port": 80 }');
   assert.deepEqual([app.memoryBytes, app.cpus, app.graceMs, app.port], [1.5 * 2 ** 30, 0.5, 120_000, 80]);
   const wrong = ['"memory": 512', '"memory": "1MB"', '"cpus": 0', '"grace": "2h"', '"grace": 5', '"port": 0'];
-  for (const setting of wrong) assert.throws(() => parseSettings(`{ ${setting} }`), /must be/);
+  for (const setting of wrong) assert.throws(() => parseSlipwayJson(`{ ${setting} }`), /must be/);
 });
 
 it("rejects commands that cannot be started, and shortens what it quotes", () => {
   const long = "a".repeat(300_000);
   for (const settings of [{ release: long }, { start: "a\0b" }, { processes: { a: "a\0b" } }, { [long]: 1 }])
-    assert.throws(() => parseSettings(JSON.stringify(settings)), {
+    assert.throws(() => parseSlipwayJson(JSON.stringify(settings)), {
       code: "settings_invalid",
       message: /^.{1,1100} See line 1\.$/,
     });

@@ -1,17 +1,17 @@
 import { parseDuration, TerminalError } from "@holdfast/sdk";
 import { findNodeAtLocation, parse, parseTree, visit } from "jsonc-parser";
 
-import { isJsonObject } from "./as-record.ts";
+import { isRecordLike } from "./as-record.ts";
 import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
-import { closestName } from "./closest-name.ts";
+import { closestKnownName } from "./closest-name.ts";
 import { jsonSyntaxError, jsonLimitError } from "./json-errors.ts";
-import { omit, type PatchDocument } from "./patch/cluster-patch.ts";
-import { readPatch } from "./patch/read-patch.ts";
+import { omit, type K8sPatch } from "./patch/cluster-patch.ts";
+import { toStoredK8sPatch } from "./patch/read-patch.ts";
 import { lineNumber } from "./text-decoding.ts";
 import { WORKER_NAME_PATTERN } from "./workers.ts";
 
 /** The name of the settings file in an application's directory. */
-export const SETTINGS_FILE = "slipway.json";
+export const SLIPWAY_JSON = "slipway.json";
 
 /** The run-time settings from an application's `slipway.json`, with all defaults applied. */
 export interface AppSettings {
@@ -49,7 +49,7 @@ export interface AppSettings {
   /** The steps in which a new version receives traffic. Default: the version receives all traffic in one step. */
   readonly canary?: CanarySettings;
   /** The documents of the patch file next to `slipway.json`. */
-  readonly kubernetes?: readonly PatchDocument[];
+  readonly kubernetes?: readonly K8sPatch[];
 }
 
 /** The settings that determine how an application is built and started. Undefined settings are detected from its files. */
@@ -79,7 +79,7 @@ export interface WorkerSettings {
   readonly count: number | undefined;
 }
 
-export interface SettingsFile {
+export interface ParsedSlipwayJson {
   readonly app: AppSettings;
   readonly build: BuildSettings;
 }
@@ -104,7 +104,7 @@ const MESSAGE_CHARACTERS_MAX = 1_000;
 const DUPLICATES_MAX = 5;
 const KEY_CHARACTERS_MAX = 60;
 
-export const DEFAULT_SETTINGS: AppSettings = {
+export const DEFAULT_APP_SETTINGS: AppSettings = {
   regions: undefined,
   instances: 1,
   ready: "all",
@@ -138,7 +138,7 @@ const duration: Setting<number> = {
 };
 const processes: Setting<readonly WorkerSettings[]> = {
   read: (value, fault) =>
-    isJsonObject(value)
+    isRecordLike(value)
       ? Object.entries(value).map(([name, each]) => readProcess(name, each, fault))
       : undefined,
   expected: 'an object, such as { "worker": "node worker.js" }',
@@ -216,7 +216,7 @@ const APP_SETTINGS = {
     expected: `a whole number from 1 to ${PORT_MAX}`,
   },
   canary: { read: parseCanarySettings, expected: CANARY_FORMAT_HINT },
-  kubernetes: { read: readPatch, expected: "a list of patches" },
+  kubernetes: { read: toStoredK8sPatch, expected: "a list of patches" },
 } as const satisfies Readonly<Record<string, Setting<unknown>>>;
 
 const ALL_SETTINGS: Readonly<Record<string, Setting<unknown>>> = { ...BUILD_SETTINGS, ...APP_SETTINGS };
@@ -228,8 +228,8 @@ const SCHEMA_KEY = "$schema";
  *
  * @throws TerminalError "settings_invalid", naming the setting and the expected value.
  */
-export function parseSettings(content: string | undefined): SettingsFile {
-  if (content === undefined) return { app: DEFAULT_SETTINGS, build: {} };
+export function parseSlipwayJson(content: string | undefined): ParsedSlipwayJson {
+  if (content === undefined) return { app: DEFAULT_APP_SETTINGS, build: {} };
   const json = content.replace(/^\uFEFF/, "");
   const values = parseObject(json);
   const read: Record<string, unknown> = {};
@@ -258,14 +258,14 @@ export function parseSettings(content: string | undefined): SettingsFile {
     throw invalid(`${reason} ${formatLocation(json, "canary")}`);
   }
   const app = {
-    regions: own.regions ?? DEFAULT_SETTINGS.regions,
-    instances: own.instances ?? DEFAULT_SETTINGS.instances,
-    ready: own.ready ?? DEFAULT_SETTINGS.ready,
-    health: own.health ?? DEFAULT_SETTINGS.health,
-    protocol: own.protocol ?? DEFAULT_SETTINGS.protocol,
-    keepWarmMs: own.keepWarm ?? DEFAULT_SETTINGS.keepWarmMs,
-    idleStopMs: own.idleStop ?? DEFAULT_SETTINGS.idleStopMs,
-    drainMs: own.drain ?? DEFAULT_SETTINGS.drainMs,
+    regions: own.regions ?? DEFAULT_APP_SETTINGS.regions,
+    instances: own.instances ?? DEFAULT_APP_SETTINGS.instances,
+    ready: own.ready ?? DEFAULT_APP_SETTINGS.ready,
+    health: own.health ?? DEFAULT_APP_SETTINGS.health,
+    protocol: own.protocol ?? DEFAULT_APP_SETTINGS.protocol,
+    keepWarmMs: own.keepWarm ?? DEFAULT_APP_SETTINGS.keepWarmMs,
+    idleStopMs: own.idleStop ?? DEFAULT_APP_SETTINGS.idleStopMs,
+    drainMs: own.drain ?? DEFAULT_APP_SETTINGS.drainMs,
     keepsFiles: own.keepsFiles,
     ...(own.balance === undefined ? {} : { balance: own.balance }),
     ...(own.grace === undefined ? {} : { graceMs: own.grace }),
@@ -279,14 +279,14 @@ export function parseSettings(content: string | undefined): SettingsFile {
   return { app, build };
 }
 
-/** Returns the raw settings of a `slipway.json`, without the data of Secrets in "kubernetes". Throws like `parseSettings`. */
-export function parseRawSettings(content: string | undefined): Readonly<Record<string, unknown>> {
-  const { kubernetes } = parseSettings(content).app;
+/** Returns the raw settings of a `slipway.json`, without the data of Secrets in "kubernetes". Throws like `parseSlipwayJson`. */
+export function parseRawSlipwayJson(content: string | undefined): Readonly<Record<string, unknown>> {
+  const { kubernetes } = parseSlipwayJson(content).app;
   if (content === undefined) return {};
   return { ...parseObject(content.replace(/^\uFEFF/, "")), ...(kubernetes && { kubernetes }) };
 }
 
-/** Returns warnings about duplicate keys in a text that `parseSettings` has accepted. The last duplicate wins. */
+/** Returns warnings about duplicate keys in a text that `parseSlipwayJson` has accepted. The last duplicate wins. */
 export function duplicateKeyWarnings(content = ""): readonly string[] {
   const warnings: string[] = [];
   const objects: Set<string>[] = [];
@@ -296,7 +296,7 @@ export function duplicateKeyWarnings(content = ""): readonly string[] {
     onObjectProperty(key, _offset, _length, line) {
       if (objects.at(-1)?.has(key) === true && warnings.length < DUPLICATES_MAX)
         warnings.push(
-          `${SETTINGS_FILE}, line ${line + 1}: the duplicate key ${JSON.stringify(key.slice(0, KEY_CHARACTERS_MAX))} replaces its earlier value. Remove one of them.`,
+          `${SLIPWAY_JSON}, line ${line + 1}: the duplicate key ${JSON.stringify(key.slice(0, KEY_CHARACTERS_MAX))} replaces its earlier value. Remove one of them.`,
         );
       objects.at(-1)?.add(key);
     },
@@ -311,7 +311,7 @@ function readProcess(name: string, value: unknown, fault: ErrorFactory): WorkerS
   if (name === "release") throw reject('is configured with the top-level setting "release"');
   if (!WORKER_NAME_PATTERN.test(name))
     throw reject('must have a name of at most 40 lowercase letters, digits, "-" and "_"');
-  const input = isJsonObject(value)
+  const input = isRecordLike(value)
     ? value
     : typeof value === "number"
       ? { instances: value }
@@ -349,7 +349,7 @@ function parseObject(content: string): object {
   const fault = jsonSyntaxError(content, { allowTrailingComma: true });
   if (fault !== undefined) throw invalid(`the file is not valid JSON: ${fault}`);
   const value: unknown = parse(content);
-  if (!isJsonObject(value)) {
+  if (!isRecordLike(value)) {
     throw invalid('the file must contain an object, such as { "start": "node server.js" }.');
   }
   return value;
@@ -363,7 +363,7 @@ function formatLocation(json: string, ...path: readonly string[]): string {
 
 function unknownKey(key: string): string {
   const known = Object.keys(ALL_SETTINGS);
-  const closest = closestName(key, known);
+  const closest = closestKnownName(key, known);
   const advice =
     closest === undefined ? `Valid settings: ${known.join(", ")}.` : `Did you mean "${closest}"?`;
   return `unknown setting "${key}". ${advice}`;
@@ -394,7 +394,7 @@ function invalid(reason: string): TerminalError {
   const half = MESSAGE_CHARACTERS_MAX / 2;
   const displayed =
     reason.length > MESSAGE_CHARACTERS_MAX ? `${reason.slice(0, half)}…${reason.slice(-half)}` : reason;
-  return new TerminalError(`${SETTINGS_FILE}: ${displayed}`, { code: "settings_invalid", status: 400 });
+  return new TerminalError(`${SLIPWAY_JSON}: ${displayed}`, { code: "settings_invalid", status: 400 });
 }
 
 function durationUpTo(maxMs: number, expected: string): Setting<number> {

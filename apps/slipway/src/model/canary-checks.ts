@@ -1,20 +1,20 @@
 /** The kinds of bad requests that a canary comparison checks, and their tolerances. */
 
-import { shareIncrease, sharePercent, rounded, type RequestShare } from "./proportion-statistics.ts";
+import { shareIncrease, ratioPercent, round3Digits, type RequestRatio } from "./proportion-statistics.ts";
 import {
-  bucketUpperMs,
+  latencyBucketUpperMs,
   latencyBucket,
-  percentile,
+  latencyPercentile,
   sumNumbers,
-  timedCounts,
+  timedRequestCounts,
   type TrafficCounts,
 } from "./traffic-counts.ts";
 
 /** A kind of bad request whose share must not be much higher in the canary than in the reference. */
 export interface CanaryCheck {
   readonly name: string;
-  readonly reference: RequestShare;
-  readonly canary: RequestShare;
+  readonly reference: RequestRatio;
+  readonly canary: RequestRatio;
   /** The tolerated increase of the share, from 0 to 1. */
   readonly limit: number;
   /** True if a short burst of bad requests must not cause a rollback. */
@@ -31,7 +31,7 @@ export interface CanaryTolerances {
 
 type ErrorKind = "serverErrors" | "clientErrors" | "abandoned" | "cancelled" | "incomplete";
 
-export const LATENCY_CHECK = "latency";
+export const CANARY_LATENCY_CHECK_NAME = "latency";
 /** The fraction of the reference's share that is added to the tolerance of an outcome that can also be normal. */
 const GROWTH = 0.25;
 /** The tolerated increase in the share of slow requests, at each percentile of the reference. */
@@ -52,7 +52,7 @@ export function canaryChecks(
 ): readonly CanaryCheck[] {
   const errors = (kind: ErrorKind, name: string, limit: number): CanaryCheck => {
     const shares = { reference: errorShare(reference, kind), canary: errorShare(canary, kind) };
-    const finding = `The canary had ${name} in ${formatShare(shares.canary)}, and ${referenceName} in ${formatShare(shares.reference)}.`;
+    const finding = `The canary had ${name} in ${formatRequestShare(shares.canary)}, and ${referenceName} in ${formatRequestShare(shares.reference)}.`;
     return { name, ...shares, limit, toleratesBursts: kind !== "serverErrors", finding };
   };
   // A request that fails is often fast. If the canary fixes such requests, they can become slow or turn into client errors.
@@ -69,23 +69,23 @@ export function canaryChecks(
     interruptions("abandoned", "client disconnects"),
     interruptions("cancelled", "cancellations after a message"),
     interruptions("incomplete", "incomplete responses"),
-    ...latencyChecks(timedCounts(reference), timedCounts(canary), slow, referenceName),
+    ...latencyChecks(timedRequestCounts(reference), timedRequestCounts(canary), slow, referenceName),
   ];
 }
 
 /** Compares the WebSockets on their own, because they are often too few to affect the share of all requests. */
-export function webSocketChecks(
+export function canaryWebSocketChecks(
   live: TrafficCounts,
   canary: TrafficCounts,
   limit: number,
 ): readonly CanaryCheck[] {
-  const shareOf = ({ sockets = 0, droppedSockets = 0 }: TrafficCounts): RequestShare => ({
+  const shareOf = ({ sockets = 0, droppedSockets = 0 }: TrafficCounts): RequestRatio => ({
     count: Math.min(droppedSockets, sockets),
     of: sockets,
   });
   const shares = { reference: shareOf(live), canary: shareOf(canary) };
   if (shares.reference.of === 0 || shares.canary.of === 0) return [];
-  const finding = `The canary dropped ${formatShare(shares.canary, "WebSockets")}, and the live version ${formatShare(shares.reference, "WebSockets")}.`;
+  const finding = `The canary dropped ${formatRequestShare(shares.canary, "WebSockets")}, and the live version ${formatRequestShare(shares.reference, "WebSockets")}.`;
   const growth = (GROWTH * shares.reference.count) / shares.reference.of;
   return [{ name: "dropped WebSockets", ...shares, limit: limit + growth, toleratesBursts: true, finding }];
 }
@@ -99,28 +99,34 @@ function latencyChecks(
 ): readonly CanaryCheck[] {
   if (reference.requests === 0 || canary.requests === 0) return [];
   return SLOW_LIMITS.map(({ percent, limit }) => {
-    const bucket = latencyBucket(percentile(reference, percent));
-    const ms = bucketUpperMs(bucket);
+    const bucket = latencyBucket(latencyPercentile(reference, percent));
+    const ms = latencyBucketUpperMs(bucket);
     const canaryBucket = latencyBucket(Math.max(ms * factor, ms + IRRELEVANT_MS));
     const slow = { reference: shareAbove(reference, bucket), canary: shareAbove(canary, canaryBucket) };
     const finding =
-      `The canary took more than ${rounded(bucketUpperMs(canaryBucket))} ms for ${formatShare(slow.canary)}, ` +
-      `and ${referenceName} more than ${rounded(ms)} ms for ${formatShare(slow.reference)}.`;
-    return { name: LATENCY_CHECK, ...slow, limit: limit + allowance, toleratesBursts: true, finding };
+      `The canary took more than ${round3Digits(latencyBucketUpperMs(canaryBucket))} ms for ${formatRequestShare(slow.canary)}, ` +
+      `and ${referenceName} more than ${round3Digits(ms)} ms for ${formatRequestShare(slow.reference)}.`;
+    return {
+      name: CANARY_LATENCY_CHECK_NAME,
+      ...slow,
+      limit: limit + allowance,
+      toleratesBursts: true,
+      finding,
+    };
   });
 }
 
 /** The kinds are compared separately, so that fewer errors of one kind cannot hide more errors of another. */
-function errorShare(counts: TrafficCounts, kind: ErrorKind): RequestShare {
+function errorShare(counts: TrafficCounts, kind: ErrorKind): RequestRatio {
   const count = (counts[kind] ?? 0) - (kind === "clientErrors" ? (counts.abandoned ?? 0) : 0);
   // The failure of a response body can arrive in a later period than its request.
   return { count: Math.min(count, counts.requests), of: counts.requests };
 }
 
-function shareAbove({ requests, latency }: TrafficCounts, bucket: number): RequestShare {
+function shareAbove({ requests, latency }: TrafficCounts, bucket: number): RequestRatio {
   return { count: sumNumbers(latency.slice(bucket + 1)), of: requests };
 }
 
-export function formatShare(share: RequestShare, unit = "requests"): string {
-  return `${share.count} of ${share.of} ${unit} (${sharePercent(share)}%)`;
+export function formatRequestShare(share: RequestRatio, unit = "requests"): string {
+  return `${share.count} of ${share.of} ${unit} (${ratioPercent(share)}%)`;
 }

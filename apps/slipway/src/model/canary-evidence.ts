@@ -1,8 +1,8 @@
-import { sharePercent } from "./proportion-statistics.ts";
-import { percentile, timedCounts, type TrafficCounts } from "./traffic-counts.ts";
+import { ratioPercent } from "./proportion-statistics.ts";
+import { latencyPercentile, timedRequestCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 /** Covers all requests, including the excluded ones. Rollouts of earlier Slipway versions lack the optional counts. */
-export interface VersionStats {
+export interface VersionTraffic {
   readonly requests: number;
   readonly serverErrors: number;
   readonly clientErrors: number;
@@ -18,37 +18,37 @@ export interface VersionStats {
   readonly latency?: { readonly p50: number; readonly p90: number; readonly p99: number };
 }
 
-export function toVersionStats(counts: TrafficCounts): VersionStats {
+export function toVersionTraffic(counts: TrafficCounts): VersionTraffic {
   const { requests, incomplete = 0, excluded } = counts;
   return {
-    ...toHistoryStats(counts),
+    ...toBasicCanaryStats(counts),
     incomplete,
-    incompletePercent: sharePercent({ count: incomplete, of: requests }),
+    incompletePercent: ratioPercent({ count: incomplete, of: requests }),
     excluded: excluded?.requests ?? 0,
   };
 }
 
-export function toHistoryStats(counts: TrafficCounts): VersionStats {
+export function toBasicCanaryStats(counts: TrafficCounts): VersionTraffic {
   const { requests, serverErrors, clientErrors } = counts;
-  const measured = timedCounts(counts);
+  const measured = timedRequestCounts(counts);
   return {
     requests,
     serverErrors,
     clientErrors,
-    serverErrorPercent: sharePercent({ count: serverErrors, of: requests }),
-    clientErrorPercent: sharePercent({ count: clientErrors, of: requests }),
+    serverErrorPercent: ratioPercent({ count: serverErrors, of: requests }),
+    clientErrorPercent: ratioPercent({ count: clientErrors, of: requests }),
     ...(measured.requests > 0 && {
       latency: {
-        p50: percentile(measured, 50),
-        p90: percentile(measured, 90),
-        p99: percentile(measured, 99),
+        p50: latencyPercentile(measured, 50),
+        p90: latencyPercentile(measured, 90),
+        p99: latencyPercentile(measured, 99),
       },
     }),
   };
 }
 
 /** Formats a version's failure rates. Adds the rates of `live` in parentheses, if given. */
-export function failureRatesText(version: VersionStats, live?: VersionStats): string {
+export function failureRatesText(version: VersionTraffic, live?: VersionTraffic): string {
   const rates = [
     ["serverErrorPercent", "server errors"],
     ["clientErrorPercent", "client errors"],

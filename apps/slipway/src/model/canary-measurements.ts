@@ -1,8 +1,8 @@
-import { deploymentOfStep, emptyCanaryPeriod, type CanaryMeasurement } from "./canary.ts";
-import { addCounts, emptyCounts, type TrafficSample } from "./traffic-counts.ts";
+import { deploymentOfCanaryStep, emptyCanaryPeriod, type CanaryMeasurement } from "./canary.ts";
+import { addTrafficCounts, emptyTrafficCounts, type TrafficSample } from "./traffic-counts.ts";
 
 /** The most time that one arrival of canary requests adds to a step. The rest of a longer gap counts as not measured. */
-export const SAMPLE_GAP_MS_MAX = 10_000;
+export const CANARY_GAP_MS_MAX = 10_000;
 /** The arrival time of a step is forgotten after this long. */
 const FORGET_MS = 600_000;
 
@@ -21,12 +21,12 @@ export class CanaryMeasurements {
       const key = `${step} ${region}`;
       const sum = this.#sums.get(key) ?? { step, region, ...emptyCanaryPeriod() };
       this.#sums.set(key, sum);
-      const isCanary = deployment === deploymentOfStep(step);
+      const isCanary = deployment === deploymentOfCanaryStep(step);
       const version = isCanary ? sum.canary : sum.live;
-      addCounts(version, sample);
-      if (sample.isExcluded === true) addCounts((version.excluded ??= emptyCounts()), sample);
+      addTrafficCounts(version, sample);
+      if (sample.isExcluded === true) addTrafficCounts((version.excluded ??= emptyTrafficCounts()), sample);
       if (!isCanary) continue;
-      sum.measuredMs += Math.max(0, Math.min(now - (this.#arrivals.get(key) ?? now), SAMPLE_GAP_MS_MAX));
+      sum.measuredMs += Math.max(0, Math.min(now - (this.#arrivals.get(key) ?? now), CANARY_GAP_MS_MAX));
       this.#arrivals.set(key, now);
     }
   }

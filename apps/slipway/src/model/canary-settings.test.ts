@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { parseSettings } from "./app-settings.ts";
+import { parseSlipwayJson } from "./app-settings.ts";
 
 const STEP = { percent: 5, duration: "10m" };
 const parse = (canary, others = {}) =>
-  parseSettings(JSON.stringify({ ...others, canary }, null, 1)).app.canary;
+  parseSlipwayJson(JSON.stringify({ ...others, canary }, null, 1)).app.canary;
 
 describe('the "canary" setting', () => {
   it("has steps and limits", () => {

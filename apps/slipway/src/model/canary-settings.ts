@@ -1,6 +1,6 @@
 import { formatDuration, parseDuration } from "@holdfast/sdk";
 
-import { isJsonObject } from "./as-record.ts";
+import { isRecordLike } from "./as-record.ts";
 import type { CanaryLimits } from "./canary-verdict.ts";
 
 /** The limits of the comparison, and the rules for a step that gets no verdict. */
@@ -42,7 +42,7 @@ const LIMITS: Readonly<Record<keyof CanaryLimits, readonly [(value: number) => b
 
 /** Returns undefined if the value is not an object. Throws the result of `fault` for any other mistake. */
 export function parseCanarySettings(value: unknown, fault: ErrorFactory): CanarySettings | undefined {
-  if (!isJsonObject(value)) return undefined;
+  if (!isRecordLike(value)) return undefined;
   const { steps: input, maxWait, onInconclusive, ...limits } = value;
   for (const [name, limit] of Object.entries(limits)) {
     if (!Object.hasOwn(LIMITS, name)) {
@@ -89,7 +89,7 @@ function readStep(
   percentBefore: number,
   fault: ErrorFactory,
 ): CanarySettings["steps"][number] {
-  if (!isJsonObject(step)) throw fault(`must be an object, such as ${STEP}`);
+  if (!isRecordLike(step)) throw fault(`must be an object, such as ${STEP}`);
   const { percent, duration, ...others } = step;
   const [other] = Object.keys(others);
   if (other !== undefined)

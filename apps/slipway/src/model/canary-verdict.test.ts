@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { compareCanary, withoutWarmUp } from "./canary-verdict.ts";
+import { compareCanary, comparableTrafficCounts } from "./canary-verdict.ts";
 import { HARMFUL_RELEASES, HEALTHY_RELEASES, simulateCanary } from "./testing/canary-simulation.ts";
-import { countRequest, emptyCounts } from "./traffic-counts.ts";
+import { addToTrafficCounts, emptyTrafficCounts } from "./traffic-counts.ts";
 
 /** Builds counts from groups of [requests, status, milliseconds]. */
 function counts(...groups) {
-  const sum = emptyCounts();
+  const sum = emptyTrafficCounts();
   for (const [requests, status, ms] of groups)
-    for (let index = 0; index < requests; index++) countRequest(sum, status, ms);
+    for (let index = 0; index < requests; index++) addToTrafficCounts(sum, status, ms);
   return sum;
 }
 
@@ -28,7 +28,7 @@ test("the evidence has the counts, the rates, the percentiles and the reason", (
 });
 
 test("too little traffic or an inconclusive comparison is never healthy", () => {
-  const [none, down] = [emptyCounts(), counts([5_000, 500, 20])];
+  const [none, down] = [emptyTrafficCounts(), counts([5_000, 500, 20])];
   for (const [live, canary, limits] of [
     [none, none, { minRequests: 0 }],
     [LIVE, none],
@@ -38,7 +38,7 @@ test("too little traffic or an inconclusive comparison is never healthy", () => 
     [LIVE, counts([194, 200, 20], [6, 500, 20])],
     [LIVE, counts([180, 200, 20], [20, 200, 900])],
     [down, down],
-    [withoutWarmUp(LIVE, 0), withoutWarmUp(LIVE, 0)],
+    [comparableTrafficCounts(LIVE, 0), comparableTrafficCounts(LIVE, 0)],
   ])
     assert.equal(verdictOf(live, canary, limits), "not-enough-data");
 });
@@ -100,12 +100,12 @@ test("dropped WebSockets are compared with the other WebSockets, even if they ar
 });
 
 test("the reason mentions the requests that hang", () => {
-  const { reason } = compareCanary(LIVE, { ...emptyCounts(), inFlight: 55 });
+  const { reason } = compareCanary(LIVE, { ...emptyTrafficCounts(), inFlight: 55 });
   assert.match(reason, /0 of the 100 required requests\. It has not responded to 55 more\.$/);
 });
 
 test("errors count during the warm-up, and a stall early in a step is not a slow release", () => {
-  assert.equal(verdictOf(LIVE, withoutWarmUp(counts([50, 500, 1]), 0), {}, 0), "unhealthy");
+  assert.equal(verdictOf(LIVE, comparableTrafficCounts(counts([50, 500, 1]), 0), {}, 0), "unhealthy");
   const stalled = counts([900, 200, 20], [100, 200, 900]);
   assert.deepEqual(
     [verdictOf(LIVE, stalled, {}, 0.2), verdictOf(LIVE, stalled, {}, 1)],

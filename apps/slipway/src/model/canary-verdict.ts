@@ -2,15 +2,20 @@
 
 import {
   canaryChecks,
-  LATENCY_CHECK,
-  formatShare,
-  webSocketChecks,
+  CANARY_LATENCY_CHECK_NAME,
+  formatRequestShare,
+  canaryWebSocketChecks,
   type CanaryCheck,
   type CanaryTolerances,
 } from "./canary-checks.ts";
-import { toVersionStats, type VersionStats } from "./canary-evidence.ts";
-import { divergence, logLikelihoodRatio, shareIncrease, type RequestShare } from "./proportion-statistics.ts";
-import { failingClientCount, comparedCounts, type TrafficCounts } from "./traffic-counts.ts";
+import { toVersionTraffic, type VersionTraffic } from "./canary-evidence.ts";
+import {
+  klDivergence,
+  logLikelihoodRatio,
+  shareIncrease,
+  type RequestRatio,
+} from "./proportion-statistics.ts";
+import { failingClientCount, canaryCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 export interface CanaryLimits {
   /** How far the canary's server error rate may exceed the live version's, in percentage points. Must be positive. */
@@ -29,12 +34,12 @@ export interface CanaryComparison {
   readonly verdict: CanaryVerdict;
   /** The explanation of the verdict, in complete sentences. */
   readonly reason: string;
-  readonly live: VersionStats;
-  readonly canary: VersionStats;
+  readonly live: VersionTraffic;
+  readonly canary: VersionTraffic;
 }
 
 /** What is known about a step besides the counts of the two versions. */
-export interface ComparisonContext {
+export interface CanaryComparisonContext {
   /** The canary's share of the clients, from 0 to 100. */
   readonly percent?: number;
   /** The requests of the whole environment before the release command, and in this step. */
@@ -70,7 +75,7 @@ const WARM_UP = 0.1;
  * Returns the part of newly arrived counts that the comparison uses. Apply it to both versions before adding up their counts.
  * A histogram has no times, so it cannot distinguish a cold start from a slow tail later.
  */
-export function withoutWarmUp(counts: TrafficCounts, progress: number): TrafficCounts {
+export function comparableTrafficCounts(counts: TrafficCounts, progress: number): TrafficCounts {
   if (progress >= WARM_UP) return counts;
   const { excluded } = counts;
   return { ...counts, latency: [], ...(excluded && { excluded: { ...excluded, latency: [] } }) };
@@ -104,22 +109,22 @@ export function compareCanary(
   allCanary: TrafficCounts,
   limits: Partial<CanaryLimits> = {},
   progress = 1,
-  { percent, release }: ComparisonContext = {},
+  { percent, release }: CanaryComparisonContext = {},
 ): CanaryComparison {
   const tolerances = toTolerances(limits);
-  const [live, canary] = [comparedCounts(allLive), comparedCounts(allCanary)];
+  const [live, canary] = [canaryCounts(allLive), canaryCounts(allCanary)];
   const result = (verdict: CanaryVerdict, reason: string): CanaryComparison => ({
     verdict,
     reason,
-    live: toVersionStats(allLive),
-    canary: toVersionStats(allCanary),
+    live: toVersionTraffic(allLive),
+    canary: toVersionTraffic(allCanary),
   });
   const hasBoth = live.requests > 0 && canary.requests > 0;
   const checks = hasBoth ? canaryChecks(live, canary, tolerances) : [];
   const failed = checks.find((check) => hasFailed(check, progress, canary.cookieFailures));
   if (failed !== undefined) return result("unhealthy", failed.finding);
   const concerns = [
-    ...webSocketChecks(live, canary, tolerances.serverErrors).flatMap(
+    ...canaryWebSocketChecks(live, canary, tolerances.serverErrors).flatMap(
       (check) => findConcern(check, progress) ?? [],
     ),
     ...(hasBoth && percent !== undefined
@@ -162,14 +167,14 @@ function lackOfProof(
 ): string | undefined {
   const open = checks.find((check) => !hasPassed(check));
   if (open !== undefined) return `The comparison of ${open.name} is inconclusive. ${open.finding}`;
-  if (!checks.some(({ name }) => name === LATENCY_CHECK))
+  if (!checks.some(({ name }) => name === CANARY_LATENCY_CHECK_NAME))
     return "Latency is not measured until the canary has warmed up.";
   if (canary.serverErrors * 2 > canary.requests)
     return "Both versions fail most requests, so the comparison is inconclusive.";
   // A request that hangs is not an error until it times out, so wait for its result.
   const waiting = { live: inFlightShare(live), canary: inFlightShare(canary) };
   if (shareIncrease(waiting.live, waiting.canary) <= tolerances.serverErrors) return undefined;
-  return `The canary has not responded to ${formatShare(waiting.canary)} yet, and the live version to ${formatShare(waiting.live)}.`;
+  return `The canary has not responded to ${formatRequestShare(waiting.canary)} yet, and the live version to ${formatRequestShare(waiting.live)}.`;
 }
 
 /**
@@ -186,18 +191,20 @@ function clientConcerns(
   const [atLive, atCanary] = [failingClientCount(live), failingClientCount(allCanary)];
   const share = { count: atCanary - 1, of: atCanary - 1 + atLive }; // One client never decides.
   if (share.count * 100 <= share.of * percent || share.count < 1) return [];
-  const evidence = divergence(share, percent / 100);
+  const evidence = klDivergence(share, percent / 100);
   if (evidence < SUSPICION) return [];
   // The clients matter only if all their failures together exceed a limit.
   return canaryChecks(live, allCanary, tolerances)
     .filter(
-      (check) => check.name !== LATENCY_CHECK && shareIncrease(check.reference, check.canary) > check.limit,
+      (check) =>
+        check.name !== CANARY_LATENCY_CHECK_NAME &&
+        shareIncrease(check.reference, check.canary) > check.limit,
     )
     .map((check) => ({
       isProven: evidence >= PROOF_OF_HARM && hasFailed(check, progress),
       finding:
         `Requests keep failing for ${atCanary} clients of the canary and for ${atLive} of the live version. ` +
-        `The canary had ${check.name} in ${formatShare(check.canary)}.`,
+        `The canary had ${check.name} in ${formatRequestShare(check.canary)}.`,
     }));
 }
 
@@ -206,7 +213,7 @@ function clientConcerns(
  * region may always have been worse than the others. The canary must be worse too, because otherwise it is the fix.
  */
 function releaseConcerns(
-  { before, after }: NonNullable<ComparisonContext["release"]>,
+  { before, after }: NonNullable<CanaryComparisonContext["release"]>,
   canary: TrafficCounts,
   tolerances: CanaryTolerances,
   progress: number,
@@ -262,7 +269,7 @@ function hasPassed({ reference, canary, limit }: CanaryCheck): boolean {
   );
 }
 
-function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): RequestShare {
+function inFlightShare({ requests, inFlight = 0 }: TrafficCounts): RequestRatio {
   const count = Math.max(0, inFlight); // The sum can be negative if a crash has lost samples.
   return { count, of: requests + count };
 }

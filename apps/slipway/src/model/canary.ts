@@ -2,9 +2,9 @@
 
 import { failureRatesText } from "./canary-evidence.ts";
 import type { CanaryRules, CanarySettings } from "./canary-settings.ts";
-import { compareCanary, withoutWarmUp, type CanaryComparison } from "./canary-verdict.ts";
+import { compareCanary, comparableTrafficCounts, type CanaryComparison } from "./canary-verdict.ts";
 import type { EdgeCanary } from "./interfaces/edge.ts";
-import { addCounts, emptyCounts, type TrafficCounts } from "./traffic-counts.ts";
+import { addTrafficCounts, emptyTrafficCounts, type TrafficCounts } from "./traffic-counts.ts";
 
 export type CanaryState =
   /** The deployment is starting and receives no traffic yet. */
@@ -47,7 +47,7 @@ export interface Canary {
   announcedAt?: number;
 }
 
-export interface InstanceProblem {
+export interface CanaryInstanceFault {
   /** A complete sentence. */
   readonly reason: string;
   /** True if the canary must be rolled back. Otherwise, the rollout waits. */
@@ -70,12 +70,12 @@ export interface CanaryStep {
   /** True if the step reached its deadline without a verdict. */
   isInconclusive?: true;
   /** The latest comparison in each region with traffic. */
-  evidence: readonly RegionComparison[];
+  evidence: readonly CanaryByRegion[];
   /** The counts behind `evidence`. Kept only while samples can still arrive. */
-  counts?: readonly RegionTraffic[] | undefined;
+  counts?: readonly RegionCanaryTraffic[] | undefined;
 }
 
-export interface RegionComparison extends CanaryComparison {
+export interface CanaryByRegion extends CanaryComparison {
   readonly region: string;
 }
 
@@ -87,7 +87,7 @@ interface Period {
   measuredMs: number;
 }
 
-export interface RegionTraffic extends Period {
+export interface RegionCanaryTraffic extends Period {
   readonly region: string;
   /**
    * The latest period after the step's duration, during a pause or a wait. It is also compared on its own, because the earlier
@@ -103,7 +103,7 @@ export interface CanaryMeasurement extends Period {
   readonly step: string;
 }
 
-/** The shortest length of `RegionTraffic.recent`. In a shorter period, a single stall could cause a rollback. */
+/** The shortest length of `RegionCanaryTraffic.recent`. In a shorter period, a single stall could cause a rollback. */
 const RECENT_MS_MIN = 300_000;
 /** The number of requests after which the distribution over the regions is meaningful. */
 const DISTRIBUTION_REQUESTS = 100;
@@ -117,7 +117,7 @@ export function canarySteps({ steps }: CanarySettings, regions: readonly string[
   return regions.flatMap((region) => steps.map((step) => ({ region, ...step, measuredMs: 0, evidence: [] })));
 }
 
-export function parseCanary(text: string | null): Canary | undefined {
+export function parseCanaryState(text: string | null): Canary | undefined {
   return text === null ? undefined : (JSON.parse(text) as Canary);
 }
 
@@ -126,7 +126,7 @@ export function canaryStepId(deployment: string, { run }: Canary, index: number)
   return `${deployment}/${run}/${index}`;
 }
 
-export function deploymentOfStep(step: string): string {
+export function deploymentOfCanaryStep(step: string): string {
   return step.slice(0, step.indexOf("/"));
 }
 
@@ -145,7 +145,7 @@ export function canarySplit(deployment: string, canary: Canary): EdgeCanary | un
 }
 
 /** Adds the measurements that have arrived together to a running rollout, and rolls back if the result is unhealthy. */
-export function addMeasurements(
+export function recordCanaryMeasurements(
   deployment: string,
   canary: Canary,
   all: readonly CanaryMeasurement[],
@@ -170,7 +170,7 @@ function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurem
     step.measuredAt = now;
   }
   const { counts = [] } = step;
-  const sum: RegionTraffic = counts.find((each) => each.region === region) ?? {
+  const sum: RegionCanaryTraffic = counts.find((each) => each.region === region) ?? {
     region,
     ...emptyCanaryPeriod(),
   };
@@ -183,7 +183,7 @@ function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurem
   }
   // The canary has already warmed up in the regions that have completed their steps.
   const warm = (version: TrafficCounts): TrafficCounts =>
-    region === step.region ? withoutWarmUp(version, step.measuredMs / durationMs) : version;
+    region === step.region ? comparableTrafficCounts(version, step.measuredMs / durationMs) : version;
   addPeriod(sum, { ...more, live: warm(more.live), canary: warm(more.canary) });
   step.counts = counts.includes(sum) ? counts : [...counts, sum];
   // Compare all regions again, because the verdicts depend on the progress.
@@ -198,7 +198,7 @@ function addMeasurement(deployment: string, canary: Canary, more: CanaryMeasurem
   );
 }
 
-function compareRegion(canary: Canary, step: CanaryStep, counts: RegionTraffic): RegionComparison {
+function compareRegion(canary: Canary, step: CanaryStep, counts: RegionCanaryTraffic): CanaryByRegion {
   const { limits, beforeRelease: before } = canary;
   const { region, recent } = counts;
   const percent = regionPercent(canary, step, region);
@@ -232,23 +232,24 @@ function lacksTraffic({ steps }: Canary, { region, counts = [] }: CanaryStep): b
 }
 
 function totalCounts(periods: readonly Period[]): TrafficCounts {
-  const total = emptyCounts();
-  for (const { live, canary } of periods) for (const counts of [live, canary]) addCounts(total, counts);
+  const total = emptyTrafficCounts();
+  for (const { live, canary } of periods)
+    for (const counts of [live, canary]) addTrafficCounts(total, counts);
   return total;
 }
 
 export function emptyCanaryPeriod(): Period {
-  return { live: emptyCounts(), canary: emptyCounts(), measuredMs: 0 };
+  return { live: emptyTrafficCounts(), canary: emptyTrafficCounts(), measuredMs: 0 };
 }
 
 function addPeriod(sum: Period, more: Period): void {
-  addCounts(sum.live, more.live);
-  addCounts(sum.canary, more.canary);
+  addTrafficCounts(sum.live, more.live);
+  addTrafficCounts(sum.canary, more.canary);
   sum.measuredMs += more.measuredMs;
 }
 
 /** Returns the comparison that decides whether a step is complete. */
-export function stepComparison({ evidence, region }: CanaryStep): RegionComparison | undefined {
+export function canaryStepComparison({ evidence, region }: CanaryStep): CanaryByRegion | undefined {
   return evidence.find((each) => each.region === region);
 }
 
@@ -262,13 +263,13 @@ export function stepComparison({ evidence, region }: CanaryStep): RegionComparis
 export function advanceCanary(
   canary: Canary,
   now: number,
-  problem: InstanceProblem | undefined,
+  problem: CanaryInstanceFault | undefined,
   observedSince: number,
 ): boolean {
   const step = canary.steps[canary.current];
   if (canary.state !== "running" || step === undefined) return false;
   const isPaused = canary.pausedBy !== undefined;
-  const isHealthy = problem === undefined && stepComparison(step)?.verdict === "healthy";
+  const isHealthy = problem === undefined && canaryStepComparison(step)?.verdict === "healthy";
   const isOverdue = now >= dueAt(step);
   const waitingSince = isOverdue && !isPaused ? Math.max(step.waitingSince ?? now, observedSince) : undefined;
   if (problem?.isFatal === true)
@@ -277,7 +278,7 @@ export function advanceCanary(
   else if (isHealthy && !isPaused && step.measuredMs >= step.durationMs) passStep(canary, now);
   else if (step.waitingSince !== waitingSince || (isOverdue && step.isOverdue !== true))
     Object.assign(step, { waitingSince }, isOverdue && { isOverdue });
-  else if (waitingSince === undefined || now < stepDeadline(canary, step)) return false;
+  else if (waitingSince === undefined || now < canaryStepDeadline(canary, step)) return false;
   else if (isHealthy) passStep(canary, now);
   else endWithoutVerdict(canary, step, now);
   return true;
@@ -303,7 +304,7 @@ function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void 
   step.isInconclusive = true;
   if (canaryTimeoutResult(canary, step) === "continue") return passStep(canary, now);
   const reason =
-    canary.problem ?? stepComparison(step)?.reason ?? `No requests were measured in ${step.region}.`;
+    canary.problem ?? canaryStepComparison(step)?.reason ?? `No requests were measured in ${step.region}.`;
   endCanary(
     canary,
     "rolled-back",
@@ -314,7 +315,7 @@ function endWithoutVerdict(canary: Canary, step: CanaryStep, now: number): void 
 /** Returns what happens if the step's deadline arrives in the current state. */
 export function canaryTimeoutResult(canary: Canary, step: CanaryStep): CanaryRules["onInconclusive"] {
   if (canary.problem !== undefined) return "rollback";
-  const evidence = stepComparison(step);
+  const evidence = canaryStepComparison(step);
   if (evidence?.verdict === "healthy") return "continue";
   const { requests = 0, serverErrors = 0 } = evidence?.canary ?? {};
   return serverErrors * 2 > requests ? "rollback" : (canary.limits.onInconclusive ?? "rollback");
@@ -325,19 +326,19 @@ function dueAt({ startedAt = 0, durationMs }: CanaryStep): number {
 }
 
 /** Returns the time at which a step that is not paused ends at the latest. */
-export function stepDeadline({ limits }: Canary, step: CanaryStep): number {
+export function canaryStepDeadline({ limits }: Canary, step: CanaryStep): number {
   return (step.waitingSince ?? dueAt(step)) + (limits.maxWaitMs ?? Math.max(step.durationMs, WAIT_MS_MIN));
 }
 
 /** Returns the next time at which `advanceCanary` can change the state without new input, if there is one. */
 export function nextCanaryCheckAt(canary: Canary, step: CanaryStep): number | undefined {
   if (step.isOverdue !== true) return dueAt(step);
-  return step.waitingSince === undefined ? undefined : stepDeadline(canary, step);
+  return step.waitingSince === undefined ? undefined : canaryStepDeadline(canary, step);
 }
 
-export function passedStepText(step: CanaryStep): string {
+export function passedCanaryStepText(step: CanaryStep): string {
   const result = step.isInconclusive === true ? "no verdict at the deadline" : "healthy";
-  const { canary, live } = stepComparison(step) ?? {};
+  const { canary, live } = canaryStepComparison(step) ?? {};
   if (canary === undefined || live === undefined) return `${result}: no requests`;
   const { requests, excluded = 0 } = canary;
   const exclusion =

@@ -1,5 +1,5 @@
 /** Returns the known name that is closest to a mistyped one. Allows one edit for every three characters, and ignores case. */
-export function closestName(typed: string, known: Iterable<string>): string | undefined {
+export function closestKnownName(typed: string, known: Iterable<string>): string | undefined {
   let closest: string | undefined;
   let editsMax = Math.max(1, Math.floor(typed.length / 3));
   for (const name of known) {

@@ -1,17 +1,17 @@
 /** The transitions that a user's commands cause. Each function changes the copy of the state that `decide` passes to it. */
 
-import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { DEPLOYING_STATUSES } from "./deployment-status.ts";
 import { plannedCanary } from "./environment-plan.ts";
 import {
-  addRequest,
-  getDeployment,
-  overruleEarlier,
-  getRequest,
-  setStatus,
+  addEnvRequest,
+  getDeployState,
+  overruleRequests,
+  getEnvRequest,
+  setDeployStatus,
   type EnvironmentState,
-  type RequestKind,
+  type EnvRequestKind,
 } from "./environment-state.ts";
-import { canCompareCanary, pendingStartRequests } from "./request-order.ts";
+import { isCanaryStillEligible, pendingStartRequests } from "./request-order.ts";
 
 interface Command {
   /** The ID that the request gets if it is recorded. */
@@ -25,7 +25,7 @@ interface Named {
 }
 
 /** `request` is the ID of the request that carries out the command. It is undefined if there is nothing to carry out. */
-export interface AcceptedCommand {
+export interface EnvCommandAck {
   readonly request?: string;
 }
 
@@ -42,7 +42,7 @@ export function deploy(state: EnvironmentState, { deployment }: Named): readonly
 }
 
 /** Promoting the live version releases a rollback's hold. During a canary, which no hold affects, it ends the canary instead. */
-export function promote(state: EnvironmentState, command: Command & Named, now: number): AcceptedCommand {
+export function promote(state: EnvironmentState, command: Command & Named, now: number): EnvCommandAck {
   const releasesHold = state.hold !== undefined && plannedCanary(state) === undefined;
   if (command.deployment === state.live && !releasesHold) return keepLive(state);
   return accept(state, "promote", command.deployment, command, now);
@@ -63,7 +63,7 @@ export function rollback(
   state: EnvironmentState,
   command: Rollback,
   now: number,
-): AcceptedCommand & { readonly target: string | undefined } {
+): EnvCommandAck & { readonly target: string | undefined } {
   const { to, previous, seen, seenCanary } = command;
   // If the canary that the user saw has gone live since, the user still wants the version before it.
   if (state.live !== seen && state.live !== seenCanary) return { target: state.live };
@@ -76,18 +76,18 @@ export function rollback(
   };
 }
 
-export function wake(state: EnvironmentState, command: Command & Named, now: number): AcceptedCommand {
+export function wake(state: EnvironmentState, command: Command & Named, now: number): EnvCommandAck {
   const { deployment } = command;
-  const isRunning = state.live === deployment && getDeployment(state, deployment)?.status === "ready";
+  const isRunning = state.live === deployment && getDeployState(state, deployment)?.status === "ready";
   const isStopping = state.requests.some(({ kind, endedAs }) => kind === "stop" && endedAs === null);
   return isRunning && !state.isStopped && !isStopping ? {} : accept(state, "wake", deployment, command, now);
 }
 
-export function stop(state: EnvironmentState, command: Command, now: number): Required<AcceptedCommand> {
+export function stop(state: EnvironmentState, command: Command, now: number): Required<EnvCommandAck> {
   return accept(state, "stop", null, command, now);
 }
 
-export function remove(state: EnvironmentState, command: Command, now: number): Required<AcceptedCommand> {
+export function remove(state: EnvironmentState, command: Command, now: number): Required<EnvCommandAck> {
   return accept(state, "remove", null, command, now);
 }
 
@@ -106,15 +106,15 @@ export function abort(
   state: EnvironmentState,
   { deployment, reason }: Named & { readonly reason: string },
 ): boolean {
-  const target = getDeployment(state, deployment);
-  const request = getRequest(state, deployment);
+  const target = getDeployState(state, deployment);
+  const request = getEnvRequest(state, deployment);
   if (target?.rollout === undefined || request?.endedAs !== null) return false;
   const { rollout, status } = target;
   const isRunning = rollout.state === "running" && status === "verifying";
-  if (!isRunning && !(rollout.state === "interrupted" && IN_FLIGHT_STATUSES.includes(status))) return false;
+  if (!isRunning && !(rollout.state === "interrupted" && DEPLOYING_STATUSES.includes(status))) return false;
   target.rollout = { ...rollout, state: "aborted", reason };
   request.endedAs = "cancelled";
-  overruleEarlier(state, request, []);
+  overruleRequests(state, request, []);
   return true;
 }
 
@@ -124,8 +124,8 @@ export function promoteCanary(
   { deployment, reason }: Named & { readonly reason: string },
   now: number,
 ): boolean {
-  const target = getDeployment(state, deployment);
-  if (target?.rollout?.state !== "running" || !canCompareCanary(state, deployment, now)) return false;
+  const target = getDeployState(state, deployment);
+  if (target?.rollout?.state !== "running" || !isCanaryStillEligible(state, deployment, now)) return false;
   target.rollout = { ...target.rollout, state: "promoted", reason };
   return true;
 }
@@ -138,20 +138,20 @@ export function cancel(
   state: EnvironmentState,
   { deployment, actor }: Named & { readonly actor: string },
 ): "requests" | "deployment" | "unchanged" | "rejected" {
-  const target = getDeployment(state, deployment);
+  const target = getDeployState(state, deployment);
   if (target === undefined) return "rejected";
   const message = `Cancelled by ${actor}.`;
   if (target.rollout?.state === "running" && abort(state, { deployment, reason: message })) return "requests";
   const requests = pendingStartRequests(state, deployment);
-  if (requests.length > 0 || (target.wasLive && IN_FLIGHT_STATUSES.includes(target.status))) {
+  if (requests.length > 0 || (target.wasLive && DEPLOYING_STATUSES.includes(target.status))) {
     for (const request of requests) request.endedAs = "cancelled";
-    setStatus(target, ["deploying", "verifying"], "stopped");
+    setDeployStatus(target, ["deploying", "verifying"], "stopped");
     return "requests";
   }
   if (target.status === "cancelled") return "unchanged";
-  if (!setStatus(target, IN_FLIGHT_STATUSES, "cancelled", { code: "cancelled_by_user", message }))
+  if (!setDeployStatus(target, DEPLOYING_STATUSES, "cancelled", { code: "cancelled_by_user", message }))
     return "rejected";
-  const own = getRequest(state, deployment);
+  const own = getEnvRequest(state, deployment);
   if (own !== undefined) own.endedAs ??= "cancelled";
   return "deployment";
 }
@@ -162,24 +162,24 @@ export function cancelRequests(state: EnvironmentState): void {
 }
 
 /** The target is already live. Nothing accepted earlier may switch traffic away later. Stops and restarts are not affected. */
-function keepLive(state: EnvironmentState): AcceptedCommand {
-  overruleEarlier(state, { afterNumber: state.latestNumber, sequence: Infinity }, ["promote", "rollback"]);
+function keepLive(state: EnvironmentState): EnvCommandAck {
+  overruleRequests(state, { afterNumber: state.latestNumber, sequence: Infinity }, ["promote", "rollback"]);
   return {};
 }
 
 /** Adds a request after all existing requests and deployments, unless it duplicates the newest pending request. */
 function accept(
   state: EnvironmentState,
-  kind: RequestKind,
+  kind: EnvRequestKind,
   deploymentId: string | null,
   { id, actor, reason }: Command,
   now: number,
-): Required<AcceptedCommand> {
+): Required<EnvCommandAck> {
   const { latestNumber: afterNumber, requests } = state;
   const newest = requests.findLast(({ endedAs }) => endedAs === null);
   if (newest?.kind === kind && newest.deploymentId === deploymentId && newest.afterNumber === afterNumber)
     return { request: newest.id };
-  addRequest(state, {
+  addEnvRequest(state, {
     id,
     kind,
     deploymentId,

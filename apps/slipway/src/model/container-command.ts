@@ -30,14 +30,14 @@ export function containerCommand(
 ): readonly string[] {
   const words = splitCommandLine(commandLine);
   // A command that names the wrapper itself must not run it twice.
-  return words.length === 0 || namesEntrypoint(commandLine, wrapper, lookup) ? words : [...wrapper, ...words];
+  return words.length === 0 || runsEntrypoint(commandLine, wrapper, lookup) ? words : [...wrapper, ...words];
 }
 
 /**
  * Returns whether a command line starts with the ENTRYPOINT's program. Also recognizes the program if the line contains
  * variables and would therefore run in a shell.
  */
-export function namesEntrypoint(
+export function runsEntrypoint(
   commandLine: string,
   entrypoint: readonly string[],
   lookup: ImageSearchPath,

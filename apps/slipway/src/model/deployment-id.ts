@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-import { hostLabel, LABEL_CHARACTERS_MAX } from "./host-label.ts";
+import { toDnsLabel, DNS_LABEL_LENGTH_MAX } from "./host-label.ts";
 
 /** Number of hexadecimal digits that follow the prefix. */
 export const DEPLOYMENT_ID_DIGITS = 8;
@@ -11,7 +11,7 @@ export function newDeploymentId(project: string): string {
 }
 
 export function deploymentIdPrefix(project: string): string {
-  return `${hostLabel(project, LABEL_CHARACTERS_MAX - DEPLOYMENT_ID_DIGITS - 1)}-`;
+  return `${toDnsLabel(project, DNS_LABEL_LENGTH_MAX - DEPLOYMENT_ID_DIGITS - 1)}-`;
 }
 
 export function isProjectDeployment(project: string, id: string): boolean {

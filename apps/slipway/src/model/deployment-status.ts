@@ -42,10 +42,10 @@ export const DEPLOYMENT_STATUSES = Object.keys(NEXT) as readonly DeploymentStatu
  * The statuses in which the deployment's instances should run. The regions' desired state is derived solely from these
  * statuses.
  */
-export const RUNNING_STATUSES: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
+export const MUST_RUN_STATUSES: readonly DeploymentStatus[] = ["deploying", "verifying", "ready"];
 
 /** The statuses in which a workflow is rolling out the deployment for the first time. */
-export const IN_FLIGHT_STATUSES: readonly DeploymentStatus[] = [
+export const DEPLOYING_STATUSES: readonly DeploymentStatus[] = [
   "awaiting_upload",
   "queued",
   "building",
@@ -53,10 +53,10 @@ export const IN_FLIGHT_STATUSES: readonly DeploymentStatus[] = [
   "verifying",
 ];
 
-export function canTransition(from: DeploymentStatus, to: DeploymentStatus): boolean {
+export function canChangeDeployStatus(from: DeploymentStatus, to: DeploymentStatus): boolean {
   return NEXT[from].includes(to);
 }
 
-export function isFinalStatus(status: DeploymentStatus): boolean {
+export function isFinalDeployStatus(status: DeploymentStatus): boolean {
   return NEXT[status].length === 0;
 }

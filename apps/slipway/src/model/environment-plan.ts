@@ -1,20 +1,20 @@
 /** Derives an environment's plan from its state: what is live, what will be live, and what is abandoned. */
 
-import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { DEPLOYING_STATUSES } from "./deployment-status.ts";
 import {
-  comparePositions,
-  getDeployment,
-  hasRolloutFailed,
-  getRequest,
+  compareEnvRequestOrder,
+  getDeployState,
+  hasCanaryFailed,
+  getEnvRequest,
   type DeploymentState,
   type EnvironmentState,
-  type RequestKind,
+  type EnvRequestKind,
 } from "./environment-state.ts";
-import { deployRequest, isObsolete, keepsLiveVersion } from "./request-order.ts";
+import { newDeployRequest, isActivationObsolete, keepsLiveVersion } from "./request-order.ts";
 
 /** A deployment or another request in flight. */
-export interface PlannedRequest {
-  readonly kind: RequestKind;
+export interface PlannedEnvRequest {
+  readonly kind: EnvRequestKind;
   /** The deployment that the request makes live. Absent for a stop or a removal. */
   readonly deployment?: string;
 }
@@ -25,15 +25,15 @@ export interface EnvironmentPlan {
   /** The deployment whose canary rollout is starting or running. A rollback ends this rollout and keeps the live version. */
   readonly canary?: string;
   /** The request that determines the final state if nothing fails. */
-  readonly next?: PlannedRequest;
+  readonly next?: PlannedEnvRequest;
   /** The other requests in flight, oldest first. They have no lasting effect if `next` succeeds. */
-  readonly replaced: readonly PlannedRequest[];
+  readonly replaced: readonly PlannedEnvRequest[];
   /** The requests that will not take effect, even if `next` fails. */
-  readonly abandoned: readonly PlannedRequest[];
+  readonly abandoned: readonly PlannedEnvRequest[];
 }
 
 /** A command's result. `plan` is absent if the command was a repetition, or if an older Slipway version responded. */
-export type WithPlan<Result> = Result & { readonly plan?: EnvironmentPlan };
+export type WithEnvPlan<Result> = Result & { readonly plan?: EnvironmentPlan };
 
 export function environmentPlan(state: EnvironmentState): EnvironmentPlan {
   const inFlight = newDeployments(state);
@@ -46,14 +46,14 @@ export function environmentPlan(state: EnvironmentState): EnvironmentPlan {
       sequence: 0,
     })),
     ...state.requests.filter(({ kind, endedAs }) => kind !== "deploy" && endedAs === null),
-  ].toSorted(comparePositions);
+  ].toSorted(compareEnvRequestOrder);
   const next = requests.find(({ kind }, index) =>
     requests.slice(index + 1).every((later) => {
       if (!keepsLiveVersion(state, later)) return false;
       return later.kind === "wake" ? kind !== "stop" : kind === "deploy";
     }),
   );
-  const planned = ({ kind, deploymentId }: (typeof requests)[number]): PlannedRequest => ({
+  const planned = ({ kind, deploymentId }: (typeof requests)[number]): PlannedEnvRequest => ({
     kind,
     ...(deploymentId !== null && { deployment: deploymentId }),
   });
@@ -71,8 +71,8 @@ export function environmentPlan(state: EnvironmentState): EnvironmentPlan {
 }
 
 /** Returns the plan that results from a command. Its `abandoned` lists the requests of `before` that were given up since. */
-export function planAfterCommand(before: EnvironmentPlan, after: EnvironmentPlan): EnvironmentPlan {
-  const requestsOf = ({ replaced, next }: EnvironmentPlan): readonly PlannedRequest[] =>
+export function envPlanAfterCommand(before: EnvironmentPlan, after: EnvironmentPlan): EnvironmentPlan {
+  const requestsOf = ({ replaced, next }: EnvironmentPlan): readonly PlannedEnvRequest[] =>
     next === undefined ? replaced : [...replaced, next];
   const remaining = requestsOf(after);
   const abandoned = requestsOf(before).filter(({ kind, deployment }) => {
@@ -91,9 +91,9 @@ export function plannedCanary(state: EnvironmentState): string | undefined {
  * Returns the deployment that the plan makes live, if its source may differ from that of the live version. A redeployment of
  * the live version would abandon that source, so the user must say which one to redeploy.
  */
-export function competingDeployment(state: EnvironmentState): string | undefined {
-  const live = getDeployment(state, state.live);
-  const next = getDeployment(state, environmentPlan(state).next?.deployment);
+export function pendingLiveDeployment(state: EnvironmentState): string | undefined {
+  const live = getDeployState(state, state.live);
+  const next = getDeployState(state, environmentPlan(state).next?.deployment);
   if (live === undefined || next === undefined || next === live) return undefined;
   return next.source !== undefined && next.source === live.source ? undefined : next.id;
 }
@@ -102,7 +102,7 @@ export function competingDeployment(state: EnvironmentState): string | undefined
 function newDeployments({ deployments, requests }: EnvironmentState): readonly DeploymentState[] {
   return deployments.filter(
     ({ id, status, wasLive }) =>
-      IN_FLIGHT_STATUSES.includes(status) &&
+      DEPLOYING_STATUSES.includes(status) &&
       !wasLive &&
       requests.every(({ kind, deploymentId }) => kind === "deploy" || deploymentId !== id),
   );
@@ -110,6 +110,6 @@ function newDeployments({ deployments, requests }: EnvironmentState): readonly D
 
 function canGoLive(state: EnvironmentState, { id, rollout }: DeploymentState): boolean {
   // A deployment has no request until it has been built.
-  const hasEnded = (getRequest(state, id)?.endedAs ?? null) !== null;
-  return !hasEnded && !hasRolloutFailed(rollout) && !isObsolete(state, deployRequest(id));
+  const hasEnded = (getEnvRequest(state, id)?.endedAs ?? null) !== null;
+  return !hasEnded && !hasCanaryFailed(rollout) && !isActivationObsolete(state, newDeployRequest(id));
 }

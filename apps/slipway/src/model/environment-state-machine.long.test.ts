@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { planAfterCommand } from "./environment-plan.ts";
+import { envPlanAfterCommand } from "./environment-plan.ts";
 import {
   ACTIONS,
   twoVersions,
@@ -127,7 +127,7 @@ function check(action: Action, before: Seen, simulation: EnvironmentSimulation, 
   const requested = new Set(notes.requested);
   if (SWITCHES.includes(action) && !(action === "rollback" && before.canary !== undefined))
     requested.add(before.previous);
-  const abandoned = planAfterCommand(before.plan, after.plan).abandoned.filter(
+  const abandoned = envPlanAfterCommand(before.plan, after.plan).abandoned.filter(
     ({ kind }) => kind === "deploy",
   );
   const ended = new Set([...notes.ended, ...abandoned.map(({ deployment }) => deployment)]);

@@ -4,16 +4,16 @@
  */
 
 import * as commands from "./command-transitions.ts";
-import { isFinalStatus, IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { isFinalDeployStatus, DEPLOYING_STATUSES } from "./deployment-status.ts";
 import {
   cloneEnvState,
-  getDeployment,
-  hasRolloutFailed,
-  getRequest,
+  getDeployState,
+  hasCanaryFailed,
+  getEnvRequest,
   type EnvironmentState,
-  type RequestState,
+  type EnvRequest,
 } from "./environment-state.ts";
-import { deployRequest, keepsLiveVersion, getPrecedence } from "./request-order.ts";
+import { newDeployRequest, keepsLiveVersion, requestPrecedence } from "./request-order.ts";
 import * as progress from "./workflow-transitions.ts";
 
 const { withdrawRollout, ...steps } = progress;
@@ -50,10 +50,10 @@ export function applyEvent<Name extends TransitionName>(
 function endReplacedCanaries(state: EnvironmentState, now: number): void {
   for (const deployment of state.deployments) {
     const { id, status, rollout } = deployment;
-    if (rollout === undefined || hasRolloutFailed(rollout) || !IN_FLIGHT_STATUSES.includes(status)) continue;
-    const request = getRequest(state, id);
+    if (rollout === undefined || hasCanaryFailed(rollout) || !DEPLOYING_STATUSES.includes(status)) continue;
+    const request = getEnvRequest(state, id);
     if (request?.endedAs !== null) continue;
-    const precedence = getPrecedence(state, deployRequest(id), now);
+    const precedence = requestPrecedence(state, newDeployRequest(id), now);
     const successor = precedence.later.findLast((each) => canReplaceCanary(state, each));
     if (precedence.state !== "over" && successor === undefined) continue;
     request.endedAs = "superseded";
@@ -63,9 +63,9 @@ function endReplacedCanaries(state: EnvironmentState, now: number): void {
   }
 }
 
-function canReplaceCanary(state: EnvironmentState, request: RequestState): boolean {
-  const { status, rollout } = getDeployment(state, request.id) ?? {};
-  const hasFailed = (status !== undefined && isFinalStatus(status)) || hasRolloutFailed(rollout);
+function canReplaceCanary(state: EnvironmentState, request: EnvRequest): boolean {
+  const { status, rollout } = getDeployState(state, request.id) ?? {};
+  const hasFailed = (status !== undefined && isFinalDeployStatus(status)) || hasCanaryFailed(rollout);
   return !hasFailed && !keepsLiveVersion(state, request);
 }
 
@@ -79,7 +79,7 @@ export interface LiveVersionInfo {
 
 /** Returns why a canary cannot be compared with the live version, and therefore goes live without a rollout. */
 export function reasonToSkipCanary(state: EnvironmentState, info: LiveVersionInfo): string | undefined {
-  const live = getDeployment(state, state.live);
+  const live = getDeployState(state, state.live);
   if (live === undefined) return "no version is live";
   if (state.isStopped || (live.status === "stopped" && state.replacing === undefined))
     return "the live version is not running";

@@ -6,7 +6,7 @@
 import type { ActivationKind } from "./activation.ts";
 import type { CanaryState } from "./canary.ts";
 import type { DeploymentStatus } from "./deployment-status.ts";
-import type { FailureCode } from "./failure-codes.ts";
+import type { DeployFailureCode } from "./failure-codes.ts";
 
 export interface EnvironmentState {
   live: string | undefined;
@@ -21,7 +21,7 @@ export interface EnvironmentState {
   /** The deployments that are live, in flight, or named by a request or by the current event. Oldest first. */
   readonly deployments: readonly DeploymentState[];
   /** Oldest first. Includes ended requests whose workflows are still cleaning up. */
-  requests: readonly RequestState[];
+  requests: readonly EnvRequest[];
 }
 
 export interface RollbackHold {
@@ -47,37 +47,37 @@ export interface DeploymentState {
   /** Can be set before the status is "superseded", while a replaced canary drains. */
   supersededBy: string | undefined;
   /** Undefined if the deployment has no canary rollout, if the rollout was skipped, or if its request is gone. */
-  rollout: Rollout | undefined;
+  rollout: CanaryRolloutState | undefined;
 }
 
 export interface DeploymentFailure {
-  readonly code: FailureCode;
+  readonly code: DeployFailureCode;
   readonly message: string;
   readonly lines?: readonly string[];
 }
 
 /** The part of a `Canary` that affects other requests. */
-export interface Rollout {
+export interface CanaryRolloutState {
   readonly state: Exclude<CanaryState, "skipped">;
   readonly baseline: string | undefined;
   readonly reason?: string | undefined;
   readonly isWithdrawn?: true | undefined;
 }
 
-export type RequestKind = ActivationKind | "stop" | "remove";
+export type EnvRequestKind = ActivationKind | "stop" | "remove";
 
 /** Requests are ordered by `afterNumber`, then by `sequence`. */
-export interface RequestPosition {
+export interface EnvRequestOrder {
   /** The number of the newest deployment when the request was accepted. */
   readonly afterNumber: number;
   /** 0 for the deploy request of that deployment. */
   readonly sequence: number;
 }
 
-/** See `RequestTable` for the meaning of the fields. Only the state machine changes them. */
-export interface RequestState extends RequestPosition {
+/** See `EnvRequestDbTable` for the meaning of the fields. Only the state machine changes them. */
+export interface EnvRequest extends EnvRequestOrder {
   readonly id: string;
-  readonly kind: RequestKind;
+  readonly kind: EnvRequestKind;
   readonly deploymentId: string | null;
   readonly actor: string;
   readonly reason: string | null;
@@ -109,34 +109,34 @@ export interface ActivationRequest {
   readonly isCanary?: boolean;
 }
 
-export function getDeployment(
+export function getDeployState(
   { deployments }: EnvironmentState,
   id: string | null | undefined,
 ): DeploymentState | undefined {
   return deployments.find((each) => each.id === id);
 }
 
-export function getRequest({ requests }: EnvironmentState, id: string): RequestState | undefined {
+export function getEnvRequest({ requests }: EnvironmentState, id: string): EnvRequest | undefined {
   return requests.find((each) => each.id === id);
 }
 
-export function comparePositions(one: RequestPosition, other: RequestPosition): number {
+export function compareEnvRequestOrder(one: EnvRequestOrder, other: EnvRequestOrder): number {
   return one.afterNumber - other.afterNumber || one.sequence - other.sequence;
 }
 
-export function isLaterRequest(one: RequestPosition, other: RequestPosition): boolean {
-  return comparePositions(one, other) > 0;
+export function isLaterRequest(one: EnvRequestOrder, other: EnvRequestOrder): boolean {
+  return compareEnvRequestOrder(one, other) > 0;
 }
 
 /** A request that has been superseded stays in flight until its release command has ended. */
-export function isInFlight({
+export function isEnvRequestInFlight({
   endedAs,
   releasingSince,
-}: Pick<RequestState, "endedAs" | "releasingSince">): boolean {
+}: Pick<EnvRequest, "endedAs" | "releasingSince">): boolean {
   return endedAs === null || (endedAs === "superseded" && releasingSince !== null);
 }
 
-export function hasRolloutFailed(rollout: Rollout | undefined): boolean {
+export function hasCanaryFailed(rollout: CanaryRolloutState | undefined): boolean {
   return rollout?.state === "rolled-back" || rollout?.state === "aborted";
 }
 
@@ -149,7 +149,7 @@ export function cloneEnvState(state: EnvironmentState): EnvironmentState {
 }
 
 /** Changes the status if it is one of `from`. Returns true if the deployment then has the status `to`. */
-export function setStatus(
+export function setDeployStatus(
   deployment: DeploymentState | undefined,
   from: readonly DeploymentStatus[],
   to: DeploymentStatus,
@@ -164,30 +164,30 @@ export function setStatus(
   return true;
 }
 
-export function addRequest(
+export function addEnvRequest(
   state: EnvironmentState,
-  request: Omit<RequestState, "wantsRelease" | "releasingSince" | "endedAs">,
+  request: Omit<EnvRequest, "wantsRelease" | "releasingSince" | "endedAs">,
 ): void {
   const added = { ...request, wantsRelease: false, releasingSince: null, endedAs: null };
-  state.requests = [...state.requests, added].toSorted(comparePositions);
+  state.requests = [...state.requests, added].toSorted(compareEnvRequestOrder);
 }
 
 /** Ends the pending requests of the given kinds that precede `position`. Their workflows then clean up. */
-export function supersedeEarlier(
+export function supersedeEarlierRequests(
   state: EnvironmentState,
-  position: RequestPosition,
-  kinds: readonly RequestKind[] = ["promote", "rollback", "wake", "stop"],
+  position: EnvRequestOrder,
+  kinds: readonly EnvRequestKind[] = ["promote", "rollback", "wake", "stop"],
 ): void {
   for (const request of state.requests)
     if (kinds.includes(request.kind) && isLaterRequest(position, request)) request.endedAs ??= "superseded";
 }
 
-/** Like `supersedeEarlier`, and also prevents earlier deployments from going live automatically. */
-export function overruleEarlier(
+/** Like `supersedeEarlierRequests`, and also prevents earlier deployments from going live automatically. */
+export function overruleRequests(
   state: EnvironmentState,
-  position: RequestPosition,
-  kinds?: readonly RequestKind[],
+  position: EnvRequestOrder,
+  kinds?: readonly EnvRequestKind[],
 ): void {
-  supersedeEarlier(state, position, kinds);
+  supersedeEarlierRequests(state, position, kinds);
   state.overruledUpTo = Math.max(state.overruledUpTo, position.afterNumber);
 }

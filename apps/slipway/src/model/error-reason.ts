@@ -5,12 +5,12 @@ const CAUSES_MAX = 8;
 const CAUSE_LENGTH_MAX = 300;
 
 /** Returns the message of an error without its causes, or the string form of any other thrown value. */
-export function errorMessage(error: unknown): string {
+export function messageWithoutCauses(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
 /** Returns the message of an error, followed by the causes that the message does not mention. */
-export function errorReason(error: unknown): string {
+export function errorSummary(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { message } = error;
   const causes: string[] = [];

@@ -1,9 +1,9 @@
 /** Describes a way in which a deployment can fail. The failure codes are part of the API and are never renamed. */
 
 import { asRecord } from "./as-record.ts";
-import { errorMessage } from "./error-reason.ts";
+import { messageWithoutCauses } from "./error-reason.ts";
 
-export interface FailureKind {
+export interface DeployFailureKind {
   /** A one-sentence explanation for the user. */
   readonly meaning: string;
   readonly hint: string;
@@ -11,7 +11,7 @@ export interface FailureKind {
   readonly isRetryable?: boolean;
 }
 
-export const FAILURE_KINDS = {
+export const DEPLOY_FAILURES = {
   upload_expired: {
     meaning: "The source upload timed out.",
     hint: "Deploy again. An upload must complete within one hour.",
@@ -200,21 +200,21 @@ export const FAILURE_KINDS = {
     hint: "See the error message for details. Deploy again, and report the problem if it persists.",
     isRetryable: true,
   },
-} as const satisfies Readonly<Record<string, FailureKind>>;
+} as const satisfies Readonly<Record<string, DeployFailureKind>>;
 
-export type FailureCode = keyof typeof FAILURE_KINDS;
+export type DeployFailureCode = keyof typeof DEPLOY_FAILURES;
 
-export function isFailureCode(code: unknown): code is FailureCode {
-  return typeof code === "string" && Object.hasOwn(FAILURE_KINDS, code);
+export function isDeployFailureCode(code: unknown): code is DeployFailureCode {
+  return typeof code === "string" && Object.hasOwn(DEPLOY_FAILURES, code);
 }
 
-export interface FailureDetails {
+export interface DeployFailureDetails {
   readonly message: string;
   readonly lines: readonly string[];
 }
 
-export function describeFailure(error: unknown): FailureDetails {
+export function describeDeployFailure(error: unknown): DeployFailureDetails {
   const { lastLines } = asRecord(asRecord(error)["data"]);
   const lines = Array.isArray(lastLines) ? lastLines.filter((line) => typeof line === "string") : [];
-  return { message: errorMessage(error), lines };
+  return { message: messageWithoutCauses(error), lines };
 }

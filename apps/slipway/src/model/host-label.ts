@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 
 /** The maximum length of a DNS label. */
-export const LABEL_CHARACTERS_MAX = 63;
+export const DNS_LABEL_LENGTH_MAX = 63;
 const HASH_CHARACTERS = 6;
 
 /** Converts a name to a DNS label. Names that differ only in the truncated part get different labels. */
-export function hostLabel(name: string, charactersMax = LABEL_CHARACTERS_MAX): string {
+export function toDnsLabel(name: string, charactersMax = DNS_LABEL_LENGTH_MAX): string {
   const label = name
     .normalize("NFKD")
     .replaceAll(/\p{M}/gu, "") // NFKD has split "ü" into "u" and a combining mark.

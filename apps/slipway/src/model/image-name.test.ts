@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { formatImageName, isRegistryPath, parseImageName, storedImageName } from "./image-name.ts";
+import {
+  formatImageName,
+  isImageRepositoryPrefix,
+  parseImageName,
+  parseStoredImageName,
+} from "./image-name.ts";
 
 const DIGEST = `sha256:${"ab".repeat(32)}`;
 
@@ -20,17 +25,17 @@ it("expands short names as Docker does", () => {
     [`registry.example/api:1@${DIGEST}`, `registry.example/api@${DIGEST}`],
   ]) {
     assert.equal(formatImageName(parseImageName(input)), spelled);
-    assert.equal(formatImageName(storedImageName(spelled)), spelled);
+    assert.equal(formatImageName(parseStoredImageName(spelled)), spelled);
   }
 });
 
 it("distinguishes names in Slipway's own registry from short names", () => {
-  assert.deepEqual(storedImageName(`shop@${DIGEST}`), {
+  assert.deepEqual(parseStoredImageName(`shop@${DIGEST}`), {
     registry: undefined,
     repository: "shop",
     reference: DIGEST,
   });
-  assert.equal(storedImageName("shop:next").reference, "next");
+  assert.equal(parseStoredImageName("shop:next").reference, "next");
 });
 
 it("rejects an invalid name without quoting it", () => {
@@ -53,7 +58,7 @@ it("rejects an invalid name without quoting it", () => {
     );
   }
   assert.deepEqual(
-    ["r.example", "localhost:5000/a/b", "team", "r.example/A", "a:b@r.example"].map(isRegistryPath),
+    ["r.example", "localhost:5000/a/b", "team", "r.example/A", "a:b@r.example"].map(isImageRepositoryPrefix),
     [true, true, false, false, false],
   );
 });

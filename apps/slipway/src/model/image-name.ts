@@ -5,7 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 export const DOCKER_HUB = "docker.io";
 export const LATEST_TAG = "latest";
 export const DIGEST_PATTERN = /^sha256:[0-9a-f]{64}$/;
-export const TAG_PATTERN = /^\w[\w.-]{0,127}$/;
+export const IMAGE_TAG_PATTERN = /^\w[\w.-]{0,127}$/;
 
 const PART = /^[a-z0-9]+(([._]|__|-+)[a-z0-9]+)*$/;
 const HOST = /^([a-z0-9]([a-z0-9.-]*[a-z0-9])?|\[[0-9a-f:]+\])(:\d{1,5})?$/i;
@@ -34,7 +34,8 @@ export function parseImageName(text: string): ImageName & { readonly registry: s
   const colon = named.lastIndexOf(":");
   const hasTag = colon > named.lastIndexOf("/");
   const tag = hasTag ? named.slice(colon + 1) : LATEST_TAG;
-  if (!TAG_PATTERN.test(tag)) throw invalid('A tag can have up to 128 letters, digits, "_", "." and "-"');
+  if (!IMAGE_TAG_PATTERN.test(tag))
+    throw invalid('A tag can have up to 128 letters, digits, "_", "." and "-"');
   const parts = (hasTag ? named.slice(0, colon) : named).split("/");
   const [first = ""] = parts;
   const hasHost = parts.length > 1 && (/[.:A-Z]/.test(first) || first === "localhost");
@@ -54,7 +55,7 @@ export function parseImageName(text: string): ImageName & { readonly registry: s
 }
 
 /** Parses the output of `formatImageName`. Only names in Slipway's own registry have no slash. */
-export function storedImageName(text: string): ImageName {
+export function parseStoredImageName(text: string): ImageName {
   if (text.includes("/")) return parseImageName(text);
   const end = text.search(/[@:]/);
   return { registry: undefined, repository: text.slice(0, end), reference: text.slice(end + 1) };
@@ -82,7 +83,7 @@ export function isLocalRegistry(registry: string): boolean {
 }
 
 /** Returns whether the text is a valid prefix for repositories, such as "registry.example/team". */
-export function isRegistryPath(text: string): boolean {
+export function isImageRepositoryPrefix(text: string): boolean {
   const [host = "", ...path] = text.split("/");
   return isHost(host) && (/[.:]/.test(host) || host === "localhost") && path.every((part) => PART.test(part));
 }

@@ -19,7 +19,7 @@ export interface PasswdFiles {
   readonly group: string;
 }
 
-export function resolveUser(text: string, files: PasswdFiles): ImageUser {
+export function findImageUser(text: string, files: PasswdFiles): ImageUser {
   const [name = "", groupName = ""] = text.split(":");
   const warnings: string[] = [];
   const isRoot = name === "" || name === "root";
@@ -57,7 +57,7 @@ export function resolveUser(text: string, files: PasswdFiles): ImageUser {
  * Returns the warning for an image without a USER. `forcedUid` is set if Slipway does not run as root. Every container then
  * runs as that user, regardless of USER.
  */
-export function missingUserWarning(forcedUid?: number): string {
+export function noImageUserWarning(forcedUid?: number): string {
   const remedy =
     forcedUid === undefined
       ? "add a USER that owns the folders that the application writes to"

@@ -1,7 +1,7 @@
-import { errorReason } from "./error-reason.ts";
+import { errorSummary } from "./error-reason.ts";
 import { portGuessText } from "./image-ports.ts";
-import { needsPasswdLookup, missingUserWarning, resolveUser } from "./image-user.ts";
-import { appContainers, selectPatches, objectAt, type PatchDocument } from "./patch/cluster-patch.ts";
+import { needsPasswdLookup, noImageUserWarning, findImageUser } from "./image-user.ts";
+import { containerPatches, selectPatches, objectAtPath, type K8sPatch } from "./patch/cluster-patch.ts";
 import type { RunPlan } from "./run-plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */
@@ -15,7 +15,7 @@ export function clusterImageWarnings({
   const [name = "", group = ""] = user.split(":");
   // Only plans from earlier releases have a user name without an account.
   const known =
-    account ?? (needsPasswdLookup(name) ? undefined : resolveUser(name, { passwd: "", group: "" }));
+    account ?? (needsPasswdLookup(name) ? undefined : findImageUser(name, { passwd: "", group: "" }));
   const warnings = [
     ...(known?.warnings ?? [
       `Slipway has not verified that the image's USER "${name}" is not root. Redeploy this version to verify it.`,
@@ -23,7 +23,7 @@ export function clusterImageWarnings({
   ];
   const processes = ["web", ...workers.map((worker) => worker.name)];
   if (name === "" && !processes.every((process) => choosesUser(process, settings.kubernetes)))
-    warnings.push(missingUserWarning());
+    warnings.push(noImageUserWarning());
   if (account === undefined && group !== "")
     warnings.push(
       `The group "${group}" of the image's USER may not apply in a cluster. Set securityContext.runAsGroup in the patch.`,
@@ -41,20 +41,20 @@ export function clusterImageWarnings({
   return warnings;
 }
 
-function choosesUser(process: string, patch: readonly PatchDocument[] = []): boolean {
+function choosesUser(process: string, patch: readonly K8sPatch[] = []): boolean {
   const documents = selectPatches(patch, "Deployment", process);
-  return [...documents.map(({ spec }) => spec?.template?.spec), ...appContainers(documents)].some(
-    (each) => objectAt(each, "securityContext")["runAsUser"] !== undefined,
+  return [...documents.map(({ spec }) => spec?.template?.spec), ...containerPatches(documents)].some(
+    (each) => objectAtPath(each, "securityContext")["runAsUser"] !== undefined,
   );
 }
 
 /** Returns the warning to show when Slipway could not check for warnings. */
-export function checkFailedWarning(error: unknown): readonly string[] {
-  return [`Slipway could not check for warnings: ${errorReason(error)}`];
+export function imageCheckFailedWarning(error: unknown): readonly string[] {
+  return [`Slipway could not check for warnings: ${errorSummary(error)}`];
 }
 
 /** Returns a step's description followed by its warnings. Warnings are separated by newlines. */
-export function withWarnings(text: string, warnings: readonly string[] = []): string {
+export function withWarningLines(text: string, warnings: readonly string[] = []): string {
   const formatted = [...new Set(warnings)].map((warning) => `Warning: ${warning}`).join("\n");
   return [text, formatted].filter((part) => part !== "").join(". ");
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { parseSettings } from "./app-settings.ts";
+import { parseSlipwayJson } from "./app-settings.ts";
 import { jsonLimitError } from "./json-errors.ts";
 
 const nested = (depth: number): string => "[".repeat(depth) + "]".repeat(depth);
@@ -14,7 +14,7 @@ it("limits the depth of JSON, and ignores brackets in strings and comments", () 
 
 it("rejects deeply nested and huge settings as invalid", () => {
   for (const value of [nested(100_000), `[${"0,".repeat(200_000)}0]`])
-    assert.throws(() => parseSettings(`{"regions":${value}}`), {
+    assert.throws(() => parseSlipwayJson(`{"regions":${value}}`), {
       code: "settings_invalid",
       message: /limit/,
     });

@@ -1,8 +1,8 @@
 import { workerLogName } from "./workers.ts";
 
-export const BUILD_LOG = "build";
+export const BUILD_LOG_ID = "build";
 /** The source that merges the logs of all instances and workers. No region or worker can have this name. */
-export const ALL_INSTANCES_LOG = "*";
+export const ALL_LOGS_SOURCE = "*";
 
 /** One log of a deployment. `name` selects the log in the API, and `index` is the 0-based number of the instance. */
 export type LogSource = { readonly name: string } & (
@@ -13,7 +13,7 @@ export type LogSource = { readonly name: string } & (
 
 /** Returns the source with this name, or undefined if no log can have the name. A valid name is a safe file name. */
 export function parseLogSource(name: string, regions: readonly string[]): LogSource | undefined {
-  if (name === BUILD_LOG) return { name, kind: "build" };
+  if (name === BUILD_LOG_ID) return { name, kind: "build" };
   if (regions.includes(name)) return { name, kind: "web", region: name, index: 0 };
   const [, region = "", index] = /^(.+)-(\d+)$/.exec(name) ?? [];
   if (regions.includes(region)) return { name, kind: "web", region, index: Number(index) };

@@ -3,18 +3,18 @@
 import { hash } from "node:crypto";
 
 import { PRODUCTION } from "./environment-names.ts";
-import { hostLabel } from "./host-label.ts";
+import { toDnsLabel } from "./host-label.ts";
 
 const HASH_CHARACTERS = 6;
 
-export interface NamedEnvironment {
+export interface PreviewEnvNames {
   readonly name: string;
   readonly branch: string | null;
   readonly givenName: string | null;
 }
 
 /** Returns the branch, tag or `--env` value that an environment was created for. */
-export function previewSourceName({ branch, givenName }: NamedEnvironment): string | null {
+export function previewBranchOrTag({ branch, givenName }: PreviewEnvNames): string | null {
   return branch ?? givenName;
 }
 
@@ -23,21 +23,21 @@ export function previewSourceName({ branch, givenName }: NamedEnvironment): stri
  * DNS label get separate environments. The first gets the plain label, and later ones get a suffix. Names are compared in
  * code because some databases compare them case-insensitively.
  */
-export function previewName(input: string, kind: "branch" | "tag", all: readonly NamedEnvironment[]): string {
+export function previewName(input: string, kind: "branch" | "tag", all: readonly PreviewEnvNames[]): string {
   const previews = all.filter(({ name }) => name !== PRODUCTION);
   const own =
     previews.find((each) => each.branch === input) ??
-    previews.find((each) => previewSourceName(each) === input);
+    previews.find((each) => previewBranchOrTag(each) === input);
   if (own !== undefined) return own.name;
-  const label = hostLabel(input);
+  const label = toDnsLabel(input);
   const suffix = hash("sha256", input).slice(0, HASH_CHARACTERS);
   let name = label === PRODUCTION ? `${kind}-${PRODUCTION}` : label;
   // A branch can take over an existing preview that has no branch and whose given name is already the DNS label.
-  const isFree = (each: NamedEnvironment): boolean =>
-    previewSourceName(each) === null ||
+  const isFree = (each: PreviewEnvNames): boolean =>
+    previewBranchOrTag(each) === null ||
     (kind === "branch" && each.branch === null && each.givenName === each.name);
   const isTaken = (): boolean => previews.some((each) => each.name === name && !isFree(each));
-  while (isTaken()) name = hostLabel(`${name}-${suffix}`);
+  while (isTaken()) name = toDnsLabel(`${name}-${suffix}`);
   return name;
 }
 
@@ -45,13 +45,13 @@ export function previewName(input: string, kind: "branch" | "tag", all: readonly
  * Returns the name of the environment that an `--env` value refers to. Unlike a tag, the value is matched
  * case-insensitively, and it can also match the environment's own name.
  */
-export function resolveEnvName(input: string, all: readonly NamedEnvironment[]): string {
-  const label = hostLabel(input);
+export function resolveEnvName(input: string, all: readonly PreviewEnvNames[]): string {
+  const label = toDnsLabel(input);
   if (label === input || label === PRODUCTION) return label;
   const lower = input.toLowerCase();
   const own =
-    all.find((each) => previewSourceName(each) === input) ??
-    all.find((each) => previewSourceName(each)?.toLowerCase() === lower) ??
+    all.find((each) => previewBranchOrTag(each) === input) ??
+    all.find((each) => previewBranchOrTag(each)?.toLowerCase() === lower) ??
     all.find(({ name }) => name === lower);
   return own?.name ?? previewName(input, "tag", all);
 }
@@ -63,24 +63,24 @@ export function resolveEnvName(input: string, all: readonly NamedEnvironment[]):
 export function envNameWarning(
   input: string,
   name: string,
-  all: readonly NamedEnvironment[],
+  all: readonly PreviewEnvNames[],
 ): string | undefined {
-  const label = hostLabel(input);
+  const label = toDnsLabel(input);
   if (name === PRODUCTION)
     return input.toLowerCase() === PRODUCTION
       ? undefined
       : `"${input}" is treated as the environment "${PRODUCTION}".`;
   const used = all.find((each) => each.name === name);
   if (used !== undefined) {
-    const owner = previewSourceName(used);
-    if (owner === input || (input === name && (owner === null || hostLabel(owner) !== name)))
+    const owner = previewBranchOrTag(used);
+    if (owner === input || (input === name && (owner === null || toDnsLabel(owner) !== name)))
       return undefined;
     if (owner === null)
       return `"${input}" is treated as the existing preview "${name}", and shares its variables and files.`;
     return `The preview "${name}" was created for "${owner}", and "${input}" shares its live version, variables and files. For a separate preview, choose another name.`;
   }
   const holder = all.find((each) => each.name === label);
-  const owner = (holder && previewSourceName(holder)) ?? undefined;
+  const owner = (holder && previewBranchOrTag(holder)) ?? undefined;
   if (owner === undefined) return undefined;
   return `The preview "${label}" belongs to "${owner}", so "${input}" gets the separate preview "${name}", with its own variables and files.`;
 }

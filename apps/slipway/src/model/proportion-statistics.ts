@@ -1,13 +1,13 @@
 /** Likelihood-ratio tests for shares of requests. */
 
-export interface RequestShare {
+export interface RequestRatio {
   readonly count: number;
   readonly of: number;
 }
 
 const SEARCH_ROUNDS = 60;
 
-export function shareIncrease(reference: RequestShare, measured: RequestShare): number {
+export function shareIncrease(reference: RequestRatio, measured: RequestRatio): number {
   return measured.count / measured.of - reference.count / reference.of;
 }
 
@@ -17,12 +17,12 @@ export function shareIncrease(reference: RequestShare, measured: RequestShare): 
  */
 export function logLikelihoodRatio(
   increase: number,
-  reference: RequestShare,
-  measured: RequestShare,
+  reference: RequestRatio,
+  measured: RequestRatio,
 ): number {
   if (increase >= 1) return Infinity;
   const ratioAt = (share: number): number =>
-    divergence(reference, share) + divergence(measured, share + increase);
+    klDivergence(reference, share) + klDivergence(measured, share + increase);
   // The ratio is convex in the reference's true share, so a ternary search finds the share that fits the hypothesis best.
   let [low, high] = [0, 1 - increase];
   for (let round = 0; round < SEARCH_ROUNDS; round++) {
@@ -34,16 +34,16 @@ export function logLikelihoodRatio(
 }
 
 /** Returns the log-likelihood ratio of the measured share against the true share `expected`. */
-export function divergence({ count, of }: RequestShare, expected: number): number {
+export function klDivergence({ count, of }: RequestRatio, expected: number): number {
   const term = (seen: number, share: number): number => (seen === 0 ? 0 : seen * Math.log(seen / of / share));
   return term(count, expected) + term(of - count, 1 - expected);
 }
 
 /** Returns the share from 0 to 100, for display. */
-export function sharePercent({ count, of }: RequestShare): number {
-  return of === 0 ? 0 : rounded((100 * count) / of);
+export function ratioPercent({ count, of }: RequestRatio): number {
+  return of === 0 ? 0 : round3Digits((100 * count) / of);
 }
 
-export function rounded(value: number): number {
+export function round3Digits(value: number): number {
   return Number(value.toPrecision(3));
 }

@@ -17,7 +17,7 @@ export function isHostName(host: string): boolean {
 }
 
 /** Returns the generated host name that users see for an environment's label or a deployment's ID. */
-export function publicHost(name: string, publicDomains: readonly string[]): string {
+export function appPublicHost(name: string, publicDomains: readonly string[]): string {
   return `${name}.${publicDomains[0] ?? LOCAL_DOMAIN}`;
 }
 
@@ -30,7 +30,7 @@ export function environmentHosts(
   publicDomains: readonly string[],
   domains: readonly { readonly host: string; readonly environmentId: string }[],
 ): readonly [string, ...string[]] {
-  const generated = publicHost(label, publicDomains);
+  const generated = appPublicHost(label, publicDomains);
   const isTaken = domains.some(({ host, environmentId }) => host === generated && environmentId !== id);
   const own = domains.filter(({ host, environmentId }) => environmentId === id && host !== generated);
   return [isTaken ? `${label}.${LOCAL_DOMAIN}` : generated, ...own.map(({ host }) => host)];
@@ -40,7 +40,7 @@ export function environmentHosts(
  * Repeats each local route under the public domains, without its link port. A custom domain keeps its route, because it
  * may have served traffic before the public domain was configured.
  */
-export function addPublicRoutes<Route extends { readonly port?: number }>(
+export function addPublicDomainRoutes<Route extends { readonly port?: number }>(
   routes: Map<string, Route>,
   publicDomains: readonly string[],
 ): void {

@@ -6,7 +6,7 @@ import type { RegistryCredentials } from "./interfaces/images.ts";
 const AZURE_TOKEN_USER = "00000000-0000-0000-0000-000000000000";
 
 /** Base64 of "user:password", as in the `auth` field of a config.json. */
-export function encodedLogin({ username, password }: RegistryCredentials): string {
+export function base64Login({ username, password }: RegistryCredentials): string {
   return Buffer.from(`${username}:${password}`).toString("base64");
 }
 
@@ -14,11 +14,11 @@ export function encodedLogin({ username, password }: RegistryCredentials): strin
  * Encodes credentials for a pull secret, which can hold only a user name and a password. Returns undefined if they cannot be
  * expressed that way.
  */
-export function pullSecretLogin(credentials: RegistryCredentials | undefined): string | undefined {
+export function encodePullSecretLogin(credentials: RegistryCredentials | undefined): string | undefined {
   const { username = "", password = "", identitytoken } = credentials ?? {};
   if (password === "" && identitytoken !== undefined)
-    return encodedLogin({ username: username || AZURE_TOKEN_USER, password: identitytoken });
-  return username === "" ? undefined : encodedLogin({ username, password });
+    return base64Login({ username: username || AZURE_TOKEN_USER, password: identitytoken });
+  return username === "" ? undefined : base64Login({ username, password });
 }
 
 /** Warns if a cluster's nodes may be unable to pull with these credentials. */

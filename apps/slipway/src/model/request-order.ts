@@ -7,23 +7,23 @@
  */
 
 import { decideActivation, type ActivationDecision } from "./activation.ts";
-import { isFinalStatus, IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { isFinalDeployStatus, DEPLOYING_STATUSES } from "./deployment-status.ts";
 import {
-  getDeployment,
-  hasRolloutFailed,
-  isInFlight,
+  getDeployState,
+  hasCanaryFailed,
+  isEnvRequestInFlight,
   isLaterRequest,
-  getRequest,
+  getEnvRequest,
   type ActivationRequest,
   type EnvironmentState,
-  type RequestState,
+  type EnvRequest,
 } from "./environment-state.ts";
 
-export interface Precedence {
+export interface RequestPrecedence {
   /** "first": the request may proceed. "behind": it must yield to a later request. "over": it will not switch traffic. */
   readonly state: "first" | "behind" | "over";
   /** The requests to yield to, oldest first. Empty unless `state` is "behind". */
-  readonly later: readonly RequestState[];
+  readonly later: readonly EnvRequest[];
   /**
    * The time at which the request will have to yield if the later requests are still pending. Set only if `state` is
    * "first".
@@ -31,42 +31,46 @@ export interface Precedence {
   readonly recheckAt?: number;
 }
 
-export function deployRequest(deployment: string): ActivationRequest {
+export function newDeployRequest(deployment: string): ActivationRequest {
   return { id: deployment, kind: "deploy", deployment, actor: "deployment", isRecorded: true };
 }
 
 /** Returns the result that the request's traffic switch would have now. Returns undefined if its deployment was deleted. */
-export function predictSwitch(
+export function predictTrafficSwitch(
   state: EnvironmentState,
   request: ActivationRequest,
 ): ActivationDecision | undefined {
-  const target = getDeployment(state, request.deployment);
+  const target = getDeployState(state, request.deployment);
   if (target === undefined) return undefined;
   return decideActivation({
     kind: request.kind,
     seen: request.seen,
     target,
-    live: getDeployment(state, state.live),
+    live: getDeployState(state, state.live),
     heldUpTo: state.hold?.upTo,
     overruledUpTo: state.overruledUpTo,
   });
 }
 
 /** Determines whether a request may continue. */
-export function getPrecedence(state: EnvironmentState, request: ActivationRequest, now: number): Precedence {
+export function requestPrecedence(
+  state: EnvironmentState,
+  request: ActivationRequest,
+  now: number,
+): RequestPrecedence {
   const pending = state.requests.filter(({ endedAs }) => endedAs === null);
   const own = pending.find(({ id }) => id === request.id);
-  if ((request.isRecorded === true && own === undefined) || isObsolete(state, request))
+  if ((request.isRecorded === true && own === undefined) || isActivationObsolete(state, request))
     return { state: "over", later: [] };
   // A rollout can last for hours, so only another canary yields to it. Any other request continues, and the rollout restarts
   // if that request replaces its baseline.
-  const isCanary = getDeployment(state, request.id)?.rollout !== undefined;
+  const isCanary = getDeployState(state, request.id)?.rollout !== undefined;
   const others = pending.filter(
     (each) => (own === undefined || isLaterRequest(each, own)) && (isCanary || !isRollingOut(state, each)),
   );
   // A restart does not change which version is live, so it yields only to requests that need the environment's exclusive
   // handler.
-  const yieldsAt = ({ isQueued, claimsAt }: RequestState): number =>
+  const yieldsAt = ({ isQueued, claimsAt }: EnvRequest): number =>
     isQueued ? now : request.kind === "wake" ? Infinity : (claimsAt ?? Infinity);
   const later = others.filter((each) => yieldsAt(each) <= now);
   if (later.length > 0) return { state: "behind", later };
@@ -74,50 +78,50 @@ export function getPrecedence(state: EnvironmentState, request: ActivationReques
   return { state: "first", later, ...(recheckAt !== Infinity && { recheckAt }) };
 }
 
-function isRollingOut(state: EnvironmentState, { id }: RequestState): boolean {
-  const rollout = getDeployment(state, id)?.rollout;
-  return rollout?.state === "running" || hasRolloutFailed(rollout);
+function isRollingOut(state: EnvironmentState, { id }: EnvRequest): boolean {
+  const rollout = getDeployState(state, id)?.rollout;
+  return rollout?.state === "running" || hasCanaryFailed(rollout);
 }
 
 /** Returns true if the request can no longer switch traffic, regardless of the other requests in flight. */
-export function isObsolete(state: EnvironmentState, request: ActivationRequest): boolean {
-  const status = getDeployment(state, request.deployment)?.status;
-  if (status === undefined || isFinalStatus(status)) return true;
+export function isActivationObsolete(state: EnvironmentState, request: ActivationRequest): boolean {
+  const status = getDeployState(state, request.deployment)?.status;
+  if (status === undefined || isFinalDeployStatus(status)) return true;
   // Only a user may restart an environment that a user has stopped.
   if (request.kind === "wake" && request.isRecorded !== true && state.isStopped) return true;
-  const decision = predictSwitch(state, request);
-  if (request.kind === "deploy") return decision !== "switch" || !IN_FLIGHT_STATUSES.includes(status);
+  const decision = predictTrafficSwitch(state, request);
+  if (request.kind === "deploy") return decision !== "switch" || !DEPLOYING_STATUSES.includes(status);
   return decision === "superseded" || (decision === "unchanged" && request.kind !== "wake");
 }
 
 /** Returns true if the request only restarts or confirms the live version. Earlier deployments continue after it. */
 export function keepsLiveVersion(
   { live }: EnvironmentState,
-  { kind, deploymentId }: Pick<RequestState, "kind" | "deploymentId">,
+  { kind, deploymentId }: Pick<EnvRequest, "kind" | "deploymentId">,
 ): boolean {
   return kind === "wake" || (kind === "promote" && deploymentId === live);
 }
 
 /** Returns true if a canary may receive traffic: it need not yield, and neither version has been stopped or replaced. */
-export function canCompareCanary(state: EnvironmentState, id: string, now: number): boolean {
-  const deployment = getDeployment(state, id);
+export function isCanaryStillEligible(state: EnvironmentState, id: string, now: number): boolean {
+  const deployment = getDeployState(state, id);
   if (deployment?.status !== "verifying" || deployment.rollout?.baseline !== state.live) return false;
-  return !state.isStopped && getPrecedence(state, deployRequest(id), now).state === "first";
+  return !state.isStopped && requestPrecedence(state, newDeployRequest(id), now).state === "first";
 }
 
 /** Returns the promotions, rollbacks and restarts in flight that would start the deployment. */
-export function pendingStartRequests(state: EnvironmentState, deployment: string): readonly RequestState[] {
+export function pendingStartRequests(state: EnvironmentState, deployment: string): readonly EnvRequest[] {
   return state.requests.filter(
-    (each) => each.deploymentId === deployment && each.kind !== "deploy" && isInFlight(each),
+    (each) => each.deploymentId === deployment && each.kind !== "deploy" && isEnvRequestInFlight(each),
   );
 }
 
 /** Returns the requests that precede request `id` and are currently starting a different deployment. */
-export function earlierStartRequests(state: EnvironmentState, id: string): readonly RequestState[] {
-  const own = getRequest(state, id);
+export function earlierActivations(state: EnvironmentState, id: string): readonly EnvRequest[] {
+  const own = getEnvRequest(state, id);
   if (own === undefined) return [];
   return state.requests.filter((each) => {
-    const status = getDeployment(state, each.deploymentId)?.status;
+    const status = getDeployState(state, each.deploymentId)?.status;
     if (each.kind === "wake" || (status !== "deploying" && status !== "verifying")) return false;
     return isLaterRequest(own, each) && each.deploymentId !== own.deploymentId;
   });
@@ -127,8 +131,8 @@ export function earlierStartRequests(state: EnvironmentState, id: string): reado
  * Returns the request that the release command of request `id` must wait for. The newest waiting command runs first. No
  * command starts while a later request is starting, because an older migration could undo a newer one.
  */
-export function blockingRelease(state: EnvironmentState, id: string): RequestState | undefined {
-  const own = getRequest(state, id);
+export function releaseCommandBlocker(state: EnvironmentState, id: string): EnvRequest | undefined {
+  const own = getEnvRequest(state, id);
   if (own === undefined || own.releasingSince !== null) return undefined;
   return (
     state.requests.find(({ releasingSince }) => releasingSince !== null) ??
@@ -140,33 +144,33 @@ export function blockingRelease(state: EnvironmentState, id: string): RequestSta
 }
 
 /** Returns a request other than `id` whose release command is running in the environment's exclusive handler. */
-export function exclusiveRelease(state: EnvironmentState, id: string): RequestState | undefined {
+export function runningReleaseRequest(state: EnvironmentState, id: string): EnvRequest | undefined {
   return state.requests.find((each) => each.id !== id && each.releasingSince !== null && each.isQueued);
 }
 
 /** Returns a later request that cannot proceed until the release command of `own` has ended. */
-export function blockedByRelease(state: EnvironmentState, own: RequestState): RequestState | undefined {
-  const isBlocked = ({ wantsRelease, isQueued, claimsAt }: RequestState): boolean =>
+export function releaseCommandWaiter(state: EnvironmentState, own: EnvRequest): EnvRequest | undefined {
+  const isBlocked = ({ wantsRelease, isQueued, claimsAt }: EnvRequest): boolean =>
     wantsRelease || (own.isQueued && (isQueued || claimsAt !== null));
   return state.requests.find((each) => each.endedAs === null && isLaterRequest(each, own) && isBlocked(each));
 }
 
 /** Returns the request that prevents a deployment from starting, and whether its result or its release command is awaited. */
-export function findBlocker(
+export function deployBlocker(
   state: EnvironmentState,
   deployment: string,
   now: number,
-): { readonly request: RequestState; readonly for: "result" | "release" } | undefined {
+): { readonly request: EnvRequest; readonly for: "result" | "release" } | undefined {
   const own = state.requests.findLast((each) => each.deploymentId === deployment && each.endedAs === null);
   if (own === undefined || own.kind === "stop" || own.kind === "remove" || own.releasingSince !== null)
     return undefined;
   const { id, kind, actor } = own;
-  const later = getPrecedence(state, { id, kind, deployment, actor, isRecorded: true }, now).later.at(-1);
+  const later = requestPrecedence(state, { id, kind, deployment, actor, isRecorded: true }, now).later.at(-1);
   if (later !== undefined) return { request: later, for: "result" };
   const ahead = own.wantsRelease
-    ? blockingRelease(state, id)
+    ? releaseCommandBlocker(state, id)
     : own.isQueued
-      ? exclusiveRelease(state, id)
+      ? runningReleaseRequest(state, id)
       : undefined;
   if (ahead === undefined) return undefined;
   return { request: ahead, for: ahead.releasingSince !== null || ahead.wantsRelease ? "release" : "result" };

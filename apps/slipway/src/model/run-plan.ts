@@ -1,12 +1,12 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { DEFAULT_SETTINGS } from "./app-settings.ts";
+import { DEFAULT_APP_SETTINGS } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
 import type { BuildResult } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
-import { resolvePatch } from "./patch-resolution/resolve-patch.ts";
-import type { ServiceDiscovery } from "./service-discovery.ts";
-import { workerLabels, type Worker } from "./workers.ts";
+import { resolveK8sPatch } from "./patch-resolution/resolve-patch.ts";
+import type { K8sServiceLinks } from "./service-discovery.ts";
+import { workerInstanceIds, type AppWorker } from "./workers.ts";
 
 /** The result of building a source. Contains everything needed to run it, now or at any later time. */
 export interface RunPlan extends Omit<BuildResult, "artifact" | "warnings" | "isCached"> {
@@ -15,15 +15,15 @@ export interface RunPlan extends Omit<BuildResult, "artifact" | "warnings" | "is
   /** Set if Slipway had to choose among several ports. */
   readonly portGuess?: PortGuess;
   /** The workers. They run in the deployment's first region while it is live. */
-  readonly workers?: readonly Worker[];
+  readonly workers?: readonly AppWorker[];
   /**
-   * The warnings from `resolvePatch`. Always set, possibly to an empty list, if `settings.kubernetes` has been resolved.
+   * The warnings from `resolveK8sPatch`. Always set, possibly to an empty list, if `settings.kubernetes` has been resolved.
    * Plans from earlier Slipway releases do not have this field.
    */
   readonly patchWarnings?: readonly string[];
   readonly regions: readonly string[];
   /** Set if one of the regions had edge replicas when the deployment was planned. */
-  readonly discovery?: ServiceDiscovery;
+  readonly discovery?: K8sServiceLinks;
   /**
    * The default resource requests by region name. They are fixed when the deployment is planned, because a later change
    * would restart its pods.
@@ -54,7 +54,7 @@ export function createRunPlan(built: BuildResult, all: readonly Pick<Region, "na
     workers,
     portGuess,
     warnings: patchWarnings,
-  } = resolvePatch(built, cluster !== undefined);
+  } = resolveK8sPatch(built, cluster !== undefined);
   return {
     artifact: artifact.digest,
     start,
@@ -79,7 +79,7 @@ export function imageRequiredError(region: string): TerminalError {
 }
 
 /** Returns the part of an instance spec that only clusters need. */
-export function clusterSpec(
+export function k8sInstanceSpec(
   { image, imageConfig, patchWarnings, discovery, defaultRequests, settings: { kubernetes: patch } }: RunPlan,
   { project, environment }: { readonly project: string; readonly environment: string },
 ): Pick<InstanceSpec, "cluster"> {
@@ -111,20 +111,20 @@ export function baseInstanceSpec({
 }
 
 /** Returns the plan's total number of instances while it is live. */
-export function countInstances({ regions, settings, workers }: RunPlan): number {
-  return regions.length * settings.instances + workerLabels(workers).length;
+export function countPlannedInstances({ regions, settings, workers }: RunPlan): number {
+  return regions.length * settings.instances + workerInstanceIds(workers).length;
 }
 
 /** Returns a command as the user wrote it, without the environment prefix that the build added. */
-export function originalCommand(command: string): string {
+export function stripEnvScript(command: string): string {
   return command.replace(/^\. \.\/\S+\/environment\.sh; /, "");
 }
 
-export function parsePlan(text: string | null): RunPlan | undefined {
+export function parseRunPlan(text: string | null): RunPlan | undefined {
   if (text === null) return undefined;
   const plan = JSON.parse(text) as RunPlan;
   // Plans from earlier Slipway versions lack some settings.
-  return { ...plan, settings: { ...DEFAULT_SETTINGS, ...plan.settings } };
+  return { ...plan, settings: { ...DEFAULT_APP_SETTINGS, ...plan.settings } };
 }
 
 export function regionFailuresMax({ settings, regions }: RunPlan): number {

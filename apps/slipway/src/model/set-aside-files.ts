@@ -3,7 +3,7 @@ import { dirname } from "node:path";
 import type { Region } from "./interfaces/region.ts";
 
 /** Tells the operator about an environment's files that were set aside. Returns undefined if there are none. */
-export function setAsideWarning(regions: readonly Region[], environment: string): string | undefined {
+export function setAsideFilesWarning(regions: readonly Region[], environment: string): string | undefined {
   // All regions on this machine share the environment's files.
   const sets =
     regions.find((region) => region.setAsideFiles !== undefined)?.setAsideFiles?.(environment) ?? [];

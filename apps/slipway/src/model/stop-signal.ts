@@ -9,7 +9,7 @@ const REAL_TIME = { MIN: 34, MAX: 64 };
 export const SIGTERM = 15;
 
 /** Accepts the spellings that Docker accepts: "SIGQUIT", "quit", "3", "SIGRTMIN+3". Undefined for an unknown signal. */
-export function signalNumber(text: string): number | undefined {
+export function parseUnixSignal(text: string): number | undefined {
   const name = text.toUpperCase().replace(/^SIG/, "");
   const [, end, offset = "0"] = /^RT(MIN|MAX)([+-]\d+)?$/.exec(name) ?? [];
   const named = end === "MIN" || end === "MAX" ? REAL_TIME[end] + Number(offset) : NAMES.indexOf(name) + 1;

@@ -1,15 +1,15 @@
 /** Project names. The projects need not exist. Undefined grants access to all projects and to the server itself. */
-export type TokenScope = readonly string[] | undefined;
+export type ProjectScope = readonly string[] | undefined;
 
-export function isInScope(scope: TokenScope, project: string): boolean {
+export function isInTokenScope(scope: ProjectScope, project: string): boolean {
   return scope === undefined || scope.includes(project);
 }
 
-export function serializeScope(scope: TokenScope): string | null {
+export function serializeTokenScope(scope: ProjectScope): string | null {
   return scope === undefined ? null : JSON.stringify(scope);
 }
 
-export function parseScope(column: string | null): TokenScope {
+export function parseTokenScope(column: string | null): ProjectScope {
   return column === null ? undefined : (JSON.parse(column) as readonly string[]);
 }
 
@@ -19,9 +19,9 @@ export function outOfScopeMessage(scope: readonly string[], project: string): st
 }
 
 /** The token roles. Each role includes the permissions of those before it. */
-export const ROLES = ["read", "deploy", "admin"] as const;
-export type Role = (typeof ROLES)[number];
+export const TOKEN_ROLES = ["read", "deploy", "admin"] as const;
+export type TokenRole = (typeof TOKEN_ROLES)[number];
 
-export function includesRole(role: Role, required: Role): boolean {
-  return ROLES.indexOf(role) >= ROLES.indexOf(required);
+export function includesRole(role: TokenRole, required: TokenRole): boolean {
+  return TOKEN_ROLES.indexOf(role) >= TOKEN_ROLES.indexOf(required);
 }

@@ -1,7 +1,7 @@
 /** Request counts and latency histograms. The history stores bucket numbers, so the bucket layout must never change. */
 
 /** The length of the shortest interval, in milliseconds. */
-export const SAMPLE_INTERVAL_MS = 10_000;
+export const TRAFFIC_SAMPLE_MS = 10_000;
 
 /** Bucket `i` holds the latencies in (FIRST_MS * GROWTH^(i-1), FIRST_MS * GROWTH^i]. The last bucket ends at 3 minutes. */
 const FIRST_MS = 0.1;
@@ -56,7 +56,7 @@ export interface TrafficSample extends TrafficCounts {
   /** A multiple of the interval's length, in epoch milliseconds. */
   readonly at: number;
   /** Set for the requests of a route with a canary, for both the live version and the canary. */
-  readonly canary?: SampleVersion;
+  readonly canary?: CanarySampleLabel;
   /**
    * True if the sample counts failures only for the canary comparison: requests that the live version served in the canary's
    * place, and incomplete responses. Another sample counts the responses, so the traffic history skips this one.
@@ -67,7 +67,7 @@ export interface TrafficSample extends TrafficCounts {
 }
 
 /** The version that a sample counts for during a canary release. */
-export interface SampleVersion {
+export interface CanarySampleLabel {
   /** See `EdgeCanary.step`. */
   readonly step: string;
   readonly region: string;
@@ -75,7 +75,7 @@ export interface SampleVersion {
   readonly deployment: string;
 }
 
-export function emptyCounts(): TrafficCounts {
+export function emptyTrafficCounts(): TrafficCounts {
   return { requests: 0, clientErrors: 0, serverErrors: 0, latency: [] };
 }
 
@@ -84,12 +84,12 @@ export function latencyBucket(ms: number): number {
 }
 
 /** Returns the highest latency that a bucket holds, in milliseconds. */
-export function bucketUpperMs(bucket: number): number {
+export function latencyBucketUpperMs(bucket: number): number {
   return FIRST_MS * GROWTH ** bucket;
 }
 
 /** Counts one request with its HTTP status and its latency in milliseconds. */
-export function countRequest(counts: TrafficCounts, status: number, ms: number): void {
+export function addToTrafficCounts(counts: TrafficCounts, status: number, ms: number): void {
   counts.requests += 1;
   if (status >= 500) counts.serverErrors += 1;
   else if (status >= 400) counts.clientErrors += 1;
@@ -99,7 +99,7 @@ export function countRequest(counts: TrafficCounts, status: number, ms: number):
   latency[bucket] = (latency[bucket] ?? 0) + 1;
 }
 
-export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
+export function addTrafficCounts(sum: TrafficCounts, more: TrafficCounts): void {
   sum.requests += more.requests;
   sum.clientErrors += more.clientErrors;
   sum.serverErrors += more.serverErrors;
@@ -107,7 +107,7 @@ export function addCounts(sum: TrafficCounts, more: TrafficCounts): void {
   for (let bucket = 0; bucket < more.latency.length; bucket++)
     sum.latency[bucket] = (sum.latency[bucket] ?? 0) + (more.latency[bucket] ?? 0);
   if (more.failingClients !== undefined) addFailingClients(sum, BigInt(`0x${more.failingClients}`));
-  if (more.excluded !== undefined) addCounts((sum.excluded ??= emptyCounts()), more.excluded);
+  if (more.excluded !== undefined) addTrafficCounts((sum.excluded ??= emptyTrafficCounts()), more.excluded);
 }
 
 /** A set instead of a number, because several edge replicas can report the same client. */
@@ -119,7 +119,7 @@ export function failingClientCount({ failingClients = "0" }: TrafficCounts): num
   return BigInt(`0x${failingClients}`).toString(2).replaceAll("0", "").length;
 }
 
-export function comparedCounts({ excluded, ...all }: TrafficCounts): TrafficCounts {
+export function canaryCounts({ excluded, ...all }: TrafficCounts): TrafficCounts {
   if (excluded === undefined) return all;
   const latency = all.latency.map((count, bucket) => count - (excluded.latency[bucket] ?? 0));
   const rest = { ...all, latency };
@@ -129,7 +129,7 @@ export function comparedCounts({ excluded, ...all }: TrafficCounts): TrafficCoun
 }
 
 /** Returns the counts with only the requests whose latency was measured. A canary step does not measure it during the warm-up. */
-export function timedCounts(counts: TrafficCounts): TrafficCounts {
+export function timedRequestCounts(counts: TrafficCounts): TrafficCounts {
   return { ...counts, requests: sumNumbers(counts.latency) };
 }
 
@@ -141,7 +141,7 @@ export function sumNumbers(numbers: readonly number[]): number {
  * Returns the latency, in milliseconds, that `percent` percent of the requests did not exceed. The result is interpolated
  * within its bucket, so it is within 9% of the true value. Rounding adds at most 0.5%.
  */
-export function percentile({ requests, latency }: TrafficCounts, percent: number): number {
+export function latencyPercentile({ requests, latency }: TrafficCounts, percent: number): number {
   let left = Math.ceil((requests * percent) / 100);
   const bucket = latency.findIndex((count) => (left -= count) <= 0);
   // `-left` requests of this bucket are slower than the wanted one.

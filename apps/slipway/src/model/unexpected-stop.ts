@@ -11,7 +11,7 @@ interface Row {
 }
 
 /** Returns true if the deployment is live and has no reason to be stopped. Any preview may stop when it is idle. */
-export function shouldRun(row: Row): boolean {
+export function shouldDeploymentRun(row: Row): boolean {
   if (row.liveId !== row.id || row.isStopped === 1 || row.deletionId !== null) return false;
   if (row.replacingId !== null || row.isHandingOver === 1) return false;
   return row.environment === PRODUCTION;

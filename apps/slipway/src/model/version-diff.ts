@@ -1,16 +1,16 @@
 import { hash } from "node:crypto";
 
 import { formatCanarySteps } from "./canary-settings.ts";
-import { originalCommand, type RunPlan } from "./run-plan.ts";
+import { stripEnvScript, type RunPlan } from "./run-plan.ts";
 
-export interface ComparedVersion {
+export interface VersionToDiff {
   readonly sourceDigest: string | null;
   /** Undefined until the version is built. */
   readonly plan: RunPlan | undefined;
   readonly variables: Readonly<Record<string, string>>;
 }
 
-export interface VersionDifference {
+export interface DeploymentDifference {
   readonly kind: "source" | "setting" | "variable";
   /** The name of the setting or variable. */
   readonly name?: string;
@@ -20,7 +20,10 @@ export interface VersionDifference {
   readonly change: "added" | "changed" | "removed";
 }
 
-export function diffVersions(before: ComparedVersion, after: ComparedVersion): readonly VersionDifference[] {
+export function diffDeployments(
+  before: VersionToDiff,
+  after: VersionToDiff,
+): readonly DeploymentDifference[] {
   const isOther = before.sourceDigest !== after.sourceDigest;
   return [
     ...(isOther ? [{ kind: "source", change: "changed" } as const] : []),
@@ -43,7 +46,7 @@ export function diffVersions(before: ComparedVersion, after: ComparedVersion): r
 function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
   const { start, folder, release, regions, settings, workers = [] } = plan;
   const { instances, ready, health, protocol, keepWarmMs, idleStopMs, drainMs, keepsFiles } = settings;
-  const commands = { start: originalCommand(start), release: release && originalCommand(release) };
+  const commands = { start: stripEnvScript(start), release: release && stripEnvScript(release) };
   const all = { ...commands, folder, regions: regions.join(", "), instances, ready, health, keepsFiles };
   const times = {
     keepWarm: `${keepWarmMs / 1_000}s`,
@@ -64,7 +67,7 @@ function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
     settings.kubernetes && `patch ${hash("sha256", JSON.stringify(settings.kubernetes)).slice(0, 8)}`;
   const canary = settings.canary && formatCanarySteps(settings.canary);
   const processes = Object.fromEntries(
-    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${originalCommand(each.start)}`]),
+    workers.map((each) => [`processes.${each.name}`, `${each.count} × ${stripEnvScript(each.start)}`]),
   );
   return Object.fromEntries(
     Object.entries({ ...all, protocol, ...times, ...terms, canary, kubernetes, ...processes }).flatMap(
@@ -73,7 +76,7 @@ function planSettings(plan: RunPlan): Readonly<Record<string, string>> {
   );
 }
 
-type Named = Omit<VersionDifference, "kind"> & { readonly name: string };
+type Named = Omit<DeploymentDifference, "kind"> & { readonly name: string };
 
 function compare(
   before: Readonly<Record<string, string>>,

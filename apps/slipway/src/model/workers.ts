@@ -1,5 +1,5 @@
 /** A background process that runs alongside the web process and receives no traffic, such as a queue consumer or a scheduler. */
-export interface Worker {
+export interface AppWorker {
   /** Lower-case letters, digits, "-" and "_". */
   readonly name: string;
   readonly start: string;
@@ -19,7 +19,9 @@ export function workerLogName(label: string): string {
   return `worker.${label}`;
 }
 
-export function workerLabels(workers: readonly Pick<Worker, "name" | "count">[] = []): readonly string[] {
+export function workerInstanceIds(
+  workers: readonly Pick<AppWorker, "name" | "count">[] = [],
+): readonly string[] {
   return workers.flatMap(({ name, count }) =>
     Array.from({ length: count }, (_, index) => workerLabel(name, index)),
   );

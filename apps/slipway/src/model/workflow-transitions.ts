@@ -4,27 +4,27 @@
  */
 
 import type { ActivationDecision } from "./activation.ts";
-import { IN_FLIGHT_STATUSES } from "./deployment-status.ts";
+import { DEPLOYING_STATUSES } from "./deployment-status.ts";
 import {
-  addRequest,
-  getDeployment,
+  addEnvRequest,
+  getDeployState,
   isLaterRequest,
-  overruleEarlier,
-  getRequest,
-  setStatus,
-  supersedeEarlier,
+  overruleRequests,
+  getEnvRequest,
+  setDeployStatus,
+  supersedeEarlierRequests,
   type ActivationRequest,
   type DeploymentFailure,
   type DeploymentState,
   type EnvironmentState,
-  type RequestState,
+  type EnvRequest,
 } from "./environment-state.ts";
 import {
-  earlierStartRequests,
-  predictSwitch,
-  blockingRelease,
+  earlierActivations,
+  predictTrafficSwitch,
+  releaseCommandBlocker,
   pendingStartRequests,
-  getPrecedence,
+  requestPrecedence,
 } from "./request-order.ts";
 
 /**
@@ -38,13 +38,13 @@ type Named = Pick<ActivationRequest, "deployment">;
 
 /** A request begins or resumes. A new deployment gets its request now, at the position at which it was accepted. */
 export function enter(state: EnvironmentState, { id, kind, deployment }: ActivationRequest): void {
-  const own = getRequest(state, id);
-  const target = getDeployment(state, deployment);
+  const own = getEnvRequest(state, id);
+  const target = getDeployState(state, deployment);
   if (own !== undefined) own.isQueued = false;
   else if (kind === "deploy" && target !== undefined) {
     const { actor, number: afterNumber, createdAt: acceptedAt } = target;
     const position = { afterNumber, sequence: 0, acceptedAt };
-    addRequest(state, {
+    addEnvRequest(state, {
       id,
       kind,
       deploymentId: id,
@@ -66,24 +66,24 @@ export function claim(
   { id, isImmediate = false }: RequestId & { readonly isImmediate?: boolean },
   now: number,
 ): void {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own?.kind === "deploy") own.claimsAt = isImmediate ? now : (own.claimsAt ?? now + CONCURRENT_START_MS);
 }
 
 /** Stops the instances that earlier requests are starting, because request `id` needs their capacity or their files. */
 export function freeCapacity(state: EnvironmentState, { id }: RequestId): void {
-  for (const { kind, deploymentId } of earlierStartRequests(state, id))
-    suspendStart(getDeployment(state, deploymentId), kind);
+  for (const { kind, deploymentId } of earlierActivations(state, id))
+    suspendStart(getDeployState(state, deploymentId), kind);
 }
 
 /** A request is about to call the environment's exclusive handler. */
 export function queue(state: EnvironmentState, { id }: RequestId): void {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) own.isQueued = true;
 }
 
 export function awaitRelease(state: EnvironmentState, { id }: RequestId): void {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) own.wantsRelease = true;
 }
 
@@ -97,28 +97,28 @@ export function beginRelease(
   now: number,
 ): "acquired" | "busy" | "interrupted" | DeploymentFailure {
   const { id, kind, deployment, newerRelease } = request;
-  if (getPrecedence(state, request, now).state !== "first") return "interrupted";
-  if (blockingRelease(state, id) !== undefined) return "busy";
+  if (requestPrecedence(state, request, now).state !== "first") return "interrupted";
+  if (releaseCommandBlocker(state, id) !== undefined) return "busy";
   if (kind === "deploy" && newerRelease !== undefined) {
     const message =
       `The release command of ${deployment} did not run, because that of the newer deployment ${newerRelease} has already run. ` +
       `To run it anyway, redeploy ${deployment}.`;
     return { code: "superseded_by_newer", message };
   }
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) Object.assign(own, { wantsRelease: false, releasingSince: now });
   return "acquired";
 }
 
 export function endRelease(state: EnvironmentState, { id }: RequestId, now: number): void {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) own.releasingSince = null;
   claim(state, { id }, now);
 }
 
 /** A canary loses its traffic. */
 export function withdraw(state: EnvironmentState, { deployment }: Named): void {
-  const target = getDeployment(state, deployment);
+  const target = getDeployState(state, deployment);
   if (target !== undefined) withdrawRollout(target, "Another request interrupted the rollout.");
 }
 
@@ -137,23 +137,23 @@ export function switchTraffic(
   now: number,
 ): ActivationDecision | "not running" | "interrupted" {
   const { id, kind, deployment, actor, reason, isRecorded = false } = request;
-  const outcome = predictSwitch(state, request);
-  if (outcome === undefined || getPrecedence(state, request, now).state !== "first") return "interrupted";
-  const target = getDeployment(state, deployment);
-  if (target === undefined || !setStatus(target, ["verifying"], "ready")) return "not running";
+  const outcome = predictTrafficSwitch(state, request);
+  if (outcome === undefined || requestPrecedence(state, request, now).state !== "first") return "interrupted";
+  const target = getDeployState(state, deployment);
+  if (target === undefined || !setDeployStatus(target, ["verifying"], "ready")) return "not running";
   target.wasLive = true;
   state.live = deployment;
   state.isStopped = false;
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) own.endedAs ??= "succeeded";
   const position = own ?? { afterNumber: state.latestNumber, sequence: 0 };
   if (outcome === "unchanged") {
     // A restart can reach the exclusive handler before a stop that was requested earlier. Supersede that stop.
-    if (isRecorded) supersedeEarlier(state, position, ["stop"]);
+    if (isRecorded) supersedeEarlierRequests(state, position, ["stop"]);
     return outcome;
   }
   // Earlier deployments need no update, because `decideActivation` recognizes a superseded deployment by its number.
-  const endEarlier = kind === "promote" && outcome === "switch" ? overruleEarlier : supersedeEarlier;
+  const endEarlier = kind === "promote" && outcome === "switch" ? overruleRequests : supersedeEarlierRequests;
   if (isRecorded) endEarlier(state, position);
   state.hold = kind === "rollback" ? { upTo: position.afterNumber, actor, reason, at: now } : undefined;
   return outcome;
@@ -165,9 +165,9 @@ export function close(
   { id }: { readonly id: string | undefined },
 ): "stopped" | "unchanged" | "superseded" {
   if (id !== undefined) {
-    const own = getRequest(state, id);
+    const own = getEnvRequest(state, id);
     if (own?.endedAs !== null) return "superseded";
-    overruleEarlier(state, own);
+    overruleRequests(state, own);
   }
   if (state.isStopped) return "unchanged";
   state.isStopped = true;
@@ -180,19 +180,21 @@ export function conclude(
   request: ActivationRequest,
 ): "unchanged" | "superseded" | "held" | "cancelled" | "ended" {
   const { id, kind, deployment } = request;
-  const endedAs = getRequest(state, id)?.endedAs;
+  const endedAs = getEnvRequest(state, id)?.endedAs;
   if (endedAs === "cancelled") return "cancelled";
   // Stopping an environment does not clear `live`. If a stop has superseded this restart, the outcome must not be "unchanged".
   if (state.live === deployment && !(kind === "wake" && endedAs === "superseded")) return "unchanged";
   if (kind !== "deploy") return "superseded";
-  const target = getDeployment(state, deployment);
+  const target = getDeployState(state, deployment);
   if (target === undefined) return "ended";
   const successor =
-    target.supersededBy ?? (predictSwitch(state, request) === "superseded" ? state.live : undefined);
+    target.supersededBy ?? (predictTrafficSwitch(state, request) === "superseded" ? state.live : undefined);
   if (successor === undefined)
-    return setStatus(target, ["queued", "building", "deploying", "verifying"], "stopped") ? "held" : "ended";
-  if (IN_FLIGHT_STATUSES.includes(target.status)) target.supersededBy = successor;
-  return setStatus(target, IN_FLIGHT_STATUSES, "superseded") ? "superseded" : "ended";
+    return setDeployStatus(target, ["queued", "building", "deploying", "verifying"], "stopped")
+      ? "held"
+      : "ended";
+  if (DEPLOYING_STATUSES.includes(target.status)) target.supersededBy = successor;
+  return setDeployStatus(target, DEPLOYING_STATUSES, "superseded") ? "superseded" : "ended";
 }
 
 /** Stops the instances that a request has started, and releases its locks. Unless the request has failed, it can resume. */
@@ -200,7 +202,7 @@ export function standDown(
   state: EnvironmentState,
   { id, kind, deployment, hasFailed }: ActivationRequest & { readonly hasFailed: boolean },
 ): void {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   if (own !== undefined) {
     Object.assign(own, { isQueued: false, wantsRelease: false, releasingSince: null });
     if (hasFailed) own.endedAs ??= "failed";
@@ -210,19 +212,19 @@ export function standDown(
     pendingStartRequests(state, deployment).some((each) => each.kind !== "wake" && isLaterRequest(each, own));
   // If the deployment was replacing the live version, always stop its instances, even if a later request needs them. The
   // live version may restart before that request runs.
-  if (!isTakenOver || state.replacing === deployment) suspendStart(getDeployment(state, deployment), kind);
+  if (!isTakenOver || state.replacing === deployment) suspendStart(getDeployState(state, deployment), kind);
 }
 
 type Failed = Named & { readonly failure: DeploymentFailure };
 
 /** A deployment cannot continue. One that has been live is only stopped, so that it can be started again. */
 export function fail(state: EnvironmentState, { deployment, failure }: Failed): void {
-  const target = getDeployment(state, deployment);
-  if (target?.wasLive === true) setStatus(target, ["deploying", "verifying"], "stopped", failure);
+  const target = getDeployState(state, deployment);
+  if (target?.wasLive === true) setDeployStatus(target, ["deploying", "verifying"], "stopped", failure);
   else
-    setStatus(
+    setDeployStatus(
       target,
-      IN_FLIGHT_STATUSES,
+      DEPLOYING_STATUSES,
       failure.code === "cancelled_by_user" ? "cancelled" : "failed",
       failure,
     );
@@ -230,16 +232,16 @@ export function fail(state: EnvironmentState, { deployment, failure }: Failed): 
 
 /** A deployment ends because its release command must not run, or must make way for a later request. */
 export function supersede(state: EnvironmentState, { deployment, failure }: Failed): void {
-  setStatus(getDeployment(state, deployment), IN_FLIGHT_STATUSES, "superseded", failure);
+  setDeployStatus(getDeployState(state, deployment), DEPLOYING_STATUSES, "superseded", failure);
 }
 
 /** A request's workflow has ended. Returns false if the request was already removed. */
 export function finish(state: EnvironmentState, { id }: RequestId): boolean {
-  const own = getRequest(state, id);
+  const own = getEnvRequest(state, id);
   state.requests = state.requests.filter((each) => each !== own);
   return own !== undefined;
 }
 
-function suspendStart(deployment: DeploymentState | undefined, kind: RequestState["kind"]): void {
-  setStatus(deployment, ["deploying", "verifying"], kind === "deploy" ? "building" : "stopped");
+function suspendStart(deployment: DeploymentState | undefined, kind: EnvRequest["kind"]): void {
+  setDeployStatus(deployment, ["deploying", "verifying"], kind === "deploy" ? "building" : "stopped");
 }

@@ -3,18 +3,18 @@
 import { connect, type IncomingHttpHeaders, type OutgoingHttpHeaders } from "node:http2";
 import { connect as connectSocket } from "node:net";
 
-import type { Address } from "../model/interfaces/region.ts";
+import type { HostPort } from "../model/interfaces/region.ts";
 
 /** An empty gRPC message, which requests the health of the whole server. */
 const EMPTY_MESSAGE = new Uint8Array(5);
 /** The SERVING response: an uncompressed two-byte message whose field 1 is 1. */
 const SERVING = "00000000020801";
-/** The gRPC statuses that indicate an unhealthy server: UNKNOWN, DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
+/** The gRPC statuses that indicate an unhealthy server: UNKNOWN, GRPC_DEADLINE_EXCEEDED, INTERNAL, UNAVAILABLE, DATA_LOSS. */
 const UNHEALTHY_CODES = new Set(["2", "4", "13", "14", "15"]);
 const BODY_BYTES_MAX = 64;
 
 export interface Http2Request {
-  readonly address: Address;
+  readonly address: HostPort;
   readonly headers: OutgoingHttpHeaders;
   readonly signal: AbortSignal;
 }
@@ -25,7 +25,7 @@ export interface Http2Response {
   readonly headers: IncomingHttpHeaders;
 }
 
-export interface GrpcHealth extends Http2Response {
+export interface GrpcHealthResponse extends Http2Response {
   /** False if the server has no health service or denies unauthenticated health checks. */
   readonly isKnown: boolean;
 }
@@ -36,7 +36,7 @@ export function getWithHttp2(probe: Http2Request, path: string): Promise<Http2Re
 }
 
 /** Calls grpc.health.v1.Health/Check. The status is 200 or 503. Returns undefined if the response is not gRPC. */
-export async function checkGrpcHealth(probe: Http2Request): Promise<GrpcHealth | undefined> {
+export async function checkGrpcHealth(probe: Http2Request): Promise<GrpcHealthResponse | undefined> {
   const call = {
     ":method": "POST",
     ":path": "/grpc.health.v1.Health/Check",

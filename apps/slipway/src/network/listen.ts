@@ -20,14 +20,14 @@ export async function listenOnFreePort(
       ? [0]
       : [...Array.from({ length: NEXT_PORTS_MAX }, (_, step) => requestedPort + step), 0];
   for (const port of ports) {
-    const listening = await listen(server, port, host);
+    const listening = await tryListenOnPort(server, port, host);
     if (listening !== undefined) return listening;
   }
   throw new Error(`Could not listen on any port of ${host}.`);
 }
 
 /** Resolves with the port, or with undefined if it is in use. */
-export function listen(server: Server, port: number, host: string): Promise<number | undefined> {
+export function tryListenOnPort(server: Server, port: number, host: string): Promise<number | undefined> {
   return new Promise((resolve, reject) => {
     const onError = (error: NodeJS.ErrnoException): void => {
       server.off("listening", onListening);

@@ -7,13 +7,13 @@ import type { Duplex } from "node:stream";
 import { checkServerIdentity, connect, createSecureContext, getCACertificates } from "node:tls";
 
 import { unbracketedHost } from "./proxy-choice.ts";
-import { openTunnel } from "./tunnel.ts";
+import { openProxyTunnel } from "./tunnel.ts";
 
 const AGENTS_MAX = 64;
 const IDLE_MS = 5_000;
 
 /** The TLS settings of a connection. Certificates and keys are in PEM format. */
-export interface TlsSettings {
+export interface ClientTlsConfig {
   /** Replaces the machine's certificate authorities. */
   readonly ca?: string;
   /** Trusted in addition to the machine's certificate authorities. */
@@ -24,12 +24,12 @@ export interface TlsSettings {
   readonly rejectUnauthorized?: boolean;
 }
 
-export interface OutboundRoute {
-  readonly tls: TlsSettings;
+export interface OutboundTlsAndProxy {
+  readonly tls: ClientTlsConfig;
   readonly proxy: URL | undefined;
 }
 
-export type OutboundOptions = http.RequestOptions & { readonly signal: AbortSignal };
+export type OutboundRequestOptions = http.RequestOptions & { readonly signal: AbortSignal };
 
 /** Agents keyed by origin and route, so that a connection is never reused with different credentials or trust settings. */
 const agents = new Map<string, http.Agent>();
@@ -37,8 +37,8 @@ const agents = new Map<string, http.Agent>();
 /** Starts a request. The caller must call `end` on it. */
 export function outboundRequest(
   url: URL,
-  route: OutboundRoute,
-  options: OutboundOptions,
+  route: OutboundTlsAndProxy,
+  options: OutboundRequestOptions,
 ): http.ClientRequest {
   return (url.protocol === "https:" ? https : http).request(url, withOutboundAgent(url, route, options));
 }
@@ -46,9 +46,9 @@ export function outboundRequest(
 /** Returns the request options with an agent for the route. Intended for clients that create the request themselves. */
 export function withOutboundAgent(
   url: URL,
-  route: OutboundRoute,
-  options: OutboundOptions,
-): OutboundOptions & { readonly tunnelSignal: AbortSignal } {
+  route: OutboundTlsAndProxy,
+  options: OutboundRequestOptions,
+): OutboundRequestOptions & { readonly tunnelSignal: AbortSignal } {
   const key = JSON.stringify([url.origin, route.tls, route.proxy]);
   const agent = agents.get(key) ?? createAgent(new URL(url.origin), route);
   agents.delete(key);
@@ -60,7 +60,7 @@ export function withOutboundAgent(
   return { ...options, agent, tunnelSignal: options.signal };
 }
 
-function createAgent(origin: URL, { tls, proxy }: OutboundRoute): http.Agent {
+function createAgent(origin: URL, { tls, proxy }: OutboundTlsAndProxy): http.Agent {
   const { ca, extraCa = "", cert, key, servername = unbracketedHost(origin), rejectUnauthorized } = tls;
   const secureContext = createSecureContext({
     ca: ca ?? [...new Set([...getCACertificates("default"), ...getCACertificates("system")]), extraCa],
@@ -84,7 +84,7 @@ function createAgent(origin: URL, { tls, proxy }: OutboundRoute): http.Agent {
   agent.createConnection = (options, done) => {
     const { tunnelSignal } = options as { readonly tunnelSignal: AbortSignal };
     const finish = done as (error: Error | null, socket?: Duplex) => void;
-    openTunnel(proxy, origin, secureContext, tunnelSignal).then(
+    openProxyTunnel(proxy, origin, secureContext, tunnelSignal).then(
       (socket) => finish(null, isSecure ? connect({ ...secure, socket }) : socket),
       (error: Error) => finish(error),
     );

@@ -5,14 +5,14 @@ import { connect, isIPv4, type Socket } from "node:net";
 import { unescape } from "node:querystring";
 import type { SecureContext } from "node:tls";
 
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import { unbracketedHost, urlPort } from "./proxy-choice.ts";
 
 const TIMEOUT_MS = 20_000;
 const SOCKS = { version: 5, anonymous: 0, password: 2, connect: 1, ipv4: 1, domain: 3, ipv6: 4 };
 
 /** Opens a tunnel to `target`. `secureContext` verifies an HTTPS proxy. Errors name the proxy, without its credentials. */
-export async function openTunnel(
+export async function openProxyTunnel(
   proxy: URL,
   target: URL,
   secureContext: SecureContext,
@@ -29,7 +29,7 @@ export async function openTunnel(
       ? socksTunnel(proxy, target, handshake.signal)
       : httpTunnel(proxy, target, secureContext, handshake.signal));
   } catch (error) {
-    const reason = handshake.signal.aborted ? "no response" : errorReason(error);
+    const reason = handshake.signal.aborted ? "no response" : errorSummary(error);
     throw new Error(`the proxy ${proxy.host} failed: ${reason}`, { cause: error });
   } finally {
     clearTimeout(timer);

@@ -1,14 +1,14 @@
 import type { ExpressionBuilder } from "kysely";
 
-import type { AuditEntry } from "../database/audit.ts";
-import type { Tables } from "../database/tables.ts";
+import type { SlipwayAuditEntry } from "../database/audit.ts";
+import type { SlipwayTables } from "../database/tables.ts";
 import { deploymentIdPrefix, DEPLOYMENT_ID_DIGITS } from "../model/deployment-id.ts";
-import type { TokenScope } from "../model/token-scope.ts";
+import type { ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-export type AuditQuery = { readonly before?: number; readonly limit?: number; readonly scope?: TokenScope };
+export type AuditQuery = { readonly before?: number; readonly limit?: number; readonly scope?: ProjectScope };
 
-export interface AuditEntryView extends Required<AuditEntry> {
+export interface AuditEntryDto extends Required<SlipwayAuditEntry> {
   readonly id: string;
 }
 
@@ -42,16 +42,16 @@ const ON_ENVIRONMENT = [
 export async function listAuditEntries(
   { database }: Pick<OperationDeps, "database">,
   { before, limit = LIMIT, scope }: AuditQuery = {},
-): Promise<readonly AuditEntryView[]> {
+): Promise<readonly AuditEntryDto[]> {
   let query = database.read.selectFrom("audit").selectAll().orderBy("at", "desc").orderBy("id").limit(limit);
   if (before !== undefined) query = query.where("at", "<", before);
   if (scope !== undefined) query = query.where((where) => concerns(where, scope));
   const rows = await query.execute();
-  return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as AuditEntryView["detail"] }));
+  return rows.map((row) => ({ ...row, detail: JSON.parse(row.detail) as AuditEntryDto["detail"] }));
 }
 
 /** Matches entries by target name, because an entry outlives its target. Project names contain no LIKE wildcards. */
-function concerns(where: ExpressionBuilder<Tables, "audit">, projects: readonly string[]) {
+function concerns(where: ExpressionBuilder<SlipwayTables, "audit">, projects: readonly string[]) {
   const targetLike = (pattern: (project: string) => string) =>
     where.or(projects.map((project) => where("target", "like", pattern(project))));
   return where.or([

@@ -6,35 +6,38 @@
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { environmentsWithProject, updateRow, deploymentsOf } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { isFinalStatus } from "../model/deployment-status.ts";
+import { isFinalDeployStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { envNameWarning, previewName } from "../model/preview-name.ts";
-import { ensureDestination, type DeployDestination } from "./deploy-destinations.ts";
+import { ensureDeployEnv, type DeployDestination } from "./deploy-destinations.ts";
 
 export const MAIN_BRANCH = "main";
 
-export interface PushDeployment {
+export interface GitPushDeployment {
   readonly id: string;
   readonly number: number;
   readonly source: Extract<DeploymentSource, { readonly kind: "git" }>;
 }
 
-export interface Branch {
+export interface DeployedBranch {
   readonly environmentId: string;
   readonly environment: string;
   /** The branch's tip: its newest push that is in flight or has succeeded. */
-  readonly tip: PushDeployment | undefined;
+  readonly tip: GitPushDeployment | undefined;
   /** The newest push, regardless of its outcome. */
-  readonly latest: PushDeployment | undefined;
+  readonly latest: GitPushDeployment | undefined;
 }
 
 /**
  * Returns a project's branches by name. Returns no branches for a project that is pending deletion. As a result, Git never
  * skips a push as up to date, and Slipway can reject the push with an explanation.
  */
-export async function readBranches(reader: DbReader, project: string): Promise<ReadonlyMap<string, Branch>> {
+export async function readDeployedBranches(
+  reader: DbReader,
+  project: string,
+): Promise<ReadonlyMap<string, DeployedBranch>> {
   const environments = await readEnvironments(reader, project);
-  const branches = new Map<string, Branch>();
+  const branches = new Map<string, DeployedBranch>();
   for (const { id: environmentId, name: environment, branch } of environments) {
     if (branch === null) continue;
     const rows = await deploymentsOf(reader, environmentId)
@@ -45,24 +48,24 @@ export async function readBranches(reader: DbReader, project: string): Promise<R
       const source = JSON.parse(row.source) as DeploymentSource;
       return source.kind === "git" && source.branch === branch ? [{ ...row, source }] : [];
     });
-    const tip = pushes.find(({ status }) => !isFinalStatus(status));
+    const tip = pushes.find(({ status }) => !isFinalDeployStatus(status));
     branches.set(branch, { environmentId, environment, tip, latest: pushes[0] });
   }
   return branches;
 }
 
 /** Returns the environment that a branch deploys to. Creates the environment if needed, and records the branch on it. */
-export async function ensureBranch(
+export async function ensureBranchEnv(
   change: DbTransaction,
   to: DeployDestination,
   branch: string,
   at: number,
-): ReturnType<typeof ensureDestination> {
+): ReturnType<typeof ensureDeployEnv> {
   const environments = await readEnvironments(change, to.project ?? to.name);
   const main = environments.find(({ name }) => name === PRODUCTION)?.branch;
   const isProduction = branch === MAIN_BRANCH || (branch === "master" && main !== MAIN_BRANCH);
   const environment = isProduction ? PRODUCTION : previewName(branch, "branch", environments);
-  const target = await ensureDestination(change, { ...to, environment, naming: "listed" }, at);
+  const target = await ensureDeployEnv(change, { ...to, environment, naming: "listed" }, at);
   await updateRow(change, "environment", target.environmentId, { branch });
   const warning = isProduction ? undefined : envNameWarning(branch, environment, environments);
   return warning === undefined ? target : { ...target, warnings: [...target.warnings, warning] };

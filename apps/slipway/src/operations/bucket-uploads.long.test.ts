@@ -4,9 +4,9 @@ import { afterEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
-import { BucketBlobs, BucketUploadStore } from "../storage/bucket-blobs.ts";
-import { FolderBlobs } from "../storage/folder-blobs.ts";
-import { FolderUploadStore } from "../storage/folder-upload-store.ts";
+import { BucketBlobStore, BucketUploadStore } from "../storage/bucket-blobs.ts";
+import { FolderBlobStore } from "../storage/folder-blobs.ts";
+import { FolderObjectStore } from "../storage/folder-upload-store.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { openWorld, testUploads } from "./uploads.contract.ts";
 
@@ -17,10 +17,10 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
     return {
       objects: new BucketUploadStore(
         location,
-        new FolderUploadStore(directory.file("uploads"), secrets, now),
+        new FolderObjectStore(directory.file("uploads"), secrets, now),
         now,
       ),
-      blobs: new BucketBlobs(location, new FolderBlobs(directory.file("store"))),
+      blobs: new BucketBlobStore(location, new FolderBlobStore(directory.file("store"))),
       put: async (url, body) => assert.ok((await fetch(url, { method: "PUT", body })).ok),
     };
   };

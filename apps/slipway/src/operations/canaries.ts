@@ -1,24 +1,29 @@
 import { recordAudit } from "../database/audit.ts";
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { findRequest, dispatchEvent, readEnvState } from "../database/environment-state.ts";
-import { selectDeployment } from "../database/queries.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { canCompareCanary } from "../model/request-order.ts";
-import { instanceProblem } from "../workflows/canary-health.ts";
-import { waitUntil } from "../workflows/request-precedence.ts";
-import { canaryView, type CanaryAction, type CanaryView } from "./canary-view.ts";
-import { RefusedError, unknownDeployment, requireRevision, type OperationDeps } from "./dependencies.ts";
-import type { ActionRequest } from "./environments.ts";
+import { findEnvRequest, dispatchEnvEvent, readEnvState } from "../database/environment-state.ts";
+import { deploymentQuery } from "../database/queries.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import { isCanaryStillEligible } from "../model/request-order.ts";
+import { canaryProblem } from "../workflows/canary-health.ts";
+import { waitUntilDb } from "../workflows/request-precedence.ts";
+import { canaryView, type CanaryAction, type CanaryReport } from "./canary-view.ts";
+import {
+  RefusedError,
+  unknownDeploymentError,
+  requireSameRevision,
+  type OperationDeps,
+} from "./dependencies.ts";
+import type { EnvActionRequest } from "./environments.ts";
 
-export interface CanaryResult {
+export interface CanaryActionReply {
   /** "unchanged" means that the rollout was already in the requested state. */
   readonly outcome: "changed" | "unchanged";
-  readonly canary: CanaryView;
+  readonly canary: CanaryReport;
 }
 
 /** The states in which an action has nothing left to do. */
-const DONE: Readonly<Record<CanaryAction, readonly CanaryView["state"][]>> = {
+const DONE: Readonly<Record<CanaryAction, readonly CanaryReport["state"][]>> = {
   promote: ["promoted", "passed"],
   pause: ["paused"],
   resume: ["running", "waiting"],
@@ -26,7 +31,7 @@ const DONE: Readonly<Record<CanaryAction, readonly CanaryView["state"][]>> = {
 };
 
 /** Carries out a user's decisions about a rollout. Each decision is one transaction, which the deployment's workflow follows. */
-export class Canaries {
+export class CanaryOperations {
   readonly #deps: OperationDeps;
 
   constructor(deps: OperationDeps) {
@@ -42,9 +47,9 @@ export class Canaries {
   async act(
     action: CanaryAction,
     deployment: string,
-    intent: ActionRequest,
+    intent: EnvActionRequest,
     signal = new AbortController().signal,
-  ): Promise<CanaryResult> {
+  ): Promise<CanaryActionReply> {
     const { database, desired } = this.#deps;
     const outcome = await database.change((change) => this.#record(change, action, deployment, intent));
     await desired.apply();
@@ -56,11 +61,11 @@ export class Canaries {
     change: DbTransaction,
     action: CanaryAction,
     deployment: string,
-    { actor, reason, ...guard }: ActionRequest,
-  ): Promise<CanaryResult["outcome"]> {
+    { actor, reason, ...guard }: EnvActionRequest,
+  ): Promise<CanaryActionReply["outcome"]> {
     const at = this.#deps.clock.now();
     const { view, status, environmentId } = await this.#find(change, deployment);
-    await requireRevision(change, environmentId, guard);
+    await requireSameRevision(change, environmentId, guard);
     if (DONE[action].includes(view.state)) return "unchanged";
     const reject = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot ${action} the canary ${deployment}. ${why}`);
@@ -70,9 +75,9 @@ export class Canaries {
       reason: `The canary was ${verb} by ${actor}.${reason === undefined ? "" : ` Reason: ${reason}`}`,
     });
     if (action === "abort") {
-      if (!(await dispatchEvent(change, environmentId, "abort", ending("aborted"), at))) {
+      if (!(await dispatchEnvEvent(change, environmentId, "abort", ending("aborted"), at))) {
         const isInFlight =
-          IN_FLIGHT_STATUSES.includes(status) && (await findRequest(change, deployment))?.endedAs === null;
+          DEPLOYING_STATUSES.includes(status) && (await findEnvRequest(change, deployment))?.endedAs === null;
         throw reject(
           notRunning + (isInFlight ? ` To cancel the deployment, run \`slipway cancel ${deployment}\`.` : ""),
         );
@@ -80,13 +85,13 @@ export class Canaries {
     } else {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) throw reject(notRunning);
-      if (!canCompareCanary(await readEnvState(change, environmentId), deployment, at))
+      if (!isCanaryStillEligible(await readEnvState(change, environmentId), deployment, at))
         throw reject("Another request is interrupting its rollout.");
       if (action === "promote") {
-        const problem = await instanceProblem(this.#deps, change, deployment);
+        const problem = await canaryProblem(this.#deps, change, deployment);
         if (problem !== undefined)
           throw reject(`${problem.reason} Retry when the canary is healthy, or abort it.`);
-        await dispatchEvent(change, environmentId, "promoteCanary", ending("promoted"), at);
+        await dispatchEnvEvent(change, environmentId, "promoteCanary", ending("promoted"), at);
       } else
         await writeCanary(
           change,
@@ -102,7 +107,7 @@ export class Canaries {
 
   async #untilLive(deployment: string, signal: AbortSignal): Promise<void> {
     const { database, desired } = this.#deps;
-    await waitUntil(this.#deps, signal, async () => {
+    await waitUntilDb(this.#deps, signal, async () => {
       const { status, liveId, liveAt, failureMessage } = await this.#find(database.read, deployment);
       if (liveId === deployment || (status === "verifying" && liveAt === null))
         return { isMet: liveId === deployment };
@@ -119,11 +124,11 @@ export class Canaries {
   }
 
   async #find(reader: DbReader, deployment: string) {
-    const row = await selectDeployment(reader, deployment)
+    const row = await deploymentQuery(reader, deployment)
       .select(["deployment.id", "deployment.status", "deployment.canary", "deployment.liveAt"])
       .select(["deployment.environmentId", "deployment.failureMessage", "environment.liveId"])
       .executeTakeFirst();
-    if (row === undefined) throw unknownDeployment(deployment);
+    if (row === undefined) throw unknownDeploymentError(deployment);
     const view = canaryView(row, this.#deps.clock.now(), this.#deps.regions);
     if (view === undefined) throw new RefusedError("conflict", `${deployment} has no canary rollout.`);
     return { ...row, view };

@@ -1,6 +1,6 @@
 import { runningCanary, writeCanary } from "../database/canaries.ts";
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
-import { addMeasurements, deploymentOfStep, type CanaryMeasurement } from "../model/canary.ts";
+import { recordCanaryMeasurements, deploymentOfCanaryStep, type CanaryMeasurement } from "../model/canary.ts";
 import type { TrafficCounts, TrafficSample } from "../model/traffic-counts.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -17,7 +17,7 @@ type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts>;
  * twice. Measured time is stored in the same transaction as its samples, so lost samples do not count as time. Arrival times
  * are kept only in memory, so the time during which Slipway is down does not count either.
  */
-export class CanarySamples {
+export class CanaryRecorder {
   readonly #deps: Pick<OperationDeps, "clock" | "database" | "desired">;
   readonly #readHistory: ReadHistory;
   /** The sums that wait for the database. */
@@ -39,7 +39,7 @@ export class CanarySamples {
     if (this.#isStoring) return;
     this.#isStoring = true;
     try {
-      const sums = Map.groupBy(this.#waiting.take(), ({ step }) => deploymentOfStep(step));
+      const sums = Map.groupBy(this.#waiting.take(), ({ step }) => deploymentOfCanaryStep(step));
       for (const [deployment, measurements] of sums) await this.#storeFor(deployment, measurements);
     } finally {
       this.#isStoring = false;
@@ -55,7 +55,7 @@ export class CanarySamples {
       const now = clock.now();
       const { spreadsRegions } = canary;
       if (beforeRelease !== undefined) canary.beforeRelease = beforeRelease;
-      addMeasurements(deployment, canary, measurements, now);
+      recordCanaryMeasurements(deployment, canary, measurements, now);
       const isEnd = canary.state !== "running";
       const isAnnounced = isEnd || now - (canary.announcedAt ?? 0) >= EVENT_MS;
       if (isAnnounced) canary.announcedAt = now;

@@ -1,29 +1,29 @@
 import { formatDuration } from "@holdfast/sdk";
 import type { Selectable } from "kysely";
 
-import type { DeploymentTable } from "../database/tables.ts";
-import { toHistoryStats, type VersionStats } from "../model/canary-evidence.ts";
-import { SAMPLE_GAP_MS_MAX } from "../model/canary-measurements.ts";
+import type { DeploymentDbTable } from "../database/tables.ts";
+import { toBasicCanaryStats, type VersionTraffic } from "../model/canary-evidence.ts";
+import { CANARY_GAP_MS_MAX } from "../model/canary-measurements.ts";
 import { minCanaryRequests } from "../model/canary-verdict.ts";
 import {
-  stepDeadline,
-  stepComparison,
-  parseCanary,
+  canaryStepDeadline,
+  canaryStepComparison,
+  parseCanaryState,
   canaryTimeoutResult,
   canarySplit,
   type Canary,
   type CanaryState,
   type CanaryStep,
-  type RegionComparison,
+  type CanaryByRegion,
 } from "../model/canary.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 
 const MINUTE_MS = 60_000;
 
 export type CanaryAction = "promote" | "pause" | "resume" | "abort";
 
-export interface CanaryView {
+export interface CanaryReport {
   readonly deployment: string;
   /**
    * "paused" and "waiting" are variants of "running", in which the canary keeps its traffic. "waiting" means that the step's
@@ -41,7 +41,7 @@ export interface CanaryView {
   /** When the current step ends at the latest, and its result in the current state. Absent unless the rollout is advancing. */
   readonly deadline?: { readonly at: number; readonly result: "rollback" | "continue" };
   /** The environment's requests in the ten minutes before the release command. Absent without such a command. */
-  readonly beforeRelease?: VersionStats;
+  readonly beforeRelease?: VersionTraffic;
   readonly actions: readonly CanaryAction[];
 }
 
@@ -57,23 +57,23 @@ export interface CanaryStepView {
   /** True if the step reached its deadline without a verdict. */
   readonly isInconclusive?: true;
   /** The comparison in each region that had traffic. It includes the regions that had already completed their steps. */
-  readonly evidence: readonly RegionComparison[];
+  readonly evidence: readonly CanaryByRegion[];
 }
 
-type Row = Pick<Selectable<DeploymentTable>, "id" | "status" | "canary">;
+type Row = Pick<Selectable<DeploymentDbTable>, "id" | "status" | "canary">;
 
 export function canaryView(
   { id, status, canary: text }: Row,
   now: number,
   regions: readonly Region[],
-): CanaryView | undefined {
-  const canary = parseCanary(text);
+): CanaryReport | undefined {
+  const canary = parseCanaryState(text);
   if (canary === undefined) return undefined;
   // A cancellation, a deletion or a killed workflow changes only the deployment's status.
   if (
     canary.state === "running"
       ? status !== "verifying"
-      : canary.state === "pending" && !IN_FLIGHT_STATUSES.includes(status)
+      : canary.state === "pending" && !DEPLOYING_STATUSES.includes(status)
   )
     Object.assign(canary, {
       state: "interrupted",
@@ -99,8 +99,10 @@ export function canaryView(
         evidence,
       }),
     ),
-    ...(step && { deadline: { at: stepDeadline(canary, step), result: canaryTimeoutResult(canary, step) } }),
-    ...(beforeRelease && { beforeRelease: toHistoryStats(beforeRelease) }),
+    ...(step && {
+      deadline: { at: canaryStepDeadline(canary, step), result: canaryTimeoutResult(canary, step) },
+    }),
+    ...(beforeRelease && { beforeRelease: toBasicCanaryStats(beforeRelease) }),
     actions: isRunning ? ["promote", pausedBy === undefined ? "pause" : "resume", "abort"] : [],
   };
 }
@@ -115,7 +117,7 @@ function describeState(
   canary: Canary,
   now: number,
   regions: readonly Region[],
-): Pick<CanaryView, "state" | "summary"> {
+): Pick<CanaryReport, "state" | "summary"> {
   const { state, pausedBy, reason = "The rollout starts when the deployment is healthy." } = canary;
   const step = canary.steps[canary.current];
   if (state !== "running" || step === undefined) return { state, summary: reason };
@@ -140,7 +142,7 @@ function describeState(
 
 /** Returns a sentence, with a leading space, about the time that the step still needs. Returns "" if that is unknown. */
 function formatEstimate({ limits }: Canary, step: CanaryStep, now: number): string {
-  const { requests = 0, excluded = 0 } = stepComparison(step)?.canary ?? {};
+  const { requests = 0, excluded = 0 } = canaryStepComparison(step)?.canary ?? {};
   const [compared, needed] = [requests - excluded, minCanaryRequests(limits)];
   if (compared === 0 || compared >= needed) return "";
   const ms = ((now - (step.startedAt ?? now)) * (needed - compared)) / compared;
@@ -150,7 +152,7 @@ function formatEstimate({ limits }: Canary, step: CanaryStep, now: number): stri
 
 /** Explains why an overdue step is not complete. Returns undefined if it only needs more time. */
 function overdueReason(step: CanaryStep, now: number): string | undefined {
-  const evidence = stepComparison(step);
+  const evidence = canaryStepComparison(step);
   if (evidence === undefined) {
     const none = `No requests have been measured in ${step.region}.`;
     if (step.evidence.length === 0) return none;
@@ -158,6 +160,6 @@ function overdueReason(step: CanaryStep, now: number): string | undefined {
     return `${none} All requests went to ${others}.`;
   }
   if (evidence.verdict !== "healthy") return evidence.reason;
-  const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > SAMPLE_GAP_MS_MAX;
+  const isSilent = now - (step.measuredAt ?? step.startedAt ?? 0) > CANARY_GAP_MS_MAX;
   return isSilent ? "The canary has not received requests recently." : undefined;
 }

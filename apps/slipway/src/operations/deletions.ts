@@ -1,11 +1,11 @@
 import { findProject } from "../database/queries.ts";
-import { RefusedError, type OperationDeps, type RevisionGuard } from "./dependencies.ts";
+import { RefusedError, type OperationDeps, type IfRevision } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
 
 /** The default time during which a project's deletion can be undone. */
-export const DELETION_DELAY_MS = 3 * 24 * 3_600_000;
+export const PROJECT_DELETION_DELAY_MS = 3 * 24 * 3_600_000;
 
-export interface PlannedDeletion {
+export interface ScheduledProjectDeletion {
   readonly project: string;
   readonly dueAt: number;
   /** True if the deletion was already scheduled. */
@@ -24,10 +24,10 @@ export class ProjectDeletions {
     project: string,
     actor: string,
     {
-      afterMs = DELETION_DELAY_MS,
+      afterMs = PROJECT_DELETION_DELAY_MS,
       ...options
-    }: RevisionGuard & { readonly afterMs?: number; readonly reason?: string } = {},
-  ): Promise<PlannedDeletion> {
+    }: IfRevision & { readonly afterMs?: number; readonly reason?: string } = {},
+  ): Promise<ScheduledProjectDeletion> {
     const { engine, services, clock } = this.#deps;
     const key = await this.#findId(project);
     const request = { ...options, id: newId("deletion"), dueAt: clock.now() + afterMs, actor };

@@ -2,15 +2,15 @@ import type { Holdfast } from "@holdfast/server";
 
 import type { DbTransaction } from "../database/database.ts";
 import { lockEnvironment } from "../database/environment-state.ts";
-import { readRevisions } from "../database/revisions.ts";
-import { outOfScopeMessage, type TokenScope } from "../model/token-scope.ts";
-import type { Dependencies } from "../workflows/dependencies.ts";
-import type { Services } from "../workflows/services.ts";
+import { readEnvRevisionDigests } from "../database/revisions.ts";
+import { outOfScopeMessage, type ProjectScope } from "../model/token-scope.ts";
+import type { WorkflowDeps } from "../workflows/dependencies.ts";
+import type { SlipwayServices } from "../workflows/services.ts";
 
 /** The dependencies of the operations: the database holds the current state, and the engine runs the pending work. */
-export interface OperationDeps extends Dependencies {
+export interface OperationDeps extends WorkflowDeps {
   readonly engine: Pick<Holdfast, "call" | "send" | "handle" | "promise" | "workflow" | "describe" | "list">;
-  readonly services: Services;
+  readonly services: SlipwayServices;
 }
 
 /** Thrown when a request is rejected. The message gives the reason and the next action. */
@@ -30,17 +30,17 @@ export class RefusedError extends Error {
   }
 }
 
-export function requireInScope(scope: TokenScope, project: string): void {
+export function requireProjectAccess(scope: ProjectScope, project: string): void {
   if (scope !== undefined && !scope.includes(project))
     throw new RefusedError("project_denied", outOfScopeMessage(scope, project));
 }
 
-export function unknownDeployment(id: string): RefusedError {
+export function unknownDeploymentError(id: string): RefusedError {
   return new RefusedError("not_found", `There is no deployment ${id}.`);
 }
 
 /** An environment's revision lets a client make an action conditional on the state that its user saw. */
-export interface RevisionGuard {
+export interface IfRevision {
   /** If set, the action is rejected unless the environment still has this revision. */
   readonly ifRevision?: string;
 }
@@ -51,14 +51,14 @@ export interface RevisionGuard {
  *
  * @throws RefusedError "environment_changed".
  */
-export async function requireRevision(
+export async function requireSameRevision(
   change: DbTransaction,
   environment: string,
-  { ifRevision }: RevisionGuard,
+  { ifRevision }: IfRevision,
 ): Promise<void> {
   if (ifRevision === undefined) return;
   await lockEnvironment(change, environment);
-  if ((await readRevisions(change, "id", environment)).includes(ifRevision)) return;
+  if ((await readEnvRevisionDigests(change, "id", environment)).includes(ifRevision)) return;
   throw new RefusedError(
     "environment_changed",
     "The environment has changed since you read its revision, so the request had no effect. Check its current state before you retry.",

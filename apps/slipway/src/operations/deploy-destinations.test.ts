@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { Variables } from "./variables.ts";
+import { EnvVarOperations } from "./variables.ts";
 
 async function deploy(world: TestSlipway, requested: Parameters<TestSlipway["begin"]>[0]) {
   const detail = await world.views.deployment(await world.deploy(requested));
@@ -47,7 +47,7 @@ it("a preview created by an earlier Slipway version adopts the name that it is d
 it("changing a variable warns if the preview was created for another name", async () => {
   await using world = await TestSlipway.open();
   await deploy(world, { environment: "fix/cart" });
-  const variables = new Variables(world.core);
+  const variables = new EnvVarOperations(world.core);
   for (const [environment, isShared] of [
     ["fix/cart", false],
     ["fix-cart", true],

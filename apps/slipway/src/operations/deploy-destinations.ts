@@ -3,10 +3,10 @@ import { randomBytes, randomInt } from "node:crypto";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { environmentsWithProject, updateRow, insertRow, findProject } from "../database/queries.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { hostLabel } from "../model/host-label.ts";
-import { resolveEnvName, envNameWarning, previewName, type NamedEnvironment } from "../model/preview-name.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
-import { RefusedError, requireInScope } from "./dependencies.ts";
+import { toDnsLabel } from "../model/host-label.ts";
+import { resolveEnvName, envNameWarning, previewName, type PreviewEnvNames } from "../model/preview-name.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
+import { RefusedError, requireProjectAccess } from "./dependencies.ts";
 
 const ID_BYTES = 6;
 /**
@@ -29,7 +29,7 @@ export interface DeployDestination {
   /** Default: production. */
   readonly environment?: string;
   /** The projects that the caller may use. */
-  readonly scope?: TokenScope;
+  readonly scope?: ProjectScope;
   /**
    * How to interpret `environment`: as an image tag ("tag") or as the exact name of an environment ("listed"). By default,
    * it is interpreted as an `--env` value.
@@ -52,7 +52,7 @@ export interface EnvironmentRef {
 }
 
 /** Returns a deployment's environment. Creates the environment and its project if they do not exist. */
-export async function ensureDestination(
+export async function ensureDeployEnv(
   change: DbTransaction,
   to: DestinationInput,
   at: number,
@@ -92,8 +92,8 @@ async function projectWarnings(
   reader: DbReader,
   { project, origin }: DestinationInput,
 ): Promise<readonly string[]> {
-  if (project === undefined || origin === undefined || hostLabel(project) === project) return [];
-  const name = hostLabel(project);
+  if (project === undefined || origin === undefined || toDnsLabel(project) === project) return [];
+  const name = toDnsLabel(project);
   const row = await findProject(reader, name);
   const origins = JSON.parse(row?.origins ?? "[]") as readonly string[];
   if (origins.length === 0 || origins.includes(origin)) return [];
@@ -130,11 +130,11 @@ async function ensureEnvironment(
 
 /** Returns the name of the environment that an `--env` value refers to. The value can also be a preview's branch or tag. */
 export async function lookUpEnvName(reader: DbReader, project: string, name: string): Promise<string> {
-  return hostLabel(name) === name ? name : resolveEnvName(name, await namedEnvironments(reader, project));
+  return toDnsLabel(name) === name ? name : resolveEnvName(name, await namedEnvironments(reader, project));
 }
 
 /** Returns a warning if the `--env` value `input` refers to a preview that was created for another name. */
-export async function envNameWarnings(
+export async function previewNameClashWarnings(
   reader: DbReader,
   input: string,
   { project, environment }: EnvironmentRef,
@@ -143,7 +143,7 @@ export async function envNameWarnings(
   return [envNameWarning(input, environment, await namedEnvironments(reader, project)) ?? []].flat();
 }
 
-function namedEnvironments(reader: DbReader, project: string): Promise<readonly NamedEnvironment[]> {
+function namedEnvironments(reader: DbReader, project: string): Promise<readonly PreviewEnvNames[]> {
   return environmentsWithProject(reader)
     .select(["environment.name", "environment.branch", "environment.givenName"])
     .where("project.name", "=", project)
@@ -166,8 +166,8 @@ async function assignPort(
 
 async function ensureProject(change: DbTransaction, to: DestinationInput, at: number) {
   const { origin } = to;
-  const name = hostLabel(to.project ?? to.name);
-  requireInScope(to.scope, name);
+  const name = toDnsLabel(to.project ?? to.name);
+  requireProjectAccess(to.scope, name);
   const known = await findProject(change, name);
   if (known === undefined) {
     const id = newId("project");
@@ -226,14 +226,14 @@ async function findEnvironment(
 }
 
 /** Returns an existing environment. If no project is given, uses the only project. */
-export async function findDestination(
+export async function findExistingEnvironment(
   reader: DbReader,
   project?: string,
   environment = PRODUCTION,
-  scope?: TokenScope,
+  scope?: ProjectScope,
 ): Promise<EnvironmentRef> {
   const all = await reader.selectFrom("project").select(["id", "name"]).orderBy("name").execute();
-  const projects = all.filter(({ name }) => isInScope(scope, name));
+  const projects = all.filter(({ name }) => isInTokenScope(scope, name));
   const names = projects.map(({ name }) => name).join(", ");
   if (projects.length === 0) throw new RefusedError("not_found", "Nothing has been deployed.");
   if (project === undefined && projects.length > 1)
@@ -252,7 +252,7 @@ export async function findDestination(
  * preview.
  */
 async function freeLabel(change: DbTransaction, name: string): Promise<string> {
-  const label = hostLabel(name);
+  const label = toDnsLabel(name);
   const taken = await change
     .selectFrom("environment")
     .select("id")
@@ -260,7 +260,7 @@ async function freeLabel(change: DbTransaction, name: string): Promise<string> {
     // Also check deployment IDs, because each deployment uses its ID as a host label.
     .union(change.selectFrom("deployment").select("id").where("id", "=", label))
     .executeTakeFirst();
-  return taken === undefined ? label : hostLabel(`${name}-${randomBytes(HASH_BYTES).toString("hex")}`);
+  return taken === undefined ? label : toDnsLabel(`${name}-${randomBytes(HASH_BYTES).toString("hex")}`);
 }
 
 export function newId(kind: string): string {

@@ -1,18 +1,18 @@
 import type { DbReader } from "../database/database.ts";
-import { requestsToStart, readEnvState } from "../database/environment-state.ts";
+import { inFlightActivations, readEnvState } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
-import { rollbackChain } from "../model/activation.ts";
-import type { DeploymentActionInfo } from "../model/allowed-actions.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { rollbackTargetOrder } from "../model/activation.ts";
+import type { DeploymentActionContext } from "../model/allowed-actions.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { plannedCanary } from "../model/environment-plan.ts";
 
 const HISTORY_LIMIT = 50;
 
 /** Returns the facts that `model/allowed-actions.ts` needs about a deployment, or undefined if it does not exist. */
-export async function readActionContext(
+export async function readDeployActionInfo(
   reader: DbReader,
   deployment: string,
-): Promise<(DeploymentActionInfo & { readonly environmentId: string }) | undefined> {
+): Promise<(DeploymentActionContext & { readonly environmentId: string }) | undefined> {
   const row = await deploymentsWithProject(reader)
     .select(["deployment.status", "deployment.liveAt", "deployment.environmentId"])
     .select(["environment.liveId", "environment.heldUpTo", "project.deletionId"])
@@ -28,15 +28,15 @@ export async function readActionContext(
     isHeld: row.heldUpTo !== null,
     hasEarlier:
       isLive &&
-      ((await findRollbackTarget(reader, row.environmentId)) ??
+      ((await findEnvRollbackTarget(reader, row.environmentId)) ??
         plannedCanary(await readEnvState(reader, row.environmentId))) !== undefined,
-    isRequested: (await requestsToStart(reader, deployment)).length > 0,
+    isRequested: (await inFlightActivations(reader, deployment)).length > 0,
     isProjectDeleted: row.deletionId !== null,
   };
 }
 
 /** Returns an environment's latest switches, newest first. */
-export function readSwitchHistory(reader: DbReader, environmentId: string) {
+export function readTrafficSwitchHistory(reader: DbReader, environmentId: string) {
   return reader
     .selectFrom("activation")
     .selectAll()
@@ -47,7 +47,7 @@ export function readSwitchHistory(reader: DbReader, environmentId: string) {
 }
 
 /** Returns the deployment that a rollback would switch to if no canary is in flight. */
-export async function findRollbackTarget(
+export async function findEnvRollbackTarget(
   reader: DbReader,
   environmentId: string,
 ): Promise<string | undefined> {
@@ -77,12 +77,12 @@ async function earlierVersions(reader: DbReader, environmentId: string) {
     .whereRef("deployment.id", "!=", "environment.liveId")
     .where("deployment.liveAt", "is not", null)
     // Include a deployment that another rollback is currently starting.
-    .where("deployment.status", "in", ["ready", "stopped", ...IN_FLIGHT_STATUSES])
+    .where("deployment.status", "in", ["ready", "stopped", ...DEPLOYING_STATUSES])
     .orderBy("deployment.number", "desc")
     .execute();
   const ids = startable.map(({ id }) => id);
   return {
-    chain: rollbackChain(await readSwitchHistory(reader, environmentId), ids),
+    chain: rollbackTargetOrder(await readTrafficSwitchHistory(reader, environmentId), ids),
     older: startable.filter(({ number, liveNumber }) => number < liveNumber).map(({ id }) => id),
   };
 }

@@ -1,8 +1,8 @@
-import { RUNNING_STATUSES, IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { MUST_RUN_STATUSES, DEPLOYING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import { findMissingRegions, missingRegionText, unavailableWorkersText } from "../model/missing-regions.ts";
-import { parsePlan } from "../model/run-plan.ts";
-import { setAsideWarning } from "../model/set-aside-files.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
+import { setAsideFilesWarning } from "../model/set-aside-files.ts";
 
 interface Row {
   readonly id: string;
@@ -24,13 +24,13 @@ type RegionReport = Partial<
  * Collects the regions' notes about a deployment, and the effects of its missing regions. A region that was renamed or
  * removed reports nothing, so its deployments would otherwise look healthy.
  */
-export function buildRegionReport(regions: readonly Region[], row: Row): RegionReport {
+export function deploymentRegionReport(regions: readonly Region[], row: Row): RegionReport {
   const { id, status } = row;
   const isLive = row.liveId === id;
   const isInUse = isLive
     ? row.isStopped === 0
-    : RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status);
-  const { regions: planned = [], workers = [] } = parsePlan(row.plan) ?? {};
+    : MUST_RUN_STATUSES.includes(status) || DEPLOYING_STATUSES.includes(status);
+  const { regions: planned = [], workers = [] } = parseRunPlan(row.plan) ?? {};
   const missingRegions = isInUse ? findMissingRegions(regions, planned) : [];
   // Workers do not move to another region, because a removed cluster may still be running them.
   const unavailableWorkers =
@@ -42,7 +42,7 @@ export function buildRegionReport(regions: readonly Region[], row: Row): RegionR
     ...(unavailableWorkers.length === 0 ? [] : [`${unavailableWorkersText(id, unavailableWorkers)}.`]),
     ...regions.flatMap((region) => region.notes?.().get(id) ?? []),
   ];
-  const filesWarning = setAsideWarning(regions, row.environmentId);
+  const filesWarning = setAsideFilesWarning(regions, row.environmentId);
   return {
     ...(filesWarning !== undefined && { filesWarning }),
     ...(notes.length > 0 && { notes }),

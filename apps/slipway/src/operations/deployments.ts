@@ -1,12 +1,12 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
-import { dispatchEvent, readEnvPlan } from "../database/environment-state.ts";
-import { appendEvent } from "../database/event-log.ts";
-import { deleteImageTag, storeImageTag } from "../database/pushed-images.ts";
+import { dispatchEnvEvent, readEnvPlan } from "../database/environment-state.ts";
+import { addProjectEvent } from "../database/event-log.ts";
+import { deleteImageTag, recordUndeployedTag } from "../database/pushed-images.ts";
 import {
   deploymentsWithProject,
-  findRow,
-  readRow,
+  findDbRow,
+  requireRowById,
   updateRow,
   insertRow,
   deploymentsOf,
@@ -14,32 +14,32 @@ import {
 import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import { newDeploymentId } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { isFinalStatus } from "../model/deployment-status.ts";
+import { isFinalDeployStatus } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { type EnvironmentPlan, planAfterCommand } from "../model/environment-plan.ts";
+import { type EnvironmentPlan, envPlanAfterCommand } from "../model/environment-plan.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
-import { formatImageName, storedImageName } from "../model/image-name.ts";
-import { withWarnings } from "../model/image-warnings.ts";
+import { formatImageName, parseStoredImageName } from "../model/image-name.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { ImageSources } from "../model/interfaces/images.ts";
-import type { FileTree } from "../model/interfaces/tree-store.ts";
-import { parseScope, serializeScope, type TokenScope } from "../model/token-scope.ts";
+import type { ImageProvider } from "../model/interfaces/images.ts";
+import type { DirTreeRef } from "../model/interfaces/tree-store.ts";
+import { parseTokenScope, serializeTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { toDeploymentFailure, failDeployment } from "../workflows/deployment-rows.ts";
 import type { DeployResult } from "../workflows/deployment.ts";
-import { ensureBranch } from "./branches.ts";
+import { ensureBranchEnv } from "./branches.ts";
 import {
   RefusedError,
-  unknownDeployment,
-  requireRevision,
+  unknownDeploymentError,
+  requireSameRevision,
   type OperationDeps,
-  type RevisionGuard,
+  type IfRevision,
 } from "./dependencies.ts";
-import { ensureDestination, type DeployDestination, type EnvironmentRef } from "./deploy-destinations.ts";
+import { ensureDeployEnv, type DeployDestination, type EnvironmentRef } from "./deploy-destinations.ts";
 
-export interface NewDeployment extends DeployDestination, RevisionGuard {
+export interface CreateDeployInput extends DeployDestination, IfRevision {
   readonly source: DeploymentSource;
   /** The source tree, if it is already stored. No upload is needed then. */
-  readonly tree?: Pick<FileTree, "digest">;
+  readonly tree?: Pick<DirTreeRef, "digest">;
   readonly trigger: string;
   readonly actor: string;
   /** The idempotency key. Requests with the same key return the same deployment. */
@@ -68,7 +68,7 @@ interface StartedWorkflow {
  * Crash argument: the row is written first. At startup, every unfinished row is started again. Starting twice is harmless,
  * because the workflow's key is the deployment ID.
  */
-export class Deployments {
+export class DeploymentOperations {
   readonly #deps: OperationDeps;
   readonly #onStarted: (deployment: StartedDeployment) => void;
 
@@ -78,36 +78,36 @@ export class Deployments {
   }
 
   /** Records a deployment and starts it. Once recorded, the deployment proceeds even after a crash. */
-  async create(requested: NewDeployment): Promise<StartedDeployment> {
+  async create(requested: CreateDeployInput): Promise<StartedDeployment> {
     const { database, clock, desired } = this.#deps;
     if (requested.source.kind === "image") {
-      requireContainers(this.#deps.images);
+      requireContainerSupport(this.#deps.images);
       // Check access before creating the row, because the row itself gives the project read access to the image.
-      await this.#deps.images.requireAccess(requested.scope, storedImageName(requested.source.image));
+      await this.#deps.images.requireAccess(requested.scope, parseStoredImageName(requested.source.image));
     }
     const { begun, replaced } = await database.change(async (change) => {
       const at = clock.now();
       const { source } = requested;
       const { warnings, ...target } = await (source.kind === "git"
-        ? ensureBranch(change, requested, source.branch, at)
-        : ensureDestination(change, requested, at));
+        ? ensureBranchEnv(change, requested, source.branch, at)
+        : ensureDeployEnv(change, requested, at));
       if (source.kind === "image" && source.tag !== undefined)
         await deleteImageTag(change, target.projectId, source.tag);
       const known =
         (await findByKey(change, target, requested)) ?? (await findSamePush(change, target, source));
       if (known !== undefined) return { begun: known, replaced: [] };
-      await requireRevision(change, target.environmentId, requested);
+      await requireSameRevision(change, target.environmentId, requested);
       const before = await readEnvPlan(change, target.environmentId);
       const made = await this.#insert(change, target, requested, at);
       await recordDestination(change, made, warnings, at);
-      const superseded = await dispatchEvent(
+      const superseded = await dispatchEnvEvent(
         change,
         target.environmentId,
         "deploy",
         { deployment: made.id },
         at,
       );
-      const plan = planAfterCommand(before, await readEnvPlan(change, target.environmentId));
+      const plan = envPlanAfterCommand(before, await readEnvPlan(change, target.environmentId));
       return { begun: { ...made, plan }, replaced: superseded };
     });
     if (replaced.length > 0) await desired.apply();
@@ -118,12 +118,12 @@ export class Deployments {
   }
 
   /** Records a tag of Slipway's registry without deploying it. */
-  async storeTag(project: string, tag: string, digest: string, scope: TokenScope): Promise<void> {
+  async storeTag(project: string, tag: string, digest: string, scope: ProjectScope): Promise<void> {
     const { database, clock } = this.#deps;
     await database.change(async (change) => {
       const at = clock.now();
-      const { projectId } = await ensureDestination(change, { name: project, project, scope }, at);
-      await storeImageTag(change, { projectId, tag, digest, pushedAt: at });
+      const { projectId } = await ensureDeployEnv(change, { name: project, project, scope }, at);
+      await recordUndeployedTag(change, { projectId, tag, digest, pushedAt: at });
     });
   }
 
@@ -137,7 +137,7 @@ export class Deployments {
     // Keep an existing invocation ID. After an upgrade, the row may point to a restarted invocation instead of the original
     // one.
     const invocationId = await database.change(async (change) => {
-      const row = await findRow(change, "deployment", id, ["invocationId"]);
+      const row = await findDbRow(change, "deployment", id, ["invocationId"]);
       const current = row?.invocationId ?? submitted.invocationId;
       await updateRow(change, "deployment", id, { invocationId: current });
       return current;
@@ -158,7 +158,7 @@ export class Deployments {
     try {
       return await engine.handle<DeployResult>(invocationId).attach();
     } catch (error) {
-      const row = await findRow(database.read, "deployment", id, ["invocationId"]);
+      const row = await findDbRow(database.read, "deployment", id, ["invocationId"]);
       const next = row?.invocationId ?? invocationId;
       if (next === invocationId) throw error;
       return this.#awaitResult(id, next);
@@ -169,14 +169,17 @@ export class Deployments {
   async redeploy(
     id: string,
     actor: string,
-    options: Pick<NewDeployment, "environment" | "clientKey" | "scope" | "ifRevision" | "skipCanary"> = {},
+    options: Pick<
+      CreateDeployInput,
+      "environment" | "clientKey" | "scope" | "ifRevision" | "skipCanary"
+    > = {},
   ): Promise<StartedDeployment> {
     const row = await deploymentsWithProject(this.#deps.database.read)
       .select(["deployment.source", "deployment.sourceDigest", "environment.name as environment"])
       .select(["project.name as project", "project.origins", "deployment.scope"])
       .where("deployment.id", "=", id)
       .executeTakeFirst();
-    if (row === undefined) throw unknownDeployment(id);
+    if (row === undefined) throw unknownDeploymentError(id);
     const { environment, project, sourceDigest } = row;
     const [origin = id] = JSON.parse(row.origins) as readonly string[];
     return this.create({
@@ -190,12 +193,12 @@ export class Deployments {
       actor,
       ...options,
       // A source keeps the scope of the token that supplied it, even when an administrator redeploys it.
-      scope: options.scope ?? parseScope(row.scope),
+      scope: options.scope ?? parseTokenScope(row.scope),
     });
   }
 
   /** Reports that the source has arrived. May be called more than once, and before the workflow waits for it. */
-  async sourceArrived(id: string, tree: FileTree): Promise<void> {
+  async sourceArrived(id: string, tree: DirTreeRef): Promise<void> {
     const { engine, services } = this.#deps;
     await engine.promise(services.deployment, id, "uploaded").resolve(tree);
   }
@@ -224,14 +227,14 @@ export class Deployments {
    * Cancels an in-flight deployment, or the rollback, promotion or restart that is starting the deployment. Stops any
    * instances that were starting. A canary loses its traffic and is drained first, unless it is cancelled a second time.
    */
-  async cancel(id: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
+  async cancel(id: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#deps;
     const row = await database.change(async (change) => {
-      const found = await findRow(change, "deployment", id, ["status", "invocationId", "environmentId"]);
-      if (found === undefined) throw unknownDeployment(id);
-      await requireRevision(change, found.environmentId, guard);
+      const found = await findDbRow(change, "deployment", id, ["status", "invocationId", "environmentId"]);
+      if (found === undefined) throw unknownDeploymentError(id);
+      await requireSameRevision(change, found.environmentId, guard);
       const at = clock.now();
-      const outcome = await dispatchEvent(
+      const outcome = await dispatchEnvEvent(
         change,
         found.environmentId,
         "cancel",
@@ -241,7 +244,7 @@ export class Deployments {
       if (outcome === "requests" || outcome === "deployment")
         await recordAudit(change, { at, actor, action: "cancel", target: id });
       if (outcome !== "rejected") return outcome === "requests" ? { invocationId: null } : found;
-      const why = isFinalStatus(found.status)
+      const why = isFinalDeployStatus(found.status)
         ? `it has already finished (status: ${found.status})`
         : `it is ${found.status}`;
       throw new RefusedError("conflict", `${id} cannot be cancelled: ${why}.`);
@@ -255,11 +258,11 @@ export class Deployments {
   async #insert(
     change: DbTransaction,
     target: EnvironmentRef,
-    { source, tree, trigger, actor, clientKey, scope, skipCanary = false }: NewDeployment,
+    { source, tree, trigger, actor, clientKey, scope, skipCanary = false }: CreateDeployInput,
     at: number,
   ): Promise<StartedDeployment> {
     const { environmentId, projectId, project } = target;
-    const { latestNumber } = await readRow(change, "environment", environmentId, ["latestNumber"]);
+    const { latestNumber } = await requireRowById(change, "environment", environmentId, ["latestNumber"]);
     const number = latestNumber + 1;
     const status = tree === undefined && source.kind !== "image" ? "awaiting_upload" : "queued";
     await updateRow(change, "environment", environmentId, { latestNumber: number });
@@ -275,11 +278,11 @@ export class Deployments {
       variables: await this.#sealVariables(change, environmentId),
       trigger,
       actor,
-      scope: serializeScope(scope),
+      scope: serializeTokenScope(scope),
       clientKey: clientKey ?? null,
       createdAt: at,
     });
-    await appendEvent(change, {
+    await addProjectEvent(change, {
       at,
       projectId,
       environmentId,
@@ -331,13 +334,13 @@ async function recordDestination(
     ...step,
     begunAt: at,
     endedAt: at,
-    note: withWarnings(text, warnings),
+    note: withWarningLines(text, warnings),
     result: null,
   });
 }
 
 /** @throws RefusedError with a suggested fix, unless images can run. */
-export function requireContainers({ canRun }: Pick<ImageSources, "canRun">): void {
+export function requireContainerSupport({ canRun }: Pick<ImageProvider, "canRun">): void {
   if (canRun) return;
   throw new RefusedError(
     "conflict",
@@ -350,14 +353,14 @@ function sameSource(
   id: string,
   source: DeploymentSource,
   digest: string | null,
-): Pick<NewDeployment, "source" | "tree"> {
+): Pick<CreateDeployInput, "source" | "tree"> {
   if (source.kind === "image") {
     const { tag, ...rest } = source;
     const same = tag === undefined && rest.settingsFrom === undefined ? rest : { ...rest, settingsFrom: id };
     const image =
       digest === null
         ? source.image
-        : formatImageName({ ...storedImageName(source.image), reference: digest });
+        : formatImageName({ ...parseStoredImageName(source.image), reference: digest });
     return { source: { ...same, image } };
   }
   if (digest === null) throw new RefusedError("conflict", `The source of ${id} was never uploaded.`);
@@ -389,14 +392,14 @@ async function findSamePush(
     .orderBy("number", "desc")
     .limit(1)
     .executeTakeFirst();
-  if (newest?.source !== JSON.stringify(source) || isFinalStatus(newest.status)) return undefined;
+  if (newest?.source !== JSON.stringify(source) || isFinalDeployStatus(newest.status)) return undefined;
   return { ...target, id: newest.id, number: newest.number, source, isOld: true };
 }
 
 async function findByKey(
   change: DbTransaction,
   target: EnvironmentRef,
-  { clientKey, source }: NewDeployment,
+  { clientKey, source }: CreateDeployInput,
 ): Promise<StartedDeployment | undefined> {
   if (clientKey === undefined) return undefined;
   const row = await deploymentsOf(change, target.environmentId)

@@ -3,11 +3,11 @@ import { domainToASCII } from "node:url";
 
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import type { DbTransaction } from "../database/database.ts";
-import { appendEvent } from "../database/event-log.ts";
-import { readRow, insertRow } from "../database/queries.ts";
+import { addProjectEvent } from "../database/event-log.ts";
+import { requireRowById, insertRow } from "../database/queries.ts";
 import type { CertificateState } from "../model/interfaces/certificates.ts";
-import { isHostName, publicHost } from "../model/public-hosts.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
+import { isHostName, appPublicHost } from "../model/public-hosts.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 
 export interface DomainView {
@@ -18,7 +18,7 @@ export interface DomainView {
 }
 
 /** Manages custom domains. Each belongs to one environment. */
-export class Domains {
+export class CustomDomainOperations {
   readonly #deps: OperationDeps;
 
   constructor(deps: OperationDeps) {
@@ -43,7 +43,7 @@ export class Domains {
     environmentId: string,
     name: string,
     actor: string,
-    scope?: TokenScope,
+    scope?: ProjectScope,
     guard: DomainPrecondition = {},
   ): Promise<DomainView> {
     const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#deps;
@@ -57,7 +57,7 @@ export class Domains {
         const [project = ""] = owner.split("/");
         throw new RefusedError(
           "conflict",
-          isInScope(scope, project)
+          isInTokenScope(scope, project)
             ? `${host} belongs to ${owner}. Remove it there first.`
             : `${host} belongs to another project. Ask an administrator to remove it there.`,
         );
@@ -104,7 +104,7 @@ export class Domains {
     const environments = await database.read.selectFrom("environment").select(["id", "label"]).execute();
     const warnings: string[] = [];
     for (const { id, label } of environments) {
-      const host = publicHost(label, publicDomains);
+      const host = appPublicHost(label, publicDomains);
       const owner = owners.get(host) ?? id;
       if (owner === id) continue;
       const [name, other] = await Promise.all(
@@ -129,7 +129,7 @@ export class Domains {
         .execute();
       for (const { host, ...target } of rows) {
         const detail = { host, action: "certificate" };
-        await appendEvent(change, { at: clock.now(), ...target, kind: "domain", detail });
+        await addProjectEvent(change, { at: clock.now(), ...target, kind: "domain", detail });
       }
     });
   }
@@ -145,10 +145,10 @@ export class Domains {
     { action, host, actor }: { readonly action: string; readonly host: string; readonly actor: string },
   ): Promise<void> {
     const at = this.#deps.clock.now();
-    const { projectId } = await readRow(change, "environment", environmentId, ["projectId"]);
+    const { projectId } = await requireRowById(change, "environment", environmentId, ["projectId"]);
     const target = await environmentTitle(change, environmentId);
     const detail = { host, action };
-    await appendEvent(change, { at, projectId, environmentId, kind: "domain", detail });
+    await addProjectEvent(change, { at, projectId, environmentId, kind: "domain", detail });
     await recordAudit(change, { at, actor, action, target, detail: { host } });
   }
 }
@@ -181,7 +181,7 @@ async function requireUnreserved(
 ): Promise<void> {
   const domain = host.slice(host.indexOf(".") + 1);
   if (!publicDomains.includes(domain)) return;
-  const { label } = await readRow(change, "environment", environmentId, ["label"]);
+  const { label } = await requireRowById(change, "environment", environmentId, ["label"]);
   if (host === `${label}.${domain}`) return;
   throw new RefusedError(
     "invalid",

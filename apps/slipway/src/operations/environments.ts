@@ -2,33 +2,33 @@ import { randomUUID } from "node:crypto";
 
 import { stopIfUnrouted, type ActivationResult } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
-import { findEndedCanary, runningCanary } from "../database/canaries.ts";
+import { findHaltedCanary, runningCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatchEvent, readEnvPlan, readEnvState } from "../database/environment-state.ts";
-import { appendEvent } from "../database/event-log.ts";
-import { findRow, readRow, updateRow } from "../database/queries.ts";
-import { actionBlocker, isActionDone } from "../model/allowed-actions.ts";
-import type { AcceptedCommand } from "../model/command-transitions.ts";
+import { dispatchEnvEvent, readEnvPlan, readEnvState } from "../database/environment-state.ts";
+import { addProjectEvent } from "../database/event-log.ts";
+import { findDbRow, requireRowById, updateRow } from "../database/queries.ts";
+import { whyActionBlocked, isActionDone } from "../model/allowed-actions.ts";
+import type { EnvCommandAck } from "../model/command-transitions.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { planAfterCommand, plannedCanary, type WithPlan } from "../model/environment-plan.ts";
+import { envPlanAfterCommand, plannedCanary, type WithEnvPlan } from "../model/environment-plan.ts";
 import {
   RefusedError,
-  unknownDeployment,
-  requireRevision,
+  unknownDeploymentError,
+  requireSameRevision,
   type OperationDeps,
-  type RevisionGuard,
+  type IfRevision,
 } from "./dependencies.ts";
-import { readActionContext, findRollbackTarget } from "./deployment-history.ts";
-import { reconcileAbandoned } from "./maintenance-loop.ts";
-import { submitRequest, wakeLiveDeployment } from "./request-submission.ts";
+import { readDeployActionInfo, findEnvRollbackTarget } from "./deployment-history.ts";
+import { reconcileAbandonedDeploys } from "./maintenance-loop.ts";
+import { startEnvRequestWorkflow, wakeLiveDeployment } from "./request-submission.ts";
 
-export interface ActionRequest extends RevisionGuard {
+export interface EnvActionRequest extends IfRevision {
   readonly actor: string;
   readonly reason?: string;
 }
 
 /** What the user saw when requesting a rollback. Both default to the current state. */
-export interface RollbackRequest extends ActionRequest {
+export interface EnvRollbackRequest extends EnvActionRequest {
   readonly seen?: string;
   /** Null if the user saw that there is no canary. */
   readonly seenCanary?: string | null;
@@ -36,7 +36,7 @@ export interface RollbackRequest extends ActionRequest {
 }
 
 /** Switches environments' traffic between deployments, and stops and restarts environments. */
-export class Environments {
+export class EnvOperations {
   readonly #deps: OperationDeps;
 
   constructor(deps: OperationDeps) {
@@ -47,9 +47,9 @@ export class Environments {
   async withPlanOf<Result extends object>(
     deployment: string,
     command: () => Promise<Result>,
-  ): Promise<WithPlan<Result>> {
-    const row = await findRow(this.#deps.database.read, "deployment", deployment, ["environmentId"]);
-    if (row === undefined) throw unknownDeployment(deployment);
+  ): Promise<WithEnvPlan<Result>> {
+    const row = await findDbRow(this.#deps.database.read, "deployment", deployment, ["environmentId"]);
+    if (row === undefined) throw unknownDeploymentError(deployment);
     return this.withPlan(row.environmentId, command);
   }
 
@@ -57,15 +57,15 @@ export class Environments {
   async withPlan<Result extends object>(
     environmentId: string,
     command: () => Promise<Result>,
-  ): Promise<WithPlan<Result>> {
+  ): Promise<WithEnvPlan<Result>> {
     const { read } = this.#deps.database;
     const before = await readEnvPlan(read, environmentId);
     const result = await command();
-    return { ...result, plan: planAfterCommand(before, await readEnvPlan(read, environmentId)) };
+    return { ...result, plan: envPlanAfterCommand(before, await readEnvPlan(read, environmentId)) };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
-  async promote(deployment: string, intent: ActionRequest): Promise<ActivationResult> {
+  async promote(deployment: string, intent: EnvActionRequest): Promise<ActivationResult> {
     if ((await runningCanary(this.#deps.database.read, deployment)) !== undefined) {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
@@ -78,7 +78,7 @@ export class Environments {
    * Rolls back to `to`. The default is the live version during a canary, and the previously live deployment otherwise. If the
    * same request is sent several times, only one takes effect. The others return the current live deployment.
    */
-  async rollBack(environmentId: string, intent: RollbackRequest): Promise<ActivationResult> {
+  async rollBack(environmentId: string, intent: EnvRollbackRequest): Promise<ActivationResult> {
     const { database } = this.#deps;
     const state = await readEnvState(database.read, environmentId);
     const { live } = state;
@@ -100,17 +100,17 @@ export class Environments {
         seen,
         seenCanary,
         to,
-        previous: await findRollbackTarget(change, environmentId),
+        previous: await findEnvRollbackTarget(change, environmentId),
       };
       const before = await readEnvPlan(change, environmentId);
-      const accepted = await dispatchEvent(change, environmentId, "rollback", command, at);
+      const accepted = await dispatchEnvEvent(change, environmentId, "rollback", command, at);
       if (accepted.target === undefined)
         throw new RefusedError("conflict", `There is no deployment before ${seen} to roll back to.`);
       if (reliesOnSeen && accepted.request !== undefined)
         await rejectPossibleRepetition(change, environmentId, accepted.target);
       // A rollback that switches traffic is audited with the switch.
       if (accepted.request !== undefined) return accepted;
-      const { abandoned } = planAfterCommand(before, await readEnvPlan(change, environmentId));
+      const { abandoned } = envPlanAfterCommand(before, await readEnvPlan(change, environmentId));
       const detail = {
         abandoned: abandoned.flatMap(({ deployment }) => deployment ?? []),
         ...(reason !== undefined && { reason }),
@@ -124,7 +124,7 @@ export class Environments {
   }
 
   /** Stops the live deployment. Requests then get an offline page. */
-  async stop(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
+  async stop(environmentId: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const invocationId = await this.#submit(environmentId, "stop", actor, guard);
     await this.#deps.engine.handle(invocationId).attach();
   }
@@ -132,7 +132,7 @@ export class Environments {
   /** Stops a preview and deletes all of its data. The engine completes the removal even after a crash. */
   async removePreview(environmentId: string, actor: string): Promise<{ hasEnded(): Promise<boolean> }> {
     const { database, engine } = this.#deps;
-    const row = await findRow(database.read, "environment", environmentId, ["name"]);
+    const row = await findDbRow(database.read, "environment", environmentId, ["name"]);
     if (row?.name === PRODUCTION)
       throw new RefusedError(
         "conflict",
@@ -140,11 +140,11 @@ export class Environments {
       );
     // Record which workflows have completed. The removal waits for this information, and `MaintenanceLoop` would otherwise record it
     // only every ten seconds.
-    await reconcileAbandoned(this.#deps);
+    await reconcileAbandonedDeploys(this.#deps);
     const invocationId = await this.#submit(environmentId, "remove", actor);
     return {
       hasEnded: async () => {
-        await reconcileAbandoned(this.#deps);
+        await reconcileAbandonedDeploys(this.#deps);
         const call = engine.describe(invocationId);
         return call === undefined || call.result !== undefined;
       },
@@ -162,27 +162,27 @@ export class Environments {
    * Releases the hold after a rollback. The next deployment that becomes ready goes live, even if it started before the
    * rollback.
    */
-  async unpin(environmentId: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
+  async unpin(environmentId: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const { database, clock } = this.#deps;
     await database.change(async (change) => {
-      await requireRevision(change, environmentId, guard);
+      await requireSameRevision(change, environmentId, guard);
       const at = clock.now();
-      if (!(await dispatchEvent(change, environmentId, "unpin", undefined, at))) return;
-      const { projectId } = await readRow(change, "environment", environmentId, ["projectId"]);
+      if (!(await dispatchEnvEvent(change, environmentId, "unpin", undefined, at))) return;
+      const { projectId } = await requireRowById(change, "environment", environmentId, ["projectId"]);
       const detail = { held: false, actor };
-      await appendEvent(change, { at, projectId, environmentId, kind: "environment", detail });
+      await addProjectEvent(change, { at, projectId, environmentId, kind: "environment", detail });
       const target = await environmentTitle(change, environmentId);
       await recordAudit(change, { at, actor, action: "unpin", target });
     });
   }
 
   /** Stops a deployment. If it is live, requests then get an offline page. */
-  async stopDeployment(deployment: string, actor: string, guard: RevisionGuard = {}): Promise<void> {
+  async stopDeployment(deployment: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const { database, clock, desired } = this.#deps;
     const { environmentId, isLive, status } = await this.#require("stop", deployment);
     if (isLive) return this.stop(environmentId, actor, guard);
     await database.change(async (change) => {
-      await requireRevision(change, environmentId, guard);
+      await requireSameRevision(change, environmentId, guard);
       if (status === "stopped") return;
       const at = clock.now();
       const outcome = await stopIfUnrouted(change, environmentId, deployment, at);
@@ -194,13 +194,13 @@ export class Environments {
   }
 
   /** Restarts a live deployment that has stopped. */
-  async wakeDeployment(deployment: string, intent: ActionRequest): Promise<ActivationResult> {
+  async wakeDeployment(deployment: string, intent: EnvActionRequest): Promise<ActivationResult> {
     const { environmentId } = await this.#require("wake", deployment);
     return this.wake(environmentId, intent);
   }
 
   /** Restarts the environment's live deployment. */
-  async wake(environmentId: string, intent: ActionRequest): Promise<ActivationResult> {
+  async wake(environmentId: string, intent: EnvActionRequest): Promise<ActivationResult> {
     const live = await findLiveId(this.#deps.database.read, environmentId);
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
@@ -212,9 +212,9 @@ export class Environments {
   }
 
   async #require(action: "promote" | "stop" | "wake", deployment: string) {
-    const info = await readActionContext(this.#deps.database.read, deployment);
-    if (info === undefined) throw unknownDeployment(deployment);
-    const why = actionBlocker(action, info);
+    const info = await readDeployActionInfo(this.#deps.database.read, deployment);
+    if (info === undefined) throw unknownDeploymentError(deployment);
+    const why = whyActionBlocked(action, info);
     if (why !== undefined && !isActionDone(action, info))
       throw new RefusedError("conflict", `Cannot ${action} ${deployment}: ${why}.`);
     return info;
@@ -224,25 +224,25 @@ export class Environments {
     environmentId: string,
     kind: "stop" | "remove",
     actor: string,
-    guard: RevisionGuard = {},
+    guard: IfRevision = {},
   ): Promise<string> {
     const { database, clock } = this.#deps;
     const { request } = await database.change(async (change) => {
-      await requireRevision(change, environmentId, guard);
-      return dispatchEvent(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
+      await requireSameRevision(change, environmentId, guard);
+      return dispatchEnvEvent(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
     });
-    return submitRequest(this.#deps, request);
+    return startEnvRequestWorkflow(this.#deps, request);
   }
 
   async #activate(
     environmentId: string,
     kind: "promote" | "wake",
     deployment: string,
-    intent: ActionRequest,
+    intent: EnvActionRequest,
   ): Promise<ActivationResult> {
     const { actor, reason } = intent;
     const made = await this.#execute(environmentId, intent, (change, id, at) =>
-      dispatchEvent(change, environmentId, kind, { id, deployment, actor, reason }, at),
+      dispatchEnvEvent(change, environmentId, kind, { id, deployment, actor, reason }, at),
     );
     return made ?? { outcome: "unchanged", to: deployment };
   }
@@ -253,13 +253,13 @@ export class Environments {
    */
   async #execute(
     environmentId: string,
-    guard: RevisionGuard,
-    accept: (change: DbTransaction, id: string, at: number) => Promise<AcceptedCommand>,
+    guard: IfRevision,
+    accept: (change: DbTransaction, id: string, at: number) => Promise<EnvCommandAck>,
   ): Promise<ActivationResult | undefined> {
     const { database, clock, engine, desired } = this.#deps;
     const own = randomUUID();
     const { request } = await database.change(async (change) => {
-      await requireRevision(change, environmentId, guard);
+      await requireSameRevision(change, environmentId, guard);
       return accept(change, own, clock.now());
     });
     if (request === undefined) {
@@ -267,7 +267,7 @@ export class Environments {
       return undefined;
     }
     const made = await engine
-      .handle<ActivationResult | null>(await submitRequest(this.#deps, request))
+      .handle<ActivationResult | null>(await startEnvRequestWorkflow(this.#deps, request))
       .attach();
     // If identical requests run concurrently, only the first reports the switch.
     return made === null || (request !== own && made.outcome !== "superseded") ? undefined : made;
@@ -275,7 +275,7 @@ export class Environments {
 }
 
 async function findLiveId(reader: DbReader, environmentId: string): Promise<string | undefined> {
-  const row = await findRow(reader, "environment", environmentId, ["liveId"]);
+  const row = await findDbRow(reader, "environment", environmentId, ["liveId"]);
   return row?.liveId ?? undefined;
 }
 
@@ -285,7 +285,7 @@ async function rejectPossibleRepetition(
   environmentId: string,
   target: string,
 ): Promise<void> {
-  const canary = await findEndedCanary(change, environmentId);
+  const canary = await findHaltedCanary(change, environmentId);
   if (canary === undefined) return;
   throw new RefusedError(
     "conflict",

@@ -1,10 +1,10 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import type { NewEvent } from "../database/event-log.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
+import type { ProjectEventRow } from "../database/event-log.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-export interface EventView extends Omit<NewEvent, "kind"> {
+export interface ProjectEvent extends Omit<ProjectEventRow, "kind"> {
   /** The sequence number, which increases without gaps. */
   readonly seq: number;
   readonly kind: string;
@@ -12,7 +12,7 @@ export interface EventView extends Omit<NewEvent, "kind"> {
 
 const PAGE = 100;
 
-export class EventLog {
+export class ProjectEventReader {
   readonly #deps: Pick<OperationDeps, "database">;
 
   constructor(deps: Pick<OperationDeps, "database">) {
@@ -29,7 +29,7 @@ export class EventLog {
   }
 
   /** Yields all events after `after`, then new events as they occur, until the signal aborts. */
-  async *follow(after: number, signal: AbortSignal, scope?: TokenScope): AsyncGenerator<EventView> {
+  async *follow(after: number, signal: AbortSignal, scope?: ProjectScope): AsyncGenerator<ProjectEvent> {
     const { database } = this.#deps;
     let changed = Promise.withResolvers<void>();
     const wake = (): void => changed.resolve();
@@ -39,7 +39,7 @@ export class EventLog {
       for (let last = after; !signal.aborted;) {
         changed = Promise.withResolvers<void>(); // Create it before the query, so that no change is missed in between.
         const page = await this.#page(last);
-        const visible = page.filter(({ project }) => isInScope(scope, project));
+        const visible = page.filter(({ project }) => isInTokenScope(scope, project));
         yield* visible.map(({ event }) => event);
         last = page.at(-1)?.event.seq ?? last;
         if (page.length < PAGE) await changed.promise;
@@ -53,7 +53,7 @@ export class EventLog {
     }
   }
 
-  async #page(after: number): Promise<readonly { readonly project: string; readonly event: EventView }[]> {
+  async #page(after: number): Promise<readonly { readonly project: string; readonly event: ProjectEvent }[]> {
     const rows = await this.#deps.database.read
       .selectFrom("event")
       .leftJoin("project", "project.id", "event.projectId")
@@ -69,7 +69,7 @@ export class EventLog {
         ...row,
         ...(environmentId === null ? {} : { environmentId }),
         ...(deploymentId === null ? {} : { deploymentId }),
-        detail: JSON.parse(detail) as EventView["detail"],
+        detail: JSON.parse(detail) as ProjectEvent["detail"],
       },
     }));
   }

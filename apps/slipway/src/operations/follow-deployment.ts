@@ -1,5 +1,5 @@
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import type { DeploymentDetail, StepView } from "./views.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import type { DeploymentDetail, DeployStepView } from "./views.ts";
 
 const INTERVAL_MS = 250;
 /** How long to wait for the last step, which may be recorded shortly after the final status. */
@@ -12,7 +12,7 @@ const WORKER_MS = 45_000;
 
 type Workers = NonNullable<DeploymentDetail["workers"]>;
 
-export interface FollowOptions {
+export interface FollowDeploymentOptions {
   /** Reads the deployment. Resolves with undefined if it has been deleted. */
   readonly read: () => Promise<DeploymentDetail | undefined>;
   readonly onChange: (detail: DeploymentDetail) => void;
@@ -27,15 +27,15 @@ export async function followDeployment({
   read,
   onChange,
   signal,
-}: FollowOptions): Promise<DeploymentDetail | undefined> {
+}: FollowDeploymentOptions): Promise<DeploymentDetail | undefined> {
   let endedAt: number | undefined;
   while (!signal.aborted) {
     const detail = await read();
     if (detail === undefined) return undefined;
     onChange(detail);
-    if (!IN_FLIGHT_STATUSES.includes(detail.status) && pendingWorkers(detail).length === 0) {
+    if (!DEPLOYING_STATUSES.includes(detail.status) && pendingWorkers(detail).length === 0) {
       endedAt ??= Date.now();
-      const open = runningSteps(detail.steps);
+      const open = runningDeploySteps(detail.steps);
       // The deployment is live before the edge replicas have confirmed the switch. A region that lags adds a note.
       const isSwitching = detail.isLive && open.some(({ name }) => name === "switch");
       const switchMs = detail.notes === undefined ? SWITCH_MS : Number.POSITIVE_INFINITY;
@@ -43,13 +43,13 @@ export async function followDeployment({
       const hasSteps = open.length > 0 && waitedMs <= (isSwitching ? switchMs : LAST_STEP_MS);
       if (!hasSteps && (startingWorkers(detail).length === 0 || waitedMs > WORKER_MS)) return detail;
     }
-    await pause(INTERVAL_MS, signal);
+    await abortableDelay(INTERVAL_MS, signal);
   }
   return undefined;
 }
 
 /** Returns the running steps. Excludes attempts that a crash interrupted, which stay "begun" forever. */
-export function runningSteps(steps: readonly StepView[]): readonly StepView[] {
+export function runningDeploySteps(steps: readonly DeployStepView[]): readonly DeployStepView[] {
   return steps.filter(
     ({ name, attempt, status }) =>
       status === "begun" && !steps.some((other) => other.name === name && other.attempt > attempt),
@@ -89,7 +89,7 @@ export function failingWorkers({
   });
 }
 
-export function pause(ms: number, signal: AbortSignal): Promise<void> {
+export function abortableDelay(ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const onEnd = (): void => {
       clearTimeout(timer);

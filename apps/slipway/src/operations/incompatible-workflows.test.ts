@@ -5,7 +5,7 @@ import { workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { servablesOf } from "../workflows/services.ts";
+import { listSlipwayServices } from "../workflows/services.ts";
 
 it("an in-flight deployment restarts after Slipway's code changes, without being rebuilt", async () => {
   await using world = await TestSlipway.open();
@@ -16,7 +16,7 @@ it("an in-flight deployment restarts after Slipway's code changes, without being
     await ctx.promise("uploaded").get();
     await ctx.sleep("2s");
   });
-  await world.restart([before, ...servablesOf(services).slice(1)]);
+  await world.restart([before, ...listSlipwayServices(services).slice(1)]);
   const id = await world.begin();
   await world.advance("1s");
   await world.machine.database.change((change) =>
@@ -24,7 +24,7 @@ it("an in-flight deployment restarts after Slipway's code changes, without being
   );
 
   world.machine.regions[0].slow.add(id);
-  await world.restart(servablesOf(services));
+  await world.restart(listSlipwayServices(services));
   await world.advance("2s");
   await world.look();
   await world.advance("1s");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import type { Instance } from "../model/interfaces/region.ts";
+import type { AppInstance } from "../model/interfaces/region.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { InstanceEvents } from "./instance-events.ts";
+import { InstanceEventRecorder } from "./instance-events.ts";
 
 it("an instance change produces one event per affected deployment", async () => {
   await using world = await TestSlipway.open();
@@ -17,7 +17,7 @@ it("an instance change produces one event per affected deployment", async () => 
     address: undefined,
     lastExit: undefined,
   };
-  let instances: readonly Instance[] = [{ ...instance, status: "healthy" }];
+  let instances: readonly AppInstance[] = [{ ...instance, status: "healthy" }];
   let changed = (): void => assert.fail("nobody listens");
   const region = Object.assign(Object.create(world.machine.regions[0]) as (typeof world.machine.regions)[0], {
     list: () => instances,
@@ -26,7 +26,9 @@ it("an instance change produces one event per affected deployment", async () => 
       return () => undefined;
     },
   });
-  const news = new InstanceEvents({ database, clock, regions: [region] }, (message) => assert.fail(message));
+  const news = new InstanceEventRecorder({ database, clock, regions: [region] }, (message) =>
+    assert.fail(message),
+  );
   const noted = Promise.withResolvers<void>();
   const stop = database.onChange(noted.resolve);
   instances = [{ ...instance, status: "restarting", restarts: 1 }];

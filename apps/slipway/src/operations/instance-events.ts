@@ -1,4 +1,4 @@
-import { appendEvent } from "../database/event-log.ts";
+import { addProjectEvent } from "../database/event-log.ts";
 import { deploymentsWithEnvironment } from "../database/queries.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -6,7 +6,7 @@ import type { OperationDeps } from "./dependencies.ts";
 const BATCH_MS = 200;
 
 /** Appends events when instances start, become healthy or exit, so that the dashboard and the CLI can update. */
-export class InstanceEvents {
+export class InstanceEventRecorder {
   readonly #deps: Pick<OperationDeps, "database" | "clock" | "regions">;
   readonly #onWarning: (message: string) => void;
   readonly #leave: ReadonlyArray<() => void>;
@@ -73,7 +73,7 @@ export class InstanceEvents {
         .where("deployment.id", "in", deployments)
         .execute();
       for (const row of rows)
-        await appendEvent(change, { at: clock.now(), ...row, kind: "instances", detail: {} });
+        await addProjectEvent(change, { at: clock.now(), ...row, kind: "instances", detail: {} });
     });
   }
 }

@@ -4,20 +4,20 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { stripAnsiStyles } from "../model/strip-ansi-styles.ts";
 import {
-  readLogAfter,
-  readLog,
-  TICK_LINES_MAX,
-  type LogLine,
-  type LogPosition,
+  readAppLogAfter,
+  readAppLog,
+  LOG_LINES_PER_TICK_MAX,
+  type LogFileLine,
+  type AppLogCursor,
 } from "../runtimes/local/log-reader.ts";
 
 /** A page ends once its lines have this many characters. */
 const PAGE_CHARACTERS_MAX = 1024 * 1024;
 
 /** A position in each log, by source name. */
-export type LogPositions = ReadonlyMap<string, LogPosition>;
+export type LogCursorBySource = ReadonlyMap<string, AppLogCursor>;
 
-export interface MergedLogs {
+export interface LogMergeOptions {
   /** The path of each log, by source name. */
   readonly paths: ReadonlyMap<string, string>;
   /** Selects the lines that contain this text, ignoring case and terminal colors. "" selects all lines. */
@@ -25,23 +25,23 @@ export interface MergedLogs {
   readonly signal: AbortSignal;
 }
 
-export interface MergedLogLine extends LogLine {
+export interface MergedLogLine extends LogFileLine {
   readonly source: string;
 }
 
 export interface MergedLogPage {
   /** Oldest first. */
   readonly lines: readonly MergedLogLine[];
-  readonly end: LogPositions;
+  readonly end: LogCursorBySource;
 }
 
 interface Reader {
   readonly source: string;
   readonly path: string;
   /** Lines that were read but not used yet. The next one is last. */
-  lines: LogLine[];
+  lines: LogFileLine[];
   /** The position for the next read. */
-  position: LogPosition | undefined;
+  position: AppLogCursor | undefined;
   hasMore: boolean;
 }
 
@@ -49,17 +49,21 @@ interface Reader {
  * Returns the newest lines, or those before `before`. A log that is missing from `before` or from the returned `older` has
  * no older lines.
  */
-export async function mergeLogsBefore(
-  { paths, search, signal }: MergedLogs,
+export async function readOlderMergedLogs(
+  { paths, search, signal }: LogMergeOptions,
   linesMax: number,
-  before?: LogPositions,
-): Promise<MergedLogPage & { readonly older: LogPositions }> {
+  before?: LogCursorBySource,
+): Promise<MergedLogPage & { readonly older: LogCursorBySource }> {
   const readers = createReaders(paths, before).filter(({ source }) => before?.has(source) ?? true);
   const matches = createMatcher(search);
-  const end = new Map<string, LogPosition>();
+  const end = new Map<string, AppLogCursor>();
   const fill = async (reader: Reader): Promise<void> => {
     while (reader.lines.length === 0 && reader.hasMore && !signal.aborted) {
-      const page = readLog(reader.path, search === "" ? linesMax : TICK_LINES_MAX, reader.position);
+      const page = readAppLog(
+        reader.path,
+        search === "" ? linesMax : LOG_LINES_PER_TICK_MAX,
+        reader.position,
+      );
       if (page.end !== undefined && !end.has(reader.source)) end.set(reader.source, page.end);
       reader.lines = page.lines.filter(matches);
       reader.position = page.older;
@@ -89,14 +93,14 @@ export async function mergeLogsBefore(
  * false if all logs were read to their end.
  */
 export async function mergeLogsAfter(
-  { paths, search }: MergedLogs,
-  after: LogPositions,
+  { paths, search }: LogMergeOptions,
+  after: LogCursorBySource,
 ): Promise<MergedLogPage & { readonly hasMore: boolean }> {
   const readers = createReaders(paths, after);
   const matches = createMatcher(search);
   const end = new Map(after);
   for (const reader of readers) {
-    const page = readLogAfter(reader.path, reader.position);
+    const page = readAppLogAfter(reader.path, reader.position);
     reader.lines = page.lines.filter(matches).toReversed();
     reader.position = page.end;
     reader.hasMore = page.hasMore;
@@ -107,7 +111,7 @@ export async function mergeLogsAfter(
   const isBlocked = (): boolean => readers.some((reader) => reader.hasMore && reader.lines.length === 0);
   for (
     let characters = 0;
-    characters < PAGE_CHARACTERS_MAX && lines.length < TICK_LINES_MAX && !isBlocked();
+    characters < PAGE_CHARACTERS_MAX && lines.length < LOG_LINES_PER_TICK_MAX && !isBlocked();
   ) {
     const reader = pick(readers, (order, best) => order < best);
     const line = reader?.lines.pop();
@@ -121,7 +125,10 @@ export async function mergeLogsAfter(
   return { lines, end, hasMore: readers.some((reader) => reader.hasMore || reader.lines.length > 0) };
 }
 
-function createReaders(paths: MergedLogs["paths"], positions: LogPositions | undefined): readonly Reader[] {
+function createReaders(
+  paths: LogMergeOptions["paths"],
+  positions: LogCursorBySource | undefined,
+): readonly Reader[] {
   return [...paths].map(([source, path]) => ({
     source,
     path,
@@ -145,7 +152,7 @@ function pick(
   return picked;
 }
 
-function createMatcher(search: string): (line: LogLine) => boolean {
+function createMatcher(search: string): (line: LogFileLine) => boolean {
   const requested = search.toLowerCase();
   return ({ text }) => requested === "" || stripAnsiStyles(text).toLowerCase().includes(requested);
 }

@@ -5,9 +5,9 @@ import { it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { systemClock } from "../platform/system-clock.ts";
+import { slipwaySystemClock } from "../platform/system-clock.ts";
 import { RotatingLog } from "../processes/rotating-log.ts";
-import { Logs, type LogEntry } from "./logs.ts";
+import { DeploymentLogReader, type DeploymentLogLine } from "./logs.ts";
 
 const SOURCES = ["fra", "fra-1", "worker.mail.2"];
 
@@ -19,7 +19,7 @@ function open(t: TestContext, bytesMax?: number) {
     stop.abort();
     for (const file of files.values()) file.close();
   });
-  const write = (entry: LogEntry): LogEntry => {
+  const write = (entry: DeploymentLogLine): DeploymentLogLine => {
     const { source, text, at } = entry;
     const file = files.get(source) ?? new RotatingLog(join(directory, "shop-1", `${source}.log`), bytesMax);
     files.set(source, file);
@@ -27,18 +27,18 @@ function open(t: TestContext, bytesMax?: number) {
     return entry;
   };
   /** Writes a line per millisecond, unevenly distributed across the sources. */
-  const print = (from: number, to: number): LogEntry[] =>
+  const print = (from: number, to: number): DeploymentLogLine[] =>
     Array.from({ length: to - from }, (_, index) => {
       const at = from + index;
       return write({ at, source: SOURCES[(at % 7) % 3], text: `GET /Item/${at}/ ${"·".repeat(40)}` });
     });
-  const logs = new Logs(directory, ["fra", "iad"], systemClock);
+  const logs = new DeploymentLogReader(directory, ["fra", "iad"], slipwaySystemClock);
   const all = { deployment: "shop-1", source: "*", signal: stop.signal };
   return { directory, logs, all, write, print };
 }
 
-async function readAll(logs: Logs, selection, lines: number): Promise<LogEntry[]> {
-  const entries: LogEntry[] = [];
+async function readAll(logs: DeploymentLogReader, selection, lines: number): Promise<DeploymentLogLine[]> {
+  const entries: DeploymentLogLine[] = [];
   let before: string | undefined;
   do {
     const page = await logs.read(selection, lines, before);
@@ -69,7 +69,7 @@ it("following resumes from every cursor without lost or repeated lines, and find
   print(1, 10);
   let { end } = await logs.read(all, 1);
   const expected = [...print(10, 20_000), write({ at: 20_000, source: "iad", text: "started" })];
-  const seen: LogEntry[] = [];
+  const seen: DeploymentLogLine[] = [];
   while (seen.length < expected.length) {
     const { value } = await logs.follow(all, end).next();
     seen.push(...value.entries);

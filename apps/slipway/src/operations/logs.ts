@@ -1,22 +1,22 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Clock } from "../model/interfaces/clock.ts";
-import { ALL_INSTANCES_LOG, BUILD_LOG, parseLogSource, type LogSource } from "../model/log-sources.ts";
-import { readLog, type LogPosition } from "../runtimes/local/log-reader.ts";
+import type { SlipwayClock } from "../model/interfaces/clock.ts";
+import { ALL_LOGS_SOURCE, BUILD_LOG_ID, parseLogSource, type LogSource } from "../model/log-sources.ts";
+import { readAppLog, type AppLogCursor } from "../runtimes/local/log-reader.ts";
 import { RefusedError } from "./dependencies.ts";
 import {
   mergeLogsAfter,
-  mergeLogsBefore,
-  type MergedLogs,
-  type LogPositions,
+  readOlderMergedLogs,
+  type LogMergeOptions,
+  type LogCursorBySource,
   type MergedLogLine,
 } from "./log-merge.ts";
 
 const POLL_MS = 250;
 const KINDS: readonly LogSource["kind"][] = ["build", "web", "worker"];
 
-export interface LogEntry {
+export interface DeploymentLogLine {
   /** The time at which the line was written, in epoch milliseconds. Absent if it is unknown. */
   readonly at?: number;
   /** The name of the line's `LogSource`. */
@@ -25,33 +25,33 @@ export interface LogEntry {
 }
 
 /** Lines of one or more logs, oldest first. */
-export interface LogEntries {
-  readonly entries: readonly LogEntry[];
+export interface AppLogPage {
+  readonly entries: readonly DeploymentLogLine[];
   /** The cursor for the previous page. Absent if there are no older lines. */
   readonly older?: string;
   /** The cursor at the end of this page. */
   readonly end?: string;
 }
 
-/** Like `LogEntries`, but with only the text of each line. */
-export type LogView = Omit<LogEntries, "entries"> & { readonly lines: readonly string[] };
+/** Like `AppLogPage`, but with only the text of each line. */
+export type AppLogTextPage = Omit<AppLogPage, "entries"> & { readonly lines: readonly string[] };
 
-export interface LogSelection {
+export interface DeploymentLogQuery {
   readonly deployment: string;
-  /** The name of a `LogSource`, or `ALL_INSTANCES_LOG`. */
+  /** The name of a `LogSource`, or `ALL_LOGS_SOURCE`. */
   readonly source: string;
   /** Selects the lines that contain this text, ignoring case. */
   readonly search?: string | undefined;
   readonly signal: AbortSignal;
 }
 
-export class Logs {
+export class DeploymentLogReader {
   readonly #directory: string;
   readonly #regions: readonly string[];
-  readonly #clock: Clock;
+  readonly #clock: SlipwayClock;
 
   /** `directory` has one subdirectory per deployment. */
-  constructor(directory: string, regions: readonly string[], clock: Clock) {
+  constructor(directory: string, regions: readonly string[], clock: SlipwayClock) {
     this.#directory = directory;
     this.#regions = regions;
     this.#clock = clock;
@@ -72,12 +72,12 @@ export class Logs {
   }
 
   /** Returns the newest lines, or the lines before a cursor from an earlier page. */
-  async read(selection: LogSelection, linesMax: number, before?: string): Promise<LogEntries> {
+  async read(selection: DeploymentLogQuery, linesMax: number, before?: string): Promise<AppLogPage> {
     const { deployment, source, search = "" } = selection;
     const positions = before === undefined ? undefined : parseCursor(source, before);
     const { lines, older, end } =
-      source === ALL_INSTANCES_LOG || search !== ""
-        ? await mergeLogsBefore(this.#selectLogs(selection), linesMax, positions)
+      source === ALL_LOGS_SOURCE || search !== ""
+        ? await readOlderMergedLogs(this.#selectLogs(selection), linesMax, positions)
         : readOne(source, this.#logPath(deployment, source), linesMax, positions);
     return {
       ...toPage(source, lines, end),
@@ -87,17 +87,17 @@ export class Logs {
 
   /** Returns the cursor at the current end of one log, or undefined if the log does not exist. */
   endOf(deployment: string, source: string): string | undefined {
-    const { end } = readLog(this.#logPath(deployment, source), 0);
+    const { end } = readAppLog(this.#logPath(deployment, source), 0);
     return end && positionText(end);
   }
 
   /** Yields the lines after a cursor, or all lines without one, until the signal aborts. Throws immediately for bad input. */
-  follow(selection: LogSelection, after: string | undefined): AsyncGenerator<LogEntries> {
+  follow(selection: DeploymentLogQuery, after: string | undefined): AsyncGenerator<AppLogPage> {
     this.#selectLogs(selection);
     return this.#follow(selection, after === undefined ? new Map() : parseCursor(selection.source, after));
   }
 
-  async *#follow(selection: LogSelection, after: LogPositions): AsyncGenerator<LogEntries> {
+  async *#follow(selection: DeploymentLogQuery, after: LogCursorBySource): AsyncGenerator<AppLogPage> {
     const { source, signal } = selection;
     for (let positions = after; !signal.aborted;) {
       // List the logs on every pass, because instances may start later.
@@ -108,9 +108,9 @@ export class Logs {
     }
   }
 
-  #selectLogs({ deployment, source, search = "", signal }: LogSelection): MergedLogs {
+  #selectLogs({ deployment, source, search = "", signal }: DeploymentLogQuery): LogMergeOptions {
     const names =
-      source === ALL_INSTANCES_LOG
+      source === ALL_LOGS_SOURCE
         ? this.sources(deployment).flatMap(({ name, kind }) => (kind === "build" ? [] : [name]))
         : [source];
     return { paths: new Map(names.map((name) => [name, this.#logPath(deployment, name)])), search, signal };
@@ -119,7 +119,7 @@ export class Logs {
   #logPath(deployment: string, source: string): string {
     if (parseLogSource(source, this.#regions) !== undefined)
       return join(this.#directory, deployment, `${source}.log`);
-    const available = [BUILD_LOG, ...this.#regions].join(", ");
+    const available = [BUILD_LOG_ID, ...this.#regions].join(", ");
     throw new RefusedError("not_found", `There is no log "${source}". Available logs: ${available}.`);
   }
 }
@@ -134,9 +134,9 @@ function listFiles(directory: string): readonly string[] {
 }
 
 /** Reads one page of a single log. Unlike a merged page, it ends at the reader's size limit. */
-function readOne(source: string, path: string, linesMax: number, before: LogPositions | undefined) {
-  const { lines, older, end } = readLog(path, linesMax, before?.get(source));
-  const positionsOf = (position: LogPosition | undefined): LogPositions =>
+function readOne(source: string, path: string, linesMax: number, before: LogCursorBySource | undefined) {
+  const { lines, older, end } = readAppLog(path, linesMax, before?.get(source));
+  const positionsOf = (position: AppLogCursor | undefined): LogCursorBySource =>
     new Map(position && [[source, position]]);
   return {
     lines: lines.map((line) => ({ ...line, source })),
@@ -145,7 +145,7 @@ function readOne(source: string, path: string, linesMax: number, before: LogPosi
   };
 }
 
-function toPage(selected: string, lines: readonly MergedLogLine[], end: LogPositions): LogEntries {
+function toPage(selected: string, lines: readonly MergedLogLine[], end: LogCursorBySource): AppLogPage {
   const entries = lines.map(({ at, source, text }) => ({
     ...(at === undefined ? {} : { at }),
     source,
@@ -155,17 +155,16 @@ function toPage(selected: string, lines: readonly MergedLogLine[], end: LogPosit
   return cursor === "" ? { entries } : { entries, end: cursor };
 }
 
-/** The cursor of one log is a position. The cursor of `ALL_INSTANCES_LOG` has the form "*,fra=POSITION,iad=POSITION". */
-function formatCursor(source: string, positions: LogPositions): string {
-  if (source !== ALL_INSTANCES_LOG) return [...positions.values()].map(positionText).join();
+/** The cursor of one log is a position. The cursor of `ALL_LOGS_SOURCE` has the form "*,fra=POSITION,iad=POSITION". */
+function formatCursor(source: string, positions: LogCursorBySource): string {
+  if (source !== ALL_LOGS_SOURCE) return [...positions.values()].map(positionText).join();
   return [source, ...[...positions].map(([name, position]) => `${name}=${positionText(position)}`)].join();
 }
 
-function parseCursor(source: string, cursor: string): LogPositions {
+function parseCursor(source: string, cursor: string): LogCursorBySource {
   const invalid = (): RefusedError =>
     new RefusedError("invalid", `${JSON.stringify(cursor)} is not a valid log position.`);
-  const [first, ...parts] =
-    source === ALL_INSTANCES_LOG ? cursor.split(",") : [source, `${source}=${cursor}`];
+  const [first, ...parts] = source === ALL_LOGS_SOURCE ? cursor.split(",") : [source, `${source}=${cursor}`];
   if (first !== source) throw invalid();
   return new Map(
     parts.map((part) => {
@@ -176,6 +175,6 @@ function parseCursor(source: string, cursor: string): LogPositions {
   );
 }
 
-function positionText({ file, offset }: LogPosition): string {
+function positionText({ file, offset }: AppLogCursor): string {
   return `${file}:${offset}`;
 }

@@ -2,13 +2,13 @@ import { statfs } from "node:fs/promises";
 
 import type { BackupStatus } from "../model/backup-status.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
-import { RUNNING_STATUSES } from "../model/deployment-status.ts";
+import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import type { RegionEdgeStatus } from "../model/interfaces/edge.ts";
-import type { TokenScope } from "../model/token-scope.ts";
+import type { ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
 /** The information about Slipway's machine that is relevant to users who deploy. */
-export interface MachineView {
+export interface SlipwayHostView {
   /** The edge proxy's URL. Substituting an environment's host name gives that environment's URL. */
   readonly url: string;
   /** The command that runs Slipway's CLI on this machine, such as "npx slipway". */
@@ -27,7 +27,7 @@ export interface MachineView {
   readonly backups?: BackupStatus;
 }
 
-export interface MachineInfo {
+export interface SlipwayHostInfo {
   readonly dataDirectory: string;
   readonly program: string;
   readonly backups?: BackupStatus | undefined;
@@ -35,18 +35,18 @@ export interface MachineInfo {
 }
 
 /** Describes the machine. With a scope, counts only the instances of its projects. */
-export async function viewMachine(
+export async function readSlipwayHostView(
   deps: OperationDeps,
-  { dataDirectory, program, backups, urlOf }: MachineInfo,
-  scope?: TokenScope,
-): Promise<MachineView> {
+  { dataDirectory, program, backups, urlOf }: SlipwayHostInfo,
+  scope?: ProjectScope,
+): Promise<SlipwayHostView> {
   const { database, regions, instancesMax, baseDomain, publicDomains } = deps;
   const isCounted = (deployment: string): boolean =>
     scope === undefined || scope.some((project) => isProjectDeployment(project, deployment));
   const running = await database.read
     .selectFrom("deployment")
     .select(["id", "instances"])
-    .where("status", "in", RUNNING_STATUSES)
+    .where("status", "in", MUST_RUN_STATUSES)
     .execute();
   const desired = running.filter(({ id }) => isCounted(id)).reduce((sum, row) => sum + row.instances, 0);
   const { bavail, blocks, bsize } = await statfs(dataDirectory);

@@ -1,17 +1,17 @@
 import type { InvocationSummary } from "@holdfast/server";
 
-import { pendingRequests, requestsToStart, dispatchEvent } from "../database/environment-state.ts";
+import { openEnvRequests, inFlightActivations, dispatchEnvEvent } from "../database/environment-state.ts";
 import { imagesToKeep } from "../database/pushed-images.ts";
 import { updateRow } from "../database/queries.ts";
-import { isFinalStatus, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { isFinalDeployStatus, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { parsePlan } from "../model/run-plan.ts";
-import { shouldRun } from "../model/unexpected-stop.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
+import { shouldDeploymentRun } from "../model/unexpected-stop.ts";
 import { failDeployment } from "../workflows/deployment-rows.ts";
-import { commandExits } from "../workflows/regions.ts";
+import { oneOffExitWaits } from "../workflows/regions.ts";
 import type { OperationDeps } from "./dependencies.ts";
-import { Deployments } from "./deployments.ts";
-import { recoverRequests, wakeLiveDeployment } from "./request-submission.ts";
+import { DeploymentOperations } from "./deployments.ts";
+import { recoverEnvRequests, wakeLiveDeployment } from "./request-submission.ts";
 import { pruneDeployments } from "./retention.ts";
 
 const FIRST_DELAY_MS = 60_000;
@@ -64,8 +64,8 @@ export class MaintenanceLoop {
   async look(): Promise<void> {
     await restartIncompatible(this.#deps);
     await this.#startOrphaned();
-    await reconcileAbandoned(this.#deps);
-    await recoverRequests(this.#deps);
+    await reconcileAbandonedDeploys(this.#deps);
+    await recoverEnvRequests(this.#deps);
     await this.#settleInterrupted();
     await this.#deleteOverdue();
     await this.#stopIdle();
@@ -87,14 +87,14 @@ export class MaintenanceLoop {
     const rows = await database.read
       .selectFrom("deployment")
       .select("id")
-      .where("status", "in", IN_FLIGHT_STATUSES)
+      .where("status", "in", DEPLOYING_STATUSES)
       .where("liveAt", "is", null)
       .where("invocationId", "is", null)
       .where("createdAt", "<", clock.now() - INTERVAL_MS)
       .execute();
     for (const { id } of rows)
-      if ((await requestsToStart(database.read, id)).length === 0)
-        await new Deployments(this.#deps).begin(id);
+      if ((await inFlightActivations(database.read, id)).length === 0)
+        await new DeploymentOperations(this.#deps).begin(id);
   }
 
   /**
@@ -125,7 +125,7 @@ export class MaintenanceLoop {
     for (const { id, routeVersion, statusVersion, nextStatus, nextLiveAt } of rows) {
       // Skip the environment if the replacing deployment is still in flight. After an upgrade, its restarted workflow
       // resumes the switch. Until then, the live version must not start, because its files might be half migrated.
-      if (nextStatus !== null && nextLiveAt === null && IN_FLIGHT_STATUSES.includes(nextStatus)) continue;
+      if (nextStatus !== null && nextLiveAt === null && DEPLOYING_STATUSES.includes(nextStatus)) continue;
       const idempotencyKey = `settle:${id}:${routeVersion}:${statusVersion ?? 0}`;
       await engine.send(services.environment.settle, id, undefined, { idempotencyKey });
     }
@@ -156,9 +156,9 @@ export class MaintenanceLoop {
       .where("deployment.status", "=", "ready")
       .execute();
     for (const { id, label, plan, liveAt, live } of rows) {
-      if (commandExits(regions, live).length > 0 || (await pendingRequests(database.read, id)).length > 0)
+      if (oneOffExitWaits(regions, live).length > 0 || (await openEnvRequests(database.read, id)).length > 0)
         continue;
-      const { settings, regions: names = [] } = parsePlan(plan) ?? {};
+      const { settings, regions: names = [] } = parseRunPlan(plan) ?? {};
       // A replica that does not respond may be serving the preview.
       if (regions.some((region) => names.includes(region.name) && region.edge?.isFullyResponsive === false))
         continue;
@@ -178,7 +178,7 @@ export class MaintenanceLoop {
  * Reconciles deployments with their workflows. Fails in-flight deployments whose workflows have already completed, and
  * cancels workflows whose deployments have ended.
  */
-export async function reconcileAbandoned(deps: OperationDeps): Promise<void> {
+export async function reconcileAbandonedDeploys(deps: OperationDeps): Promise<void> {
   const { database, engine } = deps;
   const rows = await database.read
     .selectFrom("deployment")
@@ -192,21 +192,21 @@ export async function reconcileAbandoned(deps: OperationDeps): Promise<void> {
       // Do not cancel the workflow if its deployment has failed or if cancellation was already requested. Such a workflow
       // might be restarting the previously live version, and it completes on its own.
       const isUnaware = status !== "failed" && row.cancelRequested !== true;
-      if (isFinalStatus(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
+      if (isFinalDeployStatus(status) && isUnaware) await engine.handle(invocationId ?? "").cancel();
       continue;
     }
     // Do not fail the deployment if a promotion is starting it. That can happen to a deployment that a rollback held back.
     if (
       liveAt === null &&
-      IN_FLIGHT_STATUSES.includes(status) &&
-      (await requestsToStart(database.read, id)).length === 0
+      DEPLOYING_STATUSES.includes(status) &&
+      (await inFlightActivations(database.read, id)).length === 0
     ) {
       const message = "The deployment's workflow was terminated externally, for example by an operator.";
       await failDeployment(deps, id, { code: "engine_killed", message });
     }
     await database.change(async (change) => {
       await updateRow(change, "deployment", id, { invocationId: null });
-      await dispatchEvent(change, environmentId, "finish", { id }, deps.clock.now());
+      await dispatchEnvEvent(change, environmentId, "finish", { id }, deps.clock.now());
     });
   }
 }
@@ -277,7 +277,7 @@ export class ProductionRestarter {
       // Include the deployments that are starting, so that an attempt in progress does not reset the delay.
       .where("deployment.status", "!=", "ready")
       .execute();
-    const down = rows.filter(shouldRun);
+    const down = rows.filter(shouldDeploymentRun);
     for (const id of this.#retries.keys()) if (down.every((row) => row.id !== id)) this.#retries.delete(id);
     for (const { id, status } of down) {
       const retry = this.#retries.get(id);

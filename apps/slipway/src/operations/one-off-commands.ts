@@ -4,11 +4,11 @@ import { once } from "node:events";
 import { quotePosix } from "../builders/shell-quoting.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { environmentsWithProject } from "../database/queries.ts";
-import type { CommandOutput, RunningCommand } from "../model/interfaces/region.ts";
-import { originalCommand, parsePlan } from "../model/run-plan.ts";
+import type { CommandOutputChunk, RunningOneOffCommand } from "../model/interfaces/region.ts";
+import { stripEnvScript, parseRunPlan } from "../model/run-plan.ts";
 import { requireRegion } from "../workflows/regions.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
-import { Environments } from "./environments.ts";
+import { EnvOperations } from "./environments.ts";
 
 /** The maximum number of characters of a command that the audit log records. */
 const RECORDED_LETTERS = 1_000;
@@ -19,7 +19,7 @@ export interface StartedCommand {
   readonly id: string;
   /** The deployment that was live when the command started. */
   readonly deployment: string;
-  readonly output: AsyncIterable<CommandOutput>;
+  readonly output: AsyncIterable<CommandOutputChunk>;
   readonly ended: Promise<CommandExit>;
   /** Stops the command and discards its output. Called when the caller has disconnected. */
   abandon(): void;
@@ -37,7 +37,7 @@ export interface CommandExit {
  */
 export class OneOffCommands {
   readonly #deps: OperationDeps;
-  readonly #running = new Map<string, { readonly actor: string; readonly command: RunningCommand }>();
+  readonly #running = new Map<string, { readonly actor: string; readonly command: RunningOneOffCommand }>();
 
   constructor(deps: OperationDeps) {
     this.#deps = deps;
@@ -56,7 +56,7 @@ export class OneOffCommands {
   ): Promise<StartedCommand> {
     const { database, clock, regions } = this.#deps;
     const sleeping = await this.#live(environmentId);
-    if (sleeping.status !== "ready") await new Environments(this.#deps).wake(environmentId, { actor });
+    if (sleeping.status !== "ready") await new EnvOperations(this.#deps).wake(environmentId, { actor });
     const { deployment, plan } = await this.#live(environmentId);
     if (plan.image === undefined) requireHostAccess?.();
     const text = args.map(quotePosix).join(" ");
@@ -66,7 +66,7 @@ export class OneOffCommands {
       await recordAudit(change, { at: clock.now(), actor, action: "run", target, detail });
     });
     // Reuse the prefix that the build added to its own commands, for example to activate Python's virtual environment.
-    const before = plan.start.slice(0, plan.start.length - originalCommand(plan.start).length);
+    const before = plan.start.slice(0, plan.start.length - stripEnvScript(plan.start).length);
     const region = requireRegion(regions, plan.regions[0] ?? "");
     const command = await region.startCommand(deployment, `${before}exec ${text}`);
     if (command === undefined)
@@ -103,7 +103,7 @@ export class OneOffCommands {
     this.#own(id, actor).stop();
   }
 
-  #own(id: string, actor: string): RunningCommand {
+  #own(id: string, actor: string): RunningOneOffCommand {
     const running = this.#running.get(id);
     if (running?.actor === actor) return running.command;
     throw new RefusedError("not_found", `You have no running command with the ID ${id}.`);
@@ -120,7 +120,7 @@ export class OneOffCommands {
     const name = await environmentTitle(read, environmentId);
     const reject = (why: string): RefusedError =>
       new RefusedError("conflict", `Cannot run a command in ${name}: ${why}.`);
-    const plan = parsePlan(row?.plan ?? null);
+    const plan = parseRunPlan(row?.plan ?? null);
     if (row === undefined || plan === undefined) throw reject("it has no live deployment. Deploy first");
     if (row.deletionId !== null)
       throw reject("its project is scheduled for deletion. Restore the project first");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { transitionStatus } from "../database/status-transition.ts";
+import { moveDeployStatus } from "../database/status-transition.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { ProductionRestarter } from "./maintenance-loop.ts";
 
@@ -17,7 +17,7 @@ it("production that stopped unexpectedly is restarted with growing delays, unles
   };
   const live = await world.deploy();
   await database.change((change) =>
-    transitionStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
+    moveDeployStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
   );
   await desired.apply();
   regions[0].broken.set(live, "no database");

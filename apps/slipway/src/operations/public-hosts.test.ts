@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { Domains } from "./domains.ts";
+import { CustomDomainOperations } from "./domains.ts";
 
 /** Has the effect of restarting Slipway with another `--base-domain`. */
 async function configure({ machine }, ...domains) {
@@ -35,7 +35,7 @@ describe("a base domain", () => {
     const live = await world.deploy();
     const other = await world.deploy({ name: "blog", origin: "/blog" });
     const { id } = await world.production();
-    const domains = new Domains(world.core);
+    const domains = new CustomDomainOperations(world.core);
     for (const host of ["shop.apps.example", "blog.apps.example"]) await domains.add(id, host, "ada");
     await configure(world, "apps.example");
     assert.equal(servedAt(world, "blog.apps.example"), live);
@@ -59,7 +59,7 @@ describe("a base domain", () => {
     await configure(world, "apps.example");
     const preview = await world.deploy({ environment: "next" });
     const { environmentId } = await world.views.place("shop", "next");
-    await new Domains(world.core).add(environmentId, "next.example", "ada");
+    await new CustomDomainOperations(world.core).add(environmentId, "next.example", "ada");
     for (const host of ["shop-next.apps.example", "next.example", "unrelated.example"]) {
       await world.advance("2h");
       world.machine.edge.visits.set(host, world.engine.clock.now());

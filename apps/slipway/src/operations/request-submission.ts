@@ -1,4 +1,4 @@
-import { dispatchEvent } from "../database/environment-state.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
 import { updateRow } from "../database/queries.ts";
 import { failDeployment } from "../workflows/deployment-rows.ts";
 import type { OperationDeps } from "./dependencies.ts";
@@ -6,10 +6,10 @@ import type { OperationDeps } from "./dependencies.ts";
 /**
  * Starts the workflow of an accepted request and returns its invocation ID.
  *
- * Crash argument: the row is written first, and `recoverRequests` submits any row that has no workflow. The request ID is
+ * Crash argument: the row is written first, and `recoverEnvRequests` submits any row that has no workflow. The request ID is
  * the workflow's key, so submitting twice is harmless.
  */
-export async function submitRequest(
+export async function startEnvRequestWorkflow(
   { engine, services, database }: OperationDeps,
   id: string,
 ): Promise<string> {
@@ -22,7 +22,7 @@ export async function submitRequest(
  * Submits requests that a crash left without a workflow, and deletes requests whose workflows were killed. Without this
  * recovery, earlier requests would yield to these requests forever.
  */
-export async function recoverRequests(deps: OperationDeps): Promise<void> {
+export async function recoverEnvRequests(deps: OperationDeps): Promise<void> {
   const { database, engine, clock } = deps;
   const rows = await database.read
     .selectFrom("request")
@@ -33,13 +33,13 @@ export async function recoverRequests(deps: OperationDeps): Promise<void> {
   for (const { id, kind, deploymentId, invocationId, ofDeployment, endedAs, environmentId } of rows) {
     const workflow = kind === "deploy" ? ofDeployment : invocationId;
     if (workflow === null) {
-      if (kind !== "deploy") await submitRequest(deps, id);
+      if (kind !== "deploy") await startEnvRequestWorkflow(deps, id);
       continue;
     }
     const invocation = engine.describe(workflow);
     if (invocation !== undefined && invocation.result === undefined) continue;
     const isLeft = await database.change((change) =>
-      dispatchEvent(change, environmentId, "finish", { id }, clock.now()),
+      dispatchEnvEvent(change, environmentId, "finish", { id }, clock.now()),
     );
     if (isLeft && endedAs === null && deploymentId !== null && kind !== "deploy")
       await failDeployment(deps, deploymentId, {

@@ -1,16 +1,16 @@
 import type { Selectable } from "kysely";
 
 import type { DbReader } from "../database/database.ts";
-import { readEnvState, type RequestRow } from "../database/environment-state.ts";
-import type { DeploymentTable, EnvironmentTable } from "../database/tables.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { competingDeployment, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
-import { isInFlight, type RequestState } from "../model/environment-state.ts";
-import { findBlocker } from "../model/request-order.ts";
+import { readEnvState, type EnvRequestRow } from "../database/environment-state.ts";
+import type { DeploymentDbTable, EnvironmentTable } from "../database/tables.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import { pendingLiveDeployment, environmentPlan, type EnvironmentPlan } from "../model/environment-plan.ts";
+import { isEnvRequestInFlight, type EnvRequest } from "../model/environment-state.ts";
+import { deployBlocker } from "../model/request-order.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-export interface RequestView {
-  readonly kind: RequestRow["kind"];
+export interface EnvRequestView {
+  readonly kind: EnvRequestRow["kind"];
   /** The deployment that the request starts. Cancelling this deployment cancels the request. Absent for a stop or a removal. */
   readonly deployment?: string;
   readonly actor: string;
@@ -20,9 +20,9 @@ export interface RequestView {
 }
 
 /** Returns the requests in flight other than deployments, by environment, oldest first. */
-export async function requestsInFlight(
+export async function readInFlightEnvRequests(
   reader: DbReader,
-): Promise<ReadonlyMap<string, readonly RequestRow[]>> {
+): Promise<ReadonlyMap<string, readonly EnvRequestRow[]>> {
   const rows = await reader
     .selectFrom("request")
     .selectAll()
@@ -30,11 +30,11 @@ export async function requestsInFlight(
     .orderBy("afterNumber")
     .orderBy("sequence")
     .execute();
-  return Map.groupBy(rows.filter(isInFlight), ({ environmentId }) => environmentId);
+  return Map.groupBy(rows.filter(isEnvRequestInFlight), ({ environmentId }) => environmentId);
 }
 
 /** Returns the views of the rollbacks, promotions and restarts among the requests. */
-export function switchViews(requests: readonly RequestRow[]): readonly RequestView[] {
+export function trafficSwitchViews(requests: readonly EnvRequestRow[]): readonly EnvRequestView[] {
   return requests
     .filter(({ kind }) => kind !== "stop" && kind !== "remove")
     .map((row) => ({ ...toView(row), afterNumber: row.afterNumber }));
@@ -44,21 +44,21 @@ export function switchViews(requests: readonly RequestRow[]): readonly RequestVi
  * Returns the request that is blocking a deployment from starting. This is either a later request or a request whose release
  * command must finish first.
  */
-export async function blockingRequest(
+export async function blockingEnvRequest(
   { database, clock }: OperationDeps,
   environment: string,
   deployment: string,
-): Promise<(RequestView & { readonly for: "result" | "release" }) | undefined> {
-  const blocker = findBlocker(await readEnvState(database.read, environment), deployment, clock.now());
+): Promise<(EnvRequestView & { readonly for: "result" | "release" }) | undefined> {
+  const blocker = deployBlocker(await readEnvState(database.read, environment), deployment, clock.now());
   return blocker && { ...toView(blocker.request), for: blocker.for };
 }
 
-function toView({ kind, deploymentId, actor, acceptedAt }: RequestRow | RequestState): RequestView {
+function toView({ kind, deploymentId, actor, acceptedAt }: EnvRequestRow | EnvRequest): EnvRequestView {
   return { kind, ...(deploymentId !== null && { deployment: deploymentId }), actor, acceptedAt };
 }
 
 /** The part of an environment's view that describes its work in flight and its failed starts. */
-export interface EnvironmentActivity {
+export interface EnvironmentPendingWork {
   /** What is live, what will be live and what is abandoned. */
   readonly plan: EnvironmentPlan;
   /** The deployment that `plan` makes live, if a redeployment of the live version would replace it with another source. */
@@ -68,7 +68,7 @@ export interface EnvironmentActivity {
   /** The other deployments that were live earlier and whose last start failed. */
   readonly failedSwitches?: readonly string[];
   /** Rollbacks, promotions and restarts in flight, oldest first. */
-  readonly requests?: readonly RequestView[];
+  readonly requests?: readonly EnvRequestView[];
   /** True if a stop has been accepted but has not taken effect yet. */
   readonly isStopping?: true;
   /** The new deployments in flight, oldest first. `isOverruled` means that a later promotion, abort or stop holds the deployment. */
@@ -79,17 +79,17 @@ export interface EnvironmentActivity {
   }[];
 }
 
-export async function readActivity(
+export async function readEnvActivityView(
   reader: DbReader,
   environment: Selectable<EnvironmentTable>,
-  deployments: readonly Selectable<DeploymentTable>[],
-  requests: readonly RequestRow[],
-): Promise<EnvironmentActivity> {
+  deployments: readonly Selectable<DeploymentDbTable>[],
+  requests: readonly EnvRequestRow[],
+): Promise<EnvironmentPendingWork> {
   const { liveId, isStopped, overruledUpTo } = environment;
-  const switches = switchViews(requests);
+  const switches = trafficSwitchViews(requests);
   // A version that a rollback, promotion or restart is starting has the same statuses as a new deployment.
   const inFlight = deployments
-    .filter(({ status, liveAt }) => IN_FLIGHT_STATUSES.includes(status) && liveAt === null)
+    .filter(({ status, liveAt }) => DEPLOYING_STATUSES.includes(status) && liveAt === null)
     .filter(({ id }) => switches.every(({ deployment }) => deployment !== id))
     .map(({ id, number }) => ({
       id,
@@ -109,7 +109,7 @@ export async function readActivity(
     ...(liveId !== null && { live: liveId }),
     ...(isStopped === 1 && { isStopped: true as const }),
   };
-  const competing = state && competingDeployment(state);
+  const competing = state && pendingLiveDeployment(state);
   return {
     plan: state === undefined ? { ...idle, replaced: [], abandoned: [] } : environmentPlan(state),
     ...(competing !== undefined && { competingSource: competing }),

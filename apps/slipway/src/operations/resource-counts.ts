@@ -1,11 +1,11 @@
 import {
   DEPLOYMENT_STATUSES,
-  IN_FLIGHT_STATUSES,
+  DEPLOYING_STATUSES,
   type DeploymentStatus,
 } from "../model/deployment-status.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
-export interface ResourceCounts {
+export interface SlipwayRowCounts {
   readonly projects: number;
   readonly environments: number;
   /** The number of retained deployments. Includes every status. */
@@ -14,10 +14,10 @@ export interface ResourceCounts {
   readonly oldestInFlightMs: number;
 }
 
-export async function readResourceCounts({
+export async function readSlipwayEntityCounts({
   database: { read },
   clock,
-}: OperationDeps): Promise<ResourceCounts> {
+}: OperationDeps): Promise<SlipwayRowCounts> {
   const count = async (table: "project" | "environment"): Promise<number> => {
     const query = read.selectFrom(table).select(({ fn }) => fn.countAll().as("count"));
     return Number((await query.executeTakeFirstOrThrow()).count);
@@ -29,7 +29,7 @@ export async function readResourceCounts({
     .execute();
   const now = clock.now();
   const ages = rows
-    .filter(({ status }) => IN_FLIGHT_STATUSES.includes(status))
+    .filter(({ status }) => DEPLOYING_STATUSES.includes(status))
     .map(({ oldest }) => now - oldest);
   return {
     projects: await count("project"),

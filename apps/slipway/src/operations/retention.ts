@@ -1,5 +1,5 @@
 import { deploymentsWithEnvironment } from "../database/queries.ts";
-import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
+import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -24,7 +24,7 @@ export async function pruneDeployments(deps: OperationDeps): Promise<readonly st
     .execute();
   const retained = new Map<string, number>();
   const old = rows.filter(({ id, environmentId, liveAt, createdAt, removeAt, status, liveId }) => {
-    if (id === liveId || RUNNING_STATUSES.includes(status) || IN_FLIGHT_STATUSES.includes(status))
+    if (id === liveId || MUST_RUN_STATUSES.includes(status) || DEPLOYING_STATUSES.includes(status))
       return false;
     const count = (retained.get(environmentId) ?? 0) + (liveAt === null ? 0 : 1);
     retained.set(environmentId, count);

@@ -1,10 +1,15 @@
 import { createHash, randomBytes } from "node:crypto";
 
 import { recordAudit } from "../database/audit.ts";
-import { findRow, updateRow, insertRow } from "../database/queries.ts";
+import { findDbRow, updateRow, insertRow } from "../database/queries.ts";
 import type { TokenTable } from "../database/tables.ts";
-import { hostLabel } from "../model/host-label.ts";
-import { parseScope, serializeScope, type Role, type TokenScope } from "../model/token-scope.ts";
+import { toDnsLabel } from "../model/host-label.ts";
+import {
+  parseTokenScope,
+  serializeTokenScope,
+  type TokenRole,
+  type ProjectScope,
+} from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
 
@@ -12,7 +17,7 @@ export interface TokenView {
   readonly id: string;
   /** The name shown as the actor of everything done with the token. */
   readonly name: string;
-  readonly role: Role;
+  readonly role: TokenRole;
   /** The projects that the token is scoped to. Absent if the token is unrestricted. */
   readonly projects?: readonly string[];
   readonly createdAt: number;
@@ -30,7 +35,7 @@ const PREFIX = "slipway_";
 const USE_RECORDED_MS = 60_000;
 
 /** Manages the access tokens of remote users and programs. */
-export class Tokens {
+export class AccessTokenOperations {
   readonly #deps: Pick<OperationDeps, "database" | "clock">;
   readonly #removalListeners = new Set<(id: string) => void>();
 
@@ -49,9 +54,9 @@ export class Tokens {
 
   async create(
     name: string,
-    role: Role,
+    role: TokenRole,
     actor: string,
-    projects?: TokenScope,
+    projects?: ProjectScope,
     token = newSecret(),
   ): Promise<NewToken> {
     const scope = projects && checkedScope(projects);
@@ -60,7 +65,7 @@ export class Tokens {
       id: newId("token"),
       name,
       role,
-      scope: serializeScope(scope),
+      scope: serializeTokenScope(scope),
       createdAt: clock.now(),
       usedAt: null,
     };
@@ -95,7 +100,7 @@ export class Tokens {
   async remove(id: string, actor: string): Promise<void> {
     const { database, clock } = this.#deps;
     await database.change(async (change) => {
-      const row = await findRow(change, "token", id, ["name"]);
+      const row = await findDbRow(change, "token", id, ["name"]);
       if (row === undefined) throw new RefusedError("not_found", `There is no token ${id}.`);
       await change.deleteFrom("token").where("id", "=", id).execute();
       await recordAudit(change, { at: clock.now(), actor, action: "token remove", target: row.name });
@@ -135,7 +140,7 @@ function hashToken(token: string): string {
 
 function checkedScope(projects: readonly string[]): readonly string[] {
   if (projects.length === 0) throw new RefusedError("invalid", "A limited token needs at least one project.");
-  const invalid = projects.find((name) => hostLabel(name) !== name);
+  const invalid = projects.find((name) => toDnsLabel(name) !== name);
   if (invalid === undefined) return [...new Set(projects)].toSorted();
   throw new RefusedError(
     "invalid",
@@ -145,6 +150,6 @@ function checkedScope(projects: readonly string[]): readonly string[] {
 }
 
 function toView({ id, name, role, scope, createdAt, usedAt }: Omit<TokenTable, "hash">): TokenView {
-  const projects = parseScope(scope);
+  const projects = parseTokenScope(scope);
   return { id, name, role, ...(projects && { projects }), createdAt, ...(usedAt === null ? {} : { usedAt }) };
 }

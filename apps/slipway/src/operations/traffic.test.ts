@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { TrafficHistory } from "../database/traffic-history.ts";
-import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
+import { addToTrafficCounts, emptyTrafficCounts } from "../model/traffic-counts.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 import { toTrafficRange, TrafficStats } from "./traffic.ts";
 
@@ -19,8 +19,8 @@ function report(
   at: number,
   [count, status, ms]: readonly number[],
 ): void {
-  const sample = { environment, at, ...emptyCounts() };
-  for (let index = 0; index < count; index++) countRequest(sample, status, ms);
+  const sample = { environment, at, ...emptyTrafficCounts() };
+  for (let index = 0; index < count; index++) addToTrafficCounts(sample, status, ms);
   world.machine.edge.samples.push(sample);
 }
 

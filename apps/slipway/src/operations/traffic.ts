@@ -1,18 +1,22 @@
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { environmentsWithProject, findRow } from "../database/queries.ts";
-import { TRAFFIC_RESOLUTIONS, sumByInterval, type TrafficHistory } from "../database/traffic-history.ts";
-import type { ActivationKind } from "../model/activation.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
+import { environmentsWithProject, findDbRow } from "../database/queries.ts";
 import {
-  addCounts,
-  emptyCounts,
-  percentile,
-  SAMPLE_INTERVAL_MS,
+  TRAFFIC_RESOLUTIONS,
+  sumTrafficByInterval,
+  type TrafficHistory,
+} from "../database/traffic-history.ts";
+import type { ActivationKind } from "../model/activation.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
+import {
+  addTrafficCounts,
+  emptyTrafficCounts,
+  latencyPercentile,
+  TRAFFIC_SAMPLE_MS,
   type TrafficCounts,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
-import { CanarySamples } from "./canary-samples.ts";
+import { CanaryRecorder } from "./canary-samples.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 
 const MINUTE_MS = 60_000;
@@ -81,7 +85,7 @@ export class TrafficStats {
   readonly totals = { requests: 0, clientErrors: 0, serverErrors: 0 };
   readonly #deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
   readonly #history: TrafficHistory;
-  readonly #canaries: CanarySamples;
+  readonly #canaries: CanaryRecorder;
   /** The batches of samples that the history has not stored yet. */
   readonly #taken: (readonly TrafficSample[])[] = [];
   #timers: readonly NodeJS.Timeout[] = [];
@@ -92,7 +96,7 @@ export class TrafficStats {
   constructor(deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
     this.#deps = deps;
     this.#history = history;
-    this.#canaries = new CanarySamples(deps, (environment, at) => this.#before(environment, at));
+    this.#canaries = new CanaryRecorder(deps, (environment, at) => this.#before(environment, at));
   }
 
   start(onWarning: (message: string) => void): void {
@@ -137,14 +141,14 @@ export class TrafficStats {
       .toReversed()
       .map(({ number, ...rest }) => (number === null ? rest : { ...rest, number }));
     const sums = this.#sums(environmentId, range);
-    const total = emptyCounts();
-    for (const sum of sums) addCounts(total, sum);
+    const total = emptyTrafficCounts();
+    for (const sum of sums) addTrafficCounts(total, sum);
     const overall = total.requests === 0 ? {} : { overall: toPercentiles(total) };
     return { ...range, points: sums.map(toPoint), switches, ...overall };
   }
 
   /** Returns the traffic of every environment in the scope, ordered by project name. */
-  async overview(scope: TokenScope, requested: RequestedRange): Promise<TrafficOverview> {
+  async overview(scope: ProjectScope, requested: RequestedRange): Promise<TrafficOverview> {
     const range = toTrafficRange(requested, this.#deps.clock.now());
     await this.#collect();
     const rows = await environmentsWithProject(this.#deps.database.read)
@@ -153,7 +157,7 @@ export class TrafficStats {
       .orderBy("environment.createdAt")
       .execute();
     const environments: TrafficOverview["environments"][number][] = [];
-    for (const { id, ...target } of rows.filter(({ project }) => isInScope(scope, project))) {
+    for (const { id, ...target } of rows.filter(({ project }) => isInTokenScope(scope, project))) {
       environments.push({ ...target, points: this.#sums(id, range).map(toPoint) });
       await nextTick();
     }
@@ -167,7 +171,7 @@ export class TrafficStats {
     try {
       const { database, clock } = this.#deps;
       for (let id = this.#history.environmentAfter(""); id !== undefined;) {
-        const row = await findRow(database.read, "environment", id, ["id"]);
+        const row = await findDbRow(database.read, "environment", id, ["id"]);
         await nextTick();
         if (this.#isClosed) return;
         this.#history.expire(id, row === undefined ? Number.POSITIVE_INFINITY : clock.now());
@@ -189,10 +193,10 @@ export class TrafficStats {
     await this.#collect();
     const from = at - BEFORE_RELEASE_MS;
     const age = this.#deps.clock.now() - from;
-    const stepMs = TRAFFIC_RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? SAMPLE_INTERVAL_MS;
-    const total = emptyCounts();
+    const stepMs = TRAFFIC_RESOLUTIONS.find(({ keepMs }) => age < keepMs)?.stepMs ?? TRAFFIC_SAMPLE_MS;
+    const total = emptyTrafficCounts();
     for (const sum of this.#history.read(environmentId, stepMs, from - stepMs + 1, at - stepMs + 1))
-      addCounts(total, sum);
+      addTrafficCounts(total, sum);
     return total;
   }
 
@@ -212,7 +216,7 @@ export class TrafficStats {
       await this.#take();
       const samples = this.#taken.splice(0).flat();
       for (let first = 0; first < samples.length; first += MERGED_MAX) {
-        const sums = sumByInterval(samples.slice(first, first + MERGED_MAX), SAMPLE_INTERVAL_MS);
+        const sums = sumTrafficByInterval(samples.slice(first, first + MERGED_MAX), TRAFFIC_SAMPLE_MS);
         for (const { requests, clientErrors, serverErrors } of sums) {
           this.totals.requests += requests;
           this.totals.clientErrors += clientErrors;
@@ -228,7 +232,7 @@ export class TrafficStats {
   }
 
   #sums(environmentId: string, { from, to, stepMs }: TrafficRange): readonly TrafficSample[] {
-    return sumByInterval(
+    return sumTrafficByInterval(
       this.#history.read(environmentId, chooseResolution(stepMs).stepMs, from, to),
       stepMs,
     );
@@ -236,7 +240,7 @@ export class TrafficStats {
 }
 
 function toPercentiles(counts: TrafficCounts): Pick<TrafficPoint, "p50" | "p99"> {
-  return { p50: percentile(counts, 50), p99: percentile(counts, 99) };
+  return { p50: latencyPercentile(counts, 50), p99: latencyPercentile(counts, 99) };
 }
 
 function toPoint(sample: TrafficSample): TrafficPoint {

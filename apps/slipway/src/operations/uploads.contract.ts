@@ -5,22 +5,22 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { DbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
-import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { UploadStore } from "../model/interfaces/object-store.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
-import { LocalSources } from "../sources/local-sources.ts";
+import { AppSourceProvider } from "../sources/local-sources.ts";
 import { packArchive } from "../storage/archive-file.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { UploadRequests } from "./upload-requests.ts";
+import { SourceUploadOperations } from "./upload-requests.ts";
 
 /** Opens the object store under test. `put` uploads to a URL as a client would. */
 export type OpenUploads = (
   directory: TemporaryDirectory,
   machine: TestSlipway["machine"],
 ) => {
-  readonly objects: ObjectStore;
+  readonly objects: UploadStore;
   readonly blobs?: BlobStore;
   readonly put: (url: string, content: Blob) => Promise<unknown>;
 };
@@ -33,8 +33,8 @@ export async function openWorld(open: OpenUploads) {
   const { objects, blobs, put } = open(directory, machine);
   const store = await BlobTreeStore.open(directory.file("store"), blobs);
   const { database, clock } = machine;
-  const recorder = new DbStepRecorder({ database, clock });
-  const sources = new LocalSources({
+  const recorder = new SlipwayDbStepRecorder({ database, clock });
+  const sources = new AppSourceProvider({
     database,
     recorder,
     objects,
@@ -52,7 +52,7 @@ export async function openWorld(open: OpenUploads) {
   await packArchive(file, application.path, { leaveOut: () => false });
   const content = readFileSync(file);
   const sha256 = createHash("sha256").update(content).digest("hex");
-  const uploads = new UploadRequests(world.core);
+  const uploads = new SourceUploadOperations(world.core);
 
   const announce = async (digest = sha256) => {
     const { upload, url } = await uploads.create({ bytes: content.length, sha256: digest }, "http://slipway");

@@ -1,35 +1,35 @@
 import { recordAudit } from "../database/audit.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { readEnvPlan } from "../database/environment-state.ts";
-import { appendEvent } from "../database/event-log.ts";
+import { addProjectEvent } from "../database/event-log.ts";
 import { insertRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
-import { ALL_PREVIEWS, PRODUCTION } from "../model/environment-names.ts";
-import { hostLabel } from "../model/host-label.ts";
-import type { TokenScope } from "../model/token-scope.ts";
+import { ALL_PREVIEWS_ENV_NAME, PRODUCTION } from "../model/environment-names.ts";
+import { toDnsLabel } from "../model/host-label.ts";
+import type { ProjectScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import {
-  ensureDestination,
+  ensureDeployEnv,
   lookUpEnvName,
-  findDestination,
-  envNameWarnings,
+  findExistingEnvironment,
+  previewNameClashWarnings,
   type EnvironmentRef,
 } from "./deploy-destinations.ts";
 
-/** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS`. */
-export interface VariableOwner {
+/** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS_ENV_NAME`. */
+export interface EnvVarOwner {
   readonly project: string;
   readonly environment: string;
   /** The projects that an error message may suggest. */
-  readonly scope?: TokenScope;
+  readonly scope?: ProjectScope;
 }
 
 interface VariableLocation extends EnvironmentRef {
   readonly table: "variable" | "previewVariable";
 }
 
-export interface VariableView {
+export interface EnvVarView {
   readonly name: string;
   /** The value. Absent for a secret, which is never shown again. */
   readonly value?: string;
@@ -39,19 +39,19 @@ export interface VariableView {
   readonly isInherited?: true;
 }
 
-export interface NewVariable {
+export interface NewEnvVar {
   readonly name: string;
   readonly value: string;
   readonly isSecret: boolean;
 }
 
 /** Describes which variables changed and when the change takes effect. */
-export interface VariableChange {
+export interface EnvVarChangeResult {
   readonly changed: readonly string[];
   readonly note: string;
 }
 
-export interface VariablePrecondition {
+export interface EnvVarPrecondition {
   /** If set, the request is rejected if a variable that it names has changed after this time, in epoch milliseconds. */
   readonly ifUnchangedSince?: number;
 }
@@ -70,14 +70,14 @@ const NOTE = "The change applies to the next deployment. Running deployments are
 const NOTE_UNCHANGED = "Nothing has changed.";
 
 /** Manages the variables of environments. They are encrypted at rest, and each deployment gets a snapshot when it starts. */
-export class Variables {
+export class EnvVarOperations {
   readonly #deps: OperationDeps;
 
   constructor(deps: OperationDeps) {
     this.#deps = deps;
   }
 
-  async list(owner: VariableOwner): Promise<readonly VariableView[]> {
+  async list(owner: EnvVarOwner): Promise<readonly EnvVarView[]> {
     const { database, secrets } = this.#deps;
     const location = await findLocation(database.read, owner);
     const rows = await (location.table === "variable"
@@ -97,17 +97,17 @@ export class Variables {
    * variables.
    */
   async set(
-    owner: VariableOwner,
-    requested: readonly NewVariable[],
+    owner: EnvVarOwner,
+    requested: readonly NewEnvVar[],
     actor: string,
-    guard: VariablePrecondition = {},
-  ): Promise<VariableChange> {
+    guard: EnvVarPrecondition = {},
+  ): Promise<EnvVarChangeResult> {
     for (const variable of requested) check(variable);
     const { database, clock } = this.#deps;
     return database.change(async (change) => {
       const { project } = owner;
       const { table, environment } = chooseTable(owner);
-      const target = await ensureDestination(change, { name: project, project, environment }, clock.now());
+      const target = await ensureDeployEnv(change, { name: project, project, environment }, clock.now());
       const location = { ...target, table };
       await requireUnchanged(change, location, requested, guard);
       const changed: string[] = [];
@@ -123,14 +123,14 @@ export class Variables {
    * local development.
    */
   async import(
-    owner: VariableOwner,
+    owner: EnvVarOwner,
     file: string,
     {
       isSecret,
       actor,
       ...guard
-    }: VariablePrecondition & { readonly isSecret: boolean; readonly actor: string },
-  ): Promise<VariableChange> {
+    }: EnvVarPrecondition & { readonly isSecret: boolean; readonly actor: string },
+  ): Promise<EnvVarChangeResult> {
     const all = [...readFile(file)].map(([name, value]) => ({ name, value, isSecret }));
     if (all.length === 0) throw new RefusedError("invalid", "The file contains no NAME=value lines.");
     const requested = all.filter(({ name }) => !RESERVED_VARIABLES.includes(name));
@@ -143,11 +143,11 @@ export class Variables {
   }
 
   async remove(
-    owner: VariableOwner,
+    owner: EnvVarOwner,
     name: string,
     actor: string,
-    guard: VariablePrecondition = {},
-  ): Promise<VariableChange> {
+    guard: EnvVarPrecondition = {},
+  ): Promise<EnvVarChangeResult> {
     return this.#deps.database.change(async (change) => {
       const location = await findLocation(change, owner);
       await requireUnchanged(change, location, [{ name }], guard);
@@ -162,7 +162,7 @@ export class Variables {
         location.environment === PRODUCTION ? [] : await readVariableRows(change, location.environmentId);
       const inherited = left.filter((row) => row.name === name);
       return withNotes(done, [
-        ...(await envNameWarnings(change, owner.environment, location)),
+        ...(await previewNameClashWarnings(change, owner.environment, location)),
         ...formatNote(inherited, "This preview still inherits the value set for all previews"),
       ]);
     });
@@ -177,12 +177,12 @@ export class Variables {
     { table, project, projectId, environment, environmentId }: VariableLocation,
     changed: readonly string[],
     action: { readonly actor: string; readonly action: string },
-  ): Promise<VariableChange> {
+  ): Promise<EnvVarChangeResult> {
     if (changed.length === 0) return { changed, note: NOTE_UNCHANGED };
     const at = this.#deps.clock.now();
-    const target = `${project}/${table === "variable" ? environment : ALL_PREVIEWS}`;
+    const target = `${project}/${table === "variable" ? environment : ALL_PREVIEWS_ENV_NAME}`;
     const detail = { names: changed };
-    await appendEvent(change, { at, projectId, environmentId, kind: "variable", detail });
+    await addProjectEvent(change, { at, projectId, environmentId, kind: "variable", detail });
     await recordAudit(change, { at, ...action, target, detail });
     const { next } = await readEnvPlan(change, environmentId);
     if (table !== "variable" || next?.kind !== "deploy") return { changed, note: NOTE };
@@ -194,7 +194,7 @@ export class Variables {
   async #setOne(
     change: DbTransaction,
     { table, environmentId }: VariableLocation,
-    { name, value, isSecret }: NewVariable,
+    { name, value, isSecret }: NewEnvVar,
   ) {
     const { secrets, clock } = this.#deps;
     const row = await change
@@ -236,17 +236,17 @@ function selectRows(
     .execute();
 }
 
-function chooseTable({ environment }: VariableOwner): Pick<VariableLocation, "table" | "environment"> {
-  return environment === ALL_PREVIEWS
+function chooseTable({ environment }: EnvVarOwner): Pick<VariableLocation, "table" | "environment"> {
+  return environment === ALL_PREVIEWS_ENV_NAME
     ? { table: "previewVariable", environment: PRODUCTION }
     : { table: "variable", environment };
 }
 
-async function findLocation(reader: DbReader, owner: VariableOwner): Promise<VariableLocation> {
+async function findLocation(reader: DbReader, owner: EnvVarOwner): Promise<VariableLocation> {
   const { table, environment } = chooseTable(owner);
-  const project = hostLabel(owner.project);
+  const project = toDnsLabel(owner.project);
   const name = await lookUpEnvName(reader, project, environment);
-  return { ...(await findDestination(reader, project, name, owner.scope)), table };
+  return { ...(await findExistingEnvironment(reader, project, name, owner.scope)), table };
 }
 
 /** Returns a note if the project or environment has no deployments, so that the user notices a mistyped name. */
@@ -267,7 +267,7 @@ function formatNote(variables: readonly { readonly name: string }[], what: strin
   return variables.length === 0 ? [] : [`${what}: ${variables.map(({ name }) => name).join(", ")}.`];
 }
 
-function withNotes({ changed, note }: VariableChange, more: readonly string[]): VariableChange {
+function withNotes({ changed, note }: EnvVarChangeResult, more: readonly string[]): EnvVarChangeResult {
   return { changed, note: [note, ...more].join(" ") };
 }
 
@@ -281,7 +281,7 @@ function readFile(file: string): ReadonlyMap<string, string> {
   }
 }
 
-function check({ name, value }: NewVariable): void {
+function check({ name, value }: NewEnvVar): void {
   if (!NAME.test(name) || name.length > NAME_CHARACTERS_MAX) {
     const formatted = QUOTABLE.test(name) ? JSON.stringify(name) : "This";
     throw new RefusedError("invalid", `${formatted} is not a valid variable name. ${VARIABLE_NAME_RULE}`);
@@ -299,7 +299,7 @@ async function requireUnchanged(
   change: DbTransaction,
   location: VariableLocation,
   named: readonly { readonly name: string }[],
-  { ifUnchangedSince }: VariablePrecondition,
+  { ifUnchangedSince }: EnvVarPrecondition,
 ): Promise<void> {
   if (ifUnchangedSince === undefined) return;
   const names = new Set(named.map(({ name }) => name));

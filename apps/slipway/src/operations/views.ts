@@ -1,39 +1,39 @@
 import type { Selectable } from "kysely";
 
-import type { RequestRow } from "../database/environment-state.ts";
+import type { EnvRequestRow } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
-import { projectRevision, environmentRevision } from "../database/revisions.ts";
-import type { ActivationTable, DeploymentTable } from "../database/tables.ts";
+import { projectRevisionDigest, envRevisionDigest } from "../database/revisions.ts";
+import type { TrafficSwitchTable, DeploymentDbTable } from "../database/tables.ts";
 import { projectUrlVariable, projectUrlVariables } from "../database/variables.ts";
-import { canRollBackTo, possibleActions, type DeploymentAction } from "../model/allowed-actions.ts";
+import { canRollBackTo, allowedDeploymentActions, type DeploymentAction } from "../model/allowed-actions.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { DEPLOYING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { DeploymentFailure, RollbackHold } from "../model/environment-state.ts";
-import { FAILURE_KINDS, type FailureCode, type FailureKind } from "../model/failure-codes.ts";
-import type { Instance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
-import { readinessFields } from "../model/patch/worker-readiness.ts";
-import { environmentHosts, publicHost } from "../model/public-hosts.ts";
-import { parsePlan, type RunPlan } from "../model/run-plan.ts";
-import { isInScope, type TokenScope } from "../model/token-scope.ts";
-import { shouldRun, unexpectedStopText } from "../model/unexpected-stop.ts";
-import { diffVersions, type VersionDifference, type ComparedVersion } from "../model/version-diff.ts";
-import type { Worker } from "../model/workers.ts";
+import { DEPLOY_FAILURES, type DeployFailureCode, type DeployFailureKind } from "../model/failure-codes.ts";
+import type { AppInstance, InstanceFailure, WorkerReadiness } from "../model/interfaces/region.ts";
+import { workerReadinessFields } from "../model/patch/worker-readiness.ts";
+import { environmentHosts, appPublicHost } from "../model/public-hosts.ts";
+import { parseRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
+import { shouldDeploymentRun, unexpectedStopText } from "../model/unexpected-stop.ts";
+import { diffDeployments, type DeploymentDifference, type VersionToDiff } from "../model/version-diff.ts";
+import type { AppWorker } from "../model/workers.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
-import { readBranches, type Branch } from "./branches.ts";
-import { canaryView, type CanaryView } from "./canary-view.ts";
-import { type OperationDeps, unknownDeployment } from "./dependencies.ts";
-import { findDestination, type EnvironmentRef } from "./deploy-destinations.ts";
-import { readActionContext, readSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
-import { buildRegionReport } from "./deployment-region-notes.ts";
+import { readDeployedBranches, type DeployedBranch } from "./branches.ts";
+import { canaryView, type CanaryReport } from "./canary-view.ts";
+import { type OperationDeps, unknownDeploymentError } from "./dependencies.ts";
+import { findExistingEnvironment, type EnvironmentRef } from "./deploy-destinations.ts";
+import { readDeployActionInfo, readTrafficSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
+import { deploymentRegionReport } from "./deployment-region-notes.ts";
 import {
-  blockingRequest,
-  type EnvironmentActivity,
-  readActivity,
-  requestsInFlight,
-  type RequestView,
+  blockingEnvRequest,
+  type EnvironmentPendingWork,
+  readEnvActivityView,
+  readInFlightEnvRequests,
+  type EnvRequestView,
 } from "./request-views.ts";
-import { workflowProblem, type WorkflowProblem } from "./workflow-problem.ts";
+import { findWorkflowProblem, type BlockedDeployWorkflowInfo } from "./workflow-problem.ts";
 
 export interface ProjectView {
   readonly id: string;
@@ -46,7 +46,7 @@ export interface ProjectView {
   readonly deletion?: { readonly dueAt: number; readonly actor: string; readonly reason?: string };
 }
 
-export interface EnvironmentView extends EnvironmentActivity {
+export interface EnvironmentView extends EnvironmentPendingWork {
   readonly id: string;
   readonly name: string;
   /** The host names that route to the environment. The first is the one that Slipway assigned. */
@@ -82,7 +82,7 @@ export interface EnvironmentView extends EnvironmentActivity {
    */
   readonly awaited?: string;
   /** The rollout that currently receives a share of the traffic. */
-  readonly canary?: CanaryView;
+  readonly canary?: CanaryReport;
   /** Set after a rollback. Deployments up to this number do not go live automatically. */
   readonly held?: Omit<RollbackHold, "reason"> & { readonly reason?: string };
 }
@@ -119,29 +119,29 @@ export interface DeploymentView {
   /** The time at which the deployment will be deleted, unless it goes live again first. */
   readonly removeAt?: number;
   readonly supersededBy?: string;
-  readonly failure?: FailureView;
+  readonly failure?: DeployFailureInfo;
   /** The progress and evidence of the canary rollout. It remains after the rollout has ended. */
-  readonly canary?: CanaryView;
+  readonly canary?: CanaryReport;
   /** The 1-based position among the waiting builds. */
   readonly queuePlace?: number;
   /** The deployments whose running builds block this one. */
   readonly queuedBehind?: readonly string[];
   /** The other request that the deployment is waiting for, and the reason. */
-  readonly waitsFor?: RequestView & { readonly for: "result" | "release" };
+  readonly waitsFor?: EnvRequestView & { readonly for: "result" | "release" };
 }
 
-export type FailureView = Required<FailureKind & DeploymentFailure>;
+export type DeployFailureInfo = Required<DeployFailureKind & DeploymentFailure>;
 
-export type RegionInstance = Instance & { readonly region: string };
+export type RegionInstance = AppInstance & { readonly region: string };
 
 export interface DeploymentDetail extends DeploymentView {
   readonly actions: readonly DeploymentAction[];
-  readonly steps: readonly StepView[];
+  readonly steps: readonly DeployStepView[];
   /** The image name with its digest, if the deployment runs as an image. A name without a host is in Slipway's own registry. */
   readonly image?: string;
   readonly instances: readonly RegionInstance[];
   /** The workers, if any. They have instances only while the deployment is live. */
-  readonly workers?: readonly (Pick<Worker, "name" | "count"> & {
+  readonly workers?: readonly (Pick<AppWorker, "name" | "count"> & {
     readonly instances: readonly RegionInstance[];
     /** Set while the worker runs in a cluster, if the patch defines its readiness. */
     readonly readiness?: WorkerReadiness;
@@ -154,16 +154,16 @@ export interface DeploymentDetail extends DeploymentView {
   readonly notes?: readonly string[];
   readonly filesWarning?: string;
   /** The differences from the live deployment. Undefined if this deployment is live or nothing is live. */
-  readonly againstLive?: readonly VersionDifference[];
+  readonly againstLive?: readonly DeploymentDifference[];
   /**
    * If the application was renamed, the project that this directory was previously deployed to. Set only if that project
    * still serves traffic and no earlier deployment of the new project has gone live.
    */
   readonly earlierProject?: string;
-  readonly trouble?: WorkflowProblem;
+  readonly trouble?: BlockedDeployWorkflowInfo;
 }
 
-export interface StepView {
+export interface DeployStepView {
   readonly name: string;
   readonly attempt: number;
   readonly status: "begun" | "done" | "failed";
@@ -173,7 +173,7 @@ export interface StepView {
 }
 
 /** A switch of an environment's traffic. */
-export type ActivationView = Selectable<ActivationTable> & {
+export type TrafficSwitchView = Selectable<TrafficSwitchTable> & {
   /** The numbers of the two deployments, unless they have been deleted. */
   readonly fromNumber?: number;
   readonly toNumber?: number;
@@ -192,29 +192,29 @@ export interface DeploymentFilter {
 
 const LIMIT = 50;
 
-export class Views {
+export class SlipwayViewReader {
   readonly #deps: OperationDeps;
-  readonly #scope: TokenScope;
+  readonly #scope: ProjectScope;
 
-  constructor(deps: OperationDeps, scope?: TokenScope) {
+  constructor(deps: OperationDeps, scope?: ProjectScope) {
     this.#deps = deps;
     this.#scope = scope;
   }
 
   /** Returns views that hide the projects outside the scope. */
-  within(scope: TokenScope): Views {
-    return new Views(this.#deps, scope);
+  within(scope: ProjectScope): SlipwayViewReader {
+    return new SlipwayViewReader(this.#deps, scope);
   }
 
   async requireDeployment(id: string): Promise<void> {
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
-    if (row === undefined) throw unknownDeployment(id);
+    if (row === undefined) throw unknownDeploymentError(id);
   }
 
   /** Returns an environment and its host name. By default, selects the production environment of the only project. */
   async place(project?: string, environment?: string): Promise<EnvironmentRef & { readonly host: string }> {
     const { database, publicDomains } = this.#deps;
-    const target = await findDestination(database.read, project, environment, this.#scope);
+    const target = await findExistingEnvironment(database.read, project, environment, this.#scope);
     const domains = await database.read.selectFrom("domain").selectAll().execute();
     const [host] = environmentHosts(
       { id: target.environmentId, label: target.label },
@@ -224,8 +224,8 @@ export class Views {
     return { ...target, host };
   }
 
-  branches(project: string): Promise<ReadonlyMap<string, Branch>> {
-    return readBranches(this.#deps.database.read, project);
+  branches(project: string): Promise<ReadonlyMap<string, DeployedBranch>> {
+    return readDeployedBranches(this.#deps.database.read, project);
   }
 
   async projects(): Promise<readonly ProjectView[]> {
@@ -238,7 +238,7 @@ export class Views {
       .orderBy("project.name")
       .execute();
     const environments = await this.#environments();
-    const visible = projects.filter(({ name }) => isInScope(this.#scope, name));
+    const visible = projects.filter(({ name }) => isInTokenScope(this.#scope, name));
     return visible.map(({ id, name, createdAt, dueAt, actor, reason }) => {
       const own = environments.filter(({ projectId }) => projectId === id).map(({ view }) => view);
       return {
@@ -246,7 +246,7 @@ export class Views {
         name,
         createdAt,
         environments: own,
-        revision: projectRevision(own.map(({ revision }) => revision)),
+        revision: projectRevisionDigest(own.map(({ revision }) => revision)),
         ...(dueAt === null ? {} : { deletion: { dueAt, actor: actor ?? "", ...optional("reason", reason) } }),
       };
     });
@@ -261,14 +261,14 @@ export class Views {
         where.or([
           where("deployment.id", "=", where.ref("environment.liveId")),
           where("deployment.number", "=", where.ref("environment.latestNumber")),
-          where("deployment.status", "in", IN_FLIGHT_STATUSES),
+          where("deployment.status", "in", DEPLOYING_STATUSES),
           where("deployment.status", "=", "stopped").and("deployment.failureCode", "is not", null),
         ]),
       )
       .orderBy("deployment.number")
       .execute();
     const byEnvironment = Map.groupBy(deployments, ({ environmentId }) => environmentId);
-    const requests = await requestsInFlight(database.read);
+    const requests = await readInFlightEnvRequests(database.read);
     const views = rows.map(async (row) => {
       const relevant = byEnvironment.get(row.id) ?? [];
       const live = relevant.find(({ id }) => id === row.liveId);
@@ -287,14 +287,14 @@ export class Views {
         id: row.id,
         name: row.name,
         hosts: environmentHosts(row, publicDomains, domains),
-        revision: environmentRevision(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
+        revision: envRevisionDigest(row, live?.liveAt ?? null, requests.get(row.id) ?? []),
         isStopped: row.isStopped === 1,
         instances: this.#instanceSummary(live?.id),
         ...(live && this.#regionReport(live, requests)),
         ...optional("live", row.liveId),
         ...optional("awaited", row.replacingId),
         ...optional("liveNumber", live?.number),
-        ...(await readActivity(database.read, row, relevant, requests.get(row.id) ?? [])),
+        ...(await readEnvActivityView(database.read, row, relevant, requests.get(row.id) ?? [])),
         ...optional("liveSince", live?.liveAt),
         ...(latest === undefined ? {} : { latest: this.#view(latest) }),
         ...(canary && { canary }),
@@ -306,9 +306,9 @@ export class Views {
   }
 
   /** Adds an unexpected stop to the regions' report. A request in flight is about to start, replace or stop the deployment. */
-  #regionReport(row: DeploymentRow, requests: ReadonlyMap<string, readonly RequestRow[]> | undefined) {
-    const report = buildRegionReport(this.#deps.regions, row);
-    if (row.status !== "stopped" || !shouldRun(row) || requests?.has(row.environmentId) === true)
+  #regionReport(row: DeploymentRow, requests: ReadonlyMap<string, readonly EnvRequestRow[]> | undefined) {
+    const report = deploymentRegionReport(this.#deps.regions, row);
+    if (row.status !== "stopped" || !shouldDeploymentRun(row) || requests?.has(row.environmentId) === true)
       return report;
     const notes = [...(report.notes ?? []), `${unexpectedStopText(row.id)}.`];
     return { ...report, notes, isStoppedUnexpectedly: true as const };
@@ -348,7 +348,9 @@ export class Views {
     const views: DeploymentView[] = [];
     for (const row of await query.limit(filter.limit ?? LIMIT).execute()) {
       const blocker =
-        row.status === "building" ? await blockingRequest(this.#deps, row.environmentId, row.id) : undefined;
+        row.status === "building"
+          ? await blockingEnvRequest(this.#deps, row.environmentId, row.id)
+          : undefined;
       views.push({ ...this.#view(row), ...optional("waitsFor", blocker) });
     }
     return views;
@@ -357,7 +359,7 @@ export class Views {
   async deployment(id: string): Promise<DeploymentDetail | undefined> {
     const { database, engine } = this.#deps;
     const row = await this.#deployments().where("deployment.id", "=", id).executeTakeFirst();
-    const info = await readActionContext(database.read, id);
+    const info = await readDeployActionInfo(database.read, id);
     if (row === undefined || info === undefined) return undefined;
     const steps = await database.read
       .selectFrom("step")
@@ -367,12 +369,12 @@ export class Views {
       .orderBy("name")
       .orderBy("attempt")
       .execute();
-    const problem = workflowProblem(engine.describe(row.invocationId ?? ""), steps);
+    const problem = findWorkflowProblem(engine.describe(row.invocationId ?? ""), steps);
     const againstLive = await this.#diffWithLive(row);
     const earlierProject = await this.#earlierProject(row);
-    const plan = parsePlan(row.plan);
+    const plan = parseRunPlan(row.plan);
     const instances = this.#listInstances(id);
-    const requests = row.status === "stopped" ? await requestsInFlight(database.read) : undefined;
+    const requests = row.status === "stopped" ? await readInFlightEnvRequests(database.read) : undefined;
     const { notes, filesWarning } = this.#regionReport(row, requests);
     const workers = plan?.workers?.map(({ name, count }) => ({
       name,
@@ -382,7 +384,7 @@ export class Views {
     }));
     return {
       ...this.#view(row),
-      actions: possibleActions(info),
+      actions: allowedDeploymentActions(info),
       steps: steps.map(({ endedAt, note, result: _result, ...step }) => ({
         ...step,
         ...optional("endedAt", endedAt),
@@ -397,7 +399,7 @@ export class Views {
       ...(againstLive === undefined ? {} : { againstLive }),
       ...(earlierProject === undefined ? {} : { earlierProject }),
       ...(problem === undefined ? {} : { trouble: problem }),
-      ...optional("waitsFor", await blockingRequest(this.#deps, row.environmentId, id)),
+      ...optional("waitsFor", await blockingEnvRequest(this.#deps, row.environmentId, id)),
     };
   }
 
@@ -405,11 +407,11 @@ export class Views {
     // Report readiness only while the workers run, that is, while their version is live and is not being replaced. A stopped
     // worker would be reported as pending forever.
     if (row.liveId !== row.id || row.status !== "ready" || row.isHandingOver === 1) return null;
-    if (readinessFields(settings.kubernetes, worker).length === 0) return null;
+    if (workerReadinessFields(settings.kubernetes, worker).length === 0) return null;
     return this.#deps.regions.find(({ name }) => name === regions[0])?.readinessOf?.(row.id, worker) ?? null;
   }
 
-  async #diffWithLive(row: DeploymentRow): Promise<readonly VersionDifference[] | undefined> {
+  async #diffWithLive(row: DeploymentRow): Promise<readonly DeploymentDifference[] | undefined> {
     if (row.liveId === null || row.liveId === row.id) return undefined;
     const live = await this.#deployments().where("deployment.id", "=", row.liveId).executeTakeFirst();
     if (live === undefined) return undefined;
@@ -418,9 +420,9 @@ export class Views {
     const links =
       visible === undefined ? [] : await projectUrlVariables(this.#deps.database.read, row.environmentId);
     const hidden = new Map(links.filter(([name]) => visible?.includes(name) === false));
-    const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): ComparedVersion => ({
+    const versionOf = ({ sourceDigest, plan, variables, environmentId }: DeploymentRow): VersionToDiff => ({
       sourceDigest,
-      plan: parsePlan(plan),
+      plan: parseRunPlan(plan),
       variables: Object.fromEntries(
         Object.entries(decryptVariables(this.#deps.secrets, variables, environmentId)).filter(
           ([name, value]) => hidden.get(name) !== value,
@@ -428,7 +430,7 @@ export class Views {
       ),
     });
     try {
-      return diffVersions(versionOf(live), versionOf(row));
+      return diffDeployments(versionOf(live), versionOf(row));
     } catch {
       return undefined; // The encryption key is missing. Operations that need the variables report that.
     }
@@ -455,13 +457,13 @@ export class Views {
       .where("project.deletionId", "is", null)
       .where("environment.liveId", "is not", null)
       .executeTakeFirst();
-    return earlier !== undefined && isInScope(this.#scope, earlier.name) ? earlier.name : undefined;
+    return earlier !== undefined && isInTokenScope(this.#scope, earlier.name) ? earlier.name : undefined;
   }
 
   /** Returns an environment's traffic switches, newest first. */
-  async history(environmentId: string): Promise<readonly ActivationView[]> {
+  async history(environmentId: string): Promise<readonly TrafficSwitchView[]> {
     const { read } = this.#deps.database;
-    const history = await readSwitchHistory(read, environmentId);
+    const history = await readTrafficSwitchHistory(read, environmentId);
     if (history.length === 0) return [];
     const ids = history.flatMap(({ fromId, toId }) => (fromId === null ? [toId] : [fromId, toId]));
     const rows = await read
@@ -521,7 +523,7 @@ export class Views {
       isLive,
       canRollBackTo: canRollBackTo(info),
       ...(isLive ? optional("awaited", row.replacingId) : {}),
-      host: publicHost(id, publicDomains),
+      host: appPublicHost(id, publicDomains),
       source: JSON.parse(row.source) as DeploymentSource,
       ...optional("sourceDigest", row.sourceDigest),
       ...optional("endedAt", row.endedAt),
@@ -537,7 +539,7 @@ export class Views {
   }
 }
 
-type DeploymentRow = Selectable<DeploymentTable> & {
+type DeploymentRow = Selectable<DeploymentDbTable> & {
   readonly environment: string;
   readonly project: string;
   readonly liveId: string | null;
@@ -549,9 +551,9 @@ type DeploymentRow = Selectable<DeploymentTable> & {
   readonly deletionId: string | null;
 };
 
-function failureView(row: DeploymentRow, code: FailureCode): FailureView {
+function failureView(row: DeploymentRow, code: DeployFailureCode): DeployFailureInfo {
   const lines = row.failureLines === null ? [] : (JSON.parse(row.failureLines) as readonly string[]);
-  return { code, message: row.failureMessage ?? "", lines, isRetryable: false, ...FAILURE_KINDS[code] };
+  return { code, message: row.failureMessage ?? "", lines, isRetryable: false, ...DEPLOY_FAILURES[code] };
 }
 
 /** Returns an object with the given property, or an empty object if the value is null. */

@@ -1,11 +1,11 @@
 import type { InvocationSummary } from "@holdfast/server";
 
 import { isStoreOutage } from "../database/step-recorder.ts";
-import type { StepTable } from "../database/tables.ts";
+import type { DeploymentStepTable } from "../database/tables.ts";
 import { FIND_UPLOAD_STEP } from "../workflows/deployment.ts";
 
 /** An internal Slipway error that blocks a deployment's workflow. The workflow is either retrying or waiting for an operator. */
-export interface WorkflowProblem {
+export interface BlockedDeployWorkflowInfo {
   readonly message: string;
   readonly isPaused: boolean;
   readonly nextTryAt?: number;
@@ -21,10 +21,10 @@ const ENDS_OF_SLIPWAY: readonly string[] = ["engine-restarted", "engine-crashed"
  * Returns the workflow's problem, if any. A failure caused by an earlier Slipway crash is not reported once the workflow is
  * running again, because the user who restarted Slipway already knows about it.
  */
-export function workflowProblem(
+export function findWorkflowProblem(
   workflow: WorkflowInfo | undefined,
-  steps: readonly Pick<StepTable, "name" | "status" | "result" | "note">[] = [],
-): WorkflowProblem | undefined {
+  steps: readonly Pick<DeploymentStepTable, "name" | "status" | "result" | "note">[] = [],
+): BlockedDeployWorkflowInfo | undefined {
   if (workflow?.lastFailure === undefined || workflow.result !== undefined) return undefined;
   const { status, nextRetryAt, lastFailure } = workflow;
   const isPaused = status === "paused";

@@ -5,8 +5,8 @@
 
 import { RegistryLogins } from "../images/registry-logins.ts";
 import { RegistrySession } from "../images/registry-session.ts";
-import { errorReason } from "../model/error-reason.ts";
-import { ContainerEngine } from "../runtimes/container-engine/container-engine.ts";
+import { errorSummary } from "../model/error-reason.ts";
+import { DockerApiClient } from "../runtimes/container-engine/container-engine.ts";
 import type { Config } from "./config.ts";
 import { createBucketClient } from "./open-store.ts";
 
@@ -22,7 +22,7 @@ export interface DoctorFinding {
   readonly text: string;
 }
 
-export function checkConnectors(config: Config): Promise<readonly DoctorFinding[]> {
+export function checkExternalServices(config: Config): Promise<readonly DoctorFinding[]> {
   const { store, registry, containers, environment } = config;
   const findings = [
     store &&
@@ -34,7 +34,7 @@ export function checkConnectors(config: Config): Promise<readonly DoctorFinding[
     registry === undefined ? undefined : runCheck("registry", () => checkRegistry(registry, config)),
     containers &&
       runCheck("containers", async () => {
-        const engine = new ContainerEngine(containers.socket);
+        const engine = new DockerApiClient(containers.socket);
         const response = await engine.call<{ Version: string }>("GET", "/version", { idleMs: IDLE_MS });
         return `${containers.socket} is reachable, version ${response.Version}`;
       }),
@@ -65,6 +65,6 @@ async function checkRegistry(name: string, { registryAuth, environment }: Config
 function runCheck(subject: string, query: () => Promise<string>): Promise<DoctorFinding> {
   return query().then(
     (text) => ({ subject, isFine: true, text }),
-    (error: unknown) => ({ subject, isFine: false, text: errorReason(error).replaceAll("\n", " ") }),
+    (error: unknown) => ({ subject, isFine: false, text: errorSummary(error).replaceAll("\n", " ") }),
   );
 }

@@ -5,15 +5,15 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { withConfigFile } from "./config-file.ts";
-import { readConfig } from "./config.ts";
+import { mergeConfigFileIntoEnv } from "./config-file.ts";
+import { readSlipwayConfig } from "./config.ts";
 
 function read(content, { flags = {}, environment = {} } = {}) {
   using folder = new TemporaryDirectory();
   mkdirSync(join(folder.path, "tls"));
   writeFileSync(join(folder.path, "config.json"), content);
   const input = { data: folder.path, ...flags };
-  return readConfig(input, withConfigFile(input, environment, "/"), "/");
+  return readSlipwayConfig(input, mergeConfigFileIntoEnv(input, environment, "/"), "/");
 }
 
 describe("the configuration file", () => {
@@ -54,10 +54,16 @@ describe("the configuration file", () => {
   it("may be empty, and may be missing unless it is specified explicitly", () => {
     using folder = new TemporaryDirectory();
     assert.equal(read("\n").edgePort, 8_000);
-    assert.deepEqual(withConfigFile({ data: folder.path }, {}, "/"), {});
-    assert.throws(() => withConfigFile({ config: "own.json" }, {}, folder.path), /own\.json does not exist/);
+    assert.deepEqual(mergeConfigFileIntoEnv({ data: folder.path }, {}, "/"), {});
+    assert.throws(
+      () => mergeConfigFileIntoEnv({ config: "own.json" }, {}, folder.path),
+      /own\.json does not exist/,
+    );
     writeFileSync(join(folder.path, "own.json"), '{ "edgePort": 81 }');
-    assert.equal(withConfigFile({}, { SLIPWAY_CONFIG: "own.json" }, folder.path)["SLIPWAY_EDGE_PORT"], "81");
+    assert.equal(
+      mergeConfigFileIntoEnv({}, { SLIPWAY_CONFIG: "own.json" }, folder.path)["SLIPWAY_EDGE_PORT"],
+      "81",
+    );
   });
 
   it("is rejected with the line number of the error, without quoting values", () => {

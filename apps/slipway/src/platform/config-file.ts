@@ -8,25 +8,25 @@ import { dirname, join, resolve } from "node:path";
 
 import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
-import { readText } from "../app-files/text-files.ts";
-import { closestName } from "../model/closest-name.ts";
-import { errorReason } from "../model/error-reason.ts";
+import { readAppTextFile } from "../app-files/text-files.ts";
+import { closestKnownName } from "../model/closest-name.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";
 import { lineNumber } from "../model/text-decoding.ts";
-import { serializeClusters, parseClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
+import { k8sClustersToJson, parseK8sClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import {
   resolveDataDir,
-  SERVER_SETTINGS,
+  SLIPWAY_SETTINGS,
   UsageError,
-  workingDirectory,
+  userWorkingDirectory,
   type EnvVars,
-  type Setting,
+  type SettingSpec,
 } from "./config.ts";
 
 export const CONFIG_FILE = "config.json";
 
 const JSON_OPTIONS = { allowTrailingComma: true };
-const BY_NAME: ReadonlyMap<string, Setting<unknown>> = new Map(Object.entries(SERVER_SETTINGS));
+const BY_NAME: ReadonlyMap<string, SettingSpec<unknown>> = new Map(Object.entries(SLIPWAY_SETTINGS));
 const TAKES_PATH = / (?:DIR|FILE)$/;
 
 /**
@@ -35,7 +35,7 @@ const TAKES_PATH = / (?:DIR|FILE)$/;
  *
  * @throws UsageError with the line number of an error. The message never quotes a value, which may be a password.
  */
-export function withConfigFile(
+export function mergeConfigFileIntoEnv(
   options: { readonly config?: string; readonly data?: string },
   environment: EnvVars,
   cwd: string,
@@ -43,7 +43,7 @@ export function withConfigFile(
   const named = options.config ?? environment["SLIPWAY_CONFIG"] ?? "";
   const fallback = join(resolveDataDir(options, environment, cwd), CONFIG_FILE);
   if (named === "" && !existsSync(fallback)) return environment;
-  const path = named === "" ? fallback : resolve(workingDirectory(environment, cwd), named);
+  const path = named === "" ? fallback : resolve(userWorkingDirectory(environment, cwd), named);
   const added = readVariables(path).filter(([variable]) => (environment[variable] ?? "") === "");
   return { ...environment, ...Object.fromEntries(added) };
 }
@@ -62,14 +62,14 @@ function readVariables(path: string): readonly (readonly [variable: string, valu
     if (setting === undefined) throw fault(`unknown setting "${name}". ${suggestFix(name)}`);
     if (seen.has(name)) throw fault(`"${name}" is set twice.`);
     seen.add(name);
-    if (setting === SERVER_SETTINGS.kubernetes && value !== undefined) {
+    if (setting === SLIPWAY_SETTINGS.kubernetes && value !== undefined) {
       try {
         return [
           setting.variable,
-          serializeClusters(parseClusterSettings(getNodeValue(value) ?? {}, dirname(path))),
+          k8sClustersToJson(parseK8sClusterSettings(getNodeValue(value) ?? {}, dirname(path))),
         ];
       } catch (error) {
-        throw fault(`"${name}" ${errorReason(error)}.`);
+        throw fault(`"${name}" ${errorSummary(error)}.`);
       }
     }
     const text = toFlagValue(value);
@@ -83,9 +83,9 @@ function readVariables(path: string): readonly (readonly [variable: string, valu
 function readJsonText(path: string): string {
   let json: string | undefined;
   try {
-    json = readText(path);
+    json = readAppTextFile(path);
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${errorReason(error)}`);
+    throw new UsageError(`${path} cannot be read: ${errorSummary(error)}`);
   }
   if (json === undefined) throw new UsageError(`The configuration file ${path} does not exist.`);
   if (json.trim() === "") return "{}";
@@ -104,7 +104,7 @@ function toFlagValue(node: Node | undefined): string | undefined {
 
 function suggestFix(name: string): string {
   if (name === "data") return "Set the data directory with --data or SLIPWAY_DATA.";
-  const closest = closestName(name, [...BY_NAME.keys()]);
+  const closest = closestKnownName(name, [...BY_NAME.keys()]);
   return closest === undefined
     ? `Valid settings: ${[...BY_NAME.keys()].join(", ")}.`
     : `Did you mean "${closest}"?`;

@@ -5,29 +5,29 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { dataDirFlags, readConfig, type SettingFlags } from "./config.ts";
+import { dataDirFlags, readSlipwayConfig, type SettingFlags } from "./config.ts";
 
 describe("the settings", () => {
   it("come from flags first, then the environment, then the defaults", () => {
     const environment = { SLIPWAY_DATA: "/data", SLIPWAY_EDGE_PORT: "81" };
-    const config = readConfig({ edgePort: "82" }, environment, "/repo");
+    const config = readSlipwayConfig({ edgePort: "82" }, environment, "/repo");
     assert.equal(config.edgePort, 82);
     assert.equal(config.dataDirectory, resolve("/data"));
     assert.equal(config.controlPort, 7_070);
-    assert.equal(readConfig({}, environment, "/repo").edgePort, 81);
+    assert.equal(readSlipwayConfig({}, environment, "/repo").edgePort, 81);
   });
 
   it("resolve directories relative to the user's working directory", () => {
-    const config = readConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
+    const config = readSlipwayConfig({ data: "mine" }, { INIT_CWD: "/home/kim" }, "/repo");
     assert.equal(config.dataDirectory, resolve("/home/kim/mine"));
     assert.equal(dataDirFlags(config), ` --data "${resolve("/home/kim/mine")}"`);
     if (process.platform !== "win32")
       assert.equal(dataDirFlags({ dataDirectory: "/a/$(b)" }), " --data '/a/$(b)'");
-    assert.equal(dataDirFlags(readConfig({}, {}, "/repo")), "");
+    assert.equal(dataDirFlags(readSlipwayConfig({}, {}, "/repo")), "");
   });
 
   it("schedule backups with the endpoint of the store, and reject an incomplete schedule", () => {
-    const backups = (input: SettingFlags) => readConfig(input, {}, "/repo").backups;
+    const backups = (input: SettingFlags) => readSlipwayConfig(input, {}, "/repo").backups;
     const backupTo = "s3://backups/team";
     assert.equal(backups({}), undefined);
     assert.deepEqual(backups({ backupTo }), { to: { address: backupTo }, everyMs: 86_400_000, keep: 7 });
@@ -44,7 +44,8 @@ describe("the settings", () => {
 
   it("add regions to the built-in ones", () => {
     const regions = (input?: string) =>
-      readConfig(input === undefined ? {} : { regions: input }, { SLIPWAY_REGIONS: "lhr" }, "/repo").regions;
+      readSlipwayConfig(input === undefined ? {} : { regions: input }, { SLIPWAY_REGIONS: "lhr" }, "/repo")
+        .regions;
     assert.deepEqual(regions(), ["fra", "iad", "lhr"]);
     assert.deepEqual(regions("syd, fra,"), ["fra", "iad", "syd"]);
     assert.throws(() => regions("../x"), /--regions is "..\/x"/);
@@ -52,7 +53,7 @@ describe("the settings", () => {
 
   it("expose the edge proxy only on request, and validate its options", () => {
     const edge = (input: SettingFlags = {}) =>
-      readConfig(input, { INIT_CWD: import.meta.dirname }, "/repo").edge;
+      readSlipwayConfig(input, { INIT_CWD: import.meta.dirname }, "/repo").edge;
     assert.equal(edge().host, "127.0.0.1");
     assert.equal(edge().tlsPort, undefined);
     const open = edge({
@@ -82,7 +83,7 @@ describe("the settings", () => {
     const hmacKey = "c2VjcmV0-_c2VjcmV0";
     const account = { tlsPort: "443", acmeServer: "https://ca.example/", acmeEmail: "ann@shop.example" };
     const read = (input: SettingFlags) =>
-      readConfig({ ...account, ...input }, {}, folder.path).edge.authority;
+      readSlipwayConfig({ ...account, ...input }, {}, folder.path).edge.authority;
     const given = { acmeEabId: "ann", acmeEabKeyFile: "key" };
     for (const encoding of ["utf8", "utf16le"] as const) {
       writeFileSync(join(folder.path, "key"), `\uFEFF${hmacKey}\r\n`, encoding);
@@ -103,7 +104,7 @@ describe("the settings", () => {
   });
 
   it("report the expected value when invalid", () => {
-    assert.throws(() => readConfig({ edgePort: "http" }, {}, "/"), /--edge-port is "http"/);
-    assert.throws(() => readConfig({}, { SLIPWAY_CONTROL_PORT: "70000" }, "/"), /from 0 to 65535/);
+    assert.throws(() => readSlipwayConfig({ edgePort: "http" }, {}, "/"), /--edge-port is "http"/);
+    assert.throws(() => readSlipwayConfig({}, { SLIPWAY_CONTROL_PORT: "70000" }, "/"), /from 0 to 65535/);
   });
 });

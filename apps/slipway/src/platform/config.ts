@@ -6,41 +6,41 @@ import { parseDuration } from "@holdfast/sdk";
 import { shellQuote } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
-import { readText } from "../app-files/text-files.ts";
-import { readMysqlAddress, type MysqlAddress } from "../database/mysql/address.ts";
-import { errorReason } from "../model/error-reason.ts";
-import { isRegistryPath } from "../model/image-name.ts";
-import { ALL_TAGS, readTagPatterns } from "../model/preview-tags.ts";
+import { readAppTextFile } from "../app-files/text-files.ts";
+import { parseSlipwayMysqlUrl, type MysqlAddress } from "../database/mysql/address.ts";
+import { errorSummary } from "../model/error-reason.ts";
+import { isImageRepositoryPrefix } from "../model/image-name.ts";
+import { MATCH_ALL_GIT_TAGS, parseImageTagPatterns } from "../model/preview-tags.ts";
 import type { AcmeSettings } from "../proxy/certificates/certificate-authority.ts";
-import { LISTENER_DEFAULTS } from "../proxy/edge-listener.ts";
+import { EDGE_DEFAULTS } from "../proxy/edge-listener.ts";
 import { parseTrustedHeaders } from "../proxy/forwarded-headers.ts";
-import type { EdgeConfig } from "../proxy/open-edge.ts";
+import type { EdgeNetworkSettings } from "../proxy/open-edge.ts";
 import { parseTrustedProxies } from "../proxy/request-origin.ts";
 import type { ContainerSettings } from "../runtimes/containers/containers.ts";
-import { parseClusterSettings, type ClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
+import { parseK8sClusterSettings, type K8sClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
 import { PUBLIC_URL_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
-import { readSecretFiles, SECRET_FILE_SETTINGS, type SecretFiles } from "./secret-files.ts";
+import { readSecretFiles, SECRET_FILE_SETTINGS, type StartupSecrets } from "./secret-files.ts";
 import {
   integerSetting,
-  positiveSetting,
-  readSetting,
-  type Setting,
+  positiveIntegerSetting,
+  parseSettingValue,
+  type SettingSpec,
   textSetting,
   UsageError,
 } from "./setting.ts";
 
-export { readSetting, UsageError, type Setting };
+export { parseSettingValue, UsageError, type SettingSpec };
 
 export type EnvVars = Readonly<Record<string, string | undefined>>;
 
-export interface Config extends PublicAddress, SecretFiles {
+export interface Config extends PublicAddress, StartupSecrets {
   readonly dataDirectory: string;
   /** The MySQL address. If undefined, Slipway uses a SQLite file in the data directory. */
   readonly database: MysqlAddress | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
-  readonly edge: EdgeConfig;
+  readonly edge: EdgeNetworkSettings;
   readonly controlPort: number;
   /** The address that the dashboard and API listen on. If undefined, they listen on loopback and require no tokens. */
   readonly apiHost: string | undefined;
@@ -67,7 +67,7 @@ export interface Config extends PublicAddress, SecretFiles {
   /** The container engine. If undefined, deployments with an image cannot run on this machine. */
   readonly containers: ContainerSettings | undefined;
   /** Additional regions, each a namespace in a cluster. */
-  readonly kubernetes: readonly ClusterSettings[];
+  readonly kubernetes: readonly K8sClusterSettings[];
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
   readonly environment: EnvVars;
@@ -101,7 +101,7 @@ const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 const TLS_PORT = integerSetting("--tls-port N", "", { standard: 0, max: PORT_MAX });
 
 /** All settings, keyed by the name that the command-line parser gives each flag. */
-export const SERVER_SETTINGS = {
+export const SLIPWAY_SETTINGS = {
   edgePort: integerSetting("--edge-port N", "port for application traffic; 0 for any free port", {
     standard: 8_000,
     max: PORT_MAX,
@@ -174,15 +174,15 @@ export const SERVER_SETTINGS = {
     flag: "--preview-tags LIST",
     variable: "SLIPWAY_PREVIEW_TAGS",
     help: "tags that start a preview when pushed, such as pr-*,staging, or none; other tags are only stored; default: all",
-    read: readTagPatterns,
+    read: parseImageTagPatterns,
     expected: '"none", or tags separated by commas, in which * matches any characters',
-    standard: ALL_TAGS,
+    standard: MATCH_ALL_GIT_TAGS,
   },
   healthTimeout: integerSetting("--health-timeout S", "seconds to wait for an instance to become healthy", {
     standard: 60,
     max: HEALTH_TIMEOUT_S_MAX,
   }),
-  linger: positiveSetting(
+  linger: positiveIntegerSetting(
     "--linger S",
     "seconds that applications keep running without Slipway; default: no limit",
   ),
@@ -234,7 +234,7 @@ export const SERVER_SETTINGS = {
     expected: 'a duration of at least one second, with a unit, such as "6h" or "1d"',
     standard: undefined,
   },
-  backupKeep: positiveSetting(
+  backupKeep: positiveIntegerSetting(
     "--backup-keep N",
     `number of scheduled backups to keep; default: ${BACKUP_KEEP}`,
   ),
@@ -250,13 +250,13 @@ export const SERVER_SETTINGS = {
     "--kubernetes JSON",
     'regions that run in Kubernetes namespaces: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
   ),
-} as const satisfies Readonly<Record<string, Setting<unknown>>>;
+} as const satisfies Readonly<Record<string, SettingSpec<unknown>>>;
 
-export type SettingFlags = { readonly [Name in keyof typeof SERVER_SETTINGS]?: string } & {
+export type SettingFlags = { readonly [Name in keyof typeof SLIPWAY_SETTINGS]?: string } & {
   readonly data?: string;
 };
 
-type Settings = typeof SERVER_SETTINGS;
+type Settings = typeof SLIPWAY_SETTINGS;
 type SettingReader = <Name extends keyof Settings>(
   name: Name,
 ) => NonNullable<ReturnType<Settings[Name]["read"]>> | Settings[Name]["standard"];
@@ -264,8 +264,8 @@ type SettingReader = <Name extends keyof Settings>(
 /** A flag takes precedence over its environment variable. */
 function settingReader(input: SettingFlags, environment: EnvVars): SettingReader {
   return (name) => {
-    const setting: Setting<unknown> = SERVER_SETTINGS[name];
-    return readSetting(setting, input[name] ?? environment[setting.variable]) as never;
+    const setting: SettingSpec<unknown> = SLIPWAY_SETTINGS[name];
+    return parseSettingValue(setting, input[name] ?? environment[setting.variable]) as never;
   };
 }
 
@@ -273,14 +273,14 @@ function settingReader(input: SettingFlags, environment: EnvVars): SettingReader
  * Reads the configuration. Flags override the environment, which overrides the defaults. Throws `UsageError` for invalid
  * settings.
  */
-export function readConfig(input: SettingFlags, environment: EnvVars, cwd: string): Config {
+export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd: string): Config {
   const value = settingReader(input, environment);
   const rows = readDatabaseConfig(input, environment, cwd);
   return {
     ...rows,
     sampleDirectory: SAMPLE_APP_DIR,
     edgePort: value("edgePort"),
-    edge: edgeConfig(value, workingDirectory(environment, cwd)),
+    edge: edgeConfig(value, userWorkingDirectory(environment, cwd)),
     controlPort: value("controlPort"),
     apiHost: value("apiHost"),
     limitedTokens: parseKind("--limited-tokens", value("limitedTokens")),
@@ -288,14 +288,14 @@ export function readConfig(input: SettingFlags, environment: EnvVars, cwd: strin
     healthTimeoutMs: 1_000 * value("healthTimeout"),
     lingerMs: 1_000 * (value("linger") ?? Number.POSITIVE_INFINITY),
     regions: value("regions"),
-    ...readPublicAddress((name) => input[name] ?? environment[SERVER_SETTINGS[name].variable]),
-    ...readSecretFiles(value, workingDirectory(environment, cwd), rows.dataDirectory),
+    ...readPublicAddress((name) => input[name] ?? environment[SLIPWAY_SETTINGS[name].variable]),
+    ...readSecretFiles(value, userWorkingDirectory(environment, cwd), rows.dataDirectory),
     instancesMax: value("instancesMax"),
     previewTags: value("previewTags"),
-    ...registryConfig(value, workingDirectory(environment, cwd)),
+    ...registryConfig(value, userWorkingDirectory(environment, cwd)),
     ...readBuckets(input, environment, cwd),
     containers: containersConfig(value, environment),
-    kubernetes: clustersConfig(value("kubernetes"), value("regions"), workingDirectory(environment, cwd)),
+    kubernetes: clustersConfig(value("kubernetes"), value("regions"), userWorkingDirectory(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -307,14 +307,14 @@ export function resolveDataDir(
   cwd: string,
 ): string {
   const input = data ?? environment["SLIPWAY_DATA"] ?? "";
-  return input === "" ? DEFAULT_DATA_DIR : resolve(workingDirectory(environment, cwd), input);
+  return input === "" ? DEFAULT_DATA_DIR : resolve(userWorkingDirectory(environment, cwd), input);
 }
 
 /**
  * Returns the user's working directory. npm runs scripts in the repository root, and passes the user's directory in
  * `INIT_CWD`.
  */
-export function workingDirectory(environment: EnvVars, cwd: string): string {
+export function userWorkingDirectory(environment: EnvVars, cwd: string): string {
   return environment["INIT_CWD"] ?? cwd;
 }
 
@@ -332,7 +332,8 @@ export type DatabaseConfig = Pick<Config, "dataDirectory" | "database">;
 export function readDatabaseConfig(input: SettingFlags, environment: EnvVars, cwd: string): DatabaseConfig {
   const dataDirectory = resolveDataDir(input, environment, cwd);
   const url = settingReader(input, environment)("database");
-  const read = (text: string): MysqlAddress => readMysqlAddress(text, workingDirectory(environment, cwd));
+  const read = (text: string): MysqlAddress =>
+    parseSlipwayMysqlUrl(text, userWorkingDirectory(environment, cwd));
   return { dataDirectory, database: url === undefined ? undefined : checked("--database", () => read(url)) };
 }
 
@@ -350,18 +351,18 @@ function readBuckets(
   const [store, to] = [value("store"), value("backupTo")];
   const everyMs = value("backupEvery");
   const keep = value("backupKeep");
-  const access = readBucketAccess(input, environment, cwd);
+  const access = readBucketConfig(input, environment, cwd);
   if ((store ?? to) === undefined && Object.keys(access).length > 0)
     throw new UsageError("The store settings require a bucket: --store s3://bucket/prefix");
   if (to === undefined && (everyMs ?? keep) !== undefined)
     throw new UsageError("The backup settings require a destination: --backup-to s3://bucket/prefix");
   return {
-    store: store === undefined ? undefined : { ...access, address: bucketAddress("--store", store) },
+    store: store === undefined ? undefined : { ...access, address: validateBucketUrl("--store", store) },
     backups:
       to === undefined
         ? undefined
         : {
-            to: { ...access, address: bucketAddress("--backup-to", to) },
+            to: { ...access, address: validateBucketUrl("--backup-to", to) },
             everyMs: everyMs ?? BACKUP_EVERY_MS,
             keep: keep ?? BACKUP_KEEP,
           },
@@ -369,7 +370,7 @@ function readBuckets(
 }
 
 /** Validates a bucket URL. The error message never quotes the input, which may be a misplaced key. */
-export function bucketAddress(subject: string, address: string): string {
+export function validateBucketUrl(subject: string, address: string): string {
   if (/^s3:\/\/[\w.-]+(?:\/+\w[\w.-]*)*\/*$/.test(address)) return address;
   throw new UsageError(
     `${subject} must have the form s3://bucket/prefix, with only letters, digits, dots and hyphens, and no credentials.\n` +
@@ -378,7 +379,7 @@ export function bucketAddress(subject: string, address: string): string {
 }
 
 /** Reads the endpoint, region and credentials, which apply to every bucket. */
-export function readBucketAccess(
+export function readBucketConfig(
   input: SettingFlags,
   environment: EnvVars,
   cwd: string,
@@ -386,7 +387,7 @@ export function readBucketAccess(
   const value = settingReader(input, environment);
   const [endpoint, region] = [value("storeEndpoint"), value("storeRegion")];
   const file = value("storeCredentialsFile");
-  const from = workingDirectory(environment, cwd);
+  const from = userWorkingDirectory(environment, cwd);
   if (file !== undefined && !existsSync(resolve(from, file)))
     throw new UsageError(
       "--store-credentials-file: the file does not exist. Pass a path, not the key itself.",
@@ -418,15 +419,15 @@ function clustersConfig(
   from: string,
 ): Config["kubernetes"] {
   return checked("--kubernetes", () => {
-    const clusters = json === undefined ? [] : parseClusterSettings(parse(json), from);
+    const clusters = json === undefined ? [] : parseK8sClusterSettings(parse(json), from);
     const taken = clusters.find(({ name }) => local.includes(name));
     if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;
   });
 }
 
-function edgeConfig(input: SettingReader, from: string): EdgeConfig {
-  const host = input("host") ?? LISTENER_DEFAULTS.host;
+function edgeConfig(input: SettingReader, from: string): EdgeNetworkSettings {
+  const host = input("host") ?? EDGE_DEFAULTS.host;
   if (isIP(host) === 0)
     throw new UsageError(`--host is "${host}", but must be an IP address, such as 0.0.0.0.`);
   const tlsPort = input("tlsPort");
@@ -437,11 +438,11 @@ function edgeConfig(input: SettingReader, from: string): EdgeConfig {
   if (certificateFolder !== undefined && !existsSync(certificateFolder))
     throw new UsageError(`--certificates: the directory ${certificateFolder} does not exist.`);
   const proxies = input("trustProxies");
-  const trustedProxies = proxies === undefined ? LISTENER_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
+  const trustedProxies = proxies === undefined ? EDGE_DEFAULTS.trustedProxies : proxies.split(/[\s,]+/);
   checked("--trust-proxies:", () => parseTrustedProxies(trustedProxies));
   return {
     host,
-    tlsPort: tlsPort === undefined ? undefined : readSetting(TLS_PORT, tlsPort),
+    tlsPort: tlsPort === undefined ? undefined : parseSettingValue(TLS_PORT, tlsPort),
     trustedProxies,
     trustedHeaders: checked("--trust-headers:", () => parseTrustedHeaders(input("trustHeaders") ?? "")),
     certificateFolder,
@@ -454,7 +455,7 @@ function checked<Value>(subject: string, read: () => Value): Value {
   try {
     return read();
   } catch (error) {
-    throw new UsageError(`${subject} ${errorReason(error)}.`);
+    throw new UsageError(`${subject} ${errorSummary(error)}.`);
   }
 }
 
@@ -474,7 +475,7 @@ function authorityConfig(input: SettingReader, from: string): AcmeSettings | und
 function readHmacKey(path: string): string {
   let key: string | undefined;
   try {
-    key = readText(path)?.trim();
+    key = readAppTextFile(path)?.trim();
   } catch {
     // Report this as a missing file.
   }
@@ -490,7 +491,7 @@ function readHmacKey(path: string): string {
 /** Reads the registry settings. Error messages never quote the input, which may contain a password. */
 function registryConfig(input: SettingReader, from: string): Pick<Config, "registry" | "registryAuth"> {
   const [registry, file] = [input("registry")?.replace(/\/$/, ""), input("registryAuth")];
-  if (registry !== undefined && !isRegistryPath(registry))
+  if (registry !== undefined && !isImageRepositoryPrefix(registry))
     throw new UsageError(
       "--registry must be a host with an optional path, such as registry.example/team. Set credentials with --registry-auth.",
     );

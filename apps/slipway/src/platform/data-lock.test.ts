@@ -5,7 +5,7 @@ import { beforeEach, describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { DataLockedError, lockData } from "./data-lock.ts";
+import { DataLockedError, lockDataDir } from "./data-lock.ts";
 
 describe("the lock on a data directory", () => {
   let directory = "";
@@ -15,16 +15,16 @@ describe("the lock on a data directory", () => {
   const info = { pid: 4_711, startedAt: "2030-01-01T00:00:00Z" };
 
   it("has a single holder, which is reported to other processes", () => {
-    const lock = lockData(directory, info);
+    const lock = lockDataDir(directory, info);
     try {
       assert.throws(
-        () => lockData(directory, { ...info, pid: 4_712 }),
+        () => lockDataDir(directory, { ...info, pid: 4_712 }),
         (error) => error instanceof DataLockedError && error.holder?.pid === 4_711,
       );
     } finally {
       lock.release();
     }
-    lockData(directory, info).release();
+    lockDataDir(directory, info).release();
   });
 
   it(
@@ -34,14 +34,14 @@ describe("the lock on a data directory", () => {
       writeFileSync(join(directory, "config.json"), "{}");
       for (const mode of [0o700, 0o755]) {
         chmodSync(directory, 0o755);
-        lockData(directory, info).release();
+        lockDataDir(directory, info).release();
         assert.equal(statSync(directory).mode & 0o777, mode);
       }
     },
   );
 
   it("keeps the directory out of git", () => {
-    lockData(directory, info).release();
+    lockDataDir(directory, info).release();
     assert.equal(readFileSync(join(directory, ".gitignore"), "utf8"), "*\n");
   });
 });

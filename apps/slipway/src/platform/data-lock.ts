@@ -16,7 +16,7 @@ const SQLITE_BUSY = 5;
 const PRIMARY_CODE = 0xff;
 
 /** Information that a running Slipway publishes for other processes. */
-export interface ServerInfo {
+export interface SlipwayProcessInfo {
   readonly pid: number;
   readonly startedAt: string;
   /** The URL that CLI commands connect to. Undefined while Slipway is starting. */
@@ -29,10 +29,10 @@ export interface ServerInfo {
 
 export class DataLockedError extends Error {
   override readonly name = "DataLockedError";
-  /** The process that holds the lock. Undefined if it has not written its `ServerInfo` yet. */
-  readonly holder: ServerInfo | undefined;
+  /** The process that holds the lock. Undefined if it has not written its `SlipwayProcessInfo` yet. */
+  readonly holder: SlipwayProcessInfo | undefined;
 
-  constructor(directory: string, holder: ServerInfo | undefined) {
+  constructor(directory: string, holder: SlipwayProcessInfo | undefined) {
     super(
       `Slipway is already running on ${directory}${holder === undefined ? "" : ` (process ${holder.pid})`}.`,
     );
@@ -40,14 +40,14 @@ export class DataLockedError extends Error {
   }
 }
 
-export interface DataLock {
+export interface DataDirectoryLock {
   /** Updates the information that is published for other processes. */
-  describe(info: ServerInfo): void;
+  describe(info: SlipwayProcessInfo): void;
   release(): void;
 }
 
 /** Creates the directory and acquires its lock. Throws `DataLockedError` immediately if another process holds it. */
-export function lockData(directory: string, info: ServerInfo): DataLock {
+export function lockDataDir(directory: string, info: SlipwayProcessInfo): DataDirectoryLock {
   // The directory contains the applications' secrets.
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   // If the user created the directory to hold the configuration file, it is probably world-readable, so restrict its
@@ -61,10 +61,10 @@ export function lockData(directory: string, info: ServerInfo): DataLock {
     database.exec("BEGIN EXCLUSIVE");
   } catch (error) {
     database.close();
-    if (isSqliteBusy(error)) throw new DataLockedError(directory, readServerInfo(directory));
+    if (isSqliteBusy(error)) throw new DataLockedError(directory, readSlipwayProcessInfo(directory));
     throw error;
   }
-  const describe = (more: ServerInfo): void => {
+  const describe = (more: SlipwayProcessInfo): void => {
     const path = join(directory, RUN_FILE);
     writeFileSync(path, "", { mode: 0o600 });
     chmodSync(path, 0o600); // The file may have been created by an earlier version with wider permissions.
@@ -80,8 +80,8 @@ export function lockData(directory: string, info: ServerInfo): DataLock {
   return { describe, release };
 }
 
-/** Returns the `ServerInfo` of the latest run, even if that process has exited. */
-export function readServerInfo(directory: string): ServerInfo | undefined {
+/** Returns the `SlipwayProcessInfo` of the latest run, even if that process has exited. */
+export function readSlipwayProcessInfo(directory: string): SlipwayProcessInfo | undefined {
   try {
     const info = asRecord(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
     const { pid, startedAt, control, token, waitsFor } = info;

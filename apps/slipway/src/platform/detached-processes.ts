@@ -3,36 +3,36 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { reconnectDetached, isDetachedRunning } from "../processes/lifeline.ts";
+import { reconnectDetachedProcess, isDetachedProcessRunning } from "../processes/lifeline.ts";
 import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
-import { sendMessage } from "../proxy/control-messages.ts";
-import { edgeLifelinePath } from "../proxy/edge-process.ts";
-import { ENGINE_SOCKET_FILE, removeOrphans } from "../runtimes/containers/orphan-containers.ts";
+import { sendEdgeMessage } from "../proxy/control-messages.ts";
+import { edgeLocatorFilePath } from "../proxy/edge-process.ts";
+import { DOCKER_SOCKET_PATH_FILE, removeOrphanContainers } from "../runtimes/containers/orphan-containers.ts";
 import { STOP_GRACE_MS } from "../runtimes/local/open-regions.ts";
-import { SupervisedProcess, LIFELINE_FILE } from "../runtimes/supervisor/supervised-process.ts";
+import { SupervisedProcess, SUPERVISOR_LOCATOR_FILE } from "../runtimes/supervisor/supervised-process.ts";
 import { readIfExists } from "../secrets/private-files.ts";
 import { resumeProcesses } from "./backup/pause-processes.ts";
 
 export function isEdgeRunning(dataDirectory: string): Promise<boolean> {
-  return isDetachedRunning(edgeLifelinePath(dataDirectory));
+  return isDetachedProcessRunning(edgeLocatorFilePath(dataDirectory));
 }
 
 /**
  * Stops the edge proxy and instances gracefully, and returns what was running. The caller must hold the data directory's
  * lock.
  */
-export async function stopDetached(
+export async function stopDetachedProcesses(
   dataDirectory: string,
 ): Promise<{ readonly edge: boolean; readonly instances: number }> {
   resumePausedApps(dataDirectory);
-  const edge = await reconnectDetached(edgeLifelinePath(dataDirectory));
+  const edge = await reconnectDetachedProcess(edgeLocatorFilePath(dataDirectory));
   const held = await Promise.all(
     instanceLifelines(dataDirectory).map((file) => SupervisedProcess.takeOver(dirname(file))),
   );
   const instances = held.filter((instance) => instance !== undefined);
-  disownProcesses(dataDirectory);
+  deleteLifelineFiles(dataDirectory);
   if (edge !== undefined) {
-    sendMessage(edge, { kind: "close" });
+    sendEdgeMessage(edge, { kind: "close" });
     await new Promise((resolve) =>
       edge.destroyed ? resolve(undefined) : edge.resume().once("close", resolve),
     );
@@ -45,11 +45,11 @@ export async function stopDetached(
 }
 
 async function removeContainers(dataDirectory: string): Promise<void> {
-  const socket = readIfExists(join(dataDirectory, ENGINE_SOCKET_FILE))?.toString();
+  const socket = readIfExists(join(dataDirectory, DOCKER_SOCKET_PATH_FILE))?.toString();
   if (socket === undefined) return;
-  const { ContainerEngine } = await import("../runtimes/container-engine/container-engine.ts");
+  const { DockerApiClient } = await import("../runtimes/container-engine/container-engine.ts");
   // If the engine is unavailable, the next Slipway run removes them.
-  await removeOrphans(new ContainerEngine(socket), dataDirectory, () => true).catch(() => undefined);
+  await removeOrphanContainers(new DockerApiClient(socket), dataDirectory, () => true).catch(() => undefined);
 }
 
 /**
@@ -64,14 +64,14 @@ export function resumePausedApps(dataDirectory: string): void {
  * Deletes the lifeline files of the edge proxy and the instances. Call this before stopping those processes, so that they
  * exit on their own if the caller is killed partway through.
  */
-export function disownProcesses(dataDirectory: string): void {
-  for (const file of [edgeLifelinePath(dataDirectory), ...instanceLifelines(dataDirectory)])
+export function deleteLifelineFiles(dataDirectory: string): void {
+  for (const file of [edgeLocatorFilePath(dataDirectory), ...instanceLifelines(dataDirectory)])
     rmSync(file, { force: true });
 }
 
 function instanceLifelines(dataDirectory: string): readonly string[] {
   const apps = join(dataDirectory, "apps");
   // Skip the `app` directories, which contain the applications' own files.
-  const files = globSync(`*/*/${LIFELINE_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
+  const files = globSync(`*/*/${SUPERVISOR_LOCATOR_FILE}`, { cwd: apps, exclude: ["*/app/*"] });
   return files.map((file) => join(apps, file));
 }

@@ -4,11 +4,11 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readConfig } from "./config.ts";
+import { readSlipwayConfig } from "./config.ts";
 import { urlOfHost } from "./public-address.ts";
 
 it("the base domains are normalized, and invalid ones are rejected", () => {
-  const domainsOf = (baseDomain) => readConfig({ baseDomain }, {}, "/").publicDomains;
+  const domainsOf = (baseDomain) => readSlipwayConfig({ baseDomain }, {}, "/").publicDomains;
   assert.deepEqual(domainsOf("Apps.Example., old.example,apps.example"), ["apps.example", "old.example"]);
   assert.deepEqual([domainsOf(""), domainsOf("localhost")], [[], []]);
   for (const invalid of [
@@ -20,13 +20,16 @@ it("the base domains are normalized, and invalid ones are rejected", () => {
     "a,",
   ])
     assert.throws(() => domainsOf(invalid), /--base-domain is/, invalid);
-  assert.throws(() => readConfig({ publicScheme: "https" }, {}, "/"), /requires a domain/);
-  assert.throws(() => readConfig({ baseDomain: "a.example", publicPort: "1" }, {}, "/"), /requires a scheme/);
+  assert.throws(() => readSlipwayConfig({ publicScheme: "https" }, {}, "/"), /requires a domain/);
+  assert.throws(
+    () => readSlipwayConfig({ baseDomain: "a.example", publicPort: "1" }, {}, "/"),
+    /requires a scheme/,
+  );
 });
 
 it("a URL has the port of the public proxy, or else the edge port", () => {
   const urlOf = (host, input) =>
-    urlOfHost(host, 8_000, readConfig({ baseDomain: "apps.example", ...input }, {}, "/").publicProxy);
+    urlOfHost(host, 8_000, readSlipwayConfig({ baseDomain: "apps.example", ...input }, {}, "/").publicProxy);
   assert.equal(urlOf("a.apps.example", {}), "http://a.apps.example:8000");
   assert.equal(urlOf("a.apps.example", { publicScheme: "https" }), "https://a.apps.example");
   assert.equal(
@@ -40,7 +43,7 @@ it("secret files are validated without quoting a path or a secret", () => {
   using directory = new TemporaryDirectory();
   const read = (setting, content, apiHost = "127.0.0.1") => {
     writeFileSync(directory.file("secret"), content);
-    return readConfig({ [setting]: "secret", apiHost }, {}, directory.path);
+    return readSlipwayConfig({ [setting]: "secret", apiHost }, {}, directory.path);
   };
   const key = Buffer.alloc(32, 10);
   for (const content of [key, `${key.toString("hex")}\n`, key.toString("base64")])
@@ -52,7 +55,10 @@ it("secret files are validated without quoting a path or a secret", () => {
   for (const setting of ["firstTokenFile", "secretsKeyFile"]) {
     for (const content of ["", "hunter2", "hunter2 ".repeat(9)])
       assert.throws(() => read(setting, content), isDiscreet);
-    assert.throws(() => readConfig({ [setting]: "hunter2", apiHost: "::1" }, {}, directory.path), isDiscreet);
+    assert.throws(
+      () => readSlipwayConfig({ [setting]: "hunter2", apiHost: "::1" }, {}, directory.path),
+      isDiscreet,
+    );
   }
 });
 
@@ -60,7 +66,7 @@ it("the supplied key cannot be the file that Slipway replaces with a fingerprint
   using directory = new TemporaryDirectory();
   const key = Buffer.alloc(32, 10);
   for (const name of ["secrets.key", "copy"]) writeFileSync(directory.file(name), key);
-  const read = (secretsKeyFile) => readConfig({ data: ".", secretsKeyFile }, {}, directory.path);
+  const read = (secretsKeyFile) => readSlipwayConfig({ data: ".", secretsKeyFile }, {}, directory.path);
   assert.throws(() => read("secrets.key"), /Copy the file to another location/);
   assert.deepEqual(read("copy").secretsKey, key);
 });

@@ -10,14 +10,14 @@ import { join } from "node:path";
 const IS_CLONE = import.meta.filename.endsWith(".ts");
 const PACKAGE = join(import.meta.dirname, "../..");
 
-export function installedVersion(): string {
+export function slipwayVersion(): string {
   return (JSON.parse(readFileSync(join(PACKAGE, "package.json"), "utf8")) as { version: string }).version;
 }
 
 export const SAMPLE_APP_DIR: string = join(PACKAGE, "sample-app");
 
 /** In a clone, `npm ci` builds this file (tools/package/library.mjs). */
-export const DASHBOARD_FILE: string = join(
+export const DASHBOARD_BUNDLE_FILE: string = join(
   PACKAGE,
   IS_CLONE ? "../../dist/slipway/page.json" : "dashboard.json",
 );
@@ -34,6 +34,6 @@ export const DEFAULT_DATA_DIR: string =
  * Returns the command that starts Slipway in the user's shell, such as "npx slipway". Every launcher except `npm start` sets
  * SLIPWAY_CALLED_AS.
  */
-export function launchCommand(environment: Readonly<Record<string, string | undefined>>): string {
+export function slipwayCommandName(environment: Readonly<Record<string, string | undefined>>): string {
   return environment["SLIPWAY_CALLED_AS"] ?? (IS_CLONE ? "npm start --" : "slipway");
 }

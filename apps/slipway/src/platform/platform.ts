@@ -3,32 +3,32 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
-import { findSource, requireBuildPlan } from "../builders/source.ts";
+import { inspectApp, requireBuildableApp } from "../builders/source.ts";
 import { TrafficHistory } from "../database/traffic-history.ts";
-import type { ImageService } from "../images/image-service.ts";
-import type { TokenScope } from "../model/token-scope.ts";
+import type { ImageResolver } from "../images/image-service.ts";
+import type { ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "../operations/dependencies.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
-import { InstanceEvents } from "../operations/instance-events.ts";
-import { viewMachine, type MachineView } from "../operations/machine-view.ts";
+import { InstanceEventRecorder } from "../operations/instance-events.ts";
+import { readSlipwayHostView, type SlipwayHostView } from "../operations/machine-view.ts";
 import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
-import { Operations } from "../operations/operations.ts";
+import { SlipwayOperations } from "../operations/operations.ts";
 import { TrafficStats } from "../operations/traffic.ts";
-import type { Views } from "../operations/views.ts";
+import type { SlipwayViewReader } from "../operations/views.ts";
 import { killOrphans } from "../processes/orphans.ts";
 import type { GitRepositories } from "../sources/git-repositories.ts";
-import { defineServices, servablesOf } from "../workflows/services.ts";
+import { defineSlipwayServices, listSlipwayServices } from "../workflows/services.ts";
 import { finishRestore } from "./backup/after-restore.ts";
-import { BackupSchedule } from "./backup/backup-schedule.ts";
+import { BackupScheduler } from "./backup/backup-schedule.ts";
 import { OnlineBackups } from "./backup/online-backups.ts";
 import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
-import { disownProcesses, resumePausedApps } from "./detached-processes.ts";
-import { launchCommand } from "./installation.ts";
-import { openPlatformDeps, type PlatformDeps, type PlatformEvents } from "./platform-dependencies.ts";
+import { deleteLifelineFiles, resumePausedApps } from "./detached-processes.ts";
+import { slipwayCommandName } from "./installation.ts";
+import { openPlatformDeps, type PlatformDeps, type PlatformCallbacks } from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
-import { systemClock } from "./system-clock.ts";
-import { upgradeData } from "./upgrade/upgrade.ts";
+import { slipwaySystemClock } from "./system-clock.ts";
+import { upgradeLegacyDataDir } from "./upgrade/upgrade.ts";
 
 /**
  * A value high enough to disable the engine's crash limit in practice. In Slipway, an invocation is never the cause of a
@@ -36,7 +36,7 @@ import { upgradeData } from "./upgrade/upgrade.ts";
  */
 const CRASHES_MAX = 1_000_000;
 
-export interface FolderDeployment {
+export interface FolderDeployRequest {
   readonly directory: string;
   /** The project and environment names, if the user specified them. */
   readonly project?: string;
@@ -47,9 +47,9 @@ export interface FolderDeployment {
 }
 
 /** A running Slipway: the durable workflows on Holdfast, plus the regions, edge proxy and builder on this machine. */
-export class Platform extends Operations {
+export class Platform extends SlipwayOperations {
   readonly repositories: GitRepositories;
-  readonly images: ImageService;
+  readonly images: ImageResolver;
   readonly backups: OnlineBackups;
   readonly traffic: TrafficStats;
   /** The number of processes from an earlier run that had to be killed. */
@@ -61,9 +61,9 @@ export class Platform extends Operations {
   readonly #parts: PlatformDeps;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
-  readonly #schedule: BackupSchedule | undefined;
+  readonly #schedule: BackupScheduler | undefined;
   readonly #maintenance: MaintenanceLoop;
-  readonly #instanceEvents: InstanceEvents;
+  readonly #instanceEvents: InstanceEventRecorder;
 
   private constructor(parts: {
     readonly deps: OperationDeps;
@@ -72,8 +72,8 @@ export class Platform extends Operations {
     readonly config: Config;
     readonly leftovers: number;
     readonly edgePort: number;
-    readonly events: PlatformEvents;
-    readonly schedule: BackupSchedule | undefined;
+    readonly events: PlatformCallbacks;
+    readonly schedule: BackupScheduler | undefined;
   }) {
     const { deps } = parts;
     const { onDeployment, onWarning } = parts.events;
@@ -81,10 +81,10 @@ export class Platform extends Operations {
     this.#deps = deps;
     this.#engine = parts.engine;
     this.#parts = parts.machine;
-    this.#program = launchCommand(parts.config.environment);
+    this.#program = slipwayCommandName(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
     this.#maintenance = new MaintenanceLoop(deps, onWarning);
-    this.#instanceEvents = new InstanceEvents(deps, onWarning);
+    this.#instanceEvents = new InstanceEventRecorder(deps, onWarning);
     this.leftovers = parts.leftovers;
     this.edgePort = parts.edgePort;
     this.repositories = parts.machine.repositories;
@@ -110,15 +110,15 @@ export class Platform extends Operations {
   }
 
   /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
-  static async open(config: Config, events: PlatformEvents): Promise<Platform> {
+  static async open(config: Config, events: PlatformCallbacks): Promise<Platform> {
     const { backups, dataDirectory, environment } = config;
     const schedule =
       backups &&
-      new BackupSchedule({
+      new BackupScheduler({
         ...backups,
         dataDirectory,
         environment,
-        clock: systemClock,
+        clock: slipwaySystemClock,
         onWarning: events.onWarning,
       });
     if (schedule === undefined) removeBackupStatus(dataDirectory);
@@ -127,15 +127,15 @@ export class Platform extends Operations {
     const leftovers = killOrphans(config.dataDirectory);
     resumePausedApps(config.dataDirectory);
     const machine = await openPlatformDeps(config, events);
-    const upgrade = await upgradeData(machine);
+    const upgrade = await upgradeLegacyDataDir(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
     await finishRestore(machine, events.onWarning);
 
     // 2. The machine is ready, so interrupted workflows can resume.
-    const services = defineServices(machine);
+    const services = defineSlipwayServices(machine);
     const engine = await Holdfast.open({
       dir: join(config.dataDirectory, "engine"),
-      services: servablesOf(services),
+      services: listSlipwayServices(services),
       limits: { crashesMax: CRASHES_MAX },
       // Do not wait for running steps on shutdown. Steps are safe to repeat, and builds can take a long time.
       drainTimeout: 0,
@@ -167,9 +167,9 @@ export class Platform extends Operations {
     return urlOfHost(host, this.edgePort, this.#publicProxy);
   }
 
-  machine(scope?: TokenScope): Promise<MachineView> {
+  machine(scope?: ProjectScope): Promise<SlipwayHostView> {
     const { dataDirectory } = this.#parts;
-    return viewMachine(
+    return readSlipwayHostView(
       this.#deps,
       {
         dataDirectory,
@@ -194,9 +194,9 @@ export class Platform extends Operations {
    *
    * @throws TerminalError with the reason if the directory has nothing to deploy.
    */
-  async deploy({ directory, ...requested }: FolderDeployment): Promise<StartedDeployment> {
-    const { name, folder } = findSource(directory, this.#parts.dataDirectory);
-    if (!this.images.canRun) requireBuildPlan(directory);
+  async deploy({ directory, ...requested }: FolderDeployRequest): Promise<StartedDeployment> {
+    const { name, folder } = inspectApp(directory, this.#parts.dataDirectory);
+    if (!this.images.canRun) requireBuildableApp(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
     return this.deployments.create({ ...requested, name, origin: directory, source });
   }
@@ -207,7 +207,7 @@ export class Platform extends Operations {
 
   /** Resolves when an environment's live deployment is healthy and serves requests. */
   whenServed(host: string, live: string, signal: AbortSignal): Promise<void> {
-    return whenServed(this.#deps, this.views, { host, live }, signal);
+    return waitUntilLiveServes(this.#deps, this.views, { host, live }, signal);
   }
 
   /**
@@ -216,7 +216,7 @@ export class Platform extends Operations {
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
-    if (options.keep !== true) disownProcesses(this.#parts.dataDirectory);
+    if (options.keep !== true) deleteLifelineFiles(this.#parts.dataDirectory);
     this.#parts.closeStore();
     await this.presence.ifAvailable(Promise.resolve(this.#schedule?.close()));
     await this.presence.ifAvailable(Promise.all([this.#maintenance.close(), this.#instanceEvents.close()]));
@@ -230,9 +230,9 @@ export class Platform extends Operations {
 }
 
 /** Resolves when an environment's live deployment is healthy and serves requests. */
-export async function whenServed(
+export async function waitUntilLiveServes(
   { regions, edge }: OperationDeps,
-  views: Views,
+  views: SlipwayViewReader,
   { host, live }: { readonly host: string; readonly live: string },
   signal: AbortSignal,
 ): Promise<void> {

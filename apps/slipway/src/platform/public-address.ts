@@ -1,7 +1,7 @@
 /** The settings that determine the URLs at which users reach applications. */
 
 import { isHostName, LOCAL_DOMAIN } from "../model/public-hosts.ts";
-import { readSetting, UsageError, type Setting } from "./setting.ts";
+import { parseSettingValue, UsageError, type SettingSpec } from "./setting.ts";
 
 export interface PublicAddress {
   /** See `Machine.publicDomains`. */
@@ -39,14 +39,14 @@ export const PUBLIC_URL_SETTINGS = {
     expected: `an integer from 1 to ${PORT_MAX}`,
     standard: undefined,
   },
-} as const satisfies Readonly<Record<string, Setting<unknown>>>;
+} as const satisfies Readonly<Record<string, SettingSpec<unknown>>>;
 
 export function readPublicAddress(
   input: (name: keyof typeof PUBLIC_URL_SETTINGS) => string | undefined,
 ): PublicAddress {
-  const publicDomains = readSetting(PUBLIC_URL_SETTINGS.baseDomain, input("baseDomain")) ?? [];
-  const scheme = readSetting(PUBLIC_URL_SETTINGS.publicScheme, input("publicScheme"));
-  const port = readSetting(PUBLIC_URL_SETTINGS.publicPort, input("publicPort"));
+  const publicDomains = parseSettingValue(PUBLIC_URL_SETTINGS.baseDomain, input("baseDomain")) ?? [];
+  const scheme = parseSettingValue(PUBLIC_URL_SETTINGS.publicScheme, input("publicScheme"));
+  const port = parseSettingValue(PUBLIC_URL_SETTINGS.publicPort, input("publicPort"));
   if (scheme === undefined && port !== undefined)
     throw new UsageError("--public-port requires a scheme: --public-scheme https");
   if (scheme !== undefined && publicDomains.length === 0)

@@ -5,7 +5,7 @@ import { join, resolve } from "node:path";
 
 import { textSetting, UsageError } from "./setting.ts";
 
-export interface SecretFiles {
+export interface StartupSecrets {
   /** The first admin token. If undefined, Slipway generates and prints one. */
   readonly firstToken: string | undefined;
   /** The 32-byte encryption key. If undefined, the key is in the data directory. */
@@ -31,7 +31,7 @@ export function readSecretFiles(
   input: (name: keyof typeof SECRET_FILE_SETTINGS | "apiHost") => string | undefined,
   from: string,
   dataDirectory: string,
-): SecretFiles {
+): StartupSecrets {
   const [tokenFile, keyFile] = [input("firstTokenFile"), input("secretsKeyFile")];
   if (tokenFile !== undefined && input("apiHost") === undefined)
     throw new UsageError("--first-token-file requires token authentication: --api-host 127.0.0.1");

@@ -3,7 +3,7 @@ export class UsageError extends Error {
 }
 
 /** A setting that can be given as a flag or an environment variable. */
-export interface Setting<Value> {
+export interface SettingSpec<Value> {
   /** The flag as shown in the help, such as "--edge-port N". */
   readonly flag: string;
   readonly variable: string;
@@ -16,8 +16,8 @@ export interface Setting<Value> {
 }
 
 /** Parses a setting. Returns the default if `text` is empty. Throws `UsageError` if `text` is invalid. */
-export function readSetting<Value>(
-  { flag, read: parse, expected, standard }: Setting<Value>,
+export function parseSettingValue<Value>(
+  { flag, read: parse, expected, standard }: SettingSpec<Value>,
   text = "",
 ): Value {
   if (text === "") return standard;
@@ -26,7 +26,7 @@ export function readSetting<Value>(
   throw new UsageError(`${flag.split(" ")[0]} is "${text}", but must be ${expected}.`);
 }
 
-export function textSetting(flag: string, help: string): Setting<string | undefined> {
+export function textSetting(flag: string, help: string): SettingSpec<string | undefined> {
   return {
     flag,
     variable: variableName(flag),
@@ -46,7 +46,7 @@ export function integerSetting(
   flag: string,
   help: string,
   { standard, max }: { readonly standard: number; readonly max: number },
-): Setting<number> {
+): SettingSpec<number> {
   return {
     flag,
     variable: variableName(flag),
@@ -60,7 +60,7 @@ export function integerSetting(
   };
 }
 
-export function positiveSetting(flag: string, help: string): Setting<number | undefined> {
+export function positiveIntegerSetting(flag: string, help: string): SettingSpec<number | undefined> {
   const read = (text: string): number | undefined => (/^[1-9]\d*$/.test(text) ? Number(text) : undefined);
   return { ...textSetting(flag, help), read, expected: "a positive integer", standard: undefined };
 }

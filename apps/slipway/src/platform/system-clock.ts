@@ -1,8 +1,8 @@
 import { setTimeout as delay } from "node:timers/promises";
 
-import type { Clock } from "../model/interfaces/clock.ts";
+import type { SlipwayClock } from "../model/interfaces/clock.ts";
 
-export const systemClock: Clock = {
+export const slipwaySystemClock: SlipwayClock = {
   now: () => Date.now(),
   sleep: (ms, signal) => delay(ms, undefined, signal === undefined ? {} : { signal }),
 };

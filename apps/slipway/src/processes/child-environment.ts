@@ -1,6 +1,6 @@
 import { delimiter, dirname, join, relative, sep } from "node:path";
 
-import { OWNER_VARIABLE } from "./orphans.ts";
+import { PROCESS_OWNER_ENV_VAR } from "./orphans.ts";
 
 /**
  * Matches the variables that applications and builds inherit from Slipway's environment: user, machine and network settings.
@@ -20,7 +20,7 @@ const SHARED = new RegExp(
 /** npm prepends its own package's tool directories to `PATH`. Those tools belong to Slipway, not to the application. */
 const TOOLS_OF_OTHERS = /[\\/]node_modules[\\/](\.bin|.*node-gyp-bin)[\\/]?$/;
 
-export interface ChildLocation {
+export interface ChildProcessDirectories {
   /** The directory that the program belongs to: the data directory or one of its subdirectories. */
   readonly owner: string;
   readonly directory: string;
@@ -31,7 +31,7 @@ export interface ChildLocation {
 /** Returns a program's environment: the inherited variables and `additions`, with its own tools first on `PATH`. */
 export function childEnvironment(
   ours: Readonly<Record<string, string | undefined>>,
-  { owner, directory, root = directory }: ChildLocation,
+  { owner, directory, root = directory }: ChildProcessDirectories,
   additions: Readonly<Record<string, string>>,
 ): Readonly<Record<string, string>> {
   const shared: Record<string, string> = {};
@@ -47,7 +47,7 @@ export function childEnvironment(
     dirname(process.execPath),
     ...machinePath.split(delimiter).filter((folder) => folder !== "" && !TOOLS_OF_OTHERS.test(folder)),
   ];
-  return { ...shared, PATH: path.join(delimiter), [OWNER_VARIABLE]: owner, ...additions };
+  return { ...shared, PATH: path.join(delimiter), [PROCESS_OWNER_ENV_VAR]: owner, ...additions };
 }
 
 /** Returns the `node_modules/.bin` directories in npm's order: the directory's own first, then those of its parents. */

@@ -2,20 +2,20 @@ import { spawn, type ChildProcess } from "node:child_process";
 import type { Readable } from "node:stream";
 import { fileURLToPath } from "node:url";
 
-import { signalGroup, type ProgramOptions } from "./process-group.ts";
+import { signalProcessGroup, type ProcessGroupOptions } from "./process-group.ts";
 
 const WATCHDOG = fileURLToPath(new URL("watchdog.ts", import.meta.url));
 
 /** How long a program has to exit before it is killed. */
 const GRACE_MS = 3_000;
 
-export interface GuardedProcessOptions extends Omit<ProgramOptions, "onOutput"> {
+export interface WatchdogGuardedProcessOptions extends Omit<ProcessGroupOptions, "onOutput"> {
   /** The file descriptor for both stdout and stderr, or "pipe". */
   readonly output: number | "pipe";
 }
 
 /** A program that runs under a watchdog, which terminates it when this process stops it or exits. */
-export class GuardedProcess {
+export class WatchdogGuardedProcess {
   /** Process id of the watchdog, which leads the process group. */
   readonly pid: number | undefined;
   /** The stdout and stderr streams, if they are piped. */
@@ -31,7 +31,7 @@ export class GuardedProcess {
     this.exited = new Promise((resolve) => {
       child.once("error", () => resolve(-1));
       child.once("exit", (code) => {
-        signalGroup(this.pid, "SIGKILL"); // The program may have left processes behind, even if its watchdog was killed.
+        signalProcessGroup(this.pid, "SIGKILL"); // The program may have left processes behind, even if its watchdog was killed.
         resolve(code ?? -1);
       });
     });
@@ -39,7 +39,12 @@ export class GuardedProcess {
     child.stdin?.on("error", () => undefined);
   }
 
-  static start({ commandLine, directory, environment, output }: GuardedProcessOptions): GuardedProcess {
+  static start({
+    commandLine,
+    directory,
+    environment,
+    output,
+  }: WatchdogGuardedProcessOptions): WatchdogGuardedProcess {
     const child = spawn(process.execPath, [WATCHDOG, String(GRACE_MS), commandLine], {
       cwd: directory,
       env: environment,
@@ -47,13 +52,13 @@ export class GuardedProcess {
       detached: true,
       windowsHide: true,
     });
-    return new GuardedProcess(child);
+    return new WatchdogGuardedProcess(child);
   }
 
   /** Asks the program to exit. Resolves when it has exited. */
   async stop(): Promise<void> {
     this.#child.stdin?.destroy();
-    const overdue = setTimeout(() => signalGroup(this.pid, "SIGKILL"), 2 * GRACE_MS);
+    const overdue = setTimeout(() => signalProcessGroup(this.pid, "SIGKILL"), 2 * GRACE_MS);
     await this.exited;
     clearTimeout(overdue);
   }

@@ -8,7 +8,7 @@ import { fileURLToPath } from "node:url";
 
 import { isRunning, needsPosix, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { reconnectDetached, startDetached } from "./lifeline.ts";
+import { reconnectDetachedProcess, startDetachedProcess } from "./lifeline.ts";
 
 const PROGRAM = fileURLToPath(new URL("../testing/held-program.ts", import.meta.url));
 
@@ -28,7 +28,7 @@ function assertSocketRemoved(folder: string): void {
 }
 
 function start(folder: string, lingerMs?: number): Promise<Socket> {
-  return startDetached({
+  return startDetachedProcess({
     module: PROGRAM,
     args: [join(folder, "note")],
     file: join(folder, "line"),
@@ -44,10 +44,10 @@ it("a held process survives a change of holder", async () => {
   const first = await start(folder.path);
   const pid = await pidFrom(first);
   first.destroy();
-  const second = await reconnectDetached(join(folder.path, "line"));
+  const second = await reconnectDetachedProcess(join(folder.path, "line"));
   assert.equal(await pidFrom(second), pid);
   process.kill(pid, "SIGKILL");
-  await until(async () => (await reconnectDetached(join(folder.path, "line"))) === undefined);
+  await until(async () => (await reconnectDetachedProcess(join(folder.path, "line"))) === undefined);
   assertSocketRemoved(folder.path);
 });
 
@@ -86,11 +86,11 @@ it("a program that cannot start is an error, and a damaged file means no process
   const file = join(folder.path, "line");
   const program = { args: [], file, directory: folder.path, environment: {}, stdio: "ignore" } as const;
   await assert.rejects(
-    startDetached({ ...program, module: join(folder.path, "none.js") }),
+    startDetachedProcess({ ...program, module: join(folder.path, "none.js") }),
     /exited with code 1/,
   );
   writeFileSync(file, "");
-  assert.equal(await reconnectDetached(file), undefined);
+  assert.equal(await reconnectDetachedProcess(file), undefined);
 });
 
 for (const [what, change] of Object.entries({
@@ -111,7 +111,7 @@ for (const [what, change] of Object.entries({
     cpSync(data, `${data}.copy`, { recursive: true });
     change(data);
     const holders = await Promise.all(
-      ["", ".copy", ".moved"].map((end) => reconnectDetached(join(data + end, "line"))),
+      ["", ".copy", ".moved"].map((end) => reconnectDetachedProcess(join(data + end, "line"))),
     );
     for (const each of [holder, ...holders]) each?.destroy();
     assert.deepEqual(holders, [undefined, undefined, undefined]);
@@ -131,7 +131,7 @@ it(
     first.destroy();
     await until(() => existsSync(socket));
     writeFileSync(join(folder.path, "line"), socket);
-    const second = await reconnectDetached(join(folder.path, "line"));
+    const second = await reconnectDetachedProcess(join(folder.path, "line"));
     assert.equal(await pidFrom(second), pid);
     second.destroy();
     rmSync(join(folder.path, "line"));

@@ -38,7 +38,7 @@ import { dirname, join, parse } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 
 /** How long a process keeps running without a holder, unless its starter sets a limit. */
-export const LINGER_MS = Number.POSITIVE_INFINITY;
+export const DETACHED_LINGER_MS = Number.POSITIVE_INFINITY;
 
 /** The timeout for a new process to accept a holder. */
 const START_MS_MAX = 30_000;
@@ -53,8 +53,8 @@ const GONE = new Set(["ENOENT", "ECONNREFUSED"]);
 /** The error codes that mean that a file no longer exists. */
 const MISSING = new Set(["ENOENT", "ENOTDIR"]);
 
-export interface LifelineOptions {
-  /** The program's arguments, as passed by `startDetached`. */
+export interface LifelineServerOptions {
+  /** The program's arguments, as passed by `startDetachedProcess`. */
   readonly words: readonly string[];
   /** Called for each new holder. Both sides may write to the connection. */
   readonly onHolder: (holder: Socket) => void;
@@ -63,18 +63,18 @@ export interface LifelineOptions {
 }
 
 /** The child process's end of a lifeline. It listens on the socket and tracks the holders. */
-export class Lifeline {
+export class DetachedProcessSocket {
   /** How long the process keeps running without a holder, in milliseconds. */
   readonly lingerMs: number;
   readonly #socket: string;
   readonly #file: string;
-  readonly #options: LifelineOptions;
+  readonly #options: LifelineServerOptions;
   readonly #server: Server;
   readonly #holders = new Set<Socket>();
   #alone: NodeJS.Timeout | undefined = undefined;
   #isClosed = false;
 
-  private constructor(options: LifelineOptions) {
+  private constructor(options: LifelineServerOptions) {
     const [socket = "", lingerMs, file = ""] = options.words;
     this.#socket = socket;
     this.lingerMs = Number(lingerMs);
@@ -84,9 +84,9 @@ export class Lifeline {
   }
 
   /** Resolves when holders can connect. */
-  static async open(options: LifelineOptions): Promise<Lifeline> {
+  static async open(options: LifelineServerOptions): Promise<DetachedProcessSocket> {
     flushCompileCache(); // Flush now, because the cache is lost if this process is killed.
-    const line = new Lifeline(options);
+    const line = new DetachedProcessSocket(options);
     // Keep the file open, so that the system cannot reuse its inode number for a copy.
     if (process.platform !== "win32" && existsSync(line.#file)) openSync(line.#file, "r");
     await new Promise<void>((resolve, reject) => {
@@ -139,11 +139,11 @@ export class Lifeline {
   }
 }
 
-export interface DetachedProgram {
+export interface DetachedProcessSpec {
   /** The module's path. Its arguments are the socket path, the linger time in milliseconds, `file`, and then `args`. */
   readonly module: string;
   readonly args: readonly string[];
-  /** The file that stores the socket's path for `reconnectDetached`. */
+  /** The file that stores the socket's path for `reconnectDetachedProcess`. */
   readonly file: string;
   readonly directory: string;
   readonly environment: Readonly<Record<string, string>>;
@@ -162,8 +162,8 @@ export interface DetachedProgram {
  *
  * @throws Error if the program exits before the connection is established.
  */
-export async function startDetached(program: DetachedProgram): Promise<Socket> {
-  const { module, args, file, lingerMs = LINGER_MS } = program;
+export async function startDetachedProcess(program: DetachedProcessSpec): Promise<Socket> {
+  const { module, args, file, lingerMs = DETACHED_LINGER_MS } = program;
   const last = findSocketPath(file);
   if (last !== undefined) removeSocket(last); // The previous process has exited. If it was killed, it could not remove its socket.
   const socket = newSocketPath();
@@ -188,7 +188,7 @@ export async function startDetached(program: DetachedProgram): Promise<Socket> {
 }
 
 function launch(
-  { directory, environment, stdio }: DetachedProgram,
+  { directory, environment, stdio }: DetachedProcessSpec,
   args: readonly string[],
   fail: (reason: string) => void,
 ): void {
@@ -215,10 +215,10 @@ function compileCache(): Readonly<Record<string, string>> {
 }
 
 /**
- * Reconnects to the program that `startDetached` started with this file, possibly from an earlier Slipway process. Returns
+ * Reconnects to the program that `startDetachedProcess` started with this file, possibly from an earlier Slipway process. Returns
  * undefined if the program has exited.
  */
-export async function reconnectDetached(file: string): Promise<Socket | undefined> {
+export async function reconnectDetachedProcess(file: string): Promise<Socket | undefined> {
   const socket = findSocketPath(file);
   if (socket === undefined) return undefined;
   let holder = await connectTo(socket);
@@ -231,14 +231,14 @@ export async function reconnectDetached(file: string): Promise<Socket | undefine
 }
 
 /** Returns whether the program for this file is running. Changes no files, so it does not require the data directory's lock. */
-export async function isDetachedRunning(file: string): Promise<boolean> {
+export async function isDetachedProcessRunning(file: string): Promise<boolean> {
   const socket = findSocketPath(file);
   const holder = socket === undefined ? "" : await connectTo(socket);
   if (typeof holder !== "string") holder.destroy();
   return typeof holder !== "string";
 }
 
-/** Like `readSocketPath`, but treats an unreadable file as missing. `startDetached` then replaces the file. */
+/** Like `readSocketPath`, but treats an unreadable file as missing. `startDetachedProcess` then replaces the file. */
 function findSocketPath(file: string): string | undefined {
   try {
     return readSocketPath(file);

@@ -17,7 +17,7 @@ export function logTimesPath(log: string): string {
   return `${log}.times`;
 }
 
-export class LogTimesWriter {
+export class AppLogTimesWriter {
   /** The size of the file, as of the last record. */
   size = 0;
   readonly #path: string;
@@ -63,7 +63,7 @@ export class LogTimesWriter {
   }
 }
 
-export interface LogTime {
+export interface LogOffsetTime {
   /** The time at which the byte was written, in epoch milliseconds. Undefined if it is unknown. */
   readonly at: number | undefined;
   /** The sort key for merging logs. It is `at`, or else the last known time before the byte, or else 0. */
@@ -71,7 +71,10 @@ export interface LogTime {
 }
 
 /** Returns the time of each log offset. The offsets must be ascending. `file` is the open times file, if there is one. */
-export function readLogTimes(file: number | undefined, offsets: readonly number[]): readonly LogTime[] {
+export function readAppLogTimes(
+  file: number | undefined,
+  offsets: readonly number[],
+): readonly LogOffsetTime[] {
   const count = file === undefined ? 0 : Math.floor(fstatSync(file).size / RECORD_BYTES);
   const block = Buffer.alloc(Math.min(count, READ_RECORDS) * RECORD_BYTES);
   let loaded = -1;

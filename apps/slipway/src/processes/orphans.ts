@@ -10,10 +10,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { sep } from "node:path";
 
-import { findWithPs } from "./ps-and-lsof.ts";
+import { findPidsByEnvWithPs } from "./ps-and-lsof.ts";
 
 /** Set in every process that Slipway starts. Holds the data directory, or the subdirectory that the program belongs to. */
-export const OWNER_VARIABLE = "SLIPWAY_OWNER";
+export const PROCESS_OWNER_ENV_VAR = "SLIPWAY_OWNER";
 
 /**
  * Together, these limit the wait for killed processes to about one second. A killed process that still exists after that is
@@ -24,7 +24,7 @@ const PAUSE_MS = 5;
 
 /** Returns the PIDs of the processes that belong to the directory or its subdirectories, excluding this process. */
 export function findOwnedProcesses(directory: string): readonly number[] {
-  const mark = `${OWNER_VARIABLE}=${directory}`;
+  const mark = `${PROCESS_OWNER_ENV_VAR}=${directory}`;
   return findByVariable((variable) => variable === mark || variable.startsWith(mark + sep));
 }
 
@@ -33,7 +33,7 @@ export function findOwnedProcesses(directory: string): readonly number[] {
  * time for them to exit. Returns the number of processes killed. The caller must hold the data directory's lock.
  */
 export function killOrphans(owner: string): number {
-  return killByEnvVar(`${OWNER_VARIABLE}=${owner}`);
+  return killByEnvVar(`${PROCESS_OWNER_ENV_VAR}=${owner}`);
 }
 
 /** Like `killOrphans`, for all processes whose environment contains `mark`, given as "NAME=value". */
@@ -52,7 +52,7 @@ export function killByEnvVar(mark: string): number {
 }
 
 function findByVariable(matches: (variable: string) => boolean): readonly number[] {
-  if (process.platform === "darwin") return findWithPs(matches).filter((pid) => pid !== process.pid);
+  if (process.platform === "darwin") return findPidsByEnvWithPs(matches).filter((pid) => pid !== process.pid);
   if (process.platform !== "linux") return [];
   return listPids()
     .filter((name) => name !== String(process.pid))
@@ -79,7 +79,7 @@ export function readProcFile(pid: number | string, file: string): string {
 }
 
 /** Returns the process group: the third field after the program name, which may itself contain spaces and parentheses. */
-export function processGroup(pid: string): number {
+export function readProcessGroupId(pid: string): number {
   const stat = readProcFile(pid, "stat");
   return Number(stat.slice(stat.lastIndexOf(")") + 2).split(" ")[2]);
 }

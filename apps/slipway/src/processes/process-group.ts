@@ -1,7 +1,7 @@
 import { spawn, type ChildProcess } from "node:child_process";
 import { constants } from "node:os";
 
-import { killWindowsTree } from "./kill-windows-tree.ts";
+import { killWindowsProcessTree } from "./kill-windows-tree.ts";
 import { signalProcess } from "./orphans.ts";
 
 /** How long to wait for remaining output after a program exits. Its child processes may keep the output streams open forever. */
@@ -10,7 +10,7 @@ const FINAL_OUTPUT_MS = 1_000;
 const SIGNALLED = 128;
 const isWindows = process.platform === "win32";
 
-export interface ProgramOptions {
+export interface ProcessGroupOptions {
   /** The command line, which a shell runs. */
   readonly commandLine: string;
   readonly directory: string;
@@ -54,7 +54,7 @@ export class ProcessGroup {
       child.once("exit", (code, signal) => resolve(toExitStatus(code, signal)));
     }).then(async (end) => {
       for (const timer of this.#overdue) clearTimeout(timer);
-      signalGroup(this.pid, "SIGKILL"); // Kill any processes that the program left running.
+      signalProcessGroup(this.pid, "SIGKILL"); // Kill any processes that the program left running.
       if (this.pid !== undefined) await waitAtMost(FINAL_OUTPUT_MS, closed);
       child.stdout?.destroy();
       child.stderr?.destroy();
@@ -62,7 +62,7 @@ export class ProcessGroup {
     });
   }
 
-  static start({ commandLine, directory, environment, onOutput }: ProgramOptions): ProcessGroup {
+  static start({ commandLine, directory, environment, onOutput }: ProcessGroupOptions): ProcessGroup {
     // SIGTERM goes to the whole group, including the shell. The trap makes the shell wait for the program, which may need
     // time to shut down. Unlike an ignored signal, a trap is not inherited by the program.
     const child = spawn(isWindows ? commandLine : `exec 2>&1; trap : TERM; ${commandLine}`, {
@@ -78,14 +78,14 @@ export class ProcessGroup {
 
   /** Asks the program to exit, and kills it after `graceMs`. Calling this again can only shorten the grace period. */
   end(graceMs: number): void {
-    if (isWindows) return killWindowsTree(this.#child);
-    if (this.#overdue.length === 0) signalGroup(this.pid, "SIGTERM");
-    this.#overdue.push(setTimeout(() => signalGroup(this.pid, "SIGKILL"), graceMs));
+    if (isWindows) return killWindowsProcessTree(this.#child);
+    if (this.#overdue.length === 0) signalProcessGroup(this.pid, "SIGTERM");
+    this.#overdue.push(setTimeout(() => signalProcessGroup(this.pid, "SIGKILL"), graceMs));
   }
 }
 
 /** Signals all processes of a group. Does nothing when there are none. */
-export function signalGroup(leader: number | undefined, signal: NodeJS.Signals): void {
+export function signalProcessGroup(leader: number | undefined, signal: NodeJS.Signals): void {
   if (leader === undefined || isWindows) return;
   signalProcess(-leader, signal);
 }

@@ -4,7 +4,7 @@ import { randomUUID } from "node:crypto";
 import { once } from "node:events";
 import { describe, it, type TestContext } from "node:test";
 
-import { findWithPs, memoryWithPs, portsWithLsof } from "./ps-and-lsof.ts";
+import { findPidsByEnvWithPs, memoryWithPs, portsWithLsof } from "./ps-and-lsof.ts";
 
 const BUFFER_BYTES = 128 * 1024 * 1024;
 const SERVER = `const server = net.createServer().listen(0, "127.0.0.1", () => console.log(server.address().port));`;
@@ -34,7 +34,7 @@ describe("inspecting processes without /proc", () => {
         startServer(t, { FORMER_OWNER: owner }),
         startServer(t, { OTHER: "a" }, [`OWNER=${owner}`]),
       ]);
-      const found = findWithPs((variable) => variable === `OWNER=${owner}`);
+      const found = findPidsByEnvWithPs((variable) => variable === `OWNER=${owner}`);
       assert.deepEqual(new Set(found), new Set([first.pid, last.pid]));
     },
   );

@@ -15,7 +15,7 @@ const OPTIONS = {
 const VARIABLE_SEPARATOR = / (?=[^\s=/]+=)/;
 
 /** Returns the PIDs of the processes with a matching environment variable, given as "NAME=value". */
-export function findWithPs(matches: (variable: string) => boolean): readonly number[] {
+export function findPidsByEnvWithPs(matches: (variable: string) => boolean): readonly number[] {
   const hasMatch = (text: string): boolean => text.split(VARIABLE_SEPARATOR).some(matches);
   const candidates = [...listCommands([isMac ? "-E" : "e"])].filter(([, text]) => hasMatch(text));
   if (candidates.length === 0) return [];

@@ -10,7 +10,7 @@ import {
 } from "node:fs";
 import { dirname } from "node:path";
 
-import { LogTimesWriter, logTimesPath } from "./log-times.ts";
+import { AppLogTimesWriter, logTimesPath } from "./log-times.ts";
 
 /**
  * The size at which a log file is rotated. Including the previous file, a log takes at most twice this size. The
@@ -33,7 +33,7 @@ const LINE_END = 10;
 export class RotatingLog {
   readonly #path: string;
   readonly #bytesMax: number;
-  readonly #times: LogTimesWriter;
+  readonly #times: AppLogTimesWriter;
   #file: number | undefined = undefined;
   #size = 0;
   #lost = 0;
@@ -41,7 +41,7 @@ export class RotatingLog {
   constructor(path: string, bytesMax: number = LOG_BYTES_MAX) {
     this.#path = path;
     this.#bytesMax = bytesMax;
-    this.#times = new LogTimesWriter(path);
+    this.#times = new AppLogTimesWriter(path);
     this.#append(new Uint8Array(), undefined); // Create the file, so that it can be followed before anything is written.
   }
 

@@ -8,7 +8,7 @@
 
 import { spawn } from "node:child_process";
 
-import { killWindowsTree } from "./kill-windows-tree.ts";
+import { killWindowsProcessTree } from "./kill-windows-tree.ts";
 
 const EXIT_SIGNALLED = 128;
 const [graceMs, commandLine] = process.argv.slice(2);
@@ -44,7 +44,7 @@ process.stdin.resume();
 function end(): void {
   if (isEnding) return;
   isEnding = true;
-  if (isWindows) return killWindowsTree(program);
+  if (isWindows) return killWindowsProcessTree(program);
   signalGroup("SIGTERM");
   setTimeout(() => signalGroup("SIGKILL"), Number(graceMs));
 }

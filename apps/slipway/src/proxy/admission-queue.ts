@@ -2,12 +2,12 @@
  * The maximum number of held requests that are released to a deployment concurrently. It is below 128, the smallest accept
  * backlog that servers use.
  */
-export const ADMISSION_SLOTS = 100;
+export const HELD_REQUEST_CONCURRENCY = 100;
 /**
  * A request releases its slot if its response has not started after this many milliseconds, so slow requests do not block
  * the queue.
  */
-export const ADMISSION_SLOT_MS = 250;
+export const HELD_REQUEST_SLOT_MS = 250;
 
 interface Waiter {
   readonly arrived: number;
@@ -18,7 +18,7 @@ interface Waiter {
  * Releases held requests a few at a time, in arrival order. Releasing them all at once would overflow the instance's accept
  * backlog. The kernel silently drops the excess connections, which then hang for many seconds or fail.
  */
-export class AdmissionQueue {
+export class HeldRequestQueue {
   /** The queue of each deployment. A queue exists while at least one of its slots is in use. */
   readonly #lines = new Map<string, { taken: number; readonly waiting: Waiter[] }>();
 
@@ -31,7 +31,7 @@ export class AdmissionQueue {
   async enter(deployment: string, arrived: number): Promise<() => void> {
     const line = this.#lines.get(deployment) ?? { taken: 0, waiting: [] };
     this.#lines.set(deployment, line);
-    if (line.taken < ADMISSION_SLOTS) line.taken += 1;
+    if (line.taken < HELD_REQUEST_CONCURRENCY) line.taken += 1;
     else await new Promise<void>((resolve) => insert(line.waiting, { arrived, admit: resolve }));
     let hasLeft = false;
     const leave = (): void => {
@@ -42,7 +42,7 @@ export class AdmissionQueue {
       if (next !== undefined) next.admit();
       else if (--line.taken === 0) this.#lines.delete(deployment);
     };
-    const timer = setTimeout(leave, ADMISSION_SLOT_MS);
+    const timer = setTimeout(leave, HELD_REQUEST_SLOT_MS);
     return leave;
   }
 }

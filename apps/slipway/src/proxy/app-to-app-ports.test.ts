@@ -5,16 +5,16 @@ import { it } from "node:test";
 
 import { freePort, until } from "@holdfast/testkit";
 
-import { listen } from "../network/listen.ts";
-import { PublicServer } from "./public-server.ts";
+import { tryListenOnPort } from "../network/listen.ts";
+import { EdgeProxyServer } from "./public-server.ts";
 
 it("an application is reachable on its own port under any host name, while the port is assigned to it", async (t) => {
   const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));
-  await listen(application, 0, "127.0.0.1");
+  await tryListenOnPort(application, 0, "127.0.0.1");
   const blocker = createServer();
   const port = await freePort();
-  await listen(blocker, port, "127.0.0.1");
-  const edge = new PublicServer();
+  await tryListenOnPort(blocker, port, "127.0.0.1");
+  const edge = new EdgeProxyServer();
   t.after(async () => {
     application.close();
     await edge.close();

@@ -5,7 +5,7 @@ import type { IncomingMessage } from "node:http";
 import { hasBody } from "./proxy-request.ts";
 
 /** A "file" has the path of an asset, but no header shows that a page has requested it. */
-export type RequestPurpose = "page" | "asset" | "file" | "other";
+export type BrowserRequestKind = "page" | "asset" | "file" | "other";
 
 /** The values of Sec-Fetch-Dest with which a browser requests a page. Every other value except "empty" is an asset. */
 const PAGE_DESTINATIONS = new Set(["document", "iframe", "frame", "fencedframe", "embed", "object"]);
@@ -17,7 +17,7 @@ const HTML = /text\/html/i;
 const [OK, NOT_FOUND] = [200, 404];
 
 /** A request for an asset or a file has a safe method and no body. */
-export function requestPurpose(request: IncomingMessage): RequestPurpose {
+export function requestedResourceKind(request: IncomingMessage): BrowserRequestKind {
   const { method, url = "", headers } = request;
   const destination = headers["sec-fetch-dest"];
   if (destination !== undefined && PAGE_DESTINATIONS.has(destination)) return "page";
@@ -33,6 +33,6 @@ export function requestPurpose(request: IncomingMessage): RequestPurpose {
  * unknown path. Other successful responses must not lead to a second request: tracking pixels and JSONP endpoints have side
  * effects, and often respond with the content type of HTML.
  */
-export function lacksAsset({ url = "" }: IncomingMessage, status: number, contentType = ""): boolean {
+export function isAssetMiss({ url = "" }: IncomingMessage, status: number, contentType = ""): boolean {
   return status === NOT_FOUND || (status === OK && HTML.test(contentType) && BUNDLE_PATH.test(url));
 }

@@ -1,7 +1,7 @@
 import type { EventEmitter } from "node:events";
 import type { Readable } from "node:stream";
 
-import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
+import type { UncountedRequest, TrafficCounter } from "./traffic-counter.ts";
 
 /** A body without data for this many milliseconds counts as in flight, which keeps its step from passing. */
 const STALLED_MS = 1_000;
@@ -9,7 +9,7 @@ const STALLED_MS = 1_000;
 export const BODY_STALL_MS = 30_000;
 
 interface Body {
-  readonly request: MeasuredRequest;
+  readonly request: UncountedRequest;
   readonly source: Readable;
   /** The time of the last progress, from `performance.now()`. */
   progressAt: number;
@@ -17,7 +17,7 @@ interface Body {
 }
 
 /** Counts the response bodies that hang, or that their clients leave, for the canary comparison. */
-export class BodyStallMonitor {
+export class ResponseStallMonitor {
   readonly #traffic: TrafficCounter;
   readonly #bodies = new Set<Body>();
 
@@ -27,7 +27,7 @@ export class BodyStallMonitor {
 
   /** Follows a body if its route has a canary. The caller must start to forward `source` in the same tick. */
   add(
-    request: MeasuredRequest,
+    request: UncountedRequest,
     source: Readable,
     response: EventEmitter & { readonly writableEnded: boolean },
   ): void {

@@ -11,10 +11,10 @@ import { seededRandom, until } from "@holdfast/testkit";
 
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
 import { compareCanary } from "../model/canary-verdict.ts";
-import { addCounts, emptyCounts, SAMPLE_INTERVAL_MS } from "../model/traffic-counts.ts";
-import { BodyStallMonitor, BODY_STALL_MS } from "./body-stall-monitor.ts";
+import { addTrafficCounts, emptyTrafficCounts, TRAFFIC_SAMPLE_MS } from "../model/traffic-counts.ts";
+import { ResponseStallMonitor, BODY_STALL_MS } from "./body-stall-monitor.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { SLIPWAY_ABSENT_MS, TrafficCounter } from "./traffic-counter.ts";
+import { SLIPWAY_DOWN_AFTER_MS, TrafficCounter } from "./traffic-counter.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEP = `${CANARY}/1/0`;
@@ -178,7 +178,7 @@ describe("an edge proxy with a canary", () => {
     route();
     const served = async () => (await get("/", { cookie: ON_CANARY })).body;
     assert.equal(await served(), CANARY);
-    const later = Date.now() + SAMPLE_INTERVAL_MS + SLIPWAY_ABSENT_MS + 1;
+    const later = Date.now() + TRAFFIC_SAMPLE_MS + SLIPWAY_DOWN_AFTER_MS + 1;
     t.mock.method(Date, "now", () => later);
     assert.equal(await served(), LIVE);
     harness.edge.takeSamples();
@@ -242,15 +242,15 @@ function count(traffic, deployment, client, status, ms = 20) {
 
 it("a stalled body is in flight until it counts as incomplete, unless its client is slow", () => {
   const traffic = new TrafficCounter();
-  const watch = new BodyStallMonitor(traffic);
+  const watch = new ResponseStallMonitor(traffic);
   const sources = [new PassThrough(), new PassThrough()];
   for (const source of sources) watch.add(count(traffic, CANARY, undefined, 200), source, new PassThrough());
   sources[1].pause();
-  const sum = emptyCounts();
+  const sum = emptyTrafficCounts();
   const start = performance.now();
   const after = (ms) => {
     watch.sweep(start + ms);
-    for (const sample of traffic.takeSamples()) addCounts(sum, sample);
+    for (const sample of traffic.takeSamples()) addTrafficCounts(sum, sample);
     return [sum.inFlight, sum.incomplete ?? 0];
   };
   assert.deepEqual(after(2_000), [1, 0]);

@@ -29,7 +29,7 @@ interface ClientRecord {
  * Invariant: whether a request is compared depends only on earlier requests, by rules that are the same for both versions. A
  * failure rate that is the same for all clients is therefore measured without bias.
  */
-export class CanarySampleLimits {
+export class CanaryPerClientLimiter {
   readonly #clients = new Map<number, ClientRecord>();
   #cookieRequests = 0;
   #compared = 0;

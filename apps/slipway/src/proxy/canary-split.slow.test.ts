@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { freePort, seededRandom, until } from "@holdfast/testkit";
 
-import { sumByInterval } from "../database/traffic-history.ts";
+import { sumTrafficByInterval } from "../database/traffic-history.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const FOREVER = new AbortController().signal;
@@ -61,7 +61,7 @@ describe("a route with a canary", () => {
 
   const onCanary = (responses) => responses.filter(({ deployment }) => deployment === CANARY).length;
   const history = () =>
-    sumByInterval(harness.edge.takeSamples(), Infinity).map(({ requests, serverErrors }) => [
+    sumTrafficByInterval(harness.edge.takeSamples(), Infinity).map(({ requests, serverErrors }) => [
       requests,
       serverErrors,
     ]);
@@ -175,7 +175,7 @@ describe("a route with a canary", () => {
       samples
         .filter(({ canary }) => canary.deployment === deployment)
         .reduce((sum, { inFlight = 0 }) => sum + inFlight, 0);
-    assert.deepEqual([inFlightAt(CANARY), sumByInterval(samples, 1)], [2, []]);
+    assert.deepEqual([inFlightAt(CANARY), sumTrafficByInterval(samples, 1)], [2, []]);
     hanging[0].end();
     hanging[1].destroy(); // The live version serves the retry.
     await Promise.all(responses);
@@ -218,7 +218,7 @@ describe("a route with a canary", () => {
       const sum = (key, all) => all.reduce((total, each) => total + (each[key] ?? 0), 0);
       assert.equal(sum("abandoned", samples), abandoned);
       assert.deepEqual([sum("requests", samples), sum("serverErrors", samples)], [1, errors]);
-      assert.equal(sum("serverErrors", sumByInterval(samples, Infinity)), 0);
+      assert.equal(sum("serverErrors", sumTrafficByInterval(samples, Infinity)), 0);
     });
 
   it("counts an application's status 499 as a client error, not as a disconnect", async () => {

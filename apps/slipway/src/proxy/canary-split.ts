@@ -1,14 +1,14 @@
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
-import type { SampleVersion } from "../model/traffic-counts.ts";
-import type { RequestPurpose } from "./asset-request-detection.ts";
+import type { CanarySampleLabel } from "../model/traffic-counts.ts";
+import type { BrowserRequestKind } from "./asset-request-detection.ts";
 import {
-  cookieAttributes,
-  readStickyCookie,
+  edgeCookieAttributes,
+  findStickyUpstream,
   type LoadBalancer,
-  type ClientIdentity,
+  type StickyClientKey,
 } from "./load-balancer.ts";
 import type { Upstream } from "./routing-snapshot.ts";
-import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
+import type { UncountedRequest, TrafficCounter } from "./traffic-counter.ts";
 
 /** The number of positions per percentage point. A client is in the canary's share if its position is below the share. */
 const POSITIONS_PER_PERCENT = 100;
@@ -20,14 +20,14 @@ const PAGE_COOKIE = /(?:^|;\s*)slipway-canary-page=([^;]+)/;
 const [CLIENT_ERROR, NOT_FOUND, UNAVAILABLE] = [400, 404, 503];
 
 /** A deployment and the instances of it that a request may be sent to. */
-export interface VersionTargets {
+export interface VersionUpstreams {
   readonly deployment: string;
   readonly targets: readonly Upstream[];
   /** True if the choice of an instance must not change the client's affinity. */
   readonly isPerRequest?: true;
 }
 
-export interface CanarySplitDeps {
+export interface CanaryRequestAssignerDeps {
   readonly choice: LoadBalancer;
   readonly traffic: TrafficCounter;
   /** Returns a number from 0 to 1. */
@@ -40,9 +40,9 @@ interface Assignment {
   readonly region: string;
 }
 
-export interface SplitRoute {
+export interface CanaryRoute {
   readonly canary: EdgeCanary;
-  readonly live: VersionTargets;
+  readonly live: VersionUpstreams;
   readonly canaryTargets: readonly Upstream[];
   /** The regions in which the canary's health is not known yet. */
   readonly unchecked: readonly string[];
@@ -53,28 +53,28 @@ export interface SplitRoute {
  * Assigns one request to the live version or to the canary. The assignment depends only on the client's cookie and on the
  * route, so all replicas of the edge proxy agree on it.
  */
-export class CanarySplit {
-  readonly #request: MeasuredRequest;
-  readonly #client: ClientIdentity;
-  readonly #purpose: RequestPurpose;
-  readonly #parts: CanarySplitDeps;
+export class CanaryRequestAssigner {
+  readonly #request: UncountedRequest;
+  readonly #client: StickyClientKey;
+  readonly #purpose: BrowserRequestKind;
+  readonly #parts: CanaryRequestAssignerDeps;
   /** The position of a client without a cookie. It stays the same for all attempts of the request. */
   readonly #position: number;
   /** The route of the latest `choose`. */
-  #route: SplitRoute | undefined;
+  #route: CanaryRoute | undefined;
   /** The canary that the latest `choose` returned. Undefined if it returned the live version. */
   #chosenCanary: string | undefined;
   /** The version that was chosen first and does not have the requested asset. */
-  #lacking: SampleVersion | undefined;
+  #lacking: CanarySampleLabel | undefined;
   #hasCanaryFailed = false;
   #isFallbackCounted = false;
   #newCookie: string | undefined;
 
   constructor(
-    request: MeasuredRequest,
-    client: ClientIdentity,
-    purpose: RequestPurpose,
-    parts: CanarySplitDeps,
+    request: UncountedRequest,
+    client: StickyClientKey,
+    purpose: BrowserRequestKind,
+    parts: CanaryRequestAssignerDeps,
   ) {
     this.#request = request;
     this.#client = client;
@@ -87,7 +87,7 @@ export class CanarySplit {
    * Chooses the version for the next attempt, and labels the request with it for the traffic counts. If the request belongs
    * to the canary but only the live version can serve it, also counts a failure of the canary, unless its health is unknown.
    */
-  choose(route: SplitRoute, silent: ReadonlySet<string>): VersionTargets {
+  choose(route: CanaryRoute, silent: ReadonlySet<string>): VersionUpstreams {
     const { choice, traffic } = this.#parts;
     const { canary, live, canaryTargets, isPerRequest } = route;
     const { step, deployment, percent } = canary;
@@ -96,7 +96,7 @@ export class CanarySplit {
     if (alternative !== undefined) return alternative;
     const cookie = this.#readCookie(route);
     const isSpread =
-      canary.spreadsRegions === true && readStickyCookie(live.targets, this.#client) === undefined;
+      canary.spreadsRegions === true && findStickyUpstream(live.targets, this.#client) === undefined;
     const liveRegion = isSpread
       ? this.#randomRegion(live.targets, silent, cookie?.region)
       : this.#defaultRegion(live.targets, isPerRequest, silent);
@@ -151,7 +151,7 @@ export class CanarySplit {
 
   /** Returns the Set-Cookie value that keeps the client on its version. Undefined if the client needs no new cookie. */
   cookie(isSecure: boolean): string | undefined {
-    return this.#newCookie && `slipway-canary=${this.#newCookie}${cookieAttributes(isSecure)}`;
+    return this.#newCookie && `slipway-canary=${this.#newCookie}${edgeCookieAttributes(isSecure)}`;
   }
 
   /** Returns the Set-Cookie value that records a page from the canary. Undefined if the client needs no new cookie. */
@@ -159,11 +159,11 @@ export class CanarySplit {
     const canary = this.#chosenCanary;
     const isPage = this.#purpose === "page" && this.#route?.isPerRequest === false;
     if (!isPage || canary === undefined || this.#hasPageOf(canary)) return undefined;
-    return `slipway-canary-page=${canary}${cookieAttributes(isSecure)}`;
+    return `slipway-canary-page=${canary}${edgeCookieAttributes(isSecure)}`;
   }
 
   /** Returns true if the canary lacks the asset, and a page of the live version does not explain the request. */
-  #failsAfterPromotion({ canary }: SplitRoute, { deployment }: SampleVersion): boolean {
+  #failsAfterPromotion({ canary }: CanaryRoute, { deployment }: CanarySampleLabel): boolean {
     return deployment === canary.deployment && (this.#purpose === "file" || this.#hasPageOf(deployment));
   }
 
@@ -172,17 +172,17 @@ export class CanarySplit {
   }
 
   /** Returns the usable instances of the other version. */
-  #alternatives(route: SplitRoute, isCanary: boolean, silent: ReadonlySet<string>): readonly Upstream[] {
+  #alternatives(route: CanaryRoute, isCanary: boolean, silent: ReadonlySet<string>): readonly Upstream[] {
     if (this.#hasCanaryFailed) return [];
     return this.#parts.choice.usable(isCanary ? route.live.targets : route.canaryTargets, silent);
   }
 
   /** Chooses the other version for an asset, preferably in the same region. */
   #chooseAlternative(
-    route: SplitRoute,
-    lacking: SampleVersion,
+    route: CanaryRoute,
+    lacking: CanarySampleLabel,
     silent: ReadonlySet<string>,
-  ): VersionTargets | undefined {
+  ): VersionUpstreams | undefined {
     const isFromCanary = lacking.deployment === route.canary.deployment;
     const all = this.#alternatives(route, isFromCanary, silent);
     const region = this.#randomRegion(all, silent, lacking.region);
@@ -193,14 +193,14 @@ export class CanarySplit {
     return { deployment, targets: all.filter((target) => target.region === region), isPerRequest: true };
   }
 
-  #readCookie({ canary, isPerRequest }: SplitRoute): Assignment | undefined {
+  #readCookie({ canary, isPerRequest }: CanaryRoute): Assignment | undefined {
     const cookie = isPerRequest ? null : COOKIE.exec(this.#client.cookie ?? "");
     if (cookie?.[1] !== canary.deployment) return undefined;
     return { position: Number(cookie[2]), region: cookie[3] ?? "" };
   }
 
   #assign(
-    { canary, live, canaryTargets, isPerRequest }: SplitRoute,
+    { canary, live, canaryTargets, isPerRequest }: CanaryRoute,
     cookie: Assignment | undefined,
     liveRegion: string | undefined,
     silent: ReadonlySet<string>,

@@ -2,12 +2,12 @@ import type { Duplex } from "node:stream";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import type { Certificate, ListenerSettings, EdgePorts } from "./edge-listener.ts";
+import type { Certificate, EdgeListenConfig, EdgePorts } from "./edge-listener.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 export type EdgeCommand =
   /** `last` holds the ports that the edge proxy listened on before, if any. Clients expect those ports to stay the same. */
-  | { readonly kind: "listen"; readonly settings: ListenerSettings; readonly last: EdgePorts | undefined }
+  | { readonly kind: "listen"; readonly settings: EdgeListenConfig; readonly last: EdgePorts | undefined }
   | { readonly kind: "take"; readonly snapshot: RoutingSnapshot }
   | { readonly kind: "certificates"; readonly all: readonly Certificate[] }
   | {
@@ -37,11 +37,11 @@ export type EdgeReport =
   | { readonly kind: "samples"; readonly samples: readonly TrafficSample[] };
 
 /** Sends a message as one line of JSON. The peer is also Slipway code, but may be a different version. */
-export function sendMessage(connection: Duplex, message: EdgeCommand | EdgeReport): void {
+export function sendEdgeMessage(connection: Duplex, message: EdgeCommand | EdgeReport): void {
   if (connection.writable) connection.write(`${JSON.stringify(message)}\n`);
 }
 
-export function onMessage<Message extends EdgeCommand | EdgeReport>(
+export function onEdgeMessage<Message extends EdgeCommand | EdgeReport>(
   connection: Duplex,
   listener: (message: Message) => void,
 ): void {

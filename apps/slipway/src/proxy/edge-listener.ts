@@ -1,7 +1,7 @@
 import type { Edge, HostTraffic } from "../model/interfaces/edge.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
-export interface ListenerSettings {
+export interface EdgeListenConfig {
   /** The address to listen on. "127.0.0.1" and "0.0.0.0" also include their IPv6 equivalents. */
   readonly host: string;
   /** The HTTP port. If it is in use, one of the following ports is used. 0 selects any port. */
@@ -16,7 +16,7 @@ export interface ListenerSettings {
   readonly heldMsMax: number;
 }
 
-export const LISTENER_DEFAULTS: ListenerSettings = {
+export const EDGE_DEFAULTS: EdgeListenConfig = {
   host: "127.0.0.1",
   port: 0,
   tlsPort: undefined,
@@ -33,7 +33,7 @@ export interface EdgePorts {
 /** The client-facing part of the edge proxy. It runs in this process, or in a separate process that outlives this one. */
 export interface EdgeListener extends Omit<Edge, "route" | "visit"> {
   /** Starts listening. May be called again with different settings, which leaves open connections intact. */
-  listen(settings: ListenerSettings): Promise<EdgePorts>;
+  listen(settings: EdgeListenConfig): Promise<EdgePorts>;
   take(snapshot: RoutingSnapshot): void;
   /** Returns the traffic statistics of each host name. They are at most half a second old. */
   traffic(): readonly HostTraffic[];
@@ -55,6 +55,6 @@ export interface Certificate {
 }
 
 /** Returns the entry for a host name, or otherwise the entry for its wildcard. */
-export function findForHost<Value>(byHost: ReadonlyMap<string, Value>, host: string): Value | undefined {
+export function lookUpHostEntry<Value>(byHost: ReadonlyMap<string, Value>, host: string): Value | undefined {
   return byHost.get(host) ?? byHost.get(host.replace(/^[^.]+/, "*"));
 }

@@ -8,14 +8,14 @@ import { isRunning, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeProcess } from "./edge-process.ts";
-import { EdgePublisher } from "./route-publisher.ts";
+import { RoutePublisher } from "./route-publisher.ts";
 import { HOST, ServedRegion } from "./testing/edge-harness.ts";
 
 let folder: TemporaryDirectory;
 let application: Server;
 let region: ServedRegion;
 const warnings: string[] = [];
-const edges: EdgePublisher[] = [];
+const edges: RoutePublisher[] = [];
 
 beforeEach(async () => {
   folder = new TemporaryDirectory();
@@ -36,13 +36,13 @@ afterEach(async () => {
 async function open(
   version = "1",
   requested = 0,
-): Promise<{ edge: EdgePublisher; front: EdgeProcess; port: number }> {
+): Promise<{ edge: RoutePublisher; front: EdgeProcess; port: number }> {
   const listener = new EdgeProcess({
     dataDirectory: folder.path,
     version,
     onWarning: (message) => warnings.push(message),
   });
-  const edge = new EdgePublisher([region], listener);
+  const edge = new RoutePublisher([region], listener);
   edges.push(edge);
   edge.route(HOST, { deployment: "shop-1", version: 1, environment: "env_shop" });
   return { edge, front: listener, port: await edge.listen(requested) };

@@ -7,10 +7,10 @@ import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import { reconnectDetached, LINGER_MS, startDetached } from "../processes/lifeline.ts";
-import { killOrphans, OWNER_VARIABLE } from "../processes/orphans.ts";
-import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
-import type { Certificate, EdgeListener, ListenerSettings, EdgePorts } from "./edge-listener.ts";
+import { reconnectDetachedProcess, DETACHED_LINGER_MS, startDetachedProcess } from "../processes/lifeline.ts";
+import { killOrphans, PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
+import { onEdgeMessage, sendEdgeMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
+import type { Certificate, EdgeListener, EdgeListenConfig, EdgePorts } from "./edge-listener.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
 
 const PROGRAM = fileURLToPath(new URL("program.ts", import.meta.url));
@@ -49,10 +49,10 @@ export class EdgeProcess implements EdgeListener {
   constructor(options: EdgeProcessOptions) {
     this.#options = options;
     this.#directory = dirname(this.#file);
-    this.#version = options.version ?? versionOfProgram(options.lingerMs ?? LINGER_MS);
+    this.#version = options.version ?? versionOfProgram(options.lingerMs ?? DETACHED_LINGER_MS);
   }
 
-  listen(settings: ListenerSettings): Promise<EdgePorts> {
+  listen(settings: EdgeListenConfig): Promise<EdgePorts> {
     return this.#connect(settings);
   }
 
@@ -111,8 +111,8 @@ export class EdgeProcess implements EdgeListener {
   }
 
   /** Connects to the process. Resolves when it is listening and has received the current state. */
-  async #connect(settings: ListenerSettings): Promise<EdgePorts> {
-    const known = await reconnectDetached(this.#file);
+  async #connect(settings: EdgeListenConfig): Promise<EdgePorts> {
+    const known = await reconnectDetachedProcess(this.#file);
     // Kill any edge proxy process that cannot be reconnected to, because it might still hold the ports. Such a process can
     // be left over from an earlier data directory at the same path.
     if (known === undefined) killOrphans(this.#directory);
@@ -120,7 +120,7 @@ export class EdgeProcess implements EdgeListener {
     const held = Promise.withResolvers<string>();
     const listening = Promise.withResolvers<EdgePorts>();
     let isServing = false;
-    onMessage<EdgeReport>(connection, (report) => {
+    onEdgeMessage<EdgeReport>(connection, (report) => {
       if (report.kind === "held") {
         this.pid = report.pid;
         held.resolve(report.program);
@@ -163,7 +163,7 @@ export class EdgeProcess implements EdgeListener {
     );
   }
 
-  async #reconnect(settings: ListenerSettings): Promise<void> {
+  async #reconnect(settings: EdgeListenConfig): Promise<void> {
     if (this.#isClosed) return;
     this.#options.onWarning("The edge proxy exited and is being restarted.");
     for (let pause = BACKOFF_MS; !this.#isClosed; pause = Math.min(2 * pause, BACKOFF_MS_MAX)) {
@@ -178,20 +178,20 @@ export class EdgeProcess implements EdgeListener {
   }
 
   get #file(): string {
-    return edgeLifelinePath(this.#options.dataDirectory);
+    return edgeLocatorFilePath(this.#options.dataDirectory);
   }
 
   #start(launch?: (args: readonly string[]) => void): Promise<Socket> {
     const directory = this.#directory;
     mkdirSync(directory, { recursive: true, mode: 0o700 });
     const log = openSync(join(directory, "edge.log"), "a", 0o600);
-    return startDetached({
+    return startDetachedProcess({
       module: PROGRAM,
       args: [this.#version],
       file: this.#file,
-      lingerMs: this.#options.lingerMs ?? LINGER_MS,
+      lingerMs: this.#options.lingerMs ?? DETACHED_LINGER_MS,
       directory,
-      environment: { [OWNER_VARIABLE]: directory },
+      environment: { [PROCESS_OWNER_ENV_VAR]: directory },
       stdio: ["ignore", log, log],
       ...(launch === undefined ? {} : { launch }),
     }).finally(() => closeSync(log));
@@ -203,13 +203,13 @@ export class EdgeProcess implements EdgeListener {
    */
   async #replace(old: Socket): Promise<void> {
     try {
-      const next = await this.#start((args) => sendMessage(old, { kind: "replace", args }));
+      const next = await this.#start((args) => sendEdgeMessage(old, { kind: "replace", args }));
       next.destroy();
       old.destroy();
     } catch (error) {
       this.#options.onWarning(String(error));
       const ended = new Promise((resolve) => old.once("close", resolve));
-      sendMessage(old, { kind: "close" });
+      sendEdgeMessage(old, { kind: "close" });
       await ended;
     }
   }
@@ -233,11 +233,11 @@ export class EdgeProcess implements EdgeListener {
   }
 
   #send(order: EdgeCommand): void {
-    if (this.#connection !== undefined) sendMessage(this.#connection, order);
+    if (this.#connection !== undefined) sendEdgeMessage(this.#connection, order);
   }
 }
 
-export function edgeLifelinePath(dataDirectory: string): string {
+export function edgeLocatorFilePath(dataDirectory: string): string {
   return join(dataDirectory, "edge", "socket");
 }
 

@@ -72,7 +72,7 @@ export function requestPath({ url = "/" }: IncomingMessage): string {
  * chunked. Node does not do that for methods that usually have no body, and the instance would then parse the body as the
  * next request.
  */
-export function requestHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
+export function upstreamRequestHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
   const isChunked = request.headers["transfer-encoding"] !== undefined;
   return [
     ...(isChunked ? ["Transfer-Encoding", "chunked"] : []),
@@ -88,15 +88,15 @@ export function requestHeaders(request: IncomingMessage, origin: RequestOrigin):
   ];
 }
 
-/** Like `requestHeaders`, for an upgrade request. The upgrade headers must reach the instance. */
-export function upgradeHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
+/** Like `upstreamRequestHeaders`, for an upgrade request. The upgrade headers must reach the instance. */
+export function upstreamUpgradeHeaders(request: IncomingMessage, origin: RequestOrigin): string[] {
   const protocol = request.headers.upgrade ?? "";
-  return [...requestHeaders(request, origin), "Connection", "Upgrade", "Upgrade", protocol];
+  return [...upstreamRequestHeaders(request, origin), "Connection", "Upgrade", "Upgrade", protocol];
 }
 
-/** Like `requestHeaders`, for an HTTP/2 instance. The edge proxy handles `Expect` itself. */
-export function http2Headers(request: IncomingMessage, origin: RequestOrigin): Fields {
-  const fields = headersByName(requestHeaders(request, origin));
+/** Like `upstreamRequestHeaders`, for an HTTP/2 instance. The edge proxy handles `Expect` itself. */
+export function upstreamHttp2Headers(request: IncomingMessage, origin: RequestOrigin): Fields {
+  const fields = headersByName(upstreamRequestHeaders(request, origin));
   for (const name of ["host", "transfer-encoding", "expect", "http2-settings"]) delete fields[name];
   if (/\btrailers\b/i.test(String(request.headers["te"]))) fields["te"] = "trailers";
   fields[":method"] = request.method ?? "GET";
@@ -119,7 +119,7 @@ export function headersByName(raw: readonly string[]): Fields {
   return fields;
 }
 
-export function responseHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
+export function proxiedHeaders(response: Head, additions: Readonly<Record<string, string>>): string[] {
   return [...forwarded(response, () => false), ...Object.entries(additions).flat()];
 }
 

@@ -13,7 +13,7 @@ import { makeCertificate, until } from "@holdfast/testkit";
 
 import { SseFraming } from "./frame-aware-relay.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
-import { WebSocketFraming } from "./websocket-frames.ts";
+import { WebSocketFrameTracker } from "./websocket-frames.ts";
 
 const { signal } = new AbortController();
 const { cert, key } = makeCertificate({ names: [HOST] });
@@ -55,7 +55,7 @@ it("finds the boundaries of frames of every length, however the data is chunked"
   let sum = 0;
   const ends = all.map(({ length }) => (sum += length));
   for (const size of [1, 3, 1_000, sum]) {
-    const frames = new WebSocketFraming();
+    const frames = new WebSocketFrameTracker();
     assert.deepEqual(endsIn(frames, Buffer.concat(all), size), ends);
     assert.equal(frames.hasClosed, false);
   }

@@ -3,7 +3,7 @@
 import type { Readable, Writable } from "node:stream";
 
 /** Tracks the boundaries of a stream's units, such as frames or events. */
-export interface StreamFraming {
+export interface RelayFraming {
   /** True if the data read so far ends at a unit boundary. */
   readonly isBetween: boolean;
   /** Reads from `start` to the end of the next unit or of the data, and returns that offset. */
@@ -11,13 +11,13 @@ export interface StreamFraming {
 }
 
 /** Closes a stream gracefully within `withinMs`. Resolves when the stream no longer needs its instance. */
-export type CloseStream = (withinMs: number) => Promise<void>;
+export type RelayCloser = (withinMs: number) => Promise<void>;
 
 /**
  * Forwards all data without ending `to`. The returned function stops the relay after the current unit, discards the rest,
  * and resolves once stopped. The relay stops mid-unit if the timeout expires or either side closes.
  */
-export function relayStream(from: Readable, to: Writable, units: StreamFraming): CloseStream {
+export function relayStream(from: Readable, to: Writable, units: RelayFraming): RelayCloser {
   const stopped = Promise.withResolvers<void>();
   let isStopping = false;
   const pass = (data: Uint8Array): void => {
@@ -41,12 +41,12 @@ export function relayStream(from: Readable, to: Writable, units: StreamFraming):
 }
 
 /** The framing for opaque streams, which can stop at any byte. */
-export const BYTE_FRAMING: StreamFraming = { isBetween: true, read: (data) => data.length };
+export const RAW_FRAMING: RelayFraming = { isBetween: true, read: (data) => data.length };
 
 const [LF, CR, COLON] = [0x0a, 0x0d, 0x3a];
 
 /** The framing for server-sent events. An empty line ends an event. A comment line (leading colon) does not start one. */
-export class SseFraming implements StreamFraming {
+export class SseFraming implements RelayFraming {
   #last = LF;
   #hasFields = false;
 

@@ -8,9 +8,9 @@ import { setTimeout } from "node:timers/promises";
 
 import { makeCertificate, until } from "@holdfast/testkit";
 
-import { addCounts, emptyCounts } from "../model/traffic-counts.ts";
+import { addTrafficCounts, emptyTrafficCounts } from "../model/traffic-counts.ts";
 import { fetchPage } from "../testing/slipway-process.ts";
-import { MessageFraming, formatTimeout } from "./grpc.ts";
+import { GrpcMessageFraming, formatGrpcTimeout } from "./grpc.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const GRPC = { "content-type": "application/grpc" };
@@ -309,8 +309,8 @@ describe("an HTTP/2 application", () => {
       if ("grpc-timeout" in forwarded) await setTimeout(Number.parseInt(forwarded["grpc-timeout"]));
       cancel.abort();
       await closed;
-      const sum = emptyCounts();
-      for (const sample of harness.edge.takeSamples()) addCounts(sum, sample);
+      const sum = emptyTrafficCounts();
+      for (const sample of harness.edge.takeSamples()) addTrafficCounts(sum, sample);
       assert.deepEqual(
         Object.keys(sum).filter((kind) => sum[kind] === 1),
         ["requests", ...kinds],
@@ -451,7 +451,7 @@ it("gRPC message boundaries are found wherever the data is split", () => {
   const data = Buffer.concat([message(""), message("x".repeat(300)), message("y")]);
   for (let cut = 1; cut < data.length; cut++) {
     let count = 0;
-    const messages = new MessageFraming(() => count++);
+    const messages = new GrpcMessageFraming(() => count++);
     for (const part of [data.subarray(0, cut), data.subarray(cut)]) {
       assert.equal(messages.isBetween, part.byteOffset === data.byteOffset || cut === 5 || cut === 310);
       for (let at = 0; at < part.length;) at = messages.read(part, at);
@@ -461,7 +461,7 @@ it("gRPC message boundaries are found wherever the data is split", () => {
 });
 
 it("a timeout has at most eight digits", () => {
-  assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(formatTimeout), [
+  assert.deepEqual([0.2, 99_999_999, 1e8, 3.6e14 - 3.6e6].map(formatGrpcTimeout), [
     "1m",
     "99999999m",
     "100000S",

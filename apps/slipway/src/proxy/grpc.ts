@@ -2,25 +2,32 @@
 
 import type { IncomingMessage } from "node:http";
 
-import type { StreamFraming } from "./frame-aware-relay.ts";
-import type { EdgePage } from "./render-status-page.ts";
+import type { RelayFraming } from "./frame-aware-relay.ts";
+import type { EdgeStatusPage } from "./render-status-page.ts";
 
-export const DEADLINE_EXCEEDED = 4;
+export const GRPC_DEADLINE_EXCEEDED = 4;
 const FAILED_PRECONDITION = 9;
 const UNIMPLEMENTED = 12;
 export const UNAVAILABLE = 14;
 const UNKNOWN = 2;
 const INTERNAL = 13;
 const DATA_LOSS = 15;
-const SERVER_ERRORS = new Set([UNKNOWN, DEADLINE_EXCEEDED, UNIMPLEMENTED, INTERNAL, UNAVAILABLE, DATA_LOSS]);
+const SERVER_ERRORS = new Set([
+  UNKNOWN,
+  GRPC_DEADLINE_EXCEEDED,
+  UNIMPLEMENTED,
+  INTERNAL,
+  UNAVAILABLE,
+  DATA_LOSS,
+]);
 
 /** The gRPC status for each edge page. All other pages map to UNAVAILABLE, which clients retry. */
-const STATUSES: Partial<Record<EdgePage["code"], number>> = {
+const STATUSES: Partial<Record<EdgeStatusPage["code"], number>> = {
   unknown_host: UNIMPLEMENTED,
   index: UNIMPLEMENTED,
   https_required: FAILED_PRECONDITION,
-  instance_timeout: DEADLINE_EXCEEDED,
-  upload_stalled: DEADLINE_EXCEEDED,
+  instance_timeout: GRPC_DEADLINE_EXCEEDED,
+  upload_stalled: GRPC_DEADLINE_EXCEEDED,
 };
 
 /** Matches the gRPC content type, but not gRPC-Web, which is ordinary HTTP. */
@@ -39,7 +46,7 @@ const TIMEOUT_MAX = 99_999_999;
 const PREFIX_BYTES = 5;
 
 /** Returns the HTTP status with which a gRPC status is counted. A missing status counts as UNKNOWN. */
-export function countedStatus(status: unknown = UNKNOWN): number {
+export function grpcToHttpStatus(status: unknown = UNKNOWN): number {
   const code = Number(status);
   if (code === 0) return 200;
   return SERVER_ERRORS.has(code) ? 500 : 400;
@@ -54,40 +61,43 @@ export function isGrpcCall({ httpVersionMajor, headers }: IncomingMessage): bool
 }
 
 /** Returns the client's timeout in milliseconds. Undefined if the grpc-timeout header is missing or malformed. */
-export function parseTimeout({ headers }: IncomingMessage): number | undefined {
+export function parseGrpcTimeout({ headers }: IncomingMessage): number | undefined {
   const [, amount, unit = ""] = /^(\d{1,8})([HMSmun])$/.exec(String(headers["grpc-timeout"])) ?? [];
   return amount === undefined ? undefined : Number(amount) * (UNIT_MS[unit] ?? 0);
 }
 
 /** Formats a value for the grpc-timeout header. Rounds up, so that the instance never times out before the client. */
-export function formatTimeout(ms: number): string {
+export function formatGrpcTimeout(ms: number): string {
   const unit = ["m", "S", "M"].find((each) => ms / (UNIT_MS[each] ?? 1) <= TIMEOUT_MAX) ?? "H";
   return `${Math.ceil(ms / (UNIT_MS[unit] ?? 1))}${unit}`;
 }
 
-export function statusFields(status: number, message: string): Record<string, string> {
+export function grpcStatusTrailers(status: number, message: string): Record<string, string> {
   const escaped = message.toWellFormed().replaceAll(/[^\x20-\x24\x26-\x7E]+/g, encodeURIComponent);
   return { "grpc-status": String(status), "grpc-message": escaped };
 }
 
 /** Returns the headers of a response that has only a status. */
-export function statusHeaders(status: number, message: string): Record<string, string> {
-  return { "content-type": "application/grpc", ...statusFields(status, message) };
+export function grpcStatusHeaders(status: number, message: string): Record<string, string> {
+  return { "content-type": "application/grpc", ...grpcStatusTrailers(status, message) };
 }
 
 /** Converts an edge page to a gRPC status. */
-export function pageAsStatus({ code, text, hint }: EdgePage): Record<string, string> {
-  const own: Partial<Record<EdgePage["code"], string>> = {
+export function statusPageToGrpcHeaders({ code, text, hint }: EdgeStatusPage): Record<string, string> {
+  const own: Partial<Record<EdgeStatusPage["code"], string>> = {
     index:
       "The call does not specify an application. Set the authority to its host name, such as shop.localhost.",
     https_required: "This host name requires TLS.",
   };
   const message = own[code] ?? (hint === undefined ? text : `${text} ${hint}`);
-  return { ...statusHeaders(STATUSES[code] ?? UNAVAILABLE, `Slipway: ${message}`), "x-slipway-error": code };
+  return {
+    ...grpcStatusHeaders(STATUSES[code] ?? UNAVAILABLE, `Slipway: ${message}`),
+    "x-slipway-error": code,
+  };
 }
 
 /** Tracks the message boundaries in one direction of a call. */
-export class MessageFraming implements StreamFraming {
+export class GrpcMessageFraming implements RelayFraming {
   readonly #onEnd: () => void;
   /** The number of bytes read of the current prefix. */
   #prefix = 0;

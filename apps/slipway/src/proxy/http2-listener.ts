@@ -40,7 +40,7 @@ class Response extends Http2ServerResponse {
  * Serves HTTP/2 clients. Requests are converted to their HTTP/1.1 form, so the rest of the edge proxy has one code path for
  * both protocols.
  */
-export class Http2Listener {
+export class EdgeHttp2Server {
   readonly #server = createServer({
     settings: { enablePush: false, initialWindowSize: REQUEST_WINDOW },
     maxSessionMemory: MEMORY_MB_MAX,

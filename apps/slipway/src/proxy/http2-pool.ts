@@ -1,8 +1,8 @@
 import { connect, type ClientHttp2Session } from "node:http2";
 import { connect as connectSocket } from "node:net";
 
-import type { Address } from "../model/interfaces/region.ts";
-import { CONNECT_MS_MAX } from "./proxy-request.ts";
+import type { HostPort } from "../model/interfaces/region.ts";
+import { DIAL_TIMEOUT_MS } from "./proxy-request.ts";
 
 /**
  * Maximum concurrent requests per connection, unless the instance sets a lower limit. Further requests use another
@@ -41,7 +41,7 @@ interface Connection {
   resets: number;
 }
 
-export interface StreamSlot {
+export interface Http2StreamSlot {
   readonly session: ClientHttp2Session;
   readonly release: () => void;
   /** Called when the edge proxy resets the request. */
@@ -49,12 +49,12 @@ export interface StreamSlot {
 }
 
 /** A pool of connections to HTTP/2 instances, shared by all clients. */
-export class Http2Pool {
+export class UpstreamH2Pool {
   /** Connections by address. Empty sets are removed. */
   readonly #connections = new Map<string, Set<Connection>>();
 
   /** Reserves a slot on a connection. Rejects if it cannot connect, in which case no part of the request has been sent. */
-  async take(address: Address): Promise<StreamSlot> {
+  async take(address: HostPort): Promise<Http2StreamSlot> {
     const key = `${address.host} ${address.port}`;
     for (;;) {
       const known = [...(this.#connections.get(key) ?? [])].find(hasCapacity);
@@ -94,7 +94,7 @@ export class Http2Pool {
     return [...this.#connections.values()].flatMap((connections) => [...connections]);
   }
 
-  #connect(key: string, { host, port }: Address): Connection {
+  #connect(key: string, { host, port }: HostPort): Connection {
     const socket = connectSocket({ host, port, noDelay: true });
     const session = connect("http://localhost", {
       createConnection: () => socket,
@@ -102,7 +102,7 @@ export class Http2Pool {
       maxSessionMemory: MEMORY_MB_MAX,
     });
     const giveUp = (): void => void socket.destroy(new Error("the connection timed out"));
-    let timer = setTimeout(giveUp, CONNECT_MS_MAX);
+    let timer = setTimeout(giveUp, DIAL_TIMEOUT_MS);
     session.once("connect", () => {
       clearTimeout(timer);
       if (session.destroyed) return;

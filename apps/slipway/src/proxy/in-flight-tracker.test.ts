@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { ADMISSION_SLOTS } from "./admission-queue.ts";
+import { HELD_REQUEST_CONCURRENCY } from "./admission-queue.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const EVENTS = { "Content-Type": "text/event-stream" };
@@ -103,7 +103,7 @@ describe("a switch with open connections", () => {
   it("releases the next held request as soon as a stream has started", async (t) => {
     t.mock.timers.enable({ apis: ["setTimeout"] }); // Slots never time out.
     hold();
-    const answers = Array.from({ length: ADMISSION_SLOTS + 1 }, () => answerTo("/events"));
+    const answers = Array.from({ length: HELD_REQUEST_CONCURRENCY + 1 }, () => answerTo("/events"));
     while (harness.edge.traffic()[0]?.requests !== answers.length) await new Promise(setImmediate);
     harness.route("one", 3);
     for (const response of await Promise.all(answers)) response.destroy();

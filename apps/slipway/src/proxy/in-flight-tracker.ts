@@ -1,9 +1,9 @@
 import type { EventEmitter } from "node:events";
 
 import type { DrainOptions, EdgeRoute } from "../model/interfaces/edge.ts";
-import type { Address } from "../model/interfaces/region.ts";
-import type { CloseStream } from "./frame-aware-relay.ts";
-import type { DeploymentTargets } from "./routing-snapshot.ts";
+import type { HostPort } from "../model/interfaces/region.ts";
+import type { RelayCloser } from "./frame-aware-relay.ts";
+import type { DeploymentUpstreams } from "./routing-snapshot.ts";
 
 /**
  * A request counts as long-running after this many milliseconds. A drain never holds new requests while a long-running
@@ -30,7 +30,7 @@ export interface InFlightRequest {
   /** Closes the connection to the instance. Set by the code that opens the connection. */
   cut: () => void;
   /** The instance's address. Undefined for a stream that is being closed. */
-  readonly address: Address | undefined;
+  readonly address: HostPort | undefined;
   /** True if the request can be retried on another instance after this attempt is abandoned. */
   readonly isRetryable: boolean;
   /** Fails the attempt as if the connection had broken, unless the response has started. Set together with `cut`. */
@@ -49,7 +49,7 @@ export class InFlightTracker {
   /** In-flight requests by deployment, oldest first. Empty sets are removed. */
   readonly #requests = new Map<string, Set<InFlightRequest>>();
   /** WebSockets and event streams. They never complete, so a drain does not wait for them. */
-  readonly #streams = new Map<InFlightRequest, CloseStream>();
+  readonly #streams = new Map<InFlightRequest, RelayCloser>();
   readonly #drains = new Map<string, Set<Drain>>();
   /** The time until which each drained deployment receives no requests. */
   readonly #sealed = new Map<string, number>();
@@ -78,7 +78,7 @@ export class InFlightTracker {
    * Abandons the requests that are waiting for a response from an unresponsive instance. For a stalled instance, abandons
    * only the retryable requests.
    */
-  abandon(deployment: string, { unresponsive = [], stalled = [] }: DeploymentTargets): void {
+  abandon(deployment: string, { unresponsive = [], stalled = [] }: DeploymentUpstreams): void {
     const all = [...unresponsive, ...stalled];
     if (all.length === 0) return;
     for (const { address, isRetryable, abandon } of this.#requests.get(deployment) ?? [])
@@ -90,7 +90,7 @@ export class InFlightTracker {
         abandon("it has stopped responding to health checks");
   }
 
-  begin(host: string, deployment: string, address?: Address, isRetryable = false): InFlightRequest {
+  begin(host: string, deployment: string, address?: HostPort, isRetryable = false): InFlightRequest {
     const inFlight = {
       host,
       deployment,
@@ -119,7 +119,7 @@ export class InFlightTracker {
    * Turns a request into a stream, which stays open until the client's connection closes or the route of its host name
    * changes.
    */
-  keepAsStream(inFlight: InFlightRequest, connection: EventEmitter, close: CloseStream): void {
+  keepAsStream(inFlight: InFlightRequest, connection: EventEmitter, close: RelayCloser): void {
     this.#streams.set(inFlight, close);
     connection.once("close", () => this.#streams.delete(inFlight));
     this.#closeIfRerouted(inFlight);

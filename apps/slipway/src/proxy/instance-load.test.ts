@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { InstanceLoads } from "./instance-load.ts";
+import { EdgeUpstreamLoadTracker } from "./instance-load.ts";
 
 const targetsOf = (count) =>
   Array.from({ length: count }, (_, port) => ({
@@ -17,7 +17,7 @@ function shares(t, ...instances) {
   let now = 0;
   const clock = t.mock.method(performance, "now", () => now);
   const [loads, targets, counts, due] = [
-    new InstanceLoads(),
+    new EdgeUpstreamLoadTracker(),
     targetsOf(instances.length),
     instances.map(() => 0),
     [],
@@ -62,7 +62,7 @@ test("errors that affect all instances do not concentrate the requests", (t) => 
 });
 
 test("requests in flight are still counted after a new snapshot", () => {
-  const [loads, before, after] = [new InstanceLoads(), targetsOf(2), targetsOf(2)];
+  const [loads, before, after] = [new EdgeUpstreamLoadTracker(), targetsOf(2), targetsOf(2)];
   loads.keep(before);
   for (const index of [0, 0, 1]) loads.begin(before[index]);
   loads.keep(after);

@@ -19,7 +19,7 @@ interface Load {
 }
 
 /** Tracks the requests in flight and the recent failures of each instance, for per-request balancing. */
-export class InstanceLoads {
+export class EdgeUpstreamLoadTracker {
   #byAddress = new Map<string, Load>();
   /** Each snapshot has new `Upstream` objects. A request that outlasts its snapshot still finds the same `Load`. */
   readonly #byTarget = new WeakMap<Upstream, Load>();
@@ -30,7 +30,7 @@ export class InstanceLoads {
     const before = this.#byAddress;
     this.#byAddress = new Map();
     for (const target of targets) {
-      const key = addressKey(target);
+      const key = upstreamKey(target);
       const load = before.get(key) ?? { inFlight: 0, lastRequest: 0, failureRate: 0, failedAt: 0 };
       this.#byAddress.set(key, load);
       this.#byTarget.set(target, load);
@@ -78,6 +78,6 @@ export class InstanceLoads {
   }
 }
 
-export function addressKey({ address }: Upstream): string {
+export function upstreamKey({ address }: Upstream): string {
   return `${address.host} ${address.port}`;
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { MultiRegionEdge } from "./multi-region-edge.ts";
-import { PublicServer } from "./public-server.ts";
+import { EdgeProxyServer } from "./public-server.ts";
 
 const { signal } = new AbortController();
 const regionWith = (name, edge) => ({
@@ -17,7 +17,7 @@ it("visits through a region whose replicas respond", async () => {
     regionWith("eu", { isResponsive: false }),
     regionWith("us", { isResponsive: true, visit }),
   ];
-  const edge = new MultiRegionEdge(regions, new PublicServer(), {});
+  const edge = new MultiRegionEdge(regions, new EdgeProxyServer(), {});
   assert.equal((await edge.visit("shop", signal, "v1")).status, 204);
 });
 
@@ -30,12 +30,12 @@ it("holds no requests after a drain while any edge proxy still has a long reques
     staysOpen.push(options.staysOpen === true);
     now += durations.shift();
   };
-  const edge = new MultiRegionEdge([regionWith("eu", { whenDrained })], new PublicServer(), {});
+  const edge = new MultiRegionEdge([regionWith("eu", { whenDrained })], new EdgeProxyServer(), {});
   await edge.whenDrained("v1", signal, { isLive: true });
   assert.deepEqual(staysOpen, [true, true, true, false]);
 });
 
 it("reports the latest request that any replica has received", () => {
   const regions = [5, 9].map((time) => regionWith(`region-${time}`, { lastVisit: () => time }));
-  assert.equal(new MultiRegionEdge(regions, new PublicServer(), {}).lastVisit("shop"), 9);
+  assert.equal(new MultiRegionEdge(regions, new EdgeProxyServer(), {}).lastVisit("shop"), 9);
 });

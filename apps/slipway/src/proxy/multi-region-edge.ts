@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { DrainOptions, EdgeResponse, EdgeRoute, RegionEdge } from "../model/interfaces/edge.ts";
+import type { DrainOptions, EdgeResponse, EdgeRoute, RegionEdgeReplicas } from "../model/interfaces/edge.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import type { EdgeListener, ListenerSettings } from "./edge-listener.ts";
-import { EdgePublisher } from "./route-publisher.ts";
+import type { EdgeListener, EdgeListenConfig } from "./edge-listener.ts";
+import { RoutePublisher } from "./route-publisher.ts";
 import type { UpstreamSource } from "./routing-snapshot.ts";
 
 const RETRY_MS = 250;
@@ -14,13 +14,13 @@ const SHORT_DRAIN_MS = 2_000;
 export type EdgeRegion = UpstreamSource & Pick<Region, "edge">;
 
 /** Combines Slipway's own edge proxy and the edge replicas of the regions into one `Edge`. */
-export class MultiRegionEdge extends EdgePublisher {
+export class MultiRegionEdge extends RoutePublisher {
   readonly #regions: readonly EdgeRegion[];
-  readonly #edges: readonly RegionEdge[];
+  readonly #edges: readonly RegionEdgeReplicas[];
   /** The deployment of each host name. */
   readonly #deployments = new Map<string, string>();
 
-  constructor(regions: readonly EdgeRegion[], listener: EdgeListener, settings: Partial<ListenerSettings>) {
+  constructor(regions: readonly EdgeRegion[], listener: EdgeListener, settings: Partial<EdgeListenConfig>) {
     const served = regions.filter(({ edge }) => edge?.isExclusive !== true);
     super(served, listener, settings);
     this.#regions = regions;

@@ -1,22 +1,25 @@
 import { join } from "node:path";
 
-import type { Clock } from "../model/interfaces/clock.ts";
-import { CertificateAuthority, type AcmeSettings } from "./certificates/certificate-authority.ts";
+import type { SlipwayClock } from "../model/interfaces/clock.ts";
+import { AcmeCertificateClient, type AcmeSettings } from "./certificates/certificate-authority.ts";
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
-import type { ListenerSettings } from "./edge-listener.ts";
+import type { EdgeListenConfig } from "./edge-listener.ts";
 import { EdgeProcess } from "./edge-process.ts";
 import { MultiRegionEdge, type EdgeRegion } from "./multi-region-edge.ts";
-import { EdgePublisher } from "./route-publisher.ts";
+import { RoutePublisher } from "./route-publisher.ts";
 
 /** Command-line settings that determine how clients reach the applications. */
-export type EdgeConfig = Pick<ListenerSettings, "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"> & {
+export type EdgeNetworkSettings = Pick<
+  EdgeListenConfig,
+  "host" | "tlsPort" | "trustedProxies" | "trustedHeaders"
+> & {
   readonly certificateFolder: string | undefined;
   readonly authority: AcmeSettings | undefined;
 };
 
 export interface EdgeDeps {
-  readonly config: EdgeConfig;
-  readonly clock: Clock;
+  readonly config: EdgeNetworkSettings;
+  readonly clock: SlipwayClock;
   readonly dataDirectory: string;
   /** How long the edge proxy keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
@@ -25,14 +28,15 @@ export interface EdgeDeps {
 }
 
 /** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates if it listens for TLS. */
-export function openEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps) {
+export function startEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps) {
   const { authority, certificateFolder, ...settings } = config;
-  const Server = regions.some((region) => region.edge !== undefined) ? MultiRegionEdge : EdgePublisher;
+  const Server = regions.some((region) => region.edge !== undefined) ? MultiRegionEdge : RoutePublisher;
   const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
-  const setChallenge: EdgePublisher["setChallenge"] = (token, response) => edge.setChallenge(token, response);
-  const orders = authority && new CertificateAuthority({ ...authority, folder, setChallenge });
+  const setChallenge: RoutePublisher["setChallenge"] = (token, response) =>
+    edge.setChallenge(token, response);
+  const orders = authority && new AcmeCertificateClient({ ...authority, folder, setChallenge });
   const renewer = new CertificateRenewer({
     clock,
     userFolder: certificateFolder,

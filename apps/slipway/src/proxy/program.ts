@@ -11,10 +11,10 @@
 import { spawn } from "node:child_process";
 import { Server, type Socket } from "node:net";
 
-import { errorMessage } from "../model/error-reason.ts";
-import { Lifeline } from "../processes/lifeline.ts";
-import { onMessage, sendMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
-import { PublicServer, type PortHandover } from "./public-server.ts";
+import { messageWithoutCauses } from "../model/error-reason.ts";
+import { DetachedProcessSocket } from "../processes/lifeline.ts";
+import { onEdgeMessage, sendEdgeMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
+import { EdgeProxyServer, type PortHandover } from "./public-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */
 const REPORT_MS = 500;
@@ -28,7 +28,7 @@ const program = words.at(-1) ?? "";
 let isLeaving = false;
 const holders = new Set<Socket>();
 const broadcast = (report: EdgeReport): void => {
-  for (const holder of holders) sendMessage(holder, report);
+  for (const holder of holders) sendEdgeMessage(holder, report);
 };
 /** Problems seen in the last minute. Each is reported once. */
 const problems = new Set<string>();
@@ -42,7 +42,7 @@ process.on("uncaughtException", (error) =>
   reportProblem(`The edge proxy recovered from an internal error: ${error.stack ?? error.message}`),
 );
 
-const listener = new PublicServer(reportProblem);
+const listener = new EdgeProxyServer(reportProblem);
 
 /** The connection of the running Slipway. Other holders connect only briefly and would discard the samples. */
 let collector: Socket | undefined = undefined;
@@ -57,7 +57,7 @@ const reporting = setInterval(() => {
 
 if (process.connected) await inherit();
 listener.onWanted((host, deployment) => broadcast({ kind: "wanted", host, deployment }));
-const line = await Lifeline.open({ words, onHolder: hold, onAbandoned: end });
+const line = await DetachedProcessSocket.open({ words, onHolder: hold, onAbandoned: end });
 // Ignore terminal signals. Ctrl-C is meant for Slipway, which might still need to send messages to this process. Slipway
 // stops this process through the socket.
 for (const signal of ["SIGINT", "SIGHUP"] as const) process.on(signal, () => undefined);
@@ -79,7 +79,7 @@ function inherit(): Promise<void> {
 function sendSamples(): void {
   if (collector?.writable !== true || collector.writableNeedDrain) return;
   const samples = listener.takeSamples();
-  if (samples.length > 0) sendMessage(collector, { kind: "samples", samples });
+  if (samples.length > 0) sendEdgeMessage(collector, { kind: "samples", samples });
 }
 
 function hold(holder: Socket): void {
@@ -90,8 +90,8 @@ function hold(holder: Socket): void {
     for (const drain of drains.values()) drain.abort();
   });
   reported = ""; // The new connection has not received a report yet.
-  sendMessage(holder, { kind: "held", pid: process.pid, program });
-  onMessage<EdgeCommand>(holder, (order) => void handleCommand(order, holder, drains));
+  sendEdgeMessage(holder, { kind: "held", pid: process.pid, program });
+  onEdgeMessage<EdgeCommand>(holder, (order) => void handleCommand(order, holder, drains));
 }
 
 async function handleCommand(
@@ -104,11 +104,11 @@ async function handleCommand(
       collector = holder;
       try {
         const ports = await listener.listen(order.settings, order.last);
-        sendMessage(holder, { kind: "listening", ports });
+        sendEdgeMessage(holder, { kind: "listening", ports });
       } catch (error) {
-        sendMessage(holder, {
+        sendEdgeMessage(holder, {
           kind: "failed",
-          message: errorMessage(error),
+          message: messageWithoutCauses(error),
         });
       }
       return;
@@ -121,7 +121,7 @@ async function handleCommand(
       const drain = new AbortController();
       drains.set(id, drain);
       await listener.whenDrained(deployment, drain.signal, options).then(
-        () => sendMessage(holder, { kind: "drained", id }),
+        () => sendEdgeMessage(holder, { kind: "drained", id }),
         () => undefined, // The drain was aborted.
       );
       drains.delete(id);
@@ -138,7 +138,7 @@ async function handleCommand(
 
 function replace(args: readonly string[], holder: Socket): void {
   for (let samples; (samples = listener.takeSamples()).length > 0;)
-    sendMessage(holder, { kind: "samples", samples });
+    sendEdgeMessage(holder, { kind: "samples", samples });
   const next = spawn(process.execPath, args, {
     stdio: ["ignore", "inherit", "inherit", "ipc"],
     detached: true,

@@ -3,20 +3,20 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { constants, Http2ServerResponse, type ClientHttp2Stream, type IncomingHttpHeaders } from "node:http2";
 
-import { headersByName, http2Headers, responseHeaders } from "./forwarded-headers.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream, type StreamFraming } from "./frame-aware-relay.ts";
+import { headersByName, upstreamHttp2Headers, proxiedHeaders } from "./forwarded-headers.ts";
+import { RAW_FRAMING, relayStream, type RelayCloser, type RelayFraming } from "./frame-aware-relay.ts";
 import * as grpc from "./grpc.ts";
-import type { Http2Pool, StreamSlot } from "./http2-pool.ts";
+import type { UpstreamH2Pool, Http2StreamSlot } from "./http2-pool.ts";
 import {
   hasBody,
   forwardEarlyHints,
-  RESPONSE_IDLE_MS,
-  detectFraming,
+  UPSTREAM_IDLE_MS,
+  detectStreamFraming,
   type ProxyExchange,
   type ProxyOutcome,
 } from "./proxy-request.ts";
 import type { Upstream } from "./routing-snapshot.ts";
-import { CLIENT_CLOSED } from "./traffic-counter.ts";
+import { CLIENT_GONE_STATUS } from "./traffic-counter.ts";
 
 const { NGHTTP2_FLAG_END_STREAM, NGHTTP2_NO_ERROR, NGHTTP2_REFUSED_STREAM } = constants;
 /**
@@ -39,7 +39,7 @@ const UNSENT: ProxyOutcome = {
 export async function proxyHttp2(
   exchange: ProxyExchange,
   target: Upstream,
-  pool: Http2Pool,
+  pool: UpstreamH2Pool,
   arrived: number,
 ): Promise<ProxyOutcome> {
   const outcome = await attempt(exchange, target, pool, arrived);
@@ -51,11 +51,11 @@ export async function proxyHttp2(
 async function attempt(
   exchange: ProxyExchange,
   { address }: Upstream,
-  pool: Http2Pool,
+  pool: UpstreamH2Pool,
   arrived: number,
 ): Promise<ProxyOutcome> {
   const { request, response } = exchange;
-  let slot: StreamSlot;
+  let slot: Http2StreamSlot;
   try {
     slot = await pool.take(address);
   } catch (error) {
@@ -64,7 +64,7 @@ async function attempt(
   }
   try {
     if (response.destroyed) return OVER;
-    const timeout = grpc.isGrpcCall(request) ? grpc.parseTimeout(request) : undefined;
+    const timeout = grpc.isGrpcCall(request) ? grpc.parseGrpcTimeout(request) : undefined;
     const deadline = arrived + (timeout ?? Infinity);
     if (performance.now() < deadline) return await new Http2Exchange(exchange, slot, deadline).outcome;
     sendDeadlineError(exchange);
@@ -84,8 +84,8 @@ export function sendHeadersOnly(response: ServerResponse, headers: Readonly<Reco
 }
 
 function sendDeadlineError({ response, onStatus }: ProxyExchange): void {
-  onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
-  sendHeadersOnly(response, grpc.statusHeaders(grpc.DEADLINE_EXCEEDED, TOO_LATE));
+  onStatus(grpc.grpcToHttpStatus(grpc.GRPC_DEADLINE_EXCEEDED));
+  sendHeadersOnly(response, grpc.grpcStatusHeaders(grpc.GRPC_DEADLINE_EXCEEDED, TOO_LATE));
 }
 
 /** One request to an instance, from its headers to its trailers. */
@@ -108,13 +108,13 @@ class Http2Exchange {
   #reason: string | undefined;
   #streamTimer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(exchange: ProxyExchange, { session, onReset }: StreamSlot, deadline: number) {
+  constructor(exchange: ProxyExchange, { session, onReset }: Http2StreamSlot, deadline: number) {
     const { request, response, origin, tracked } = exchange;
     this.#exchange = exchange;
     this.#deadline = deadline;
-    const headers = http2Headers(request, origin);
+    const headers = upstreamHttp2Headers(request, origin);
     if (deadline < Infinity)
-      headers["grpc-timeout"] = grpc.formatTimeout(Math.max(1, deadline - performance.now()));
+      headers["grpc-timeout"] = grpc.formatGrpcTimeout(Math.max(1, deadline - performance.now()));
     const isBodyless = !hasBody(request);
     const options = { endStream: isBodyless, waitForTrailers: !isBodyless, signal: this.#cancel.signal };
     const outgoing = session.request(headers, options);
@@ -126,14 +126,14 @@ class Http2Exchange {
     response.prependOnceListener("close", this.#onClientGone);
     // Do not apply the idle timeout to gRPC calls. A stream may be idle for days before its first message, and the client
     // sets its own deadline.
-    if (!grpc.isGrpcCall(request)) outgoing.setTimeout(RESPONSE_IDLE_MS, () => this.#abort("silence"));
+    if (!grpc.isGrpcCall(request)) outgoing.setTimeout(UPSTREAM_IDLE_MS, () => this.#abort("silence"));
     outgoing.on("error", ({ message }: Error) => (this.#reason ??= message)); // "close" follows.
     outgoing.on("headers", (hints: IncomingHttpHeaders) =>
       forwardEarlyHints({ statusCode: Number(hints[":status"]), headers: hints }, exchange),
     );
     outgoing.once("response", (head, flags, raw: readonly string[]) => this.#onHead(head, flags, raw));
     outgoing.once("trailers", (trailers: IncomingHttpHeaders, _, raw: readonly string[]) => {
-      if (this.#isGrpcResponse) exchange.onStatus(grpc.countedStatus(trailers["grpc-status"]));
+      if (this.#isGrpcResponse) exchange.onStatus(grpc.grpcToHttpStatus(trailers["grpc-status"]));
       this.#onEnd(raw);
     });
     outgoing.once("end", () => this.#onEnd()).once("close", () => this.#onEnd());
@@ -150,8 +150,8 @@ class Http2Exchange {
     const { onStatus } = this.#exchange;
     // At the deadline, the client's cancellation races with the instance's status. Both must count as the same error.
     if (performance.now() + DEADLINE_SLACK_MS >= this.#deadline)
-      onStatus(grpc.countedStatus(grpc.DEADLINE_EXCEEDED));
-    else if (this.#isGrpcResponse && !this.#outgoing.readableDidRead) onStatus(CLIENT_CLOSED);
+      onStatus(grpc.grpcToHttpStatus(grpc.GRPC_DEADLINE_EXCEEDED));
+    else if (this.#isGrpcResponse && !this.#outgoing.readableDidRead) onStatus(CLIENT_GONE_STATUS);
     this.#releaseInstance();
     this.#result.resolve(OVER);
   };
@@ -180,7 +180,7 @@ class Http2Exchange {
     this.#outgoing.setTimeout(0);
     if (this.#exchange.declines(status, headers["content-type"])) return this.#giveUp({ kind: "declined" });
     try {
-      const fields = headersByName(responseHeaders({ headers, rawHeaders }, additions));
+      const fields = headersByName(proxiedHeaders({ headers, rawHeaders }, additions));
       for (const [name, value] of Object.entries(fields)) response.setHeader(name, value);
       response.statusCode = status;
       onHead();
@@ -194,17 +194,18 @@ class Http2Exchange {
     }
     this.#isGrpcResponse = grpc.isGrpcCall(request) && grpc.isGrpcType(headers["content-type"]);
     if (!this.#isGrpcResponse) onStatus(status);
-    else if (isAll) onStatus(grpc.countedStatus(headers["grpc-status"]));
+    else if (isAll) onStatus(grpc.grpcToHttpStatus(headers["grpc-status"]));
     if (isAll) return this.#releaseInstance();
     this.#state = "answering";
     if (this.#isGrpcResponse && this.#deadline === Infinity) {
       const onMessage = (): void => void (this.#streamTimer ??= setTimeout(keep, STREAM_MS));
-      const keep = this.#relay(new grpc.MessageFraming(onMessage), false);
+      const keep = this.#relay(new grpc.GrpcMessageFraming(onMessage), false);
       return;
     }
-    const units = request.method === "GET" ? detectFraming(headers) : undefined;
-    if (!this.#isGrpcResponse && detectFraming(headers) === undefined) this.#exchange.onBody(this.#outgoing);
-    const keep = this.#relay(units ?? BYTE_FRAMING, headers["content-length"] !== undefined);
+    const units = request.method === "GET" ? detectStreamFraming(headers) : undefined;
+    if (!this.#isGrpcResponse && detectStreamFraming(headers) === undefined)
+      this.#exchange.onBody(this.#outgoing);
+    const keep = this.#relay(units ?? RAW_FRAMING, headers["content-length"] !== undefined);
     if (units === undefined) return;
     keep();
     if (request.httpVersionMajor === 2) return;
@@ -219,10 +220,10 @@ class Http2Exchange {
    * Forwards the response body. The returned function marks the response as a stream, which a traffic switch does not wait
    * for.
    */
-  #relay(units: StreamFraming, hasLength: boolean): () => void {
+  #relay(units: RelayFraming, hasLength: boolean): () => void {
     const { response, onStatus, onStream } = this.#exchange;
     const stop = relayStream(this.#outgoing, response, units);
-    const close: CloseStream = async (withinMs) => {
+    const close: RelayCloser = async (withinMs) => {
       if (this.#state !== "answering") return;
       this.#state = "closing";
       onStatus(response.statusCode); // Closing a stream for a traffic switch is not an error.
@@ -248,7 +249,7 @@ class Http2Exchange {
     for (let rest: unknown; (rest = outgoing.read()) !== null;) response.write(rest);
     const isBroken = this.#reason !== undefined || (outgoing.rstCode ?? 0) !== NGHTTP2_NO_ERROR;
     if (trailers !== undefined) this.#passTrailers(trailers);
-    else if (this.#isGrpcResponse && this.#isLate()) this.#endWith(grpc.DEADLINE_EXCEEDED, TOO_LATE);
+    else if (this.#isGrpcResponse && this.#isLate()) this.#endWith(grpc.GRPC_DEADLINE_EXCEEDED, TOO_LATE);
     else if (this.#isGrpcResponse)
       this.#endWith(grpc.UNAVAILABLE, `Slipway: The instance aborted the call (${this.#failureReason()}).`);
     else if (isBroken) {
@@ -276,7 +277,7 @@ class Http2Exchange {
     // The instance did not process the request. Pass REFUSED_STREAM on to the client, which still has the body and can
     // safely resend it.
     else if (isRejected && hasBody(request) && response instanceof Http2ServerResponse) {
-      onStatus(grpc.countedStatus(grpc.UNAVAILABLE));
+      onStatus(grpc.grpcToHttpStatus(grpc.UNAVAILABLE));
       response.stream.close(NGHTTP2_REFUSED_STREAM);
     } else return this.#fail(this.#failureReason(), this.#reason !== "silence");
     this.#releaseInstance();
@@ -291,8 +292,8 @@ class Http2Exchange {
   }
 
   #endWith(status: number, message: string): void {
-    this.#exchange.onStatus(grpc.countedStatus(status));
-    this.#exchange.response.addTrailers(grpc.statusFields(status, message));
+    this.#exchange.onStatus(grpc.grpcToHttpStatus(status));
+    this.#exchange.response.addTrailers(grpc.grpcStatusTrailers(status, message));
     end(this.#exchange.response);
   }
 

@@ -9,22 +9,22 @@ import {
 import { Transform, type Readable } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { requestPath, requestHeaders, responseHeaders } from "./forwarded-headers.ts";
+import { requestPath, upstreamRequestHeaders, proxiedHeaders } from "./forwarded-headers.ts";
 import {
-  BYTE_FRAMING,
+  RAW_FRAMING,
   SseFraming,
   relayStream,
-  type CloseStream,
-  type StreamFraming,
+  type RelayCloser,
+  type RelayFraming,
 } from "./frame-aware-relay.ts";
 import type { InFlightRequest } from "./in-flight-tracker.ts";
 import type { RequestOrigin } from "./request-origin.ts";
 import type { Upstream } from "./routing-snapshot.ts";
 
 /** The idle timeout before the response starts, in milliseconds. There is no idle timeout after that. */
-export const RESPONSE_IDLE_MS = 60_000;
+export const UPSTREAM_IDLE_MS = 60_000;
 /** The timeout for connecting to an instance, in milliseconds. */
-export const CONNECT_MS_MAX = 1_000;
+export const DIAL_TIMEOUT_MS = 1_000;
 /**
  * How long a request with `Expect: 100-continue` waits for the instance's reply before the body is sent anyway, in
  * milliseconds.
@@ -47,7 +47,7 @@ export interface ProxyExchange {
   readonly additions: Readonly<Record<string, string>>;
   readonly tracked: InFlightRequest;
   /** Called after the headers of a streaming response have been forwarded. */
-  readonly onStream: (close: CloseStream) => void;
+  readonly onStream: (close: RelayCloser) => void;
   /** Called first when the instance responds. Returns true if the response must be discarded. */
   readonly declines: (status: number, contentType: string | undefined) => boolean;
   /** Called when the response starts. */
@@ -98,9 +98,9 @@ export function proxyRequest(
     port: address.port,
     method: request.method,
     path: requestPath(request),
-    headers: requestHeaders(request, origin),
+    headers: upstreamRequestHeaders(request, origin),
     agent,
-    timeout: RESPONSE_IDLE_MS,
+    timeout: UPSTREAM_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
   tracked.cut = () => outgoing.destroy(new Error("its version was stopped"));
@@ -141,7 +141,7 @@ export function proxyRequest(
       onHead();
       try {
         // Omit the instance's reason phrase. It carries no meaning, and Node may reject it.
-        response.writeHead(statusCode, responseHeaders(incoming, additions));
+        response.writeHead(statusCode, proxiedHeaders(incoming, additions));
       } catch (error) {
         return fail(String(error)); // Node can parse some headers that it refuses to write.
       }
@@ -149,7 +149,7 @@ export function proxyRequest(
       onStatus(statusCode);
       passBody(incoming, exchange);
     });
-    whenConnected(outgoing, () => {
+    onUpstreamConnected(outgoing, () => {
       isSent = true;
       sendBody(request, response, outgoing);
     });
@@ -164,7 +164,7 @@ function discard(incoming: IncomingMessage): void {
 
 function passBody(incoming: IncomingMessage, exchange: ProxyExchange): void {
   const { request, response, onStream, onCutOff, onBody } = exchange;
-  const units = detectFraming(incoming.headers);
+  const units = detectStreamFraming(incoming.headers);
   if (units === undefined) onBody(incoming);
   let isClosing = false;
   incoming.once("end", () => response.addTrailers(toFields(incoming.rawTrailers)));
@@ -200,11 +200,11 @@ function passBody(incoming: IncomingMessage, exchange: ProxyExchange): void {
 }
 
 /** Returns the framing of a response that streams indefinitely, or undefined for other responses. */
-export function detectFraming(headers: IncomingHttpHeaders): StreamFraming | undefined {
+export function detectStreamFraming(headers: IncomingHttpHeaders): RelayFraming | undefined {
   const type = headers["content-type"] ?? "";
   if (!STREAM.test(type)) return undefined;
   const isReadable = EVENTS.test(type) && (headers["content-encoding"] ?? "identity") === "identity";
-  return isReadable ? new SseFraming() : BYTE_FRAMING;
+  return isReadable ? new SseFraming() : RAW_FRAMING;
 }
 
 /** Forwards 103 Early Hints, which let a browser load a page's resources while the page is being generated. */
@@ -225,10 +225,10 @@ export function forwardEarlyHints(
  * Calls `send` once the socket is connected. Nothing is sent before then, so the request can go to another instance if
  * connecting fails.
  */
-export function whenConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
+export function onUpstreamConnected(outgoing: ReturnType<typeof httpRequest>, send: () => void): void {
   outgoing.once("socket", (socket) => {
     if (!socket.connecting) return send();
-    const timer = setTimeout(() => outgoing.destroy(new Error("the connection timed out")), CONNECT_MS_MAX);
+    const timer = setTimeout(() => outgoing.destroy(new Error("the connection timed out")), DIAL_TIMEOUT_MS);
     socket.once("connect", send);
     for (const event of ["connect", "close"]) socket.once(event, () => clearTimeout(timer));
   });

@@ -2,23 +2,23 @@ import { request as httpRequest, STATUS_CODES, type IncomingMessage } from "node
 import { finished, type Duplex } from "node:stream";
 
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { requestPath, responseHeaders, upgradeHeaders } from "./forwarded-headers.ts";
-import { BYTE_FRAMING, relayStream, type CloseStream } from "./frame-aware-relay.ts";
+import { requestPath, proxiedHeaders, upstreamUpgradeHeaders } from "./forwarded-headers.ts";
+import { RAW_FRAMING, relayStream, type RelayCloser } from "./frame-aware-relay.ts";
 import {
   classifyProxyError,
   type ProxyExchange,
   type ProxyOutcome,
-  RESPONSE_IDLE_MS,
-  whenConnected,
+  UPSTREAM_IDLE_MS,
+  onUpstreamConnected,
 } from "./proxy-request.ts";
-import { pageHeaders, renderPage, type EdgePage } from "./render-status-page.ts";
+import { statusPageHeaders, renderEdgeStatusPage, type EdgeStatusPage } from "./render-status-page.ts";
 import type { Upstream } from "./routing-snapshot.ts";
 import {
-  closingFrame,
-  WebSocketFraming,
-  CLOSE_GOING_AWAY,
-  CLOSE_NORMAL,
-  CLOSE_RESTART,
+  webSocketCloseFrame,
+  WebSocketFrameTracker,
+  WS_CLOSE_GOING_AWAY,
+  WS_CLOSE_NORMAL,
+  WS_CLOSE_RESTART,
 } from "./websocket-frames.ts";
 
 /** How long the peer may keep a connection open after the last byte was sent to it, in milliseconds. */
@@ -32,7 +32,7 @@ export interface UpgradeExchange extends Pick<ProxyExchange, "request" | "origin
   readonly head: Uint8Array;
   readonly onStatus: (status: number) => void;
   /** Called when both sides have switched to the new protocol. */
-  readonly onStream: (close: CloseStream) => void;
+  readonly onStream: (close: RelayCloser) => void;
   /** Called if the instance ends a WebSocket first, and not with a normal close frame. */
   readonly onDropped: () => void;
 }
@@ -48,9 +48,9 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
     port: address.port,
     method: request.method,
     path: requestPath(request),
-    headers: upgradeHeaders(request, origin),
+    headers: upstreamUpgradeHeaders(request, origin),
     agent: false,
-    timeout: RESPONSE_IDLE_MS,
+    timeout: UPSTREAM_IDLE_MS,
     maxHeaderSize: HEADERS_BYTES_MAX,
   });
   tracked.abandon = (reason) => outgoing.destroy(new Error(reason)); // `abandon` is not called once the response has started.
@@ -67,7 +67,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
       instance.setTimeout(0);
       client.off("close", onClientGone);
       const protocol = ["Connection", "Upgrade", "Upgrade", response.headers.upgrade ?? ""];
-      client.write(responseHead(response, [...responseHeaders(response, additions), ...protocol]));
+      client.write(responseHead(response, [...proxiedHeaders(response, additions), ...protocol]));
       instance.unshift(instanceHead);
       client.unshift(head);
       instance.on("error", () => undefined); // "close" follows.
@@ -79,7 +79,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
       // The instance rejected the upgrade. Closing the connection marks the end of its response.
       outgoing.setTimeout(0);
       onStatus(response.statusCode ?? 0);
-      client.write(responseHead(response, [...responseHeaders(response, additions), "Connection", "close"]));
+      client.write(responseHead(response, [...proxiedHeaders(response, additions), "Connection", "close"]));
       response.pipe(client);
       response.on("error", () => client.destroy());
       closeAfterEnd(client);
@@ -90,7 +90,7 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
       const [reason, isBrokenOff] = classifyProxyError(error);
       resolve({ kind: "failed", reason, isSent, isBrokenOff: isBrokenOff && reason !== "silence" });
     });
-    whenConnected(outgoing, () => {
+    onUpstreamConnected(outgoing, () => {
       isSent = true;
       outgoing.end();
     });
@@ -101,25 +101,26 @@ export function proxyUpgrade(upgrade: UpgradeExchange, { address }: Upstream): P
  * Relays data in both directions. When the edge proxy closes a WebSocket, each side receives a close frame as if from the
  * other side.
  */
-function join(client: Duplex, instance: Duplex, isWebSocket: boolean, onDropped: () => void): CloseStream {
+function join(client: Duplex, instance: Duplex, isWebSocket: boolean, onDropped: () => void): RelayCloser {
   let hasEnded = !isWebSocket;
   const onEnd = (isDropped: boolean): void => {
     if (isDropped && !hasEnded) onDropped();
     hasEnded = true;
   };
-  const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): CloseStream => {
-    const onCloseFrame = (code = CLOSE_NORMAL): void => onEnd(from === instance && code !== CLOSE_NORMAL);
-    const frames = isWebSocket ? new WebSocketFraming(onCloseFrame) : undefined;
+  const direction = (from: Duplex, to: Duplex, farewell: () => Uint8Array): RelayCloser => {
+    const onCloseFrame = (code = WS_CLOSE_NORMAL): void =>
+      onEnd(from === instance && code !== WS_CLOSE_NORMAL);
+    const frames = isWebSocket ? new WebSocketFrameTracker(onCloseFrame) : undefined;
     for (const event of ["end", "close"]) from.once(event, () => onEnd(from === instance));
-    const stop = relayStream(from, to, frames ?? BYTE_FRAMING);
+    const stop = relayStream(from, to, frames ?? RAW_FRAMING);
     from.once("end", () => to.end()).once("close", () => flushAndClose(to));
     return async (withinMs) => {
       await stop(withinMs);
       if (frames?.isBetween === true && !frames.hasClosed && to.writable) to.write(farewell());
     };
   };
-  const down = direction(instance, client, () => closingFrame(CLOSE_RESTART, "client"));
-  const up = direction(client, instance, () => closingFrame(CLOSE_GOING_AWAY, "server"));
+  const down = direction(instance, client, () => webSocketCloseFrame(WS_CLOSE_RESTART, "client"));
+  const up = direction(client, instance, () => webSocketCloseFrame(WS_CLOSE_GOING_AWAY, "server"));
   return async (withinMs) => {
     // Close the direction toward the instance last. After receiving a close frame, the instance would drop the rest of any
     // frame that it is sending.
@@ -140,10 +141,10 @@ function flushAndClose(side: Duplex): void {
 }
 
 /** Responds to an upgrade request with an edge proxy page and closes the connection. */
-export function rejectUpgrade(request: IncomingMessage, client: Duplex, page: EdgePage): void {
-  const { type, body } = renderPage(page, request);
+export function rejectUpgrade(request: IncomingMessage, client: Duplex, page: EdgeStatusPage): void {
+  const { type, body } = renderEdgeStatusPage(page, request);
   const length = new TextEncoder().encode(body).length;
-  const headers = Object.entries(pageHeaders(page, type))
+  const headers = Object.entries(statusPageHeaders(page, type))
     .map(([name, value]) => `${name}: ${value}\r\n`)
     .join("");
   client.end(

@@ -7,32 +7,32 @@ import { createSecureContext, type SecureContext, Server as TlsServer } from "no
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
-import { LISTEN_BACKLOG, listen, listenOnFreePort, stopListening } from "../network/listen.ts";
-import { lacksAsset } from "./asset-request-detection.ts";
-import { BodyStallMonitor } from "./body-stall-monitor.ts";
+import { LISTEN_BACKLOG, tryListenOnPort, listenOnFreePort, stopListening } from "../network/listen.ts";
+import { isAssetMiss } from "./asset-request-detection.ts";
+import { ResponseStallMonitor } from "./body-stall-monitor.ts";
 import {
-  findForHost,
-  LISTENER_DEFAULTS,
+  lookUpHostEntry,
+  EDGE_DEFAULTS,
   type Certificate,
   type EdgeListener,
-  type ListenerSettings,
+  type EdgeListenConfig,
   type EdgePorts,
 } from "./edge-listener.ts";
 import { requestPath, SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
-import type { CloseStream } from "./frame-aware-relay.ts";
-import { isGrpcCall, pageAsStatus } from "./grpc.ts";
-import { H2cDetector, Http2Listener, ALPN_PROTOCOLS } from "./http2-listener.ts";
-import { Http2Pool } from "./http2-pool.ts";
+import type { RelayCloser } from "./frame-aware-relay.ts";
+import { isGrpcCall, statusPageToGrpcHeaders } from "./grpc.ts";
+import { H2cDetector, EdgeHttp2Server, ALPN_PROTOCOLS } from "./http2-listener.ts";
+import { UpstreamH2Pool } from "./http2-pool.ts";
 import { InFlightTracker } from "./in-flight-tracker.ts";
 import { sendHeadersOnly, proxyHttp2 } from "./proxy-http2.ts";
 import { proxyRequest } from "./proxy-request.ts";
 import { proxyUpgrade, rejectUpgrade } from "./proxy-upgrade.ts";
-import { pageHeaders, renderPage, type EdgePage } from "./render-status-page.ts";
-import { requestOrigin, parseTrustedProxies, type RequestOrigin } from "./request-origin.ts";
+import { statusPageHeaders, renderEdgeStatusPage, type EdgeStatusPage } from "./render-status-page.ts";
+import { resolveClientOrigin, parseTrustedProxies, type RequestOrigin } from "./request-origin.ts";
 import type { RoutingSnapshot } from "./routing-snapshot.ts";
-import { RequestRouter, type RoutedRequest } from "./routing.ts";
-import { httpsRequired } from "./status-pages.ts";
-import { CLIENT_CLOSED, TrafficCounter } from "./traffic-counter.ts";
+import { EdgeRequestRouter, type ProxiedRequest } from "./routing.ts";
+import { httpsRedirectPage } from "./status-pages.ts";
+import { CLIENT_GONE_STATUS, TrafficCounter } from "./traffic-counter.ts";
 
 /** The delay between attempts to listen, in milliseconds. The edge proxy being replaced may still hold the port. */
 const RETRY_MS = 200;
@@ -56,7 +56,7 @@ class TlsContexts {
   }
 
   find(host: string): SecureContext | undefined {
-    return findForHost(this.#contexts, host.toLowerCase());
+    return lookUpHostEntry(this.#contexts, host.toLowerCase());
   }
 }
 
@@ -95,23 +95,23 @@ export interface PortHandover {
 }
 
 /** The public server in front of all applications. It selects the application by host name. */
-export class PublicServer implements EdgeListener {
+export class EdgeProxyServer implements EdgeListener {
   readonly #servers: Server[] = [];
   readonly #agent = new Agent({ keepAlive: true, timeout: IDLE_MS_MAX });
-  readonly #pool = new Http2Pool();
+  readonly #pool = new UpstreamH2Pool();
   readonly #traffic = new TrafficCounter();
-  readonly #bodies = new BodyStallMonitor(this.#traffic);
+  readonly #bodies = new ResponseStallMonitor(this.#traffic);
   readonly #inFlight = new InFlightTracker();
-  readonly #routing = new RequestRouter(this.#traffic, this.#inFlight);
+  readonly #routing = new EdgeRequestRouter(this.#traffic, this.#inFlight);
   readonly #open = new Set<ServerResponse>();
   /** Connections that requested a protocol upgrade. Node's servers no longer track them. */
   readonly #upgraded = new Set<Duplex>();
-  readonly #http2 = new Http2Listener((request, response) => this.#serveRequest(request, response));
+  readonly #http2 = new EdgeHttp2Server((request, response) => this.#serveRequest(request, response));
   readonly #priorKnowledge = new H2cDetector((socket) => this.#http2.take(socket));
   readonly #onProblem: (message: string) => void;
   readonly #links: LinkPorts;
-  #trusted: BlockList = parseTrustedProxies(LISTENER_DEFAULTS.trustedProxies);
-  #trustedHeaders: readonly string[] = LISTENER_DEFAULTS.trustedHeaders;
+  #trusted: BlockList = parseTrustedProxies(EDGE_DEFAULTS.trustedProxies);
+  #trustedHeaders: readonly string[] = EDGE_DEFAULTS.trustedHeaders;
   #secure = new TlsContexts([], () => undefined);
   #requested = "";
   #ports: EdgePorts = { port: 0, tlsPort: undefined };
@@ -127,7 +127,7 @@ export class PublicServer implements EdgeListener {
     this.#links = new LinkPorts({ createServer: () => this.#createServer(false), host: linkHost, onProblem });
   }
 
-  async listen(settings: ListenerSettings, last?: EdgePorts): Promise<EdgePorts> {
+  async listen(settings: EdgeListenConfig, last?: EdgePorts): Promise<EdgePorts> {
     this.#trusted = parseTrustedProxies(settings.trustedProxies);
     this.#trustedHeaders = settings.trustedHeaders;
     this.#routing.heldMsMax = settings.heldMsMax;
@@ -147,7 +147,7 @@ export class PublicServer implements EdgeListener {
   async #listenOn(host: string, requested: number, isSecure: boolean): Promise<number> {
     const port = await listenOnFreePort(this.#serve(isSecure), requested, host);
     const other = OTHER_FAMILY[host];
-    if (other !== undefined) await listen(this.#serve(isSecure), port, other).catch(() => undefined); // IPv6 may be unavailable.
+    if (other !== undefined) await tryListenOnPort(this.#serve(isSecure), port, other).catch(() => undefined); // IPv6 may be unavailable.
     return port;
   }
 
@@ -286,20 +286,20 @@ export class PublicServer implements EdgeListener {
     response.once("close", () => {
       this.#open.delete(response);
       // Count a request that ended without a status.
-      if (call.headersAt === 0) onStatus(CLIENT_CLOSED);
+      if (call.headersAt === 0) onStatus(CLIENT_GONE_STATUS);
       else this.#traffic.countCancelled(call, response.statusCode);
     });
     const challenge = this.#challengeResponse(request);
     if (challenge !== undefined) return void response.end(challenge);
     const elsewhere = this.#secureAddress(call);
-    if (elsewhere !== undefined) return sendPage(request, response, httpsRequired(elsewhere));
+    if (elsewhere !== undefined) return sendPage(request, response, httpsRedirectPage(elsewhere));
     const page = await this.#routing.send(call, ({ target, additions, tracked, leave }) => {
       const onHead = (): void => {
         leave?.();
         call.headersAt = performance.now();
         if (this.#isLeaving) response.shouldKeepAlive = false;
       };
-      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(tracked, response, close);
+      const onStream = (close: RelayCloser): void => this.#inFlight.keepAsStream(tracked, response, close);
       const { origin } = call;
       const exchange = {
         request,
@@ -311,7 +311,7 @@ export class PublicServer implements EdgeListener {
         onStatus,
         onStream,
         declines: (status: number, type: string | undefined) =>
-          call.split?.declines(status, lacksAsset(request, status, type)) === true,
+          call.split?.declines(status, isAssetMiss(request, status, type)) === true,
         onCutOff: () => this.#traffic.countLateFailure(call, "cutOff"),
         onBody: (source: Readable) => this.#bodies.add(call, source, response),
       };
@@ -331,12 +331,12 @@ export class PublicServer implements EdgeListener {
     const onStatus = (status: number): void => this.#traffic.count(call, status);
     client.once("close", () => {
       this.#upgraded.delete(client);
-      onStatus(CLIENT_CLOSED);
+      onStatus(CLIENT_GONE_STATUS);
     });
     client.on("error", () => client.destroy());
     const page = await this.#routing.send(call, ({ target, additions, tracked }) => {
       tracked.cut = () => client.destroy();
-      const onStream = (close: CloseStream): void => this.#inFlight.keepAsStream(tracked, client, close);
+      const onStream = (close: RelayCloser): void => this.#inFlight.keepAsStream(tracked, client, close);
       const onDropped = (): void => this.#traffic.countLateFailure(call, "droppedSocket");
       return proxyUpgrade(
         { request, client, head, origin: call.origin, additions, tracked, onStatus, onStream, onDropped },
@@ -348,8 +348,8 @@ export class PublicServer implements EdgeListener {
     rejectUpgrade(request, client, page);
   }
 
-  #toRoutedRequest(request: IncomingMessage, isGone: () => boolean): RoutedRequest {
-    const origin: RequestOrigin = requestOrigin(request, this.#trusted, this.#trustedHeaders);
+  #toRoutedRequest(request: IncomingMessage, isGone: () => boolean): ProxiedRequest {
+    const origin: RequestOrigin = resolveClientOrigin(request, this.#trusted, this.#trustedHeaders);
     // The Host header without its port or the trailing dot of a fully qualified name.
     const requested = (request.headers.host ?? "").replace(/\.?(:\d*)?$/, "").toLowerCase();
     const host = this.#links.hostByPort(request.socket.localPort) ?? requested;
@@ -380,7 +380,7 @@ export class PublicServer implements EdgeListener {
   }
 
   /** Returns the https URL to redirect to, if the request used plain HTTP and the host name has a certificate. */
-  #secureAddress({ host, origin, request, visit }: RoutedRequest): string | undefined {
+  #secureAddress({ host, origin, request, visit }: ProxiedRequest): string | undefined {
     const { tlsPort } = this.#ports;
     if (tlsPort === undefined || origin.protocol !== "http" || visit !== "") return undefined;
     if (this.#secure.find(host) === undefined) return undefined;
@@ -410,13 +410,13 @@ export class PublicServer implements EdgeListener {
   }
 }
 
-function sendPage(request: IncomingMessage, response: ServerResponse, page: EdgePage): void {
+function sendPage(request: IncomingMessage, response: ServerResponse, page: EdgeStatusPage): void {
   if (isGrpcCall(request)) {
     request.resume();
-    return sendHeadersOnly(response, pageAsStatus(page));
+    return sendHeadersOnly(response, statusPageToGrpcHeaders(page));
   }
-  const { type, body } = renderPage(page, request);
-  response.writeHead(page.status, pageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
+  const { type, body } = renderEdgeStatusPage(page, request);
+  response.writeHead(page.status, statusPageHeaders(page, type)).end(request.method === "HEAD" ? "" : body);
   request.resume(); // Discard the rest of the body, so that it does not block the next request.
 }
 
@@ -463,7 +463,7 @@ class LinkPorts {
     const server = this.#options.createServer();
     this.#servers.set(port, server);
     for (let attempts = 0; this.#servers.get(port) === server; attempts++) {
-      if ((await listen(server, port, this.#options.host)) !== undefined) {
+      if ((await tryListenOnPort(server, port, this.#options.host)) !== undefined) {
         // The port might have been removed from the routes while `listen` was pending.
         if (this.#servers.get(port) !== server) server.close();
         return;

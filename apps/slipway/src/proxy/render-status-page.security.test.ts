@@ -6,24 +6,33 @@ import { test } from "node:test";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { rejectUpgrade } from "./proxy-upgrade.ts";
-import { pageHeaders, renderPage, type EdgePage } from "./render-status-page.ts";
-import { EdgePublisher } from "./route-publisher.ts";
+import { statusPageHeaders, renderEdgeStatusPage, type EdgeStatusPage } from "./render-status-page.ts";
+import { RoutePublisher } from "./route-publisher.ts";
 
 const SCRIPT = `<script>alert(1)</script>"'&`;
 const request = { method: "GET", headers: {} };
-const page: EdgePage = { status: 502, code: "instance_failed", title: SCRIPT, text: SCRIPT, links: [SCRIPT] };
+const page: EdgeStatusPage = {
+  status: 502,
+  code: "instance_failed",
+  title: SCRIPT,
+  text: SCRIPT,
+  links: [SCRIPT],
+};
 
-const PAGE_HEADERS = pageHeaders(page, "text/html");
+const PAGE_HEADERS = statusPageHeaders(page, "text/html");
 
 test("a page escapes untrusted text", () => {
-  const html = renderPage({ ...page, hint: SCRIPT }, request).body;
+  const html = renderEdgeStatusPage({ ...page, hint: SCRIPT }, request).body;
   assert.doesNotMatch(html, /<script/);
   assert.match(html, /&lt;script>alert\(1\)&lt;\/script>&quot;/);
   assert.doesNotMatch(html, /href="[^"]*<|href="[^"]*"[^>]/);
 });
 
 test("a client that requests JSON gets the same message", () => {
-  const { type, body } = renderPage(page, { method: "GET", headers: { accept: "application/json" } });
+  const { type, body } = renderEdgeStatusPage(page, {
+    method: "GET",
+    headers: { accept: "application/json" },
+  });
   assert.equal(type, "application/json");
   assert.deepEqual(JSON.parse(body), { error: { code: "instance_failed", message: SCRIPT } });
 });
@@ -37,7 +46,7 @@ test("a page cannot run scripts, load resources or be framed", () => {
 });
 
 test("an unknown host gets a page with these headers", async (t) => {
-  const edge = new EdgePublisher([]);
+  const edge = new RoutePublisher([]);
   t.after(() => edge.close());
   const { headers, body } = await fetchPage(await edge.listen(0), `a"onload="b.localhost`);
   const expected = { ...PAGE_HEADERS, "X-Slipway-Error": "unknown_host" };

@@ -1,7 +1,7 @@
 import type { IncomingMessage } from "node:http";
 
 /** A page that the edge proxy serves itself when no application can respond to a request. */
-export type EdgePage = {
+export type EdgeStatusPage = {
   readonly status: number;
   /** A stable error code, sent in the x-slipway-error header. */
   readonly code:
@@ -30,7 +30,7 @@ export type EdgePage = {
  * Returns a page's response headers. Pages show untrusted host names and messages. Even if such text bypassed the escaping,
  * these headers would block scripts, fetches and framing.
  */
-export function pageHeaders(page: EdgePage, type: string): Readonly<Record<string, string>> {
+export function statusPageHeaders(page: EdgeStatusPage, type: string): Readonly<Record<string, string>> {
   return {
     "Content-Type": `${type}; charset=utf-8`,
     "Cache-Control": "no-store",
@@ -44,8 +44,8 @@ export function pageHeaders(page: EdgePage, type: string): Readonly<Record<strin
 }
 
 /** Renders a page as JSON if the client requests it, and as HTML otherwise. */
-export function renderPage(
-  page: EdgePage,
+export function renderEdgeStatusPage(
+  page: EdgeStatusPage,
   { method, headers: { accept = "" } }: Pick<IncomingMessage, "method" | "headers">,
 ): { readonly type: "application/json" | "text/html"; readonly body: string } {
   if (/\bjson\b/i.test(accept) && !/\bhtml\b/i.test(accept)) {
@@ -55,7 +55,7 @@ export function renderPage(
   return { type: "text/html", body: html(page, method === "GET") };
 }
 
-function html({ title, text, hint, links = [], retryAfterS }: EdgePage, isReloaded: boolean): string {
+function html({ title, text, hint, links = [], retryAfterS }: EdgeStatusPage, isReloaded: boolean): string {
   const list = links.map((url) => `<li><a href="${escape(url)}">${escape(url)}</a></li>`).join("");
   const refresh =
     isReloaded && retryAfterS !== undefined ? `<meta http-equiv="refresh" content="${retryAfterS}">\n` : "";

@@ -3,7 +3,7 @@ import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { describe, it } from "node:test";
 
-import { requestOrigin, parseTrustedProxies } from "./request-origin.ts";
+import { resolveClientOrigin, parseTrustedProxies } from "./request-origin.ts";
 
 const PROXY = "10.1.2.3";
 const STRANGER = "203.0.113.9";
@@ -25,7 +25,7 @@ describe("the origin of a request", () => {
       "x-forwarded-host": "bank.example",
       forwarded: "for=6.6.6.6;proto=https",
     };
-    assert.deepEqual(requestOrigin(requestFrom(STRANGER, headers), trusted), {
+    assert.deepEqual(resolveClientOrigin(requestFrom(STRANGER, headers), trusted), {
       address: STRANGER,
       addresses: STRANGER,
       host: "shop.example",
@@ -42,7 +42,7 @@ describe("the origin of a request", () => {
       "x-forwarded-proto": "https",
       "x-forwarded-host": "public.example",
     };
-    const origin = requestOrigin(requestFrom(`::ffff:${PROXY}`, headers), trusted);
+    const origin = resolveClientOrigin(requestFrom(`::ffff:${PROXY}`, headers), trusted);
     assert.equal(origin.address, STRANGER);
     assert.equal(origin.addresses, `6.6.6.6, ${STRANGER}, ${PROXY}`);
     assert.equal(origin.protocol, "https");
@@ -52,7 +52,7 @@ describe("the origin of a request", () => {
 
   it("can be given in the Forwarded header", () => {
     const forwarded = 'For="[2001:db8::9]:4711";Proto=https;Host="public.example", for=10.1.9.9';
-    const origin = requestOrigin(requestFrom("::1", { forwarded }), trusted);
+    const origin = resolveClientOrigin(requestFrom("::1", { forwarded }), trusted);
     assert.equal(origin.address, "2001:db8::9");
     assert.equal(origin.addresses, "2001:db8::9, 10.1.9.9");
     assert.equal(origin.protocol, "https");
@@ -61,9 +61,9 @@ describe("the origin of a request", () => {
   });
 
   it("is the proxy itself if the proxy sends no forwarding headers", () => {
-    assert.equal(requestOrigin(requestFrom(PROXY), trusted).addresses, PROXY);
+    assert.equal(resolveClientOrigin(requestFrom(PROXY), trusted).addresses, PROXY);
     assert.equal(
-      requestOrigin(requestFrom("::1"), trusted).forwarded,
+      resolveClientOrigin(requestFrom("::1"), trusted).forwarded,
       'for="[::1]";host="shop.example";proto=http',
     );
   });

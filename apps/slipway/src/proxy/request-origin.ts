@@ -12,7 +12,7 @@ export interface RequestOrigin {
   readonly forwarded: string;
   /** True if the connection's peer is a trusted proxy. */
   readonly isFromProxy: boolean;
-  /** See `ListenerSettings.trustedHeaders`. */
+  /** See `EdgeListenConfig.trustedHeaders`. */
   readonly trustedHeaders: readonly string[];
 }
 
@@ -32,7 +32,7 @@ export function parseTrustedProxies(entries: readonly string[]): BlockList {
 }
 
 /** Determines a request's origin from the connection, or from the forwarding headers if the peer is a trusted proxy. */
-export function requestOrigin(
+export function resolveClientOrigin(
   request: IncomingMessage,
   trusted: BlockList,
   trustedHeaders: readonly string[] = [],

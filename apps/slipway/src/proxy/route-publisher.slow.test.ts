@@ -6,9 +6,9 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { LISTENER_DEFAULTS } from "./edge-listener.ts";
-import { PublicServer } from "./public-server.ts";
-import { EdgePublisher } from "./route-publisher.ts";
+import { EDGE_DEFAULTS } from "./edge-listener.ts";
+import { EdgeProxyServer } from "./public-server.ts";
+import { RoutePublisher } from "./route-publisher.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 describe("the edge proxy", () => {
@@ -363,9 +363,9 @@ describe("the edge proxy", () => {
   });
 
   it("can listen on the same port with different settings", async () => {
-    const server = new PublicServer();
-    const { port: first } = await server.listen({ ...LISTENER_DEFAULTS, port: await freePort() });
-    const settings = { ...LISTENER_DEFAULTS, port: first, tlsPort: 0 };
+    const server = new EdgeProxyServer();
+    const { port: first } = await server.listen({ ...EDGE_DEFAULTS, port: await freePort() });
+    const settings = { ...EDGE_DEFAULTS, port: first, tlsPort: 0 };
     const ports = await server.listen(settings);
     assert.equal(ports.port, first);
     assert.deepEqual(await server.listen(settings), ports);
@@ -373,7 +373,7 @@ describe("the edge proxy", () => {
   });
 
   it("uses the next port when the requested one is in use", async () => {
-    const second = new EdgePublisher([]);
+    const second = new RoutePublisher([]);
     const other = await second.listen(port);
     assert.notEqual(other, port);
     await second.close();

@@ -6,13 +6,13 @@ import type { TrafficSample } from "../model/traffic-counts.ts";
 import { HEADERS_BYTES_MAX } from "../network/headers-limit.ts";
 import { checkGrpcHealth } from "../network/http2-probe.ts";
 import {
-  LISTENER_DEFAULTS,
+  EDGE_DEFAULTS,
   type Certificate,
   type EdgeListener,
-  type ListenerSettings,
+  type EdgeListenConfig,
 } from "./edge-listener.ts";
 import { SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
-import { PublicServer } from "./public-server.ts";
+import { EdgeProxyServer } from "./public-server.ts";
 import { collectUpstreams, type UpstreamSource, type RoutingSnapshot } from "./routing-snapshot.ts";
 
 /** The timeout for the `EdgeListener` to receive an ACME challenge response. */
@@ -26,12 +26,12 @@ const PROBE_HEADERS_BYTES_MAX = 2 * HEADERS_BYTES_MAX;
 const NO_PAGES = new Set([405, 415]);
 
 /** Publishes the routing state to the `EdgeListener`: the routes from the durable objects, and the instances from the regions. */
-export class EdgePublisher implements Edge {
+export class RoutePublisher implements Edge {
   /** The TLS port. Undefined if the edge proxy does not listen for TLS. */
   tlsPort: number | undefined;
   readonly #regions: readonly UpstreamSource[];
   readonly #listener: EdgeListener;
-  readonly #settings: ListenerSettings;
+  readonly #settings: EdgeListenConfig;
   readonly #routes = new Map<string, EdgeRoute>();
   readonly #challenges = new Map<string, string>();
   readonly #pass = randomUUID();
@@ -41,10 +41,10 @@ export class EdgePublisher implements Edge {
 
   constructor(
     regions: readonly UpstreamSource[],
-    listener: EdgeListener = new PublicServer(),
-    settings: Partial<ListenerSettings> = {},
+    listener: EdgeListener = new EdgeProxyServer(),
+    settings: Partial<EdgeListenConfig> = {},
   ) {
-    this.#settings = { ...LISTENER_DEFAULTS, ...settings };
+    this.#settings = { ...EDGE_DEFAULTS, ...settings };
     this.#regions = regions;
     this.#listener = listener;
     for (const region of regions) {

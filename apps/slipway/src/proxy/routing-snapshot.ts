@@ -1,20 +1,20 @@
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
-import type { Address, Region } from "../model/interfaces/region.ts";
+import type { HostPort, Region } from "../model/interfaces/region.ts";
 
 /** A healthy instance that can receive requests. */
 export interface Upstream {
   /** Unique among the instances of a deployment. Clients see it in their affinity cookie. */
   readonly id: string;
   readonly region: string;
-  readonly address: Address;
+  readonly address: HostPort;
 }
 
-export interface DeploymentTargets {
+export interface DeploymentUpstreams {
   readonly targets: readonly Upstream[];
   /** Instances that have stopped responding. Absent in snapshots from older versions of Slipway. */
-  readonly unresponsive?: readonly Address[];
+  readonly unresponsive?: readonly HostPort[];
   /** See `Instance.isStalled`. */
-  readonly stalled?: readonly Address[];
+  readonly stalled?: readonly HostPort[];
   /**
    * The regions in which no instance has had a health check result yet. After a restart of Slipway or of an edge replica, this
    * includes regions whose instances are healthy.
@@ -31,7 +31,7 @@ export interface DeploymentTargets {
 /** The route of every host name and the instances of every deployment. The edge proxy replaces the snapshot as a whole. */
 export interface RoutingSnapshot {
   readonly hosts: readonly (readonly [host: string, route: EdgeRoute])[];
-  readonly deployments: readonly (readonly [deployment: string, DeploymentTargets])[];
+  readonly deployments: readonly (readonly [deployment: string, DeploymentUpstreams])[];
   /**
    * A secret token that authenticates Slipway's own requests. Only a request with this token can select a specific
    * deployment.
@@ -47,13 +47,15 @@ export interface RoutingSnapshot {
  */
 export type UpstreamSource = Pick<Region, "name" | "list"> & Partial<Pick<Region, "onChange">>;
 
-export function collectUpstreams(regions: readonly UpstreamSource[]): ReadonlyMap<string, DeploymentTargets> {
+export function collectUpstreams(
+  regions: readonly UpstreamSource[],
+): ReadonlyMap<string, DeploymentUpstreams> {
   const found = new Map<
     string,
     {
       targets: Upstream[];
-      unresponsive: Address[];
-      stalled: Address[];
+      unresponsive: HostPort[];
+      stalled: HostPort[];
       states: string[];
       isStarting: boolean;
       isBroken: boolean;

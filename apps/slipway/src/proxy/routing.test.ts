@@ -2,20 +2,20 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import { ADMISSION_SLOT_MS, ADMISSION_SLOTS } from "./admission-queue.ts";
+import { HELD_REQUEST_SLOT_MS, HELD_REQUEST_CONCURRENCY } from "./admission-queue.ts";
 import { InFlightTracker } from "./in-flight-tracker.ts";
-import { RequestRouter, SAME_INSTANCE_DELAY_MS } from "./routing.ts";
+import { EdgeRequestRouter, EDGE_RETRY_DELAY_MS } from "./routing.ts";
 import { TrafficCounter } from "./traffic-counter.ts";
 
 const HOST = "shop.localhost";
 const REFUSED = { kind: "failed", reason: "refused", isSent: false, isBrokenOff: true };
 
-/** Creates a `RequestRouter` on a mock clock. `arrived` lists the requests that have reached an instance. */
+/** Creates a `EdgeRequestRouter` on a mock clock. `arrived` lists the requests that have reached an instance. */
 function harness(t) {
   let now = 0;
   t.mock.timers.enable({ apis: ["setTimeout"] });
   t.mock.method(performance, "now", () => now);
-  const routing = new RequestRouter(new TrafficCounter(), new InFlightTracker());
+  const routing = new EdgeRequestRouter(new TrafficCounter(), new InFlightTracker());
   const arrived = [];
   const gone = new Set();
   let requestCount = 0;
@@ -61,31 +61,31 @@ function harness(t) {
 test("held requests reach the new version in order, a few at a time, and new requests do not wait for them", async (t) => {
   const { arrived, lead, come, pass, end } = harness(t);
   await lead("shop-1", "held");
-  await come(3 * ADMISSION_SLOTS);
+  await come(3 * HELD_REQUEST_CONCURRENCY);
   await lead("shop-2");
-  assert.equal(arrived.length, ADMISSION_SLOTS);
+  assert.equal(arrived.length, HELD_REQUEST_CONCURRENCY);
   await end(arrived.slice(0, 10));
-  assert.equal(arrived.length, ADMISSION_SLOTS + 10);
-  await pass(ADMISSION_SLOT_MS);
-  assert.equal(arrived.length, 2 * ADMISSION_SLOTS + 10, "slow requests make room");
-  await end(arrived.slice(0, ADMISSION_SLOTS + 10));
-  assert.equal(arrived.length, 2 * ADMISSION_SLOTS + 10, "and do not make it again at their end");
+  assert.equal(arrived.length, HELD_REQUEST_CONCURRENCY + 10);
+  await pass(HELD_REQUEST_SLOT_MS);
+  assert.equal(arrived.length, 2 * HELD_REQUEST_CONCURRENCY + 10, "slow requests make room");
+  await end(arrived.slice(0, HELD_REQUEST_CONCURRENCY + 10));
+  assert.equal(arrived.length, 2 * HELD_REQUEST_CONCURRENCY + 10, "and do not make it again at their end");
   assert(arrived.every(({ number }, index) => number === index));
   await come(1);
-  assert.equal(arrived.at(-1).number, 3 * ADMISSION_SLOTS);
+  assert.equal(arrived.at(-1).number, 3 * HELD_REQUEST_CONCURRENCY);
 });
 
 test("a queued request follows the route in effect when it is released, and is dropped if its client has left", async (t) => {
   const { arrived, gone, lead, come, end } = harness(t);
   await lead("shop-1", "held");
-  await come(ADMISSION_SLOTS + 2);
+  await come(HELD_REQUEST_CONCURRENCY + 2);
   await lead("shop-2");
-  gone.add(ADMISSION_SLOTS);
+  gone.add(HELD_REQUEST_CONCURRENCY);
   await lead("shop-3");
   await end(arrived.slice(0, 1));
   assert.deepEqual(
-    arrived.slice(ADMISSION_SLOTS).map(({ number, deployment }) => [number, deployment]),
-    [[ADMISSION_SLOTS + 1, "shop-3"]],
+    arrived.slice(HELD_REQUEST_CONCURRENCY).map(({ number, deployment }) => [number, deployment]),
+    [[HELD_REQUEST_CONCURRENCY + 1, "shop-3"]],
   );
 });
 
@@ -96,7 +96,7 @@ test("a request that the only instance drops is retried after the instance has h
   await end(arrived.splice(0), { ...REFUSED, reason: "reset", isSent: true });
   await lead("shop-1");
   assert.equal(arrived.length, 0);
-  await pass(SAME_INSTANCE_DELAY_MS);
+  await pass(EDGE_RETRY_DELAY_MS);
   assert.equal(arrived.length, 1);
 });
 

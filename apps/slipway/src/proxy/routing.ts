@@ -1,19 +1,19 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
-import { AdmissionQueue } from "./admission-queue.ts";
-import { requestPurpose } from "./asset-request-detection.ts";
-import { CanarySplit } from "./canary-split.ts";
-import { LISTENER_DEFAULTS } from "./edge-listener.ts";
+import { HeldRequestQueue } from "./admission-queue.ts";
+import { requestedResourceKind } from "./asset-request-detection.ts";
+import { CanaryRequestAssigner } from "./canary-split.ts";
+import { EDGE_DEFAULTS } from "./edge-listener.ts";
 import { isGrpcCall } from "./grpc.ts";
 import type { InFlightRequest, InFlightTracker } from "./in-flight-tracker.ts";
-import { stickyCookie, LoadBalancer, type ClientIdentity } from "./load-balancer.ts";
+import { instanceAffinityCookie, LoadBalancer, type StickyClientKey } from "./load-balancer.ts";
 import { hasBody, type ProxyOutcome } from "./proxy-request.ts";
-import type { EdgePage } from "./render-status-page.ts";
+import type { EdgeStatusPage } from "./render-status-page.ts";
 import type { RequestOrigin } from "./request-origin.ts";
-import type { DeploymentTargets, RoutingSnapshot, Upstream } from "./routing-snapshot.ts";
+import type { DeploymentUpstreams, RoutingSnapshot, Upstream } from "./routing-snapshot.ts";
 import * as pages from "./status-pages.ts";
-import type { MeasuredRequest, TrafficCounter } from "./traffic-counter.ts";
+import type { UncountedRequest, TrafficCounter } from "./traffic-counter.ts";
 
 /**
  * The maximum number of times that one request is sent, across all instances. The limit prevents a request that crashes an
@@ -24,7 +24,7 @@ const SENT_MAX = 2;
  * The delay before a request is retried on the instance that dropped it, in milliseconds. The kernel closes the sockets of a
  * killed process one by one, so an immediate retry can reach its listener or another pooled connection and be dropped too.
  */
-export const SAME_INSTANCE_DELAY_MS = 250;
+export const EDGE_RETRY_DELAY_MS = 250;
 /**
  * The interval, in milliseconds, at which a held request rechecks its route. If the deployment is stopped, Slipway is asked
  * to start it again at the same interval.
@@ -35,7 +35,7 @@ const REPEATABLE = new Set(["GET", "HEAD", "OPTIONS"]);
 const SERVER_ERROR = 500;
 const PROXY_HEADERS = ["forwarded", "x-forwarded-for", "x-real-ip", "via"];
 
-export interface RoutedRequest extends MeasuredRequest {
+export interface ProxiedRequest extends UncountedRequest {
   readonly request: IncomingMessage;
   readonly origin: RequestOrigin;
   readonly host: string;
@@ -43,7 +43,7 @@ export interface RoutedRequest extends MeasuredRequest {
   /** The value of the visit header. Slipway's own requests set it to the `pass` token followed by the deployment and region. */
   readonly visit: string;
   /** Undefined unless the request's route has a canary. */
-  split: CanarySplit | undefined;
+  split: CanaryRequestAssigner | undefined;
 }
 
 export interface ProxyAttempt {
@@ -65,28 +65,28 @@ interface DeploymentRoute {
   readonly isAsleep: boolean;
   readonly isPerRequest: boolean;
   /** The page to return if the wait times out. */
-  readonly page: EdgePage;
+  readonly page: EdgeStatusPage;
 }
 
-type ResolvedRoute = { readonly kind: "page"; readonly page: EdgePage } | DeploymentRoute;
+type ResolvedRoute = { readonly kind: "page"; readonly page: EdgeStatusPage } | DeploymentRoute;
 
 /**
  * Routes requests to instances according to the latest snapshot. Holds requests while an instance may still become
  * available.
  */
-export class RequestRouter {
+export class EdgeRequestRouter {
   onWanted: (host: string, deployment: string) => void = () => undefined;
-  heldMsMax = LISTENER_DEFAULTS.heldMsMax;
+  heldMsMax = EDGE_DEFAULTS.heldMsMax;
   isClosing = false;
   readonly #traffic: TrafficCounter;
   readonly #inFlight: InFlightTracker;
   readonly #choice = new LoadBalancer();
-  readonly #admission = new AdmissionQueue();
+  readonly #admission = new HeldRequestQueue();
   readonly #waiting = new Set<() => void>();
   /** The time of the last start request for each deployment that is not running. */
   readonly #requested = new Map<string, number>();
   #hosts: ReadonlyMap<string, EdgeRoute> | undefined;
-  #deployments: ReadonlyMap<string, DeploymentTargets> = new Map();
+  #deployments: ReadonlyMap<string, DeploymentUpstreams> = new Map();
   #challenges: ReadonlyMap<string, string> = new Map();
   #pass: string | undefined;
 
@@ -119,11 +119,11 @@ export class RequestRouter {
 
   /** Calls `attempt` until it succeeds. Returns an error page if no attempt can succeed. */
   async send(
-    call: RoutedRequest,
+    call: ProxiedRequest,
     attempt: (attempt: ProxyAttempt) => Promise<ProxyOutcome>,
-  ): Promise<EdgePage | undefined> {
+  ): Promise<EdgeStatusPage | undefined> {
     const { host, origin, request } = call;
-    const client: ClientIdentity = { cookie: request.headers.cookie, address: origin.address };
+    const client: StickyClientKey = { cookie: request.headers.cookie, address: origin.address };
     const silent = new Set<string>(); // Instances that received the request but did not respond.
     let arrived = performance.now();
     this.#track(call);
@@ -151,7 +151,7 @@ export class RequestRouter {
       }
       if (target.id === droppedBy) {
         droppedBy = undefined;
-        await new Promise((resolve) => setTimeout(resolve, SAME_INSTANCE_DELAY_MS));
+        await new Promise((resolve) => setTimeout(resolve, EDGE_RETRY_DELAY_MS));
         if (call.isGone()) return undefined;
         continue;
       }
@@ -174,14 +174,14 @@ export class RequestRouter {
       droppedBy = isCanary ? undefined : target.id;
       arrived = performance.now(); // Time spent at an instance does not count as waiting.
       if (isRetryable && outcome.isBrokenOff) continue;
-      if (outcome.reason === "silence" && !request.complete) return pages.uploadStalled();
-      return pages.instanceFailed(deployment, target.region, outcome.reason);
+      if (outcome.reason === "silence" && !request.complete) return pages.uploadStalledPage();
+      return pages.instanceFailedPage(deployment, target.region, outcome.reason);
     }
   }
 
   /** Makes one attempt, and records its load and its result for the choice of instances. */
   async #tracked(
-    call: RoutedRequest,
+    call: ProxiedRequest,
     parts: ProxyAttempt,
     attempt: (attempt: ProxyAttempt) => Promise<ProxyOutcome>,
   ): Promise<ProxyOutcome> {
@@ -203,7 +203,7 @@ export class RequestRouter {
   }
 
   /** Includes a client's request in the traffic statistics, if its host name has a route. */
-  #track(call: RoutedRequest): void {
+  #track(call: ProxiedRequest): void {
     const route = this.#hosts?.get(call.host);
     if (route === undefined || this.#isOurs(call)) return;
     this.#traffic.visited(call.host);
@@ -211,13 +211,13 @@ export class RequestRouter {
   }
 
   /** Returns true if the request comes from Slipway itself. */
-  #isOurs({ visit }: RoutedRequest): boolean {
+  #isOurs({ visit }: ProxiedRequest): boolean {
     return this.#pass !== undefined && visit.split(" ")[0] === this.#pass;
   }
 
   #resolveRoute(
-    call: RoutedRequest,
-    client: ClientIdentity,
+    call: ProxiedRequest,
+    client: StickyClientKey,
     silent: ReadonlySet<string>,
     arrived: number,
   ): ResolvedRoute {
@@ -227,17 +227,17 @@ export class RequestRouter {
     const route = requested === undefined ? this.#hosts?.get(host) : { deployment: requested };
     const { deployment = "", state = "open", reason, balance, canary }: Partial<EdgeRoute> = route ?? {};
     call.canary = undefined;
-    if (state === "offline") return { kind: "page", page: pages.offline(host, reason) };
+    if (state === "offline") return { kind: "page", page: pages.offlinePage(host, reason) };
     const isPerRequest = balance === undefined ? isGrpcCall(call.request) : balance === "request";
     if (this.#hosts === undefined || state === "held") {
-      const page = pages.waitTimedOut(host);
+      const page = pages.heldRequestTimeoutPage(host);
       return { kind: "deployment", deployment, targets: [], isAsleep: false, isPerRequest, page };
     }
     if (deployment === "") return { kind: "page", page: this.#noRoutePage(call) };
     const instances = this.#deployments.get(deployment);
     const { targets = [], states, isBroken } = instances ?? {};
     if (canary !== undefined && !isOurs) {
-      call.split ??= new CanarySplit(call, client, requestPurpose(call.request), {
+      call.split ??= new CanaryRequestAssigner(call, client, requestedResourceKind(call.request), {
         choice: this.#choice,
         traffic: this.#traffic,
         random: Math.random,
@@ -248,12 +248,16 @@ export class RequestRouter {
       const version = call.split.choose({ canary, live, canaryTargets, unchecked, isPerRequest }, silent);
       // Without an instance, the request waits for the live version or wakes it, as if there were no canary.
       if (version.targets.length > 0) {
-        const page = pages.noInstance(host, version.deployment, this.#deployments.get(version.deployment));
+        const page = pages.noInstancePage(
+          host,
+          version.deployment,
+          this.#deployments.get(version.deployment),
+        );
         return { kind: "deployment", isAsleep: false, isPerRequest, page, ...version };
       }
     } else call.split = undefined;
-    if (isBroken === true) return { kind: "page", page: pages.startFailed(host) };
-    const page = pages.noInstance(host, deployment, instances);
+    if (isBroken === true) return { kind: "page", page: pages.startFailedPage(host) };
+    const page = pages.noInstancePage(host, deployment, instances);
     const isAsleep = states === undefined && requested === undefined;
     const allowed = region === undefined ? targets : targets.filter((target) => target.region === region);
     return { kind: "deployment", deployment, targets: allowed, isAsleep, isPerRequest, page };
@@ -266,7 +270,7 @@ export class RequestRouter {
   }
 
   /** Returns the page for a host without a route. Only local clients see the list of deployed applications. */
-  #noRoutePage({ host, request: { headers, socket } }: RoutedRequest): EdgePage {
+  #noRoutePage({ host, request: { headers, socket } }: ProxiedRequest): EdgeStatusPage {
     const isBare = /^(localhost|127\.0\.0\.1|\[::1\]|)$/.test(host);
     const isNear = isBare || host.endsWith(".localhost");
     const port = /:\d+$/.exec(headers.host ?? "")?.[0] ?? "";
@@ -280,7 +284,7 @@ export class RequestRouter {
     const isPassedOn = PROXY_HEADERS.some((name) => name in headers);
     const isFromHere = !isPassedOn && /^(::1|(::ffff:)?127\..*)$/.test(socket.remoteAddress ?? "");
     const displayed = isNear && isFromHere ? links : [];
-    return isBare ? pages.hostIndex(displayed) : pages.unknownHost(host, displayed);
+    return isBare ? pages.hostIndexPage(displayed) : pages.unknownHostPage(host, displayed);
   }
 
   #requestWake(host: string, deployment: string): void {
@@ -306,17 +310,19 @@ export class RequestRouter {
 
 /** Returns the headers that the edge proxy adds to the response of an instance. */
 function extraHeaders(
-  { origin, split }: RoutedRequest,
+  { origin, split }: ProxiedRequest,
   { deployment, targets, isPerRequest }: DeploymentRoute,
   target: Upstream,
-  client: ClientIdentity,
+  client: StickyClientKey,
 ): Readonly<Record<string, string>> {
   const isSecure = origin.protocol === "https";
   const additions: Record<string, string> = {
     "X-Slipway-Deployment": deployment,
     "X-Slipway-Region": target.region,
   };
-  const instanceCookie = isPerRequest ? undefined : stickyCookie(target, targets.length, client, isSecure);
+  const instanceCookie = isPerRequest
+    ? undefined
+    : instanceAffinityCookie(target, targets.length, client, isSecure);
   const versionCookie = split?.cookie(isSecure);
   const pageCookie = split?.pageCookie(isSecure);
   // Header names are case-insensitive, so each key produces its own Set-Cookie header.

@@ -1,6 +1,6 @@
-import { RESPONSE_IDLE_MS } from "./proxy-request.ts";
-import type { EdgePage } from "./render-status-page.ts";
-import type { DeploymentTargets } from "./routing-snapshot.ts";
+import { UPSTREAM_IDLE_MS } from "./proxy-request.ts";
+import type { EdgeStatusPage } from "./render-status-page.ts";
+import type { DeploymentUpstreams } from "./routing-snapshot.ts";
 
 const RETRY_S = 5;
 const BROKEN_RETRY_S = 30;
@@ -12,7 +12,7 @@ const BAD_GATEWAY = 502;
 const UNAVAILABLE = 503;
 const GATEWAY_TIMEOUT = 504;
 
-export function unknownHost(host: string, links: readonly string[]): EdgePage {
+export function unknownHostPage(host: string, links: readonly string[]): EdgeStatusPage {
   return {
     status: NOT_FOUND,
     code: "unknown_host",
@@ -23,12 +23,12 @@ export function unknownHost(host: string, links: readonly string[]): EdgePage {
   };
 }
 
-export function hostIndex(links: readonly string[]): EdgePage {
+export function hostIndexPage(links: readonly string[]): EdgeStatusPage {
   const text = links.length === 0 ? "Nothing is deployed yet." : "Deployed applications:";
   return { status: 200, code: "index", title: "Slipway", text, links };
 }
 
-export function offline(host: string, reason = `${host} has been stopped.`): EdgePage {
+export function offlinePage(host: string, reason = `${host} has been stopped.`): EdgeStatusPage {
   return {
     status: UNAVAILABLE,
     code: "offline",
@@ -38,7 +38,7 @@ export function offline(host: string, reason = `${host} has been stopped.`): Edg
   };
 }
 
-export function waitTimedOut(host: string): EdgePage {
+export function heldRequestTimeoutPage(host: string): EdgeStatusPage {
   return {
     status: UNAVAILABLE,
     code: "held_too_long",
@@ -50,11 +50,11 @@ export function waitTimedOut(host: string): EdgePage {
 }
 
 /** The page for a deployment with no healthy instance. `instances` is undefined if it has no instances. */
-export function noInstance(
+export function noInstancePage(
   host: string,
   deployment: string,
-  instances: DeploymentTargets | undefined,
-): EdgePage {
+  instances: DeploymentUpstreams | undefined,
+): EdgeStatusPage {
   const states = instances?.states;
   const isStarting = states === undefined || instances?.isStarting === true;
   return {
@@ -72,7 +72,7 @@ export function noInstance(
 }
 
 /** The page for an application that has never responded despite several start attempts or a long wait. */
-export function startFailed(host: string): EdgePage {
+export function startFailedPage(host: string): EdgeStatusPage {
   return {
     status: UNAVAILABLE,
     code: "does_not_start",
@@ -84,13 +84,13 @@ export function startFailed(host: string): EdgePage {
 }
 
 /** The page for a request that reached an instance but got no response. */
-export function instanceFailed(deployment: string, region: string, reason: string): EdgePage {
+export function instanceFailedPage(deployment: string, region: string, reason: string): EdgeStatusPage {
   if (reason === "silence") {
     return {
       status: GATEWAY_TIMEOUT,
       code: "instance_timeout",
       title: "Gateway timeout",
-      text: `The instance of ${deployment} in ${region} did not respond within ${RESPONSE_IDLE_MS / 1_000} s.`,
+      text: `The instance of ${deployment} in ${region} did not respond within ${UPSTREAM_IDLE_MS / 1_000} s.`,
       hint: "Your request may have been processed. Check before you retry it.",
     };
   }
@@ -103,17 +103,17 @@ export function instanceFailed(deployment: string, region: string, reason: strin
   };
 }
 
-export function uploadStalled(): EdgePage {
+export function uploadStalledPage(): EdgeStatusPage {
   return {
     status: TOO_SLOW,
     code: "upload_stalled",
     title: "Upload timed out",
-    text: `No request data was received for ${RESPONSE_IDLE_MS / 1_000} s.`,
+    text: `No request data was received for ${UPSTREAM_IDLE_MS / 1_000} s.`,
     hint: "Check your connection and try again.",
   };
 }
 
-export function httpsRequired(location: string): EdgePage {
+export function httpsRedirectPage(location: string): EdgeStatusPage {
   return {
     status: FOUND_ELSEWHERE,
     code: "https_required",

@@ -5,7 +5,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { percentile } from "../model/traffic-counts.ts";
+import { latencyPercentile } from "../model/traffic-counts.ts";
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 import { TrafficCounter } from "./traffic-counter.ts";
@@ -84,7 +84,7 @@ it("latency is the time to the response headers, within 10%", () => {
       traffic.count({ environment: "env_shop", arrivedAt: 1, headersAt: 1 + ms }, 200);
     for (const sample of traffic.takeSamples())
       for (const percent of [1, 50, 99])
-        assert.ok(Math.abs(percentile(sample, percent) / ms - 1) < 0.1, `${ms} ms`);
+        assert.ok(Math.abs(latencyPercentile(sample, percent) / ms - 1) < 0.1, `${ms} ms`);
   }
 });
 

@@ -1,25 +1,25 @@
-import { deploymentOfStep } from "../model/canary.ts";
+import { deploymentOfCanaryStep } from "../model/canary.ts";
 import type { EdgeRoute, HostTraffic } from "../model/interfaces/edge.ts";
 import {
   addFailingClients,
-  countRequest,
-  emptyCounts,
-  SAMPLE_INTERVAL_MS,
-  type SampleVersion,
+  addToTrafficCounts,
+  emptyTrafficCounts,
+  TRAFFIC_SAMPLE_MS,
+  type CanarySampleLabel,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
-import { CanarySampleLimits } from "./canary-sample-limits.ts";
+import { CanaryPerClientLimiter } from "./canary-sample-limits.ts";
 
 /** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;
 const TAKEN_MAX = 1_000;
 /** Slipway counts as absent if it has not taken a sample for this many milliseconds. An ordinary restart is shorter. */
-export const SLIPWAY_ABSENT_MS = 120_000;
+export const SLIPWAY_DOWN_AFTER_MS = 120_000;
 /**
  * Replaces the status if the client disconnects while it waits for the response. This is not an HTTP status, so that no
  * response of an application can be mistaken for a disconnect.
  */
-export const CLIENT_CLOSED = -1;
+export const CLIENT_GONE_STATUS = -1;
 /** The status with which a disconnect is counted. */
 const CLIENT_CLOSED_STATUS = 499;
 const [SWITCHING_PROTOCOLS, CLIENT_ERROR, SERVER_ERROR] = [101, 400, 500];
@@ -31,7 +31,7 @@ const LATE_FAILURES = {
   droppedSocket: ["incomplete", "droppedSockets"],
 } as const;
 
-export interface MeasuredRequest {
+export interface UncountedRequest {
   /** The ID of the environment that the request counts for. Undefined if it does not count, or has been counted. */
   environment: string | undefined;
   /** The ID of the environment that the request has been counted for. */
@@ -43,9 +43,9 @@ export interface MeasuredRequest {
   /** The HTTP status that the request was counted with. 0 until then. */
   status: number;
   /** The version that the request counts for. Undefined unless its route has a canary. */
-  canary: SampleVersion | undefined;
+  canary: CanarySampleLabel | undefined;
   /** The version at which the request is counted as in flight. */
-  inFlightAt: SampleVersion | undefined;
+  inFlightAt: CanarySampleLabel | undefined;
   /** The position in the request's canary cookie. Undefined if the request was assigned to its version at random. */
   client: number | undefined;
   /** True if the request was counted, but is left out of the canary comparison. */
@@ -61,7 +61,7 @@ export class TrafficCounter {
   /** Oldest first. */
   readonly #waiting: TrafficSample[] = [];
   /** By canary step. */
-  readonly #weights = new Map<string, CanarySampleLimits>();
+  readonly #weights = new Map<string, CanaryPerClientLimiter>();
 
   visited(host: string): void {
     const known = this.#hosts.get(host);
@@ -73,12 +73,12 @@ export class TrafficCounter {
   }
 
   /**
-   * Counts a request with an HTTP status or `CLIENT_CLOSED`. Only the first call for a request has an effect. Allocates once
+   * Counts a request with an HTTP status or `CLIENT_GONE_STATUS`. Only the first call for a request has an effect. Allocates once
    * per sample.
    */
-  count(request: MeasuredRequest, outcome: number): void {
-    const isAbandoned = outcome === CLIENT_CLOSED && request.inFlightAt !== undefined;
-    const status = outcome === CLIENT_CLOSED ? CLIENT_CLOSED_STATUS : outcome;
+  count(request: UncountedRequest, outcome: number): void {
+    const isAbandoned = outcome === CLIENT_GONE_STATUS && request.inFlightAt !== undefined;
+    const status = outcome === CLIENT_GONE_STATUS ? CLIENT_CLOSED_STATUS : outcome;
     request.status ||= status;
     request.countedFor ??= request.environment;
     this.#moveInFlight(request, undefined);
@@ -91,7 +91,7 @@ export class TrafficCounter {
    * Counts a gRPC call that its client has cancelled after a message. That is a normal end for a stream, but a canary whose
    * calls hang has more of them. Has no effect on a request that has been counted.
    */
-  countCancelled(request: MeasuredRequest, status: number): void {
+  countCancelled(request: UncountedRequest, status: number): void {
     const { environment, canary } = request;
     if (environment === undefined) return;
     this.count(request, status);
@@ -101,7 +101,7 @@ export class TrafficCounter {
   }
 
   /** Adds a failure to the canary comparison for a request whose response has started. Only the first call has an effect. */
-  countLateFailure(request: MeasuredRequest, failure: keyof typeof LATE_FAILURES): void {
+  countLateFailure(request: UncountedRequest, failure: keyof typeof LATE_FAILURES): void {
     const { countedFor, canary, status, client } = request;
     if (countedFor === undefined || canary === undefined || request.hasFailedLate === true) return;
     request.hasFailedLate = true;
@@ -113,21 +113,21 @@ export class TrafficCounter {
   }
 
   /** Counts a request whose response body has stalled as in flight again (1), or ends that state (-1). */
-  countStall({ countedFor, canary }: MeasuredRequest, change: 1 | -1): void {
+  countStall({ countedFor, canary }: UncountedRequest, change: 1 | -1): void {
     if (countedFor !== undefined && canary !== undefined) this.#addInFlight(countedFor, canary, change);
   }
 
   /** Counts a failure of the canary for a request that the live version serves instead. `count` must still be called. */
-  countFallback(request: MeasuredRequest, canary: SampleVersion, status: number): void {
+  countFallback(request: UncountedRequest, canary: CanarySampleLabel, status: number): void {
     this.#add({ ...request, canary }, status, true);
   }
 
   /** Counts a request as in flight at its version, until its next attempt or `count`. Has no effect without a canary. */
-  countAttempt(request: MeasuredRequest): void {
+  countAttempt(request: UncountedRequest): void {
     this.#moveInFlight(request, request.canary);
   }
 
-  #moveInFlight(request: MeasuredRequest, to: SampleVersion | undefined): void {
+  #moveInFlight(request: UncountedRequest, to: CanarySampleLabel | undefined): void {
     const { environment, inFlightAt: from } = request;
     if (environment === undefined) return;
     if (from !== undefined) this.#addInFlight(environment, from, -1);
@@ -135,29 +135,29 @@ export class TrafficCounter {
     request.inFlightAt = to;
   }
 
-  #addInFlight(environment: string, version: SampleVersion, change: number): void {
+  #addInFlight(environment: string, version: CanarySampleLabel, change: number): void {
     const sample = this.#getSample(environment, version, false, false);
     sample.inFlight = (sample.inFlight ?? 0) + change;
   }
 
-  #add(request: MeasuredRequest, status: number, isFallback: boolean): TrafficSample | undefined {
+  #add(request: UncountedRequest, status: number, isFallback: boolean): TrafficSample | undefined {
     const { environment, canary, client, arrivedAt, headersAt } = request;
     if (environment === undefined) return undefined;
     const ms = (headersAt || performance.now()) - arrivedAt;
     if (canary === undefined) {
       const sample = this.#getSample(environment, undefined, false, false);
-      countRequest(sample, status, ms);
+      addToTrafficCounts(sample, status, ms);
       return sample;
     }
     const weights = this.#getWeights(canary);
     const hasFailed = status >= CLIENT_ERROR;
     request.isExcluded = !weights.admit(
       client,
-      canary.deployment === deploymentOfStep(canary.step),
+      canary.deployment === deploymentOfCanaryStep(canary.step),
       hasFailed,
     );
     const sample = this.#getSample(environment, canary, isFallback, request.isExcluded);
-    countRequest(sample, status, ms);
+    addToTrafficCounts(sample, status, ms);
     if (status === SWITCHING_PROTOCOLS) sample.sockets = (sample.sockets ?? 0) + 1;
     if (hasFailed) {
       weights.fail(client, !request.isExcluded);
@@ -166,19 +166,19 @@ export class TrafficCounter {
     return sample;
   }
 
-  #getWeights({ step }: SampleVersion): CanarySampleLimits {
+  #getWeights({ step }: CanarySampleLabel): CanaryPerClientLimiter {
     let weights = this.#weights.get(step);
-    if (weights === undefined) this.#weights.set(step, (weights = new CanarySampleLimits()));
+    if (weights === undefined) this.#weights.set(step, (weights = new CanaryPerClientLimiter()));
     return weights;
   }
 
   #getSample(
     environment: string,
-    canary: SampleVersion | undefined,
+    canary: CanarySampleLabel | undefined,
     isFallback: boolean,
     isExcluded: boolean,
   ): TrafficSample {
-    const at = Math.floor(Date.now() / SAMPLE_INTERVAL_MS) * SAMPLE_INTERVAL_MS;
+    const at = Math.floor(Date.now() / TRAFFIC_SAMPLE_MS) * TRAFFIC_SAMPLE_MS;
     const key = sampleKey(environment, canary, isFallback, isExcluded);
     let sample = this.#current.get(key);
     if (sample?.at !== at) {
@@ -186,7 +186,7 @@ export class TrafficCounter {
       sample = {
         environment,
         at,
-        ...emptyCounts(),
+        ...emptyTrafficCounts(),
         ...(canary && { canary }),
         ...(isFallback && { isFallback }),
         ...(isExcluded && { isExcluded }),
@@ -210,7 +210,7 @@ export class TrafficCounter {
 
   /** Returns true if Slipway has stopped taking samples, and therefore cannot roll back a canary. */
   isUnattended(): boolean {
-    return Date.now() - (this.#waiting[0]?.at ?? Infinity) > SAMPLE_INTERVAL_MS + SLIPWAY_ABSENT_MS;
+    return Date.now() - (this.#waiting[0]?.at ?? Infinity) > TRAFFIC_SAMPLE_MS + SLIPWAY_DOWN_AFTER_MS;
   }
 
   /** Forgets the host names and the canary steps that no longer have a route. */
@@ -231,7 +231,7 @@ export class TrafficCounter {
 
 function addClientFailure(
   sample: TrafficSample,
-  weights: CanarySampleLimits,
+  weights: CanaryPerClientLimiter,
   client: number | undefined,
 ): void {
   if (client === undefined) return;
@@ -241,7 +241,7 @@ function addClientFailure(
 
 function sampleKey(
   environment: string,
-  canary: SampleVersion | undefined,
+  canary: CanarySampleLabel | undefined,
   isFallback: boolean,
   isExcluded: boolean,
 ): string {

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-import type { StreamFraming } from "./frame-aware-relay.ts";
+import type { RelayFraming } from "./frame-aware-relay.ts";
 
 const FINAL = 0x80;
 const OPCODE = 0x0f;
@@ -13,14 +13,14 @@ const LENGTH_BYTES: Readonly<Record<number, number>> = { 126: 2, 127: 8 };
 const BYTE_VALUES = 256;
 
 /** Close code "Normal Closure". */
-export const CLOSE_NORMAL = 1000;
+export const WS_CLOSE_NORMAL = 1000;
 /** Close code "Service Restart": the client may reconnect. */
-export const CLOSE_RESTART = 1012;
+export const WS_CLOSE_RESTART = 1012;
 /** Close code "Going Away", which a browser sends when it leaves the page. */
-export const CLOSE_GOING_AWAY = 1001;
+export const WS_CLOSE_GOING_AWAY = 1001;
 
 /** Tracks frame boundaries in one direction of a WebSocket. Parses only the frame headers and the close code. */
-export class WebSocketFraming implements StreamFraming {
+export class WebSocketFrameTracker implements RelayFraming {
   /** Whether a close frame has started. No frame may follow it. */
   hasClosed = false;
   #next: "opcode" | "length" | "rest" = "opcode";
@@ -82,7 +82,7 @@ export class WebSocketFraming implements StreamFraming {
 }
 
 /** Builds a WebSocket close frame. Servers accept only masked frames, and clients accept only unmasked ones. */
-export function closingFrame(code: number, reader: "client" | "server"): Uint8Array {
+export function webSocketCloseFrame(code: number, reader: "client" | "server"): Uint8Array {
   const payload = [Math.floor(code / BYTE_VALUES), code % BYTE_VALUES];
   if (reader === "client") return Uint8Array.of(FINAL | CLOSE, payload.length, ...payload);
   const mask = randomBytes(MASK_BYTES);

@@ -8,7 +8,7 @@ import { dirname } from "node:path";
 
 import { readIfExists, replaceFileSync } from "./private-files.ts";
 
-export interface InstallationKey {
+export interface SecretsEncryptionKey {
   readonly key: Uint8Array;
   /**
    * Distinguishes data directories that were created with the same supplied key. Without it, a Slipway on an empty volume
@@ -28,7 +28,7 @@ const SALT_BYTES = 16;
 const REFERENCE = /^external fingerprint=([\da-f]{64}) salt=([\da-f]*)\n$/;
 
 /** Reads the key, or creates one if there is none. With `externalKey`, the file holds only a reference afterwards. */
-export function openKeyFile(path: string, externalKey?: Uint8Array): InstallationKey {
+export function loadOrCreateSecretsKey(path: string, externalKey?: Uint8Array): SecretsEncryptionKey {
   const content = readIfExists(path);
   if (content === undefined) {
     if (externalKey !== undefined)
@@ -44,13 +44,13 @@ export function openKeyFile(path: string, externalKey?: Uint8Array): Installatio
 }
 
 /** Throws `SecretsKeyError` unless the key of an existing installation is usable. Writes nothing. */
-export function checkKeyFile(path: string, externalKey?: Uint8Array): void {
+export function checkSecretsKeyFile(path: string, externalKey?: Uint8Array): void {
   const content = readIfExists(path);
   if (content === undefined) throw new SecretsKeyError(`${path} is missing. Restore it from a backup.`);
   toKey(path, content, externalKey);
 }
 
-function toKey(path: string, content: Buffer, externalKey: Uint8Array | undefined): InstallationKey {
+function toKey(path: string, content: Buffer, externalKey: Uint8Array | undefined): SecretsEncryptionKey {
   if (content.length === KEY_BYTES) {
     if (externalKey === undefined) return { key: content, salt: "" };
     if (content.equals(externalKey)) return { key: externalKey, salt: "" };
@@ -77,7 +77,7 @@ function keyFingerprint(key: Uint8Array): string {
   return createHmac("sha256", key).update("key fingerprint").digest("hex");
 }
 
-function storeReference(path: string, installation: InstallationKey): InstallationKey {
+function storeReference(path: string, installation: SecretsEncryptionKey): SecretsEncryptionKey {
   replaceFileSync(
     path,
     `external fingerprint=${keyFingerprint(installation.key)} salt=${installation.salt}\n`,

@@ -2,8 +2,8 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { Secrets } from "../model/interfaces/secrets.ts";
-import { openKeyFile, type InstallationKey } from "./key-file.ts";
+import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import { loadOrCreateSecretsKey, type SecretsEncryptionKey } from "./key-file.ts";
 
 const CIPHER = "aes-256-gcm";
 const NONCE_BYTES = 12;
@@ -15,18 +15,18 @@ const FORM = "v1";
  * Encrypts with a key from a file that only its owner can read. A copy of the data directory without that file does not
  * reveal any variables.
  */
-export class FileSecrets implements Secrets {
+export class KeyFileSecretCipher implements SecretCipher {
   readonly #key: Uint8Array;
   readonly #salt: string;
 
-  private constructor({ key, salt }: InstallationKey) {
+  private constructor({ key, salt }: SecretsEncryptionKey) {
     this.#key = key;
     this.#salt = salt;
   }
 
-  /** See `openKeyFile`. */
-  static open(path: string, externalKey?: Uint8Array): FileSecrets {
-    return new FileSecrets(openKeyFile(path, externalKey));
+  /** See `loadOrCreateSecretsKey`. */
+  static open(path: string, externalKey?: Uint8Array): KeyFileSecretCipher {
+    return new KeyFileSecretCipher(loadOrCreateSecretsKey(path, externalKey));
   }
 
   /** Derives a secret for another purpose. It is stable for the lifetime of the data directory, and does not reveal the key. */

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { readTextLossy } from "../app-files/text-files.ts";
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
-import { SourceLimiter } from "../storage/source-size-limits.ts";
-import { CHUNK_BYTES } from "../storage/tar-writer.ts";
-import { readGitLines, runGit, type GitOptions } from "./run-git.ts";
+import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
+import { FILE_CHUNK_BYTES } from "../storage/tar-writer.ts";
+import { forEachGitOutputLine, runGit, type GitOptions } from "./run-git.ts";
 
 /** The ref prefix for commits that were received with their full history. The commit id follows it. */
 const RECEIVED = "refs/received/";
@@ -31,18 +31,18 @@ const LISTED_SUBMODULES_MAX = 100;
 const LFS = /^[^#].*\bfilter=lfs\b/m;
 
 /** Git's null object id. */
-export const NULL_OBJECT_ID = "0".repeat(40);
+export const GIT_NULL_OBJECT_ID = "0".repeat(40);
 
 export interface RefUpdate {
   /** The full ref name, starting with "refs/". */
   readonly name: string;
   /** The value that was advertised to the client. */
   readonly from: string;
-  /** The new value. `NULL_OBJECT_ID` deletes the ref. */
+  /** The new value. `GIT_NULL_OBJECT_ID` deletes the ref. */
   readonly to: string;
 }
 
-export interface RepositoryContents {
+export interface GitCommitsAndRefs {
   /** Commits that are present with their full history. */
   readonly whole: ReadonlySet<string>;
   /** Tags and other pushed refs that are not branches. */
@@ -83,7 +83,7 @@ export class GitRepositories {
     return join(this.#directory, `${project}.git`);
   }
 
-  async contents(project: string): Promise<RepositoryContents> {
+  async contents(project: string): Promise<GitCommitsAndRefs> {
     const text = await this.#git(project, ["for-each-ref", "--format=%(refname) %(objectname)"]);
     const all = Array.from(
       text.matchAll(/^([^ \n]+) (\w+)$/gm),
@@ -105,7 +105,7 @@ export class GitRepositories {
       const args = ["index-pack", "--stdin", "--fix-thin", limit, `${incoming}.pack`];
       await this.#git(project, args, { input: withSpaceCheck(pack, this.#directory) }).catch(
         (error: unknown) => {
-          throw new PackError(errorReason(error));
+          throw new PackError(errorSummary(error));
         },
       );
       // Git sees a pack only once its index exists.
@@ -147,7 +147,7 @@ export class GitRepositories {
   /** Sets or deletes a ref that is not a branch. */
   async store(project: string, { name, from, to }: RefUpdate): Promise<void> {
     if (HIDDEN.test(name)) throw new Error("this name is reserved by Slipway");
-    if (to !== NULL_OBJECT_ID)
+    if (to !== GIT_NULL_OBJECT_ID)
       await this.#git(project, ["rev-list", "--objects", "--quiet", to, "--not", "--all", "--"]);
     await this.#git(project, ["update-ref", name, to, from]);
   }
@@ -175,7 +175,7 @@ export class GitRepositories {
     await mkdir(folder, { recursive: true, mode: 0o700 });
     const environment = { GIT_INDEX_FILE: `${folder}.index`, GIT_DIR: path, GIT_WORK_TREE: folder };
     try {
-      const submodules = await measure(path, commit, new SourceLimiter(folder));
+      const submodules = await measure(path, commit, new SourceSizeLimiter(folder));
       await runGit(["read-tree", "-m", "-u", commit], { environment });
       const attributes = readTextLossy(join(folder, ".gitattributes"));
       return [
@@ -207,10 +207,10 @@ export class GitRepositories {
 async function measure(
   repository: string,
   commit: string,
-  budget: SourceLimiter,
+  budget: SourceSizeLimiter,
 ): Promise<readonly string[]> {
   const submodules: string[] = [];
-  await readGitLines(
+  await forEachGitOutputLine(
     ["ls-tree", "-r", "-t", "--long", commit],
     { environment: { GIT_DIR: repository } },
     (line) => {
@@ -237,7 +237,7 @@ async function* withSpaceCheck(
     if (failure !== undefined) continue;
     yield chunk;
     bytes += chunk.length;
-    if (bytes < CHUNK_BYTES) continue;
+    if (bytes < FILE_CHUNK_BYTES) continue;
     await requireFreeSpace(directory, bytes).catch((error: Error) => (failure = error));
     bytes = 0;
   }

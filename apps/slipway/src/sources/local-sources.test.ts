@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { LocalSources } from "./local-sources.ts";
+import { AppSourceProvider } from "./local-sources.ts";
 
 it("a directory's source excludes installed dependencies and Slipway's own data", async (t) => {
   await using world = await TestSlipway.open();
@@ -18,7 +18,7 @@ it("a directory's source excludes installed dependencies and Slipway's own data"
   writeFileSync(join(directory, "node_modules/x/index.js"), "");
   const store = await BlobTreeStore.open(join(dataDirectory, "store"));
   const { database, recorder } = world.machine;
-  const sources = new LocalSources({ database, recorder, store, dataDirectory });
+  const sources = new AppSourceProvider({ database, recorder, store, dataDirectory });
 
   const { id } = await world.deployments.create({
     name: "shop",

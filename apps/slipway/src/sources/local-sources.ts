@@ -4,24 +4,24 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { findSource } from "../builders/source.ts";
-import type { Database } from "../database/database.ts";
-import { findRow } from "../database/queries.ts";
+import { inspectApp } from "../builders/source.ts";
+import type { SlipwayDb } from "../database/database.ts";
+import { findDbRow } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { errorReason } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import type { BlobInfo } from "../model/interfaces/blobs.ts";
-import type { ObjectStore } from "../model/interfaces/object-store.ts";
-import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
+import type { UploadStore } from "../model/interfaces/object-store.ts";
+import type { DeployStepStore } from "../model/interfaces/step-recorder.ts";
 import {
-  type FileTree,
+  type DirTreeRef,
   formatFileCount,
-  type TreeStore,
-  type Uploads,
+  type FileTreeStore,
+  type SourceUploadLookup,
 } from "../model/interfaces/tree-store.ts";
 import { unpackArchive } from "../storage/archive-file.ts";
-import { readChunks } from "../storage/folder-blobs.ts";
+import { readFileData } from "../storage/folder-blobs.ts";
 import { diskFullError, isDiskFull } from "../storage/free-space.ts";
-import { SourceLimiter } from "../storage/source-size-limits.ts";
+import { SourceSizeLimiter } from "../storage/source-size-limits.ts";
 import type { GitRepositories } from "./git-repositories.ts";
 
 const BYTES_PER_KB = 1024;
@@ -29,32 +29,32 @@ const SUFFIX_BYTES = 4;
 
 type GitSource = Extract<DeploymentSource, { readonly kind: "git" }>;
 
-export interface LocalSourcesDeps {
-  readonly database: Database;
-  readonly store: TreeStore;
-  readonly recorder: StepRecorder;
+export interface AppSourceProviderDeps {
+  readonly database: SlipwayDb;
+  readonly store: FileTreeStore;
+  readonly recorder: DeployStepStore;
   readonly repositories: GitRepositories;
-  readonly objects: ObjectStore;
+  readonly objects: UploadStore;
   readonly workDirectory: string;
   readonly dataDirectory: string;
-  /** See `SourceOptions`. */
+  /** See `InspectAppOptions`. */
   readonly buildsImages?: boolean;
 }
 
 /** Provides sources from local directories, Git pushes, and uploads from other machines. */
-export class LocalSources implements Uploads {
-  readonly #parts: LocalSourcesDeps;
+export class AppSourceProvider implements SourceUploadLookup {
+  readonly #parts: AppSourceProviderDeps;
   /**
    * In-flight lookups by deployment. Lookups can overlap, because the workflow polls for a late source while the request
    * that created the deployment may still be archiving it.
    */
-  readonly #inFlight = new Map<string, Promise<FileTree | null>>();
+  readonly #inFlight = new Map<string, Promise<DirTreeRef | null>>();
 
-  constructor(parts: LocalSourcesDeps) {
+  constructor(parts: AppSourceProviderDeps) {
     this.#parts = parts;
   }
 
-  async find(deployment: string): Promise<FileTree | null> {
+  async find(deployment: string): Promise<DirTreeRef | null> {
     const earlier = this.#inFlight.get(deployment);
     // An upload may have arrived since the earlier call checked.
     if (earlier !== undefined) return (await earlier) ?? this.find(deployment);
@@ -63,8 +63,8 @@ export class LocalSources implements Uploads {
     return found;
   }
 
-  async #fetch(deployment: string): Promise<FileTree | null> {
-    const row = await findRow(this.#parts.database.read, "deployment", deployment, ["source"]);
+  async #fetch(deployment: string): Promise<DirTreeRef | null> {
+    const row = await findDbRow(this.#parts.database.read, "deployment", deployment, ["source"]);
     if (row === undefined) return null;
     const source = JSON.parse(row.source) as DeploymentSource;
     switch (source.kind) {
@@ -81,9 +81,9 @@ export class LocalSources implements Uploads {
   }
 
   /** Stores a source that was uploaded from another machine. Returns null while the upload is still in progress. */
-  async #storeUpload(deployment: string, upload: string): Promise<FileTree | null> {
+  async #storeUpload(deployment: string, upload: string): Promise<DirTreeRef | null> {
     const { database, objects, store, recorder, workDirectory } = this.#parts;
-    const announced = await findRow(database.read, "upload", upload, ["bytes", "sha256"]);
+    const announced = await findDbRow(database.read, "upload", upload, ["bytes", "sha256"]);
     if (announced === undefined) return null;
     const step = { deployment, name: "upload", key: `upload:${deployment}` };
     // If the store is unreachable, record the error as a failed attempt of the step.
@@ -111,7 +111,7 @@ export class LocalSources implements Uploads {
     }
   }
 
-  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<FileTree> {
+  async #checkOut(deployment: string, { repository, commit }: GitSource): Promise<DirTreeRef> {
     const { repositories, workDirectory } = this.#parts;
     const folder = join(workDirectory, `${deployment}-${randomBytes(SUFFIX_BYTES).toString("hex")}`);
     try {
@@ -127,13 +127,13 @@ export class LocalSources implements Uploads {
     deployment: string,
     directory: string,
     commit?: { readonly notes: readonly string[] },
-  ): Promise<FileTree> {
+  ): Promise<DirTreeRef> {
     const { store, recorder, dataDirectory, buildsImages } = this.#parts;
     const notes = [...(commit?.notes ?? [])];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
       async () => {
-        const source = findSource(directory, dataDirectory, { isCommit: commit !== undefined, buildsImages });
+        const source = inspectApp(directory, dataDirectory, { isCommit: commit !== undefined, buildsImages });
         const tree = await store.put(source.root, deployment, source.leaveOut);
         notes.push(...source.notices);
         return tree;
@@ -144,7 +144,7 @@ export class LocalSources implements Uploads {
 
   digestOf(directory: string): Promise<string> {
     const { store, dataDirectory, buildsImages } = this.#parts;
-    const { root, leaveOut } = findSource(directory, dataDirectory, { buildsImages });
+    const { root, leaveOut } = inspectApp(directory, dataDirectory, { buildsImages });
     return store.digestOf(root, leaveOut);
   }
 }
@@ -155,7 +155,7 @@ function requireSame(arrived: BlobInfo, announced: BlobInfo): void {
   throw new TerminalError(`The source is corrupt: ${info}.`, { code: "upload_corrupt", status: 422 });
 }
 
-function formatSize(tree: FileTree): string {
+function formatSize(tree: DirTreeRef): string {
   return `${formatFileCount(tree)}, ${Math.ceil(tree.bytes / BYTES_PER_KB)} kB`;
 }
 
@@ -165,11 +165,11 @@ function formatSize(tree: FileTree): string {
  */
 async function unpackSource(file: string, folder: string): Promise<void> {
   try {
-    await unpackArchive(readChunks(file), folder, new SourceLimiter(folder));
+    await unpackArchive(readFileData(file), folder, new SourceSizeLimiter(folder));
   } catch (error) {
     if (error instanceof TerminalError) throw error;
     if (isDiskFull(error)) throw diskFullError(`The disk that contains ${folder} is full.`);
-    throw new TerminalError(`The source cannot be unpacked: ${errorReason(error)}`, {
+    throw new TerminalError(`The source cannot be unpacked: ${errorSummary(error)}`, {
       code: "source_invalid",
       status: 422,
     });

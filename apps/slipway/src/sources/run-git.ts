@@ -57,7 +57,7 @@ export async function runGit(args: readonly string[], options: GitOptions = {}):
 }
 
 /** Calls `onLine` for each line that Git prints. If `onLine` throws, Git is killed. */
-export async function readGitLines(
+export async function forEachGitOutputLine(
   args: readonly string[],
   options: Pick<GitOptions, "environment">,
   onLine: (line: string) => void,

@@ -12,9 +12,15 @@ import { pipeline } from "node:stream/promises";
 import { constants, createZstdCompress, createZstdDecompress } from "node:zlib";
 
 import { requireFreeSpace } from "./free-space.ts";
-import type { SourceLimiter } from "./source-size-limits.ts";
-import { unpackTree } from "./tar-reader.ts";
-import { packTree, CHUNK_BYTES, tooLargeError, TREE_BYTES_MAX, type PackOptions } from "./tar-writer.ts";
+import type { SourceSizeLimiter } from "./source-size-limits.ts";
+import { unpackFileTree } from "./tar-reader.ts";
+import {
+  packFileTree,
+  FILE_CHUNK_BYTES,
+  fileTreeTooLargeError,
+  FILE_TREE_BYTES_MAX,
+  type PackTreeOptions,
+} from "./tar-writer.ts";
 
 export const DIGEST_ALGORITHM = "sha256";
 /** The archive's file mode. It is private because trees can contain application secrets, such as a `.env` file. */
@@ -22,7 +28,7 @@ const MODE_PRIVATE = 0o600;
 /** The Zstandard magic number. No tar starts with these bytes, because they are not valid in a UTF-8 name. */
 const COMPRESSED = Buffer.from([0x28, 0xb5, 0x2f, 0xfd]);
 /** This level shrinks Node packages to a third of their size, and takes about two CPU seconds for 400 MB. */
-const FAST = { chunkSize: CHUNK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
+const FAST = { chunkSize: FILE_CHUNK_BYTES, params: { [constants.ZSTD_c_compressionLevel]: 1 } };
 
 export interface PackedArchive {
   /** The digest in hexadecimal. */
@@ -36,7 +42,7 @@ export interface PackedArchive {
 export async function packArchive(
   target: string,
   directory: string,
-  options: PackOptions,
+  options: PackTreeOptions,
 ): Promise<PackedArchive> {
   const hash = createHash(DIGEST_ALGORITHM);
   let files = 0;
@@ -44,13 +50,13 @@ export async function packArchive(
   async function* chunks(): AsyncGenerator<Uint8Array> {
     let waiting: Uint8Array[] = [];
     let waitingBytes = 0;
-    for await (const chunk of packTree(directory, { ...options, onFile: () => files++ })) {
+    for await (const chunk of packFileTree(directory, { ...options, onFile: () => files++ })) {
       bytes += chunk.length;
-      if (bytes > TREE_BYTES_MAX) throw tooLargeError(`${directory} is too large`);
+      if (bytes > FILE_TREE_BYTES_MAX) throw fileTreeTooLargeError(`${directory} is too large`);
       hash.update(chunk);
       waiting.push(chunk);
       waitingBytes += chunk.length;
-      if (waitingBytes < CHUNK_BYTES) continue;
+      if (waitingBytes < FILE_CHUNK_BYTES) continue;
       await requireFreeSpace(dirname(target), waitingBytes);
       yield Buffer.concat(waiting);
       waiting = [];
@@ -67,18 +73,18 @@ export async function packArchive(
 
 /**
  * Unpacks a tree into `directory`, which must exist and be empty. Returns the digest of the data that it read. See
- * `unpackTree`.
+ * `unpackFileTree`.
  */
 export async function unpackArchive(
   packed: AsyncIterable<Uint8Array>,
   directory: string,
-  budget?: SourceLimiter,
+  budget?: SourceSizeLimiter,
   finalDirectory = directory,
 ): Promise<string> {
   const hash = createHash(DIGEST_ALGORITHM);
   const chunks = readTar(packed, hash);
   try {
-    await unpackTree(chunks, directory, budget, finalDirectory);
+    await unpackFileTree(chunks, directory, budget, finalDirectory);
   } finally {
     await chunks.return();
   }
@@ -106,14 +112,14 @@ async function* readTar(packed: AsyncIterable<Uint8Array>, hash: Hash): AsyncGen
   }
   const input = Readable.from(complete(), { objectMode: false });
   const isCompressed = COMPRESSED.equals(start.subarray(0, COMPRESSED.length));
-  const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: CHUNK_BYTES })) : input;
+  const content = isCompressed ? input.pipe(createZstdDecompress({ chunkSize: FILE_CHUNK_BYTES })) : input;
   input.on("error", (error) => content.destroy(error));
   let bytes = 0;
   try {
     for await (const chunk of content as AsyncIterable<Uint8Array>) {
       // As in `packArchive`, the size includes the headers and any data after the last entry.
       bytes += chunk.length;
-      if (bytes > TREE_BYTES_MAX) throw tooLargeError("The unpacked source is too large");
+      if (bytes > FILE_TREE_BYTES_MAX) throw fileTreeTooLargeError("The unpacked source is too large");
       hash.update(chunk);
       yield chunk;
     }

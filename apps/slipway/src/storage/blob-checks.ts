@@ -10,7 +10,7 @@ export function validateBlobKey(key: string): string {
   return key;
 }
 
-export function validateBlobFolder(folder: string): string {
+export function validateBlobPrefix(folder: string): string {
   if (!folder.endsWith("/") || !KEY.test(`${folder}a`))
     throw new Error(`"${folder}" is not a valid blob prefix.`);
   return folder;
@@ -20,7 +20,7 @@ export function validateBlobFolder(folder: string): string {
  * Passes the content through, withholding the last chunk until the digest is verified. A consumer that has received all
  * `bytes` bytes therefore has the correct content.
  */
-export async function* verifyDigest(
+export async function* verifyBlobStream(
   content: AsyncIterable<Uint8Array>,
   { bytes, sha256 }: BlobInfo,
 ): AsyncGenerator<Uint8Array, void, undefined> {

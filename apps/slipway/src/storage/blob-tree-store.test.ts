@@ -19,7 +19,7 @@ import { needsLinux, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
 import { BlobTreeStore } from "./blob-tree-store.ts";
 import { encodeTarHeader } from "./tar-header.ts";
-import { unpackTree } from "./tar-reader.ts";
+import { unpackFileTree } from "./tar-reader.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
 /**
@@ -205,7 +205,7 @@ describe("the tree store", () => {
   it("writes nothing outside the target directory", async () => {
     for (const path of ["../out.txt", "/out.txt", "a/../../out.txt"]) {
       const tar = Readable.from(encodeTarHeader({ path, type: "0", mode: 0o644, size: 0, target: "" }));
-      await assert.rejects(unpackTree(tar, root), /is outside the target directory/);
+      await assert.rejects(unpackFileTree(tar, root), /is outside the target directory/);
     }
   });
 });

@@ -6,13 +6,18 @@ import { dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { StoreUnavailableError, type BlobStore } from "../model/interfaces/blobs.ts";
-import type { ExcludeFilter, PutTreeOptions, FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type {
+  ExcludeFilter,
+  PutTreeOptions,
+  DirTreeRef,
+  FileTreeStore,
+} from "../model/interfaces/tree-store.ts";
 import { DIGEST_ALGORITHM, archiveDigest, packArchive, unpackArchive } from "./archive-file.ts";
 import { DS_STORE } from "./ds-store.ts";
-import { FolderBlobs } from "./folder-blobs.ts";
+import { FolderBlobStore } from "./folder-blobs.ts";
 import { diskFullError, isDiskFull } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
-import { packTree } from "./tar-writer.ts";
+import { packFileTree } from "./tar-writer.ts";
 
 const SHORT_DIGITS = 12;
 
@@ -24,7 +29,7 @@ const SHORT_DIGITS = 12;
  * - `trees/<hex>.tar`: the key of a complete tree.
  * - `holders/<hex>/<holder>`: an empty file for each holder of a tree.
  */
-export class BlobTreeStore implements TreeStore {
+export class BlobTreeStore implements FileTreeStore {
   readonly #directory: string;
   readonly #blobs: BlobStore;
   /** Serializes adding and removing holders. Packing runs concurrently. */
@@ -37,7 +42,8 @@ export class BlobTreeStore implements TreeStore {
 
   /** Opens the store and deletes leftovers from a crash. The caller must hold the lock on the enclosing directory. */
   static async open(directory: string, blobs?: BlobStore): Promise<BlobTreeStore> {
-    const folder = blobs === undefined ? await FolderBlobs.open(directory) : new FolderBlobs(directory);
+    const folder =
+      blobs === undefined ? await FolderBlobStore.open(directory) : new FolderBlobStore(directory);
     const store = new BlobTreeStore(directory, blobs ?? folder);
     for (const name of ["incoming", "trees", "holders"]) await mkdir(store.#path(name), { recursive: true });
     await store.deleteUnheld(folder);
@@ -57,7 +63,7 @@ export class BlobTreeStore implements TreeStore {
     holder: string,
     leaveOut: ExcludeFilter,
     options: PutTreeOptions = {},
-  ): Promise<FileTree> {
+  ): Promise<DirTreeRef> {
     const incoming = this.#path("incoming", randomBytes(8).toString("hex"));
     try {
       const { hex, files, bytes } = await packArchive(incoming, directory, { ...options, leaveOut });
@@ -74,7 +80,7 @@ export class BlobTreeStore implements TreeStore {
 
   async digestOf(directory: string, leaveOut: ExcludeFilter): Promise<string> {
     const hash = createHash(DIGEST_ALGORITHM);
-    for await (const chunk of packTree(directory, { leaveOut })) hash.update(chunk);
+    for await (const chunk of packFileTree(directory, { leaveOut })) hash.update(chunk);
     return `${DIGEST_ALGORITHM}:${hash.digest("hex")}`;
   }
 
@@ -103,7 +109,7 @@ export class BlobTreeStore implements TreeStore {
       await renameWithRetry(aside, directory);
     } catch (error) {
       await rm(aside, { recursive: true, force: true });
-      const isDamaged = !isStoreError(error) && (await this.#isDamaged(hex));
+      const isDamaged = !isArtifactStoreError(error) && (await this.#isDamaged(hex));
       throw isDamaged ? new Error(`The stored archive ${digest} is corrupt.`, { cause: error }) : error;
     }
   }
@@ -161,7 +167,7 @@ export class BlobTreeStore implements TreeStore {
 }
 
 /** Returns true if `unpack` failed with a store error. Such errors already include their own suggested fix. */
-export function isStoreError(error: unknown): boolean {
+export function isArtifactStoreError(error: unknown): boolean {
   return (
     error instanceof StoreUnavailableError || (error instanceof TerminalError && error.code === "not_stored")
   );

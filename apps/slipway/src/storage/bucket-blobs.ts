@@ -8,16 +8,16 @@ import {
   type BlobRange,
   type BlobStore,
 } from "../model/interfaces/blobs.ts";
-import type { UploadUrlOptions, ObjectStore } from "../model/interfaces/object-store.ts";
-import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
-import { readChunks } from "./folder-blobs.ts";
+import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";
+import { validateBlobPrefix, validateBlobKey, verifyBlobStream } from "./blob-checks.ts";
+import { readFileData } from "./folder-blobs.ts";
 import { requireUploadSize, writeUpload } from "./folder-upload-store.ts";
 
 /**
  * Stores blobs in a bucket. Blobs written to `folder` before the bucket was configured stay there until they are deleted,
  * and are read locally.
  */
-export class BucketBlobs implements BlobStore {
+export class BucketBlobStore implements BlobStore {
   readonly #location: BucketLocation;
   readonly #prefixes: readonly string[];
   readonly #folder: BlobStore;
@@ -29,17 +29,17 @@ export class BucketBlobs implements BlobStore {
   }
 
   async put(key: string, content: AsyncIterable<Uint8Array>, info: BlobInfo): Promise<void> {
-    await this.#write(key, verifyDigest(content, info), info.bytes);
+    await this.#write(key, verifyBlobStream(content, info), info.bytes);
   }
 
   async moveIn(key: string, file: string): Promise<void> {
-    await this.#write(key, readChunks(file), (await stat(file)).size);
+    await this.#write(key, readFileData(file), (await stat(file)).size);
     await rm(file);
   }
 
   async #write(key: string, content: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
     const { bucket, own } = this.#location;
-    await bucket.put(own + validateBlobKey(key), content, bytes).catch(throwUnavailable);
+    await bucket.put(own + validateBlobKey(key), content, bytes).catch(throwStoreDown);
   }
 
   async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
@@ -49,7 +49,7 @@ export class BucketBlobs implements BlobStore {
       try {
         return readContent(await this.#location.bucket.get(prefix + key, range));
       } catch (error) {
-        if (!(error instanceof S3Error) || error.code !== "NoSuchKey") throwUnavailable(error);
+        if (!(error instanceof S3Error) || error.code !== "NoSuchKey") throwStoreDown(error);
       }
     }
     return undefined;
@@ -58,14 +58,14 @@ export class BucketBlobs implements BlobStore {
   async sizeOf(key: string): Promise<number | undefined> {
     let bytes = await this.#folder.sizeOf(validateBlobKey(key));
     for (const prefix of this.#prefixes)
-      bytes ??= await this.#location.bucket.sizeOf(prefix + key).catch(throwUnavailable);
+      bytes ??= await this.#location.bucket.sizeOf(prefix + key).catch(throwStoreDown);
     return bytes;
   }
 
   async list(folder: string): Promise<readonly string[]> {
-    const keys = new Set(await this.#folder.list(validateBlobFolder(folder)));
+    const keys = new Set(await this.#folder.list(validateBlobPrefix(folder)));
     for (const prefix of this.#prefixes) {
-      const found = await this.#location.bucket.list(prefix + folder).catch(throwUnavailable);
+      const found = await this.#location.bucket.list(prefix + folder).catch(throwStoreDown);
       // Some stores also list folder entries.
       for (const key of found) if (!key.endsWith("/")) keys.add(key.slice(prefix.length));
     }
@@ -75,7 +75,7 @@ export class BucketBlobs implements BlobStore {
   async delete(key: string): Promise<void> {
     const { bucket, own } = this.#location;
     await this.#folder.delete(validateBlobKey(key));
-    await bucket.remove(own + key).catch(throwUnavailable);
+    await bucket.remove(own + key).catch(throwStoreDown);
   }
 }
 
@@ -83,7 +83,7 @@ async function* readContent(content: AsyncIterable<Uint8Array>): AsyncGenerator<
   try {
     yield* content;
   } catch (error) {
-    throwUnavailable(error);
+    throwStoreDown(error);
   }
 }
 
@@ -103,7 +103,7 @@ export interface BucketLocation {
  * Rethrows a bucket error as `StoreUnavailableError`. Every such error is treated as temporary, even a missing bucket or
  * expired credentials, because an operator can fix it while Slipway waits.
  */
-export function throwUnavailable(error: unknown): never {
+export function throwStoreDown(error: unknown): never {
   if (error instanceof Error && error.name === "AbortError")
     throw new StoreUnavailableError("Slipway is shutting down.");
   if (!(error instanceof S3Error)) throw error;
@@ -119,12 +119,12 @@ export function throwUnavailable(error: unknown): never {
  *
  * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
  */
-export class BucketUploadStore implements ObjectStore {
+export class BucketUploadStore implements UploadStore {
   readonly #location: BucketLocation;
-  readonly #folder: ObjectStore;
+  readonly #folder: UploadStore;
   readonly #now: () => number;
 
-  constructor(location: BucketLocation, folder: ObjectStore, now: () => number) {
+  constructor(location: BucketLocation, folder: UploadStore, now: () => number) {
     this.#location = location;
     this.#folder = folder;
     this.#now = now;
@@ -133,23 +133,23 @@ export class BucketUploadStore implements ObjectStore {
   async addressFor(key: string, { bytes, expiresAt }: UploadUrlOptions): Promise<string> {
     requireUploadSize(bytes);
     const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
-    return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwUnavailable);
+    return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwStoreDown);
   }
 
   async has(key: string): Promise<boolean> {
     if (await this.#folder.has(key)) return true;
-    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwUnavailable)) !== undefined;
+    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwStoreDown)) !== undefined;
   }
 
   async fetch(key: string, file: string): Promise<BlobInfo> {
     if (await this.#folder.has(key)) return this.#folder.fetch(key, file);
-    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwUnavailable);
-    return writeUpload(file, content).catch(throwUnavailable);
+    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwStoreDown);
+    return writeUpload(file, content).catch(throwStoreDown);
   }
 
   async delete(key: string): Promise<void> {
     await this.#folder.delete(key);
-    await this.#location.bucket.remove(this.#objectKey(key)).catch(throwUnavailable);
+    await this.#location.bucket.remove(this.#objectKey(key)).catch(throwStoreDown);
   }
 
   #objectKey(key: string): string {

@@ -9,9 +9,9 @@ import { syncDirectory } from "./folder-blobs.ts";
 const NAMES_FOLDER = "names";
 const NAME = /^[0-9a-f]{16}$/;
 
-export interface BucketPrefixes {
+export interface S3KeyPrefixes {
   readonly own: string;
-  /** The names of the data directories from which this data directory was copied. See `bucketPrefixes`. */
+  /** The names of the data directories from which this data directory was copied. See `loadS3KeyPrefixes`. */
   readonly inherited: readonly string[];
   readonly isNew: boolean;
 }
@@ -22,7 +22,7 @@ export interface BucketPrefixes {
  * number and birth time. In a copy of the directory, those values no longer match, so the copy gets a new name. Backups do
  * not include the name files.
  */
-export async function bucketPrefixes(directory: string): Promise<BucketPrefixes> {
+export async function loadS3KeyPrefixes(directory: string): Promise<S3KeyPrefixes> {
   const folder = join(directory, NAMES_FOLDER);
   await mkdir(folder, { recursive: true });
   const names = (await readdir(folder)).filter((name) => NAME.test(name));

@@ -12,10 +12,10 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { BlobTreeStore } from "./blob-tree-store.ts";
 import { putBlob, readBlob, testBlobs } from "./blobs.contract.ts";
-import { BucketBlobs, BucketUploadStore } from "./bucket-blobs.ts";
-import { bucketPrefixes } from "./bucket-prefixes.ts";
-import { FolderBlobs } from "./folder-blobs.ts";
-import { FolderUploadStore } from "./folder-upload-store.ts";
+import { BucketBlobStore, BucketUploadStore } from "./bucket-blobs.ts";
+import { loadS3KeyPrefixes } from "./bucket-prefixes.ts";
+import { FolderBlobStore } from "./folder-blobs.ts";
+import { FolderObjectStore } from "./folder-upload-store.ts";
 import { addressOf, testObjects } from "./objects.contract.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
@@ -27,11 +27,11 @@ const put = async (address, body) => (await fetch(address, { method: "PUT", body
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const harness = new BucketHarness();
   const blobsAt = async (location = harness.place(), directory = new TemporaryDirectory().path) =>
-    new BucketBlobs(location, await FolderBlobs.open(directory));
+    new BucketBlobStore(location, await FolderBlobStore.open(directory));
   const objectsAt = (location = harness.place()) =>
     new BucketUploadStore(
       location,
-      new FolderUploadStore(new TemporaryDirectory().path, undefined, Date.now),
+      new FolderObjectStore(new TemporaryDirectory().path, undefined, Date.now),
       Date.now,
     );
   const treesAt = async (directory, location = harness.place()) => {
@@ -153,7 +153,7 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   it("isolates two data directories under one prefix, even if one is a copy of the other", async () => {
     const [root, shared] = [new TemporaryDirectory(), harness.place()];
     const open = async (name) => {
-      const { own, inherited } = await bucketPrefixes(root.file(name));
+      const { own, inherited } = await loadS3KeyPrefixes(root.file(name));
       const [first, ...rest] = [own, ...inherited].map((each) => `${shared.own}${each}/`);
       const { store } = await treesAt(root.file(name), { ...shared, own: first, inherited: rest });
       await store.deleteUnheld();

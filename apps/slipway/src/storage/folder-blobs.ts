@@ -4,17 +4,17 @@ import { chmod, mkdir, open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join, relative, sep } from "node:path";
 
 import type { BlobInfo, BlobRange, BlobStore } from "../model/interfaces/blobs.ts";
-import { validateBlobFolder, validateBlobKey, verifyDigest } from "./blob-checks.ts";
+import { validateBlobPrefix, validateBlobKey, verifyBlobStream } from "./blob-checks.ts";
 import { DS_STORE } from "./ds-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
-import { CHUNK_BYTES } from "./tar-writer.ts";
+import { FILE_CHUNK_BYTES } from "./tar-writer.ts";
 
 /**
  * Stores blobs as files in a directory, using their keys as paths. Each blob is written to `incoming/`, synced, and then
  * renamed.
  */
-export class FolderBlobs implements BlobStore {
+export class FolderBlobStore implements BlobStore {
   readonly #directory: string;
 
   constructor(directory: string) {
@@ -22,12 +22,12 @@ export class FolderBlobs implements BlobStore {
   }
 
   /** Deletes partial files left by a crash. The caller must hold the lock on the enclosing directory. */
-  static async open(directory: string): Promise<FolderBlobs> {
+  static async open(directory: string): Promise<FolderBlobStore> {
     await mkdir(directory, { recursive: true, mode: 0o700 });
     await chmod(directory, 0o700); // An older version may have created it with another mode.
     await rm(join(directory, "incoming"), { recursive: true, force: true });
     await mkdir(join(directory, "incoming"));
-    return new FolderBlobs(directory);
+    return new FolderBlobStore(directory);
   }
 
   async put(key: string, content: AsyncIterable<Uint8Array>, info: BlobInfo): Promise<void> {
@@ -37,7 +37,7 @@ export class FolderBlobs implements BlobStore {
     try {
       {
         await using file = await open(incoming, "wx", 0o600);
-        for await (const chunk of verifyDigest(content, info)) await file.writeFile(chunk);
+        for await (const chunk of verifyBlobStream(content, info)) await file.writeFile(chunk);
         await file.sync();
       }
       await this.moveIn(key, incoming);
@@ -59,7 +59,7 @@ export class FolderBlobs implements BlobStore {
 
   async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
     if ((await this.sizeOf(key)) === undefined) return undefined;
-    return readChunks(this.#blobPath(key), range);
+    return readFileData(this.#blobPath(key), range);
   }
 
   async sizeOf(key: string): Promise<number | undefined> {
@@ -68,7 +68,7 @@ export class FolderBlobs implements BlobStore {
   }
 
   async list(folder: string): Promise<readonly string[]> {
-    const path = join(this.#directory, validateBlobFolder(folder));
+    const path = join(this.#directory, validateBlobPrefix(folder));
     const entries = await readdir(path, { recursive: true, withFileTypes: true }).catch(unlessMissing);
     return (entries ?? [])
       .filter((entry) => entry.isFile() && entry.name !== DS_STORE)
@@ -86,8 +86,8 @@ export class FolderBlobs implements BlobStore {
 }
 
 /** Yields a file's content in chunks. The file is opened when the first chunk is requested. */
-export async function* readChunks(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
-  const options = { start: range?.first, end: range?.last, highWaterMark: CHUNK_BYTES };
+export async function* readFileData(path: string, range?: BlobRange): AsyncGenerator<Uint8Array> {
+  const options = { start: range?.first, end: range?.last, highWaterMark: FILE_CHUNK_BYTES };
   yield* createReadStream(path, options) as AsyncIterable<Uint8Array>;
 }
 

@@ -3,14 +3,14 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { FileSecrets } from "../secrets/secret-encryption.ts";
-import { FolderUploadStore } from "./folder-upload-store.ts";
+import { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
+import { FolderObjectStore } from "./folder-upload-store.ts";
 import { addressOf, fetched, testObjects } from "./objects.contract.ts";
 
 function open() {
   const directory = new TemporaryDirectory();
-  const secrets = FileSecrets.open(directory.file("secrets.key"));
-  const store = new FolderUploadStore(directory.file("uploads"), secrets, Date.now);
+  const secrets = KeyFileSecretCipher.open(directory.file("secrets.key"));
+  const store = new FolderObjectStore(directory.file("uploads"), secrets, Date.now);
   const put = async (address: string, content: string): Promise<boolean> => {
     const { pathname, searchParams } = new URL(address);
     const key = pathname.split("/").at(-1) ?? "";

@@ -6,12 +6,12 @@ import { dirname, join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { BlobInfo } from "../model/interfaces/blobs.ts";
-import type { UploadUrlOptions, ObjectStore } from "../model/interfaces/object-store.ts";
-import type { Secrets } from "../model/interfaces/secrets.ts";
+import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";
+import type { SecretCipher } from "../model/interfaces/secrets.ts";
 import { ignoreMissingFile } from "../secrets/private-files.ts";
 import { requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
-import { TREE_BYTES_MAX } from "./tar-writer.ts";
+import { FILE_TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const SEALED_FOR = "upload";
 /** The suffix of files that are still being written. No key has this suffix. */
@@ -23,12 +23,12 @@ const SUFFIX_BYTES = 4;
  * Stores objects as files named `key~sha256` in a directory. An object gets its final name once it is complete and durable.
  * The first write wins: later uploads with the same key are discarded.
  */
-export class FolderUploadStore implements ObjectStore {
+export class FolderObjectStore implements UploadStore {
   readonly #directory: string;
-  readonly #secrets: Secrets;
+  readonly #secrets: SecretCipher;
   readonly #now: () => number;
 
-  constructor(directory: string, secrets: Secrets, now: () => number) {
+  constructor(directory: string, secrets: SecretCipher, now: () => number) {
     this.#directory = directory;
     this.#secrets = secrets;
     this.#now = now;
@@ -119,7 +119,7 @@ export async function writeUpload(part: string, content: AsyncIterable<Uint8Arra
 }
 
 export function requireUploadSize(bytes: number): void {
-  if (bytes <= TREE_BYTES_MAX) return;
-  const message = `The upload exceeds ${TREE_BYTES_MAX} bytes.`;
+  if (bytes <= FILE_TREE_BYTES_MAX) return;
+  const message = `The upload exceeds ${FILE_TREE_BYTES_MAX} bytes.`;
   throw new TerminalError(message, { code: "upload_too_large", status: 413 });
 }

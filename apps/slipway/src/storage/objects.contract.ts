@@ -4,21 +4,21 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { UploadStore } from "../model/interfaces/object-store.ts";
 import { factsOf } from "./blobs.contract.ts";
 
 export interface ObjectsHarness {
-  readonly store: ObjectStore;
+  readonly store: UploadStore;
   /** Uploads to the URL as a client would. Resolves with whether the upload was accepted. */
   readonly put: (address: string, content: string) => Promise<boolean>;
 }
 
-export function addressOf(store: ObjectStore, key: string, inMs = 60_000): Promise<string> {
+export function addressOf(store: UploadStore, key: string, inMs = 60_000): Promise<string> {
   return store.addressFor(key, { bytes: 5, expiresAt: Date.now() + inMs, api: "http://127.0.0.1:7070" });
 }
 
 /** Fetches an object, and checks that the reported size and digest match the file. */
-export async function fetched(store: ObjectStore, key: string): Promise<string> {
+export async function fetched(store: UploadStore, key: string): Promise<string> {
   const file = new TemporaryDirectory().file("copy");
   assert.deepEqual(await store.fetch(key, file), factsOf(readFileSync(file)));
   return readFileSync(file, "utf8");

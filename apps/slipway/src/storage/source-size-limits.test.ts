@@ -10,9 +10,9 @@ import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 import { GitRepositories } from "../sources/git-repositories.ts";
 import { runGit } from "../sources/run-git.ts";
 import { packArchive, unpackArchive } from "./archive-file.ts";
-import { SOURCE_ENTRIES_MAX, SourceLimiter } from "./source-size-limits.ts";
+import { SOURCE_ENTRIES_MAX, SourceSizeLimiter } from "./source-size-limits.ts";
 import { encodeTarHeader, type TarHeader } from "./tar-header.ts";
-import { TREE_BYTES_MAX } from "./tar-writer.ts";
+import { FILE_TREE_BYTES_MAX } from "./tar-writer.ts";
 
 const GIT = { skip: spawnSync("git", ["--version"]).error !== undefined && "needs Git" };
 const UNIX = { skip: needsPosix("symbolic links") };
@@ -24,14 +24,14 @@ function unpack(entries: readonly Partial<TarHeader>[], entriesUsed = 0) {
     ...entries.flatMap((entry) => [...encodeTarHeader({ ...defaults, ...entry })]),
     Buffer.alloc(1024),
   ];
-  const budget = new SourceLimiter(folder);
+  const budget = new SourceSizeLimiter(folder);
   budget.count(entriesUsed, 0);
   return { folder, done: unpackArchive(Readable.from(blocks), folder, budget) };
 }
 
 describe("an uploaded archive", () => {
   it("is rejected before an oversized file is written", async () => {
-    const { folder, done } = unpack([{ size: TREE_BYTES_MAX + 1 }]);
+    const { folder, done } = unpack([{ size: FILE_TREE_BYTES_MAX + 1 }]);
     await assert.rejects(done, { code: "upload_too_large" });
     assert.deepEqual(readdirSync(folder), []);
   });

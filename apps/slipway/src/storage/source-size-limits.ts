@@ -1,7 +1,7 @@
 import { TerminalError } from "@holdfast/sdk";
 
 import { requireFreeSpace } from "./free-space.ts";
-import { CHUNK_BYTES, tooLargeError, TREE_BYTES_MAX } from "./tar-writer.ts";
+import { FILE_CHUNK_BYTES, fileTreeTooLargeError, FILE_TREE_BYTES_MAX } from "./tar-writer.ts";
 
 /** The maximum number of files, directories and links in a source. */
 export const SOURCE_ENTRIES_MAX = 500_000;
@@ -9,7 +9,7 @@ export const SOURCE_ENTRIES_MAX = 500_000;
 const ENTRY_DISK_BYTES = 4096;
 
 /** Enforces the limits on a user's source before its files are written to `directory`. */
-export class SourceLimiter {
+export class SourceSizeLimiter {
   readonly #directory: string;
   #entries = 0;
   #bytes = 0;
@@ -29,7 +29,7 @@ export class SourceLimiter {
     this.#entries += entries;
     this.#bytes += bytes;
     this.#uncheckedBytes += bytes + entries * ENTRY_DISK_BYTES;
-    if (this.#bytes > TREE_BYTES_MAX) throw tooLargeError("The unpacked source is too large");
+    if (this.#bytes > FILE_TREE_BYTES_MAX) throw fileTreeTooLargeError("The unpacked source is too large");
     if (this.#entries <= SOURCE_ENTRIES_MAX) return;
     const limit = SOURCE_ENTRIES_MAX.toLocaleString("en-US");
     throw new TerminalError(
@@ -46,7 +46,7 @@ export class SourceLimiter {
    */
   async requireSpace(): Promise<void> {
     const bytes = this.#uncheckedBytes;
-    if (bytes < CHUNK_BYTES) return;
+    if (bytes < FILE_CHUNK_BYTES) return;
     this.#uncheckedBytes = 0;
     await requireFreeSpace(this.#directory, bytes);
   }

@@ -5,8 +5,8 @@ import { describe, it } from "node:test";
 
 import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
-import { readTarContent, tarEntries } from "./tar-entries.ts";
-import { TAR_BLOCK_BYTES, encodeTarHeader, tarPadding } from "./tar-header.ts";
+import { readTarContent, streamTarEntries } from "./tar-entries.ts";
+import { USTAR_BLOCK_BYTES, encodeTarHeader, tarBlockPadding } from "./tar-header.ts";
 import { writeTree } from "./trees.contract.ts";
 
 const FILES = { a: "first", ["long".repeat(40)]: "x".repeat(20 * 1024), empty: "", z: "y".repeat(1024) };
@@ -14,10 +14,10 @@ const ENTRIES = Buffer.concat(
   Object.entries(FILES).flatMap(([path, text]) => [
     ...encodeTarHeader({ path, type: "0", mode: 0o644, size: text.length, target: "" }),
     Buffer.from(text),
-    tarPadding(text.length),
+    tarBlockPadding(text.length),
   ]),
 );
-const ARCHIVE = Buffer.concat([ENTRIES, Buffer.alloc(2 * TAR_BLOCK_BYTES)]);
+const ARCHIVE = Buffer.concat([ENTRIES, Buffer.alloc(2 * USTAR_BLOCK_BYTES)]);
 
 async function* inPieces(bytes: Buffer, size = bytes.length) {
   for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
@@ -25,7 +25,7 @@ async function* inPieces(bytes: Buffer, size = bytes.length) {
 
 async function filesIn(chunks, { bytesMax = Infinity, isEndOptional = false } = {}) {
   const files = {};
-  for await (const entry of tarEntries(chunks, { isEndOptional }))
+  for await (const entry of streamTarEntries(chunks, { isEndOptional }))
     files[entry.path] = entry.target || (await readTarContent(entry, bytesMax)).toString();
   return files;
 }
@@ -45,21 +45,21 @@ describe("the entries of a tar archive", () => {
       ...encodeTarHeader({ path: "late", type: "0", mode: 0o644, size: 0, target: "" }),
     ]);
     for (const size of [1, 7, 512, 513, 20_000, 100_000]) {
-      for (const rest of [late, Buffer.alloc(TAR_BLOCK_BYTES, 7), Buffer.alloc(100)])
+      for (const rest of [late, Buffer.alloc(USTAR_BLOCK_BYTES, 7), Buffer.alloc(100)])
         assert.deepEqual(await filesIn(inPieces(Buffer.concat([ARCHIVE, rest]), size)), FILES);
       const partialEnd = inPieces(Buffer.concat([ENTRIES, Buffer.alloc(100)]), size);
       assert.deepEqual(await filesIn(partialEnd, { isEndOptional: true }), FILES);
       const layer = (bytes: number) =>
-        filesIn(inPieces(ENTRIES.subarray(0, TAR_BLOCK_BYTES + bytes), size), { isEndOptional: true });
+        filesIn(inPieces(ENTRIES.subarray(0, USTAR_BLOCK_BYTES + bytes), size), { isEndOptional: true });
       assert.deepEqual(await layer(FILES.a.length), { a: FILES.a });
       await assert.rejects(layer(FILES.a.length - 1), { isCut: true });
-      const empty = Buffer.concat([late, Buffer.alloc(TAR_BLOCK_BYTES), ARCHIVE]);
+      const empty = Buffer.concat([late, Buffer.alloc(USTAR_BLOCK_BYTES), ARCHIVE]);
       assert.deepEqual(await filesIn(inPieces(empty, size)), { late: "" });
     }
   });
 
   it("fail wherever the archive is truncated", async () => {
-    for (let length = 0; length < ENTRIES.length + TAR_BLOCK_BYTES; length += 256) {
+    for (let length = 0; length < ENTRIES.length + USTAR_BLOCK_BYTES; length += 256) {
       const chunks = inPieces(ARCHIVE.subarray(0, length), 4_000);
       await assert.rejects(filesIn(chunks), { name: "TarError", isCut: true }, `${length} bytes`);
     }
@@ -90,7 +90,7 @@ describe("the entries of a tar archive", () => {
         closed.resolve(true);
       }
     })();
-    for await (const { path } of tarEntries(endless)) if (path === "z") break;
+    for await (const { path } of streamTarEntries(endless)) if (path === "z") break;
     assert.equal(await closed.promise, true);
   });
 

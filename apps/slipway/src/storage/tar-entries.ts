@@ -5,10 +5,10 @@
 
 import { extract, type Extract, type Header } from "tar-stream";
 
-import { errorReason } from "../model/error-reason.ts";
-import { TAR_BLOCK_BYTES, paddedSize, TarError } from "./tar-header.ts";
+import { errorSummary } from "../model/error-reason.ts";
+import { USTAR_BLOCK_BYTES, tarPaddedSize, TarError } from "./tar-header.ts";
 
-export interface TarEntry {
+export interface StreamedTarEntry {
   /** Not validated: the path can be absolute or contain "..". */
   readonly path: string;
   /** Null for a type that `tar-stream` does not know. */
@@ -30,15 +30,15 @@ const OPTIONS = { allowUnknownFormat: true, highWaterMark: 1 };
  * @throws TarError if the archive is damaged or truncated. Missing end blocks count as truncation unless `isEndOptional` is
  * set.
  */
-export async function* tarEntries(
+export async function* streamTarEntries(
   source: AsyncIterable<Uint8Array>,
   { isEndOptional = false } = {},
-): AsyncGenerator<TarEntry, void> {
+): AsyncGenerator<StreamedTarEntry, void> {
   const parser = extract(OPTIONS);
   const input: Input = { bytes: 0, recent: [], nextHeader: 0, zeros: 0, hasEnded: false };
   let contentEnd = 0;
   const isAtEnd = (): boolean =>
-    input.zeros === TAR_BLOCK_BYTES ||
+    input.zeros === USTAR_BLOCK_BYTES ||
     // Some tools also omit the padding of a layer's last entry.
     (isEndOptional &&
       input.hasEnded &&
@@ -50,7 +50,7 @@ export async function* tarEntries(
     } catch (error) {
       if (input.failure !== undefined) throw input.failure.error;
       if (items === parser && isAtEnd()) return;
-      throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${errorReason(error)}`);
+      throw input.hasEnded ? truncated() : new TarError(`The archive is corrupt: ${errorSummary(error)}`);
     }
   }
   void feed(parser, source, input);
@@ -60,8 +60,8 @@ export async function* tarEntries(
     const { header } = stream;
     // A directory entry has no content, regardless of its declared size.
     const size = header.type === "directory" ? 0 : header.size;
-    contentEnd = stream.offset + TAR_BLOCK_BYTES + size;
-    input.nextHeader = stream.offset + TAR_BLOCK_BYTES + paddedSize(size);
+    contentEnd = stream.offset + USTAR_BLOCK_BYTES + size;
+    input.nextHeader = stream.offset + USTAR_BLOCK_BYTES + tarPaddedSize(size);
     input.zeros = input.recent.reduce((sum, chunk) => sum + countZeros(chunk, input.nextHeader), 0);
     const chunks = translated((size === 0 ? nothing() : stream) as AsyncIterable<Uint8Array>);
     yield {
@@ -80,7 +80,7 @@ export async function* tarEntries(
 }
 
 /** Reads at most `bytesMax` bytes from the start of an entry. */
-export async function readTarContent({ content }: TarEntry, bytesMax: number): Promise<Buffer> {
+export async function readTarContent({ content }: StreamedTarEntry, bytesMax: number): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of content) {
@@ -129,7 +129,7 @@ async function feed(parser: Extract, chunks: AsyncIterable<Uint8Array>, input: I
 
 /** Counts the chunk's zero bytes that fall within the tar block at offset `block`. */
 function countZeros({ offset, bytes }: Chunk, block: number): number {
-  const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + TAR_BLOCK_BYTES - offset));
+  const part = bytes.subarray(Math.max(0, block - offset), Math.max(0, block + USTAR_BLOCK_BYTES - offset));
   return part.reduce((sum, byte) => sum + Number(byte === 0), 0);
 }
 

@@ -6,7 +6,7 @@
  * differently.
  */
 
-export const TAR_BLOCK_BYTES = 512;
+export const USTAR_BLOCK_BYTES = 512;
 export const TAR_NAME_BYTES_MAX = 100;
 /** The largest value that fits in eleven octal digits. */
 const NUMBER_MAX = 8 ** 11 - 1;
@@ -45,13 +45,13 @@ export function* encodeTarHeader(entry: TarHeader): Generator<Uint8Array> {
   if (records.length > 0) {
     yield headerBlock({ path: "pax", type: "x", mode: MODE_PAX, size: records.length, target: "" });
     yield records;
-    yield tarPadding(records.length);
+    yield tarBlockPadding(records.length);
   }
   yield headerBlock(entry);
 }
 
 function headerBlock({ path, type, mode, size, target, time = 0 }: TarHeader): Uint8Array {
-  const block = new Uint8Array(TAR_BLOCK_BYTES);
+  const block = new Uint8Array(USTAR_BLOCK_BYTES);
   const text = (offset: number, bytesMax: number, value: string | Buffer): void => {
     block.set(Buffer.from(value).subarray(0, bytesMax), offset);
   };
@@ -82,10 +82,10 @@ function paxRecord(key: string, value: Buffer): Buffer {
 }
 
 /** Rounds a size up to whole blocks. */
-export function paddedSize(bytes: number): number {
-  return Math.ceil(bytes / TAR_BLOCK_BYTES) * TAR_BLOCK_BYTES;
+export function tarPaddedSize(bytes: number): number {
+  return Math.ceil(bytes / USTAR_BLOCK_BYTES) * USTAR_BLOCK_BYTES;
 }
 
-export function tarPadding(bytes: number): Uint8Array {
-  return new Uint8Array(paddedSize(bytes) - bytes);
+export function tarBlockPadding(bytes: number): Uint8Array {
+  return new Uint8Array(tarPaddedSize(bytes) - bytes);
 }

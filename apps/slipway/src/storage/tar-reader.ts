@@ -6,16 +6,16 @@ import { dirname, join, posix, sep, toNamespacedPath } from "node:path";
 import { setImmediate } from "node:timers/promises";
 
 import { requireFreeSpace } from "./free-space.ts";
-import type { SourceLimiter } from "./source-size-limits.ts";
-import { readTarContent, tarEntries, type TarEntry } from "./tar-entries.ts";
+import type { SourceSizeLimiter } from "./source-size-limits.ts";
+import { readTarContent, streamTarEntries, type StreamedTarEntry } from "./tar-entries.ts";
 import {
   FOLDER_MODE_MASK,
   OWNER_READ_MODE,
   OWNER_RWX_MODE,
   FILE_MODE_MASK,
-  CHUNK_BYTES,
+  FILE_CHUNK_BYTES,
 } from "./tar-writer.ts";
-import { createWindowsLinks, isWindowsPath } from "./windows-files.ts";
+import { createWindowsLinks, isValidWindowsPath } from "./windows-files.ts";
 
 /** PATH_MAX on Linux. */
 const PATH_BYTES_MAX = 4096;
@@ -28,16 +28,16 @@ const SLICE_MS = 10;
  *
  * Links are created last, and only in directories that existed before the first link, so no write follows a link.
  */
-export async function unpackTree(
+export async function unpackFileTree(
   tar: AsyncIterable<Uint8Array>,
   directory: string,
-  budget?: SourceLimiter,
+  budget?: SourceSizeLimiter,
   finalDirectory = directory,
 ): Promise<void> {
   const links: { readonly name: string; readonly path: string; readonly target: string }[] = [];
   const folders: { readonly path: string; readonly mode: number }[] = [];
   const pace = pacer();
-  for await (const entry of tarEntries(tar)) {
+  for await (const entry of streamTarEntries(tar)) {
     if (Math.max(Buffer.byteLength(entry.path), Buffer.byteLength(entry.target)) > PATH_BYTES_MAX)
       throw new Error(`The archive contains a path longer than ${PATH_BYTES_MAX} bytes.`);
     const { type, size } = entry;
@@ -103,13 +103,13 @@ function pathDepth(path: string): number {
 const defaultFolderMode = 0o777 & ~process.umask();
 
 async function writeContent(
-  entry: TarEntry,
+  entry: StreamedTarEntry,
   path: string,
   mode: number,
-  budget?: SourceLimiter,
+  budget?: SourceSizeLimiter,
 ): Promise<void> {
-  if (entry.size <= CHUNK_BYTES)
-    writeFileSync(path, await readTarContent(entry, CHUNK_BYTES), { mode, flag: "wx" });
+  if (entry.size <= FILE_CHUNK_BYTES)
+    writeFileSync(path, await readTarContent(entry, FILE_CHUNK_BYTES), { mode, flag: "wx" });
   else {
     await using file = await open(path, "wx", mode);
     for await (const chunk of entry.content) {
@@ -127,7 +127,7 @@ function requireInside(path: string): string {
   if (isOut) {
     throw new Error(`The archive contains "${path}", which is outside the target directory.`);
   }
-  if (process.platform === "win32" && !isWindowsPath(normal))
+  if (process.platform === "win32" && !isValidWindowsPath(normal))
     throw new Error(
       `The archive contains "${path}", which is not a valid file name on Windows. Rename the file.`,
     );

@@ -10,11 +10,11 @@ import { isAbsolute, join, posix, relative, resolve } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { ExcludeFilter, PutTreeOptions } from "../model/interfaces/tree-store.ts";
-import { TAR_BLOCK_BYTES, encodeTarHeader, tarPadding } from "./tar-header.ts";
+import { USTAR_BLOCK_BYTES, encodeTarHeader, tarBlockPadding } from "./tar-header.ts";
 
-export const TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
+export const FILE_TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;
 /** Larger files are read and written in pieces of this size. */
-export const CHUNK_BYTES = 1024 * 1024;
+export const FILE_CHUNK_BYTES = 1024 * 1024;
 const MODE_LINK = 0o755;
 /**
  * The permission mask for files. It excludes setuid and setgid, because such files would run with the privileges of
@@ -32,7 +32,7 @@ export const OWNER_READ_MODE = 0o400;
 /** The replacement character, which appears when a name that is not valid UTF-8 is decoded. */
 const UNDECODED = "\uFFFD";
 
-export interface PackOptions extends PutTreeOptions {
+export interface PackTreeOptions extends PutTreeOptions {
   readonly leaveOut: ExcludeFilter;
   readonly onFile?: () => void;
 }
@@ -44,7 +44,7 @@ interface TarEntry {
 }
 
 /** Yields the tar archive of `root` in chunks. */
-export async function* packTree(root: string, options: PackOptions): AsyncGenerator<Uint8Array> {
+export async function* packFileTree(root: string, options: PackTreeOptions): AsyncGenerator<Uint8Array> {
   for await (const entry of walk(root, "", options.leaveOut)) {
     const { path } = entry;
     if (entry.kind === "directory") {
@@ -58,7 +58,7 @@ export async function* packTree(root: string, options: PackOptions): AsyncGenera
       options.onFile?.();
     }
   }
-  yield new Uint8Array(2 * TAR_BLOCK_BYTES);
+  yield new Uint8Array(2 * USTAR_BLOCK_BYTES);
 }
 
 /**
@@ -71,7 +71,7 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   try {
     const { mode, size: bytes } = fstatSync(file);
     size = bytes;
-    if (size > TREE_BYTES_MAX) throw tooLargeError(`${path} alone is ${formatMegabytes(size)}`);
+    if (size > FILE_TREE_BYTES_MAX) throw fileTreeTooLargeError(`${path} alone is ${formatMegabytes(size)}`);
     yield* encodeTarHeader({
       path,
       type: "0",
@@ -79,7 +79,7 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
       size,
       target: "",
     });
-    if (size <= CHUNK_BYTES) {
+    if (size <= FILE_CHUNK_BYTES) {
       const content = new Uint8Array(size);
       if (readSync(file, content, 0, size, 0) !== size) throw changed(path);
       yield content;
@@ -87,15 +87,15 @@ async function* packFile(root: string, path: string): AsyncGenerator<Uint8Array>
   } finally {
     closeSync(file);
   }
-  if (size > CHUNK_BYTES) yield* largeContent(root, path, size);
-  yield tarPadding(size);
+  if (size > FILE_CHUNK_BYTES) yield* largeContent(root, path, size);
+  yield tarBlockPadding(size);
 }
 
 /** Yields exactly `size` bytes, so that a file that grows concurrently still matches its header. */
 async function* largeContent(root: string, path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(join(root, path), "r");
   for (let position = 0; position < size;) {
-    const chunk = new Uint8Array(Math.min(CHUNK_BYTES, size - position));
+    const chunk = new Uint8Array(Math.min(FILE_CHUNK_BYTES, size - position));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, position);
     if (bytesRead === 0) throw changed(path);
     yield chunk.subarray(0, bytesRead);
@@ -164,13 +164,13 @@ function withSlashes(path: string): string {
   return process.platform === "win32" ? path.replaceAll("\\", "/") : path;
 }
 
-export function tooLargeError(what: string): TerminalError {
-  const message = `${what}; the limit for all files combined is ${formatMegabytes(TREE_BYTES_MAX)}.`;
+export function fileTreeTooLargeError(what: string): TerminalError {
+  const message = `${what}; the limit for all files combined is ${formatMegabytes(FILE_TREE_BYTES_MAX)}.`;
   return new TerminalError(message, { code: "upload_too_large", status: 413 });
 }
 
 function formatMegabytes(bytes: number): string {
-  return `${Math.ceil(bytes / CHUNK_BYTES).toLocaleString("en-US")} MB`;
+  return `${Math.ceil(bytes / FILE_CHUNK_BYTES).toLocaleString("en-US")} MB`;
 }
 
 function invalid(message: string): TerminalError {

@@ -16,14 +16,14 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import type { TreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
 
 export const ALL = (): boolean => false;
 
 /** Opens an empty store, which may use `directory`. `count` returns the number of trees that occupy space in it. */
 type Open = (
   directory: string,
-) => Promise<{ readonly store: TreeStore; readonly count: () => Promise<number> }>;
+) => Promise<{ readonly store: FileTreeStore; readonly count: () => Promise<number> }>;
 
 export function writeTree(directory: string, files: Readonly<Record<string, string>>): string {
   mkdirSync(directory, { recursive: true });

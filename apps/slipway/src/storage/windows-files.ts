@@ -13,7 +13,7 @@ export interface ArchiveLink {
 }
 
 /** Returns whether Windows can store an archive path. A backslash would be a separator, and a colon would name a hidden stream. */
-export function isWindowsPath(path: string): boolean {
+export function isValidWindowsPath(path: string): boolean {
   return !/[\\<>:"|?*]/.test(path);
 }
 
@@ -57,7 +57,7 @@ function findFile(name: string, targets: ReadonlyMap<string, string>, directory:
     if (next === "..") return undefined;
     const target = targets.get(next);
     if (target === undefined) path = next;
-    else if (++hops > HOPS_MAX || posix.isAbsolute(target) || !isWindowsPath(target)) return undefined;
+    else if (++hops > HOPS_MAX || posix.isAbsolute(target) || !isValidWindowsPath(target)) return undefined;
     else remaining.unshift(...target.split("/"));
   }
   const file = join(directory, path);

@@ -5,9 +5,9 @@ import assert from "node:assert/strict";
 import { TrafficHistory } from "../database/traffic-history.ts";
 import type { AppSettings } from "../model/app-settings.ts";
 import type { EdgeCanary } from "../model/interfaces/edge.ts";
-import { countRequest, emptyCounts, type TrafficSample } from "../model/traffic-counts.ts";
-import { Canaries } from "../operations/canaries.ts";
-import type { CanaryView } from "../operations/canary-view.ts";
+import { addToTrafficCounts, emptyTrafficCounts, type TrafficSample } from "../model/traffic-counts.ts";
+import { CanaryOperations } from "../operations/canaries.ts";
+import type { CanaryReport } from "../operations/canary-view.ts";
 import { TrafficStats } from "../operations/traffic.ts";
 import { TestSlipway } from "./test-slipway.ts";
 
@@ -42,8 +42,8 @@ export class CanaryHarness {
     return this.world.machine.edge.routes.get(HOST)?.deployment;
   }
 
-  get canaries(): Canaries {
-    return new Canaries(this.world.core);
+  get canaries(): CanaryOperations {
+    return new CanaryOperations(this.world.core);
   }
 
   /** Deploys a version without a canary, and enables the canary for the following deployments. */
@@ -54,7 +54,7 @@ export class CanaryHarness {
     return id;
   }
 
-  async view(deployment: string): Promise<CanaryView> {
+  async view(deployment: string): Promise<CanaryReport> {
     const canary = (await this.world.views.deployment(deployment))?.canary;
     assert.ok(canary, `${deployment} has no canary`);
     return canary;
@@ -70,10 +70,11 @@ export class CanaryHarness {
           environment: "",
           at: 0,
           canary: { step: split.step, region, deployment },
-          ...emptyCounts(),
+          ...emptyTrafficCounts(),
         };
         const failures = deployment === live ? 0 : (errors[region] ?? 0);
-        for (let index = 0; index < requests; index++) countRequest(sample, index < failures ? 500 : 200, 20);
+        for (let index = 0; index < requests; index++)
+          addToTrafficCounts(sample, index < failures ? 500 : 200, 20);
         return sample;
       }),
     );

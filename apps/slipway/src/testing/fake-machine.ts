@@ -5,29 +5,29 @@ import { PassThrough, Readable } from "node:stream";
 import { TerminalError } from "@holdfast/sdk";
 import type { Dialect } from "kysely";
 
-import { Database, sqliteDialect } from "../database/database.ts";
-import { DEFAULT_SETTINGS, type AppSettings } from "../model/app-settings.ts";
-import type { Builder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
-import type { Certificates, CertificateState } from "../model/interfaces/certificates.ts";
+import { SlipwayDb, openSqliteDialect } from "../database/database.ts";
+import { DEFAULT_APP_SETTINGS, type AppSettings } from "../model/app-settings.ts";
+import type { AppBuilder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
+import type { TlsCertificateManager, CertificateState } from "../model/interfaces/certificates.ts";
 import type { Edge, EdgeResponse, EdgeRoute } from "../model/interfaces/edge.ts";
 import type {
-  Address,
+  HostPort,
   DesiredInstances,
-  Instance,
+  AppInstance,
   InstanceSpec,
   Region,
-  RunningCommand,
-  VersionSpec,
+  RunningOneOffCommand,
+  DeploymentFilesSpec,
 } from "../model/interfaces/region.ts";
-import type { StepExecution, StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { FileTree, TreeStore } from "../model/interfaces/tree-store.ts";
+import type { DeployStepExecution, DeployStepStore } from "../model/interfaces/step-recorder.ts";
+import type { DirTreeRef, FileTreeStore } from "../model/interfaces/tree-store.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import type { Worker } from "../model/workers.ts";
-import type { Dependencies } from "../workflows/dependencies.ts";
-import { DesiredState } from "../workflows/desired-state.ts";
+import type { AppWorker } from "../model/workers.ts";
+import type { WorkflowDeps } from "../workflows/dependencies.ts";
+import { DesiredStatePublisher } from "../workflows/desired-state.ts";
 
 const PORT_BASE = 3000;
-const ADDRESS: Address = { host: "127.0.0.1", port: PORT_BASE };
+const ADDRESS: HostPort = { host: "127.0.0.1", port: PORT_BASE };
 
 /** A region whose instances become healthy immediately, unless the test configures otherwise. */
 export class FakeRegion implements Region {
@@ -110,7 +110,7 @@ export class FakeRegion implements Region {
     for (const look of this.#waiting) look();
   }
 
-  whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
+  whenHealthy(deployment: string, signal: AbortSignal): Promise<HostPort> {
     return new Promise((resolve, reject) => {
       const look = (): void => {
         const reason = this.broken.get(deployment);
@@ -136,7 +136,7 @@ export class FakeRegion implements Region {
     return this.stopped;
   }
 
-  list(): readonly Instance[] {
+  list(): readonly AppInstance[] {
     return this.running.map((deployment) => ({
       deployment,
       index: 0,
@@ -173,7 +173,7 @@ export class FakeRegion implements Region {
       throw new TerminalError(`${command} failed`, { code: "release_failed" });
   }
 
-  startCommand(deployment: string): Promise<RunningCommand | undefined> {
+  startCommand(deployment: string): Promise<RunningOneOffCommand | undefined> {
     if (!this.running.includes(deployment)) return Promise.resolve(undefined);
     const { promise: exited, resolve } = Promise.withResolvers<number>();
     const end = (): void => {
@@ -195,7 +195,7 @@ export class FakeRegion implements Region {
     return [...this.commands].filter((each) => each.deployment === deployment).map(({ exited }) => exited);
   }
 
-  prepare({ deployment }: VersionSpec): Promise<void> {
+  prepare({ deployment }: DeploymentFilesSpec): Promise<void> {
     if (!this.prepared.has(deployment)) this.prepared.set(deployment, this.running);
     return Promise.resolve();
   }
@@ -213,12 +213,12 @@ export class FakeRegion implements Region {
   }
 }
 
-export class FakeBuilder implements Builder {
+export class FakeBuilder implements AppBuilder {
   readonly builds: BuildRequest[] = [];
   failure: Error | undefined = undefined;
   settings: Partial<AppSettings> = {};
   release: string | undefined = undefined;
-  workers: readonly Worker[] = [];
+  workers: readonly AppWorker[] = [];
 
   async build(request: BuildRequest): Promise<BuildResult> {
     await request.onBegin?.();
@@ -227,7 +227,7 @@ export class FakeBuilder implements Builder {
     return {
       artifact: { digest: `sha256:artifact-of-${request.source}`, files: 2, bytes: 20 },
       start: "node server.js",
-      settings: { ...DEFAULT_SETTINGS, ...this.settings },
+      settings: { ...DEFAULT_APP_SETTINGS, ...this.settings },
       isCached: false,
       ...(this.workers.length === 0 ? {} : { workers: this.workers }),
       ...(this.release === undefined ? {} : { release: this.release }),
@@ -239,7 +239,7 @@ export class FakeBuilder implements Builder {
   }
 }
 
-export class FakeStore implements TreeStore {
+export class FakeStore implements FileTreeStore {
   readonly released: string[] = [];
 
   put(): Promise<never> {
@@ -323,17 +323,17 @@ export class FakeEdge implements Edge {
 }
 
 /** Records the names of executed steps, in the order in which they started. */
-export class FakeRecorder implements StepRecorder {
+export class FakeRecorder implements DeployStepStore {
   readonly steps: string[] = [];
 
-  async record<Result>(step: StepExecution, work: () => Result | Promise<Result>): Promise<Result> {
+  async record<Result>(step: DeployStepExecution, work: () => Result | Promise<Result>): Promise<Result> {
     this.steps.push(`${step.deployment}: ${step.name}`);
     return work();
   }
 }
 
 /** Fake certificates whose states the test sets. A retry resets a certificate to the "order in progress" state. */
-export class FakeCertificates implements Certificates {
+export class FakeCertificates implements TlsCertificateManager {
   readonly states = new Map<string, CertificateState>();
 
   stateOf(host: string): CertificateState {
@@ -349,7 +349,7 @@ export class FakeCertificates implements Certificates {
   }
 }
 
-export interface FakeMachine extends Dependencies {
+export interface FakeMachine extends WorkflowDeps {
   readonly certificates: FakeCertificates;
   readonly builder: FakeBuilder;
   readonly store: FakeStore;
@@ -359,22 +359,22 @@ export interface FakeMachine extends Dependencies {
   /** Deployments and environments whose directories were deleted. */
   readonly removed: readonly string[];
   /** Sources that have been stored, but whose arrival was not signaled to the deployment. */
-  readonly found: Map<string, FileTree>;
+  readonly found: Map<string, DirTreeRef>;
 }
 
 /** `now` returns the engine's time, and `after` sets a timer on the engine's clock. */
 export async function fakeMachine(
   now: () => number,
-  dialect: Dialect = sqliteDialect(":memory:"),
+  dialect: Dialect = openSqliteDialect(":memory:"),
   after: (ms: number, wake: () => void) => () => void = () => () => undefined,
 ): Promise<FakeMachine> {
   const removed: string[] = [];
-  const found = new Map<string, FileTree>();
+  const found = new Map<string, DirTreeRef>();
   const remove = (name: string): Promise<void> => {
     removed.push(name);
     return Promise.resolve();
   };
-  const database = await Database.open(dialect);
+  const database = await SlipwayDb.open(dialect);
   const secrets = { seal: (text: string) => text, open: (text: string) => text };
   const regions = [new FakeRegion("fra"), new FakeRegion("iad")] as const;
   const edge = new FakeEdge();
@@ -389,7 +389,7 @@ export async function fakeMachine(
     edge,
     certificates: new FakeCertificates(),
     ...hostNames,
-    desired: new DesiredState({ database, secrets, regions, edge, ...hostNames, onWarning }),
+    desired: new DesiredStatePublisher({ database, secrets, regions, edge, ...hostNames, onWarning }),
     clock: {
       now,
       sleep: (ms, signal) =>

@@ -3,11 +3,11 @@
 
 import { writeFileSync } from "node:fs";
 
-import { Lifeline } from "../processes/lifeline.ts";
+import { DetachedProcessSocket } from "../processes/lifeline.ts";
 
 const args = process.argv.slice(2);
 const note = args.at(-1) ?? "";
-const line = await Lifeline.open({
+const line = await DetachedProcessSocket.open({
   words: args,
   onHolder: (holder) => holder.write(String(process.pid)),
   onAbandoned: () => {

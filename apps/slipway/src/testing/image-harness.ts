@@ -2,16 +2,16 @@ import { join } from "node:path";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { ImageService, type ImageServiceOptions } from "../images/image-service.ts";
+import { ImageResolver, type ImageServiceOptions } from "../images/image-service.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
-import { FolderBlobs } from "../storage/folder-blobs.ts";
+import { FolderBlobStore } from "../storage/folder-blobs.ts";
 
-/** Opens a real `ImageService` on a new store, without registry credentials. */
+/** Opens a real `ImageResolver` on a new store, without registry credentials. */
 export async function openImages(
   input: Pick<ImageServiceOptions, "database"> & Partial<ImageServiceOptions>,
 ) {
   const root = new TemporaryDirectory().path;
-  const blobs = await FolderBlobs.open(join(root, "store"));
+  const blobs = await FolderBlobStore.open(join(root, "store"));
   const store = await BlobTreeStore.open(join(root, "store"), blobs);
   const standard = {
     canRun: true,
@@ -19,6 +19,6 @@ export async function openImages(
     registryAuth: undefined,
     environment: { HOME: root },
   };
-  const images = new ImageService({ ...standard, blobs, store, workDirectory: root, ...input });
+  const images = new ImageResolver({ ...standard, blobs, store, workDirectory: root, ...input });
   return { root, blobs, store, images };
 }

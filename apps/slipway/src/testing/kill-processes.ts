@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 
-import { findOwnedProcesses, killByEnvVar, OWNER_VARIABLE } from "../processes/orphans.ts";
+import { findOwnedProcesses, killByEnvVar, PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
 
 /** Kills all processes that belong to a data directory, and removes the sockets that they leave behind. Linux only. */
 export function killProcesses(directory: string): void {
@@ -10,7 +10,7 @@ export function killProcesses(directory: string): void {
     wordsOf(pid, "cmdline").filter((word) => /slipway-\w+\/socket$/.test(word)),
   );
   const owners = pids.flatMap((pid) =>
-    wordsOf(pid, "environ").filter((variable) => variable.startsWith(`${OWNER_VARIABLE}=`)),
+    wordsOf(pid, "environ").filter((variable) => variable.startsWith(`${PROCESS_OWNER_ENV_VAR}=`)),
   );
   for (const owner of new Set(owners)) killByEnvVar(owner);
   for (const socket of sockets) rmSync(dirname(socket), { recursive: true, force: true });

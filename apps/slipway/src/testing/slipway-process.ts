@@ -10,8 +10,8 @@ import { fileURLToPath } from "node:url";
 
 import { until, TemporaryDirectory, Child } from "@holdfast/testkit";
 
-import { readServerInfo } from "../platform/data-lock.ts";
-import { stopDetached } from "../platform/detached-processes.ts";
+import { readSlipwayProcessInfo } from "../platform/data-lock.ts";
+import { stopDetachedProcesses } from "../platform/detached-processes.ts";
 import { findOwnedProcesses } from "../processes/orphans.ts";
 import { killProcesses } from "./kill-processes.ts";
 
@@ -77,7 +77,7 @@ export class TestData implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const slipway of this.#started) await slipway.kill();
     if (process.platform === "linux") killProcesses(this.directory);
-    else await stopDetached(this.directory);
+    else await stopDetachedProcesses(this.directory);
   }
 }
 
@@ -166,7 +166,7 @@ export async function untilNothingRuns(data: TestData): Promise<void> {
 
 /** Returns the URL of the API. */
 export function apiUrl(data: TestData): string {
-  const url = readServerInfo(data.directory)?.control;
+  const url = readSlipwayProcessInfo(data.directory)?.control;
   if (url === undefined) throw new Error("Slipway takes no commands yet.");
   return url;
 }

@@ -6,12 +6,12 @@ import type { Dialect } from "kysely";
 
 import { ProjectDeletions } from "../operations/deletions.ts";
 import type { OperationDeps } from "../operations/dependencies.ts";
-import { Deployments, type NewDeployment } from "../operations/deployments.ts";
-import { Environments } from "../operations/environments.ts";
-import { EventLog } from "../operations/events.ts";
+import { DeploymentOperations, type CreateDeployInput } from "../operations/deployments.ts";
+import { EnvOperations } from "../operations/environments.ts";
+import { ProjectEventReader } from "../operations/events.ts";
 import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
-import { Views } from "../operations/views.ts";
-import { defineServices, servablesOf } from "../workflows/services.ts";
+import { SlipwayViewReader } from "../operations/views.ts";
+import { defineSlipwayServices, listSlipwayServices } from "../workflows/services.ts";
 import { fakeMachine, type FakeMachine } from "./fake-machine.ts";
 
 export class TestSlipway implements AsyncDisposable {
@@ -36,8 +36,8 @@ export class TestSlipway implements AsyncDisposable {
       dialect && counting(dialect, statements),
       (ms, wake) => engine.clock.after(ms, wake),
     );
-    const services = defineServices(machine);
-    const engine: TestEngine = await createTestEngine({ services: servablesOf(services) });
+    const services = defineSlipwayServices(machine);
+    const engine: TestEngine = await createTestEngine({ services: listSlipwayServices(services) });
     now = () => engine.clock.now();
     const world = new TestSlipway(machine, services, engine);
     if (dialect !== undefined) world.#statements = statements;
@@ -48,28 +48,28 @@ export class TestSlipway implements AsyncDisposable {
     return { ...this.machine, engine: this.engine, services: this.#services };
   }
 
-  get deployments(): Deployments {
-    return new Deployments(this.core);
+  get deployments(): DeploymentOperations {
+    return new DeploymentOperations(this.core);
   }
 
-  get environments(): Environments {
-    return new Environments(this.core);
+  get environments(): EnvOperations {
+    return new EnvOperations(this.core);
   }
 
   get deletions(): ProjectDeletions {
     return new ProjectDeletions(this.core);
   }
 
-  get events(): EventLog {
-    return new EventLog(this.core);
+  get events(): ProjectEventReader {
+    return new ProjectEventReader(this.core);
   }
 
-  get views(): Views {
-    return new Views(this.core);
+  get views(): SlipwayViewReader {
+    return new SlipwayViewReader(this.core);
   }
 
   /** Starts a deployment of "shop" whose source is already stored. Returns its id. */
-  async begin(requested: Partial<NewDeployment> = {}): Promise<string> {
+  async begin(requested: Partial<CreateDeployInput> = {}): Promise<string> {
     const { id } = await this.deployments.create({
       name: "shop",
       origin: "/shop",
@@ -83,7 +83,7 @@ export class TestSlipway implements AsyncDisposable {
   }
 
   /** Deploys "shop" and waits until the deployment succeeds or fails. */
-  async deploy(requested: Partial<NewDeployment> = {}): Promise<string> {
+  async deploy(requested: Partial<CreateDeployInput> = {}): Promise<string> {
     const id = await this.begin(requested);
     await this.advance("10s");
     return id;

@@ -1,9 +1,9 @@
 import { formatDuration } from "@holdfast/sdk";
 import { escapeLine } from "@holdfast/ui/text";
 
-import { failureRatesText, type VersionStats } from "../model/canary-evidence.ts";
-import type { CanaryStepView, CanaryView } from "../operations/canary-view.ts";
-import type { TextStyle } from "./printable.ts";
+import { failureRatesText, type VersionTraffic } from "../model/canary-evidence.ts";
+import type { CanaryStepView, CanaryReport } from "../operations/canary-view.ts";
+import type { AnsiColors } from "./printable.ts";
 
 const VERDICTS = {
   healthy: "healthy",
@@ -12,7 +12,7 @@ const VERDICTS = {
 } as const;
 
 /** Describes a running rollout in one line. Returns undefined if the rollout is not running. */
-export function canaryProgress(canary: CanaryView | undefined): string | undefined {
+export function canaryProgressText(canary: CanaryReport | undefined): string | undefined {
   const step = canary?.steps.find(({ status }) => status === "running");
   if (canary === undefined || step === undefined) return undefined;
   if (canary.state !== "running") return escapeLine(canary.summary);
@@ -24,7 +24,7 @@ export function canaryProgress(canary: CanaryView | undefined): string | undefin
 }
 
 /** States when the current step ends at the latest, and with which result. Returns undefined if it has no deadline. */
-export function deadlineText({ deadline }: CanaryView, now: number): string | undefined {
+export function canaryDeadlineText({ deadline }: CanaryReport, now: number): string | undefined {
   if (deadline === undefined) return undefined;
   const left = formatDuration(Math.max(1, Math.ceil((deadline.at - now) / 1_000)) * 1_000, 2);
   const result = deadline.result === "rollback" ? "the canary is rolled back" : "the rollout continues";
@@ -32,7 +32,7 @@ export function deadlineText({ deadline }: CanaryView, now: number): string | un
 }
 
 /** Lists the steps of a rollout, each with its comparisons. */
-export function canaryLines(canary: CanaryView | undefined, { dim }: TextStyle): readonly string[] {
+export function canaryStepLines(canary: CanaryReport | undefined, { dim }: AnsiColors): readonly string[] {
   const steps = (canary?.steps ?? []).flatMap((step) => [
     `    canary ${stepText(step)}${dim(` (${step.status}${step.isInconclusive ? " without a verdict" : ""})`)}`,
     ...step.evidence.flatMap(({ region, verdict, live, canary: own }) => [
@@ -51,7 +51,7 @@ function stepText({ percent, region, measuredMs, durationMs }: CanaryStepView): 
   return `${percent}% in ${region}, measured ${measured} of ${formatDuration(durationMs)}`;
 }
 
-function versionText(version: VersionStats): string {
+function versionText(version: VersionTraffic): string {
   const { requests, excluded = 0, latency } = version;
   if (requests === 0) return "no requests";
   const times = latency === undefined ? "" : `, p50 ${latency.p50} ms, p99 ${latency.p99} ms`;

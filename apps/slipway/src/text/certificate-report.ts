@@ -4,7 +4,7 @@ import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { formatRelative } from "./format-time.ts";
 
 /** Returns one line for each host name with a certificate problem, giving the cause and what happens next. */
-export function certificateProblems(
+export function certificateProblemLines(
   domains: readonly { readonly host: string; readonly certificate?: CertificateState }[],
   now: number,
 ): readonly string[] {

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
-import { describeDeployment, environmentFlag } from "./deployment-report.ts";
-import { createStyle } from "./printable.ts";
-import { formatMessage } from "./report.ts";
+import { formatDeployDetail, formatEnvFlag } from "./deployment-report.ts";
+import { ansiColors } from "./printable.ts";
+import { formatMultiline } from "./report.ts";
 
 const NOW = 100_000;
 
@@ -30,7 +30,7 @@ describe("the description of a deployment", () => {
       instances: [instance],
     };
     const info = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
-    const text = describeDeployment(detail as unknown as DeploymentDetail, info, createStyle(false));
+    const text = formatDeployDetail(detail as unknown as DeploymentDetail, info, ansiColors(false));
     assert.match(text, /fra +restarting\n +5s ago: its process exited with code 1\. Restarts: 8\n/);
     assert.match(text, /│ Error: no ships/);
   });
@@ -47,17 +47,17 @@ describe("the description of a deployment", () => {
     const source = { kind: "directory", directory: "/shop" };
     const detail = { id: "shop-1", status: "building", source, steps, actions: [], instances: [] };
     const info = { words: { program: "slipway", flags: "" }, now: NOW, url: "http://shop.localhost" };
-    const text = describeDeployment(detail as unknown as DeploymentDetail, info, createStyle(false));
+    const text = formatDeployDetail(detail as unknown as DeploymentDetail, info, ansiColors(false));
     assert.deepEqual(text.match(/✗ pull \S+/g), ["✗ pull (3)", "✗ pull (4)"]);
   });
 });
 
 describe("a printed command", () => {
   it("ends at its line break in a message that lists several problems", () => {
-    assert.equal(formatMessage("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
+    assert.equal(formatMultiline("- run: kubectl a\n- b\r"), "- run: kubectl a\n    │ - b\\r");
   });
 
   it("quotes an environment name, which may come from a Git branch", () => {
-    assert.deepEqual(["fix-1", "a$(b);c"].map(environmentFlag), [" --env fix-1", " --env 'a$(b);c'"]);
+    assert.deepEqual(["fix-1", "a$(b);c"].map(formatEnvFlag), [" --env fix-1", " --env 'a$(b);c'"]);
   });
 });

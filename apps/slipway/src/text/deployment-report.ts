@@ -5,15 +5,21 @@ import { PRODUCTION } from "../model/environment-names.ts";
 import type { EnvironmentPlan } from "../model/environment-plan.ts";
 import { formatInstanceFailure } from "../model/instance-failure.ts";
 import { workerLabel } from "../model/workers.ts";
-import type { CanaryView } from "../operations/canary-view.ts";
+import type { CanaryReport } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
-import { canaryLines, deadlineText } from "./canary-report.ts";
-import { formatElapsed, formatRelative } from "./format-time.ts";
-import { planRows } from "./plan-report.ts";
-import type { TextStyle } from "./printable.ts";
-import { activeSteps } from "./progress-view.ts";
-import { formatCommand, formatMessage, sourceText, workersText, type CliInvocation } from "./report.ts";
-import { releaseBlocker, waitingReason } from "./wait-reasons.ts";
+import { canaryStepLines, canaryDeadlineText } from "./canary-report.ts";
+import { formatSeconds, formatRelative } from "./format-time.ts";
+import { envPlanRows } from "./plan-report.ts";
+import type { AnsiColors } from "./printable.ts";
+import { activeDeploySteps } from "./progress-view.ts";
+import {
+  formatCliCommand,
+  formatMultiline,
+  deploySourceText,
+  workerSummaryText,
+  type CliInvocationPrefix,
+} from "./report.ts";
+import { blockingDeployId, deploymentWaitText } from "./wait-reasons.ts";
 
 const NAME_WIDTH = 15;
 
@@ -22,54 +28,54 @@ const ACTIONS: Readonly<
 > = {
   cancel: ({ id }) => ["cancel", `cancel ${id}`],
   promote: ({ id }) => ["promote", `promote ${id}`],
-  rollback: ({ project, environment }) => ["roll back", `rollback ${project}${environmentFlag(environment)}`],
+  rollback: ({ project, environment }) => ["roll back", `rollback ${project}${formatEnvFlag(environment)}`],
   stop: ({ id }) => ["stop", `stop ${id}`],
   wake: ({ id }) => ["start", `wake ${id}`],
   redeploy: ({ id }) => ["redeploy", `redeploy ${id}`],
 };
 
-export interface ReportContext {
-  readonly words: CliInvocation;
+export interface DeploymentReportContext {
+  readonly words: CliInvocationPrefix;
   readonly now: number;
   readonly url: string;
   /** The rollout of another deployment that shares the traffic with this one. */
-  readonly rollout?: CanaryView | undefined;
+  readonly rollout?: CanaryReport | undefined;
   readonly plan?: EnvironmentPlan | undefined;
 }
 
 /** Describes a deployment: its steps, why it has not finished, and the available actions. */
-export function describeDeployment(
+export function formatDeployDetail(
   detail: DeploymentDetail,
-  { words, now, url, rollout, plan }: ReportContext,
-  style: TextStyle,
+  { words, now, url, rollout, plan }: DeploymentReportContext,
+  style: AnsiColors,
 ): string {
   const { bold, dim } = style;
   const { id, number, project, environment, failure, actor, trigger, createdAt, canary } = detail;
   const row = (name: string, text: string): string => `  ${dim(name.padEnd(NAME_WIDTH))}  ${text}`;
-  const commandRow = (name: string, command: string): string => row(name, formatCommand(words, command));
-  const blocker = releaseBlocker(detail);
+  const commandRow = (name: string, command: string): string => row(name, formatCliCommand(words, command));
+  const blocker = blockingDeployId(detail);
   const fields: readonly (readonly [string, string | undefined])[] = [
     ["status", statusText(detail, now)],
     ["reason", failure && [failure.message, failure.hint].join(failure.message.includes("\n") ? "\n" : " ")],
     ...(detail.notes ?? []).map((note) => ["note", note] as const),
     ["files", detail.filesWarning],
     ["canary", failure === undefined ? canary?.summary : undefined],
-    ["deadline", canary?.state === "waiting" ? deadlineText(canary, now) : undefined],
+    ["deadline", canary?.state === "waiting" ? canaryDeadlineText(canary, now) : undefined],
     ["rollout", rollout && `${rollout.deployment}: ${rollout.summary}`],
-    ...planRows(plan).slice(1), // The first row names this deployment.
+    ...envPlanRows(plan).slice(1), // The first row names this deployment.
     ["address", detail.isLive ? url : undefined],
-    ["workers", detail.workers === undefined ? undefined : workersText(detail)],
-    ["source", sourceText(detail.source)],
+    ["workers", detail.workers === undefined ? undefined : workerSummaryText(detail)],
+    ["source", deploySourceText(detail.source)],
     ["image", detail.image],
     ["created", `${formatRelative(createdAt, now)} by ${actor} (${trigger})`],
   ];
   return [
     `${bold(id)}: deployment #${number} of ${project}${environment === PRODUCTION ? "" : `, ${environment}`}`,
     "",
-    ...fields.flatMap(([name, value]) => (value === undefined ? [] : [row(name, formatMessage(value))])),
+    ...fields.flatMap(([name, value]) => (value === undefined ? [] : [row(name, formatMultiline(value))])),
     ...(failure?.lines ?? []).map((line) => `  ${" ".repeat(NAME_WIDTH)}  ${dim("│")} ${escapeLine(line)}`),
     ...stepLines(detail, now, style),
-    ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryLines(canary, style)]),
+    ...(canary === undefined || canary.steps.length === 0 ? [] : ["", ...canaryStepLines(canary, style)]),
     ...instanceLines(detail, now, style),
     "",
     ...(blocker === undefined ? [] : [commandRow("cancel blocker", `cancel ${blocker}`)]),
@@ -80,7 +86,7 @@ export function describeDeployment(
 }
 
 /** Describes the state of a live deployment, which is not necessarily running. */
-export function formatLiveState(view: DeploymentView): string | undefined {
+export function formatLiveDeploymentState(view: DeploymentView): string | undefined {
   const { isLive, awaited, isDown, unwell, status } = view;
   if (!isLive) return undefined;
   if (awaited !== undefined) return `live, but requests are waiting for ${awaited}`;
@@ -90,22 +96,22 @@ export function formatLiveState(view: DeploymentView): string | undefined {
 }
 
 function statusText(detail: DeploymentDetail, now: number): string {
-  const live = formatLiveState(detail);
+  const live = formatLiveDeploymentState(detail);
   if (live !== undefined) return live;
-  const active = activeSteps(detail).map(
-    ({ name, begunAt }) => `${name} for ${formatElapsed(now - begunAt)}`,
+  const active = activeDeploySteps(detail).map(
+    ({ name, begunAt }) => `${name} for ${formatSeconds(now - begunAt)}`,
   );
   const reason =
-    detail.trouble === undefined && active.length > 0 ? active.join(", ") : waitingReason(detail, now);
+    detail.trouble === undefined && active.length > 0 ? active.join(", ") : deploymentWaitText(detail, now);
   return reason === undefined ? detail.status : `${detail.status}: ${reason}`;
 }
 
 function stepLines(
   detail: DeploymentDetail,
   now: number,
-  { green, red, cyan, dim }: TextStyle,
+  { green, red, cyan, dim }: AnsiColors,
 ): readonly string[] {
-  const active = activeSteps(detail);
+  const active = activeDeploySteps(detail);
   const mark = { done: green("✓"), failed: red("✗"), begun: cyan("…") };
   return [
     "",
@@ -118,15 +124,15 @@ function stepLines(
         return status !== "failed" || next?.status !== status || next.name !== name || next.note !== note;
       })
       .map((step) => {
-        const time = formatElapsed((step.endedAt ?? now) - step.begunAt).padStart(9);
+        const time = formatSeconds((step.endedAt ?? now) - step.begunAt).padStart(9);
         const name =
           step.status === "failed" && step.attempt > 1 ? `${step.name} (${step.attempt})` : step.name;
-        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(formatMessage(step.note ?? ""))}`.trimEnd();
+        return `  ${mark[step.status]} ${name.padEnd(NAME_WIDTH)}${time}   ${dim(formatMultiline(step.note ?? ""))}`.trimEnd();
       }),
   ];
 }
 
-function instanceLines(detail: DeploymentDetail, now: number, { dim }: TextStyle): readonly string[] {
+function instanceLines(detail: DeploymentDetail, now: number, { dim }: AnsiColors): readonly string[] {
   const instances = [detail, ...(detail.workers ?? [])].flatMap((each) => each.instances);
   if (instances.length === 0) return [];
   return [
@@ -146,6 +152,6 @@ function instanceLines(detail: DeploymentDetail, now: number, { dim }: TextStyle
   ];
 }
 
-export function environmentFlag(environment: string): string {
+export function formatEnvFlag(environment: string): string {
   return environment === PRODUCTION ? "" : ` --env ${shellQuote(environment)}`;
 }

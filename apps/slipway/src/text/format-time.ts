@@ -1,7 +1,7 @@
 import { formatDuration } from "@holdfast/sdk";
 
 /** Formats a duration as "0.42 s", "12.3 s" or "3 min 5 s". */
-export function formatElapsed(ms: number): string {
+export function formatSeconds(ms: number): string {
   const seconds = Math.max(0, ms) / 1_000;
   if (seconds < 10) return `${seconds.toFixed(2)} s`;
   if (seconds < 60) return `${seconds.toFixed(1)} s`;

@@ -9,15 +9,15 @@ import { escapeLines } from "@holdfast/ui/text";
 const OWN_ESCAPE = `<${crypto.getRandomValues(new BigUint64Array(2)).join("-")}>`;
 
 /** Returns a control sequence that `printable` lets through. `parameters` is the part after "ESC [", such as "1m". */
-export function controlSequence(parameters: string): string {
+export function trustedAnsiSequence(parameters: string): string {
   return `${OWN_ESCAPE}[${parameters}`;
 }
 
 /**
- * Escapes every control character except line feeds, tabs and the sequences from `controlSequence`. Escaping does not change
+ * Escapes every control character except line feeds, tabs and the sequences from `trustedAnsiSequence`. Escaping does not change
  * the value of valid JSON.
  */
-export function printable(text: string): string {
+export function escapeForTerminal(text: string): string {
   return text.replaceAll(/[^\t]+/g, escapeLines).replaceAll(OWN_ESCAPE, "\u001B");
 }
 
@@ -25,7 +25,7 @@ export function printable(text: string): string {
  * Applies terminal colors, or leaves text unchanged if the output does not support colors. Styled text must pass through
  * `printable`.
  */
-export interface TextStyle {
+export interface AnsiColors {
   readonly bold: (text: string) => string;
   readonly dim: (text: string) => string;
   readonly green: (text: string) => string;
@@ -33,8 +33,8 @@ export interface TextStyle {
   readonly cyan: (text: string) => string;
 }
 
-export function createStyle(hasColours: boolean): TextStyle {
+export function ansiColors(hasColours: boolean): AnsiColors {
   const code = (number: number) => (text: string) =>
-    hasColours && text !== "" ? controlSequence(`${number}m`) + text + controlSequence("0m") : text;
+    hasColours && text !== "" ? trustedAnsiSequence(`${number}m`) + text + trustedAnsiSequence("0m") : text;
   return { bold: code(1), dim: code(2), green: code(32), red: code(31), cyan: code(36) };
 }

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import type { DeploymentDetail, StepView } from "../operations/views.ts";
-import { formatElapsed } from "./format-time.ts";
-import { printable, createStyle } from "./printable.ts";
-import { ProgressView } from "./progress-view.ts";
+import type { DeploymentDetail, DeployStepView } from "../operations/views.ts";
+import { formatSeconds } from "./format-time.ts";
+import { escapeForTerminal, ansiColors } from "./printable.ts";
+import { CliProgress } from "./progress-view.ts";
 
 function createView({ isTerminal = false, columns = 80 }: { isTerminal?: boolean; columns?: number } = {}) {
   let written = "";
   const clock = { now: 2_500 };
   const screen = { isTerminal, columns, write: (text: string) => void (written += text) };
-  const view = new ProgressView({ screen, style: createStyle(false), now: () => clock.now });
+  const view = new CliProgress({ screen, style: ansiColors(false), now: () => clock.now });
   return { view, clock, written: () => written };
 }
 
-function detail(steps: readonly StepView[], more: Partial<DeploymentDetail> = {}): DeploymentDetail {
+function detail(steps: readonly DeployStepView[], more: Partial<DeploymentDetail> = {}): DeploymentDetail {
   return { id: "shop-1", status: "building", environment: "production", steps, ...more } as DeploymentDetail;
 }
 
@@ -61,7 +61,7 @@ describe("the progress view of a deployment", () => {
         .every((line) => line.length < 20),
     );
     view.show(detail([{ ...BUILD, status: "done", endedAt: 2_000 }]));
-    const drawnOver = printable(written()).split("\u001B[1A\u001B[J").at(-2) ?? "";
+    const drawnOver = escapeForTerminal(written()).split("\u001B[1A\u001B[J").at(-2) ?? "";
     assert.match(drawnOver, /^ {2}✓ build +1\.00 s\n/);
     view.close();
   });
@@ -105,7 +105,7 @@ describe("the progress view of a deployment", () => {
   });
 
   it("shows longer times in larger units", () => {
-    assert.equal(formatElapsed(59_900), "59.9 s");
-    assert.equal(formatElapsed(185_000), "3 min 5 s");
+    assert.equal(formatSeconds(59_900), "59.9 s");
+    assert.equal(formatSeconds(185_000), "3 min 5 s");
   });
 });

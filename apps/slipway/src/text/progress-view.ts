@@ -5,13 +5,13 @@
 
 import { escapeLine } from "@holdfast/ui/text";
 
-import { runningSteps, pendingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
-import type { DeploymentDetail, StepView } from "../operations/views.ts";
-import { canaryProgress, deadlineText } from "./canary-report.ts";
-import { formatElapsed } from "./format-time.ts";
-import { controlSequence, type TextStyle } from "./printable.ts";
-import { formatCommand, formatMessage, type CliInvocation } from "./report.ts";
-import { waitingReason } from "./wait-reasons.ts";
+import { runningDeploySteps, pendingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
+import type { DeploymentDetail, DeployStepView } from "../operations/views.ts";
+import { canaryProgressText, canaryDeadlineText } from "./canary-report.ts";
+import { formatSeconds } from "./format-time.ts";
+import { trustedAnsiSequence, type AnsiColors } from "./printable.ts";
+import { formatCliCommand, formatMultiline, type CliInvocationPrefix } from "./report.ts";
+import { deploymentWaitText } from "./wait-reasons.ts";
 
 const REDRAW_MS = 100;
 const MOMENT_MS = 1_500;
@@ -23,24 +23,24 @@ const TIME_WIDTH = 8;
 const RECENT_LINES = 50;
 const FRAMES = ["⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"];
 
-export interface Screen {
+export interface CliScreen {
   readonly isTerminal: boolean;
   readonly columns: number;
   write(text: string): void;
 }
 
-export interface ProgressViewOptions {
-  readonly screen: Screen;
-  readonly style: TextStyle;
+export interface DeployProgressOptions {
+  readonly screen: CliScreen;
+  readonly style: AnsiColors;
   readonly now: () => number;
   /** How to invoke the CLI in suggested commands. Default: "slipway". */
-  readonly words?: CliInvocation;
+  readonly words?: CliInvocationPrefix;
 }
 
 interface DisplayState {
   /** Step executions whose result has been printed. */
   readonly ended: Set<string>;
-  active: readonly StepView[];
+  active: readonly DeployStepView[];
   waiting: string | undefined;
   /** When the current wait started. */
   since: number;
@@ -49,8 +49,8 @@ interface DisplayState {
   isCanaryWaiting?: boolean;
 }
 
-export class ProgressView {
-  readonly #options: ProgressViewOptions;
+export class CliProgress {
+  readonly #options: DeployProgressOptions;
   readonly #deployments = new Map<string, DisplayState>();
   #recentOutput: readonly string[] = [];
   /** The number of lines in the live block at the bottom, which the next redraw overwrites. */
@@ -61,7 +61,7 @@ export class ProgressView {
   /** Buffered output. See `hold`. */
   #held: string[] | undefined = undefined;
 
-  constructor(options: ProgressViewOptions) {
+  constructor(options: DeployProgressOptions) {
     this.#options = options;
     this.#printedAt = options.now();
   }
@@ -106,12 +106,12 @@ export class ProgressView {
       this.print(`${this.#ended(step, remark)}${whose}`);
     }
     this.#offerDecision(display, detail);
-    display.active = activeSteps(detail);
+    display.active = activeDeploySteps(detail);
     this.#wait(
       display,
       display.active.length > 0
-        ? (canaryProgress(detail.canary) ?? (detail.notes && escapeLine(detail.notes.join(" "))))
-        : (workerWait(detail) ?? waitingReason(detail, this.#options.now())),
+        ? (canaryProgressText(detail.canary) ?? (detail.notes && escapeLine(detail.notes.join(" "))))
+        : (workerWait(detail) ?? deploymentWaitText(detail, this.#options.now())),
       whose,
     );
     this.#printHeartbeat(display, whose);
@@ -167,10 +167,10 @@ export class ProgressView {
     const isWaiting = canary?.state === "waiting";
     if (isWaiting && display.isCanaryWaiting !== true) {
       this.print(`  · ${escapeLine(canary.summary)}`);
-      const deadline = deadlineText(canary, this.#options.now());
+      const deadline = canaryDeadlineText(canary, this.#options.now());
       if (deadline !== undefined) this.print(`    ${deadline}`);
-      this.print(`    to make it live   ${formatCommand(words, `canary promote ${id}`)}`);
-      this.print(`    to abort it       ${formatCommand(words, `canary abort ${id}`)}`);
+      this.print(`    to make it live   ${formatCliCommand(words, `canary promote ${id}`)}`);
+      this.print(`    to abort it       ${formatCliCommand(words, `canary abort ${id}`)}`);
     }
     display.isCanaryWaiting = isWaiting;
   }
@@ -178,17 +178,17 @@ export class ProgressView {
   #printHeartbeat({ active, waiting, since }: DisplayState, whose: string): void {
     const { screen, now } = this.#options;
     if (screen.isTerminal || now() - this.#printedAt < PROGRESS_IDLE_MS) return;
-    const steps = active.map((step) => `${displayName(step)} for ${formatElapsed(now() - step.begunAt)}`);
-    const text = waiting === undefined ? steps.join(", ") : `${waiting} (${formatElapsed(now() - since)})`;
+    const steps = active.map((step) => `${displayName(step)} for ${formatSeconds(now() - step.begunAt)}`);
+    const text = waiting === undefined ? steps.join(", ") : `${waiting} (${formatSeconds(now() - since)})`;
     if (text !== "") this.print(`  · ${text}${whose}`);
   }
 
-  #ended(step: StepView, remark: string): string {
+  #ended(step: DeployStepView, remark: string): string {
     const { green, red, dim } = this.#options.style;
     const mark = step.status === "failed" ? red("✗") : green("✓");
-    const time = formatElapsed((step.endedAt ?? step.begunAt) - step.begunAt);
+    const time = formatSeconds((step.endedAt ?? step.begunAt) - step.begunAt);
     const note = [
-      formatMessage((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""),
+      formatMultiline((step.status === "failed" ? step.note?.split("\n")[0] : step.note) ?? ""),
       remark,
     ]
       .filter((text) => text !== "")
@@ -224,13 +224,13 @@ export class ProgressView {
     const now = this.#options.now();
     return active.map(
       (step) =>
-        `${displayName(step).padEnd(NAME_WIDTH)}${formatElapsed(now - step.begunAt).padStart(TIME_WIDTH)}`,
+        `${displayName(step).padEnd(NAME_WIDTH)}${formatSeconds(now - step.begunAt).padStart(TIME_WIDTH)}`,
     );
   }
 
   #erase(): void {
     if (this.#drawn > 0)
-      this.#options.screen.write(controlSequence(`${this.#drawn}A`) + controlSequence("J"));
+      this.#options.screen.write(trustedAnsiSequence(`${this.#drawn}A`) + trustedAnsiSequence("J"));
     this.#drawn = 0;
   }
 }
@@ -239,11 +239,11 @@ export class ProgressView {
  * Returns the running steps. Excludes executions that a crash interrupted and a later attempt superseded. Also excludes a
  * queued build, even though its step has already started.
  */
-export function activeSteps({ steps, queuePlace }: DeploymentDetail): readonly StepView[] {
-  return queuePlace === undefined ? runningSteps(steps) : [];
+export function activeDeploySteps({ steps, queuePlace }: DeploymentDetail): readonly DeployStepView[] {
+  return queuePlace === undefined ? runningDeploySteps(steps) : [];
 }
 
-function displayName({ name, attempt }: StepView): string {
+function displayName({ name, attempt }: DeployStepView): string {
   return attempt === 1 ? name : `${name} (${attempt})`;
 }
 

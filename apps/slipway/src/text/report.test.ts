@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
-import { createStyle } from "./printable.ts";
-import { ProgressView } from "./progress-view.ts";
-import { outcomeReport } from "./report.ts";
+import { ansiColors } from "./printable.ts";
+import { CliProgress } from "./progress-view.ts";
+import { deployReport } from "./report.ts";
 
 describe("the report of a failed deployment", () => {
   const lines = ["error: no main.ts", "…", "line 98", "line 99"];
   const failure = { code: "build_command_failed", message: "tsc ended.", lines, hint: "" };
   const detail = { id: "shop-1", status: "failed", steps: [], failure } as unknown as DeploymentDetail;
-  const style = createStyle(false);
+  const style = ansiColors(false);
   const report = (above: readonly string[]): string =>
-    outcomeReport(
+    deployReport(
       detail,
       { words: { program: "slipway", flags: "" }, url: "", logs: undefined, above },
       style,
@@ -20,7 +20,7 @@ describe("the report of a failed deployment", () => {
 
   it("does not repeat build output that is directly above it", () => {
     const screen = { isTerminal: false, columns: 80, write: () => undefined };
-    const view = new ProgressView({ screen, style, now: () => 0 });
+    const view = new CliProgress({ screen, style, now: () => 0 });
     view.printOutput("error: no main.ts");
     for (let line = 1; line < 99; line++) view.printOutput(`line ${line}`);
     const shown = report(view.recentOutput).split("\n");

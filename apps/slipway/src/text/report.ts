@@ -1,24 +1,24 @@
 import { escapeLine } from "@holdfast/ui/text";
 
 import { PRODUCTION } from "../model/environment-names.ts";
-import { describeFailure } from "../model/failure-codes.ts";
+import { describeDeployFailure } from "../model/failure-codes.ts";
 import { shortImageName } from "../model/image-name.ts";
 import { failingWorkers, startingWorkers } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
-import { canaryLines } from "./canary-report.ts";
-import { formatElapsed } from "./format-time.ts";
-import type { TextStyle } from "./printable.ts";
-import { killCommand, stopHint } from "./shell-hints.ts";
+import { canaryStepLines } from "./canary-report.ts";
+import { formatSeconds } from "./format-time.ts";
+import type { AnsiColors } from "./printable.ts";
+import { killPidHint, stopSlipwayHint } from "./shell-hints.ts";
 
 /** How to invoke the CLI, so that every printed command can be run as is. */
-export interface CliInvocation {
+export interface CliInvocationPrefix {
   /** For example, "npm start --" or "npx slipway". */
   readonly program: string;
   /** The flags that a command needs to reach the same Slipway. */
   readonly flags: string;
 }
 
-export function formatCommand({ program, flags }: CliInvocation, command: string): string {
+export function formatCliCommand({ program, flags }: CliInvocationPrefix, command: string): string {
   return `${program} ${command}${flags}`;
 }
 
@@ -26,17 +26,17 @@ export function formatCommand({ program, flags }: CliInvocation, command: string
  * Formats a message that may list problems on separate lines. The margin keeps those lines from being mistaken for other
  * output.
  */
-export function formatMessage(message: string): string {
+export function formatMultiline(message: string): string {
   return message.split("\n").map(escapeLine).join("\n    │ ");
 }
 
-export function failureReport(what: string, error: unknown, style: TextStyle): string {
-  const { message, lines } = describeFailure(error);
+export function formatCliFailure(what: string, error: unknown, style: AnsiColors): string {
+  const { message, lines } = describeDeployFailure(error);
   return [`${style.red("✗")} ${style.bold(what)}: ${message}`, ...logLines(lines, style)].join("\n");
 }
 
-export interface OutcomeContext {
-  readonly words: CliInvocation;
+export interface DeployReportInfo {
+  readonly words: CliInvocationPrefix;
   readonly url: string;
   /** The directory with the deployment's logs, if it is on this machine. */
   readonly logs: string | undefined;
@@ -45,19 +45,19 @@ export interface OutcomeContext {
 }
 
 /** Reports a deployment's outcome, the reason, and a suggested command. */
-export function outcomeReport(detail: DeploymentDetail, info: OutcomeContext, style: TextStyle): string {
+export function deployReport(detail: DeploymentDetail, info: DeployReportInfo, style: AnsiColors): string {
   const { id, number, status, createdAt, liveAt, environment, project, failure } = detail;
   const { bold, dim, green, red } = style;
-  const command = (text: string): string => formatCommand(info.words, text);
+  const command = (text: string): string => formatCliCommand(info.words, text);
   const name = environment === PRODUCTION ? project : `${project} (${environment})`;
   if (detail.isLive) {
-    const time = liveAt === undefined ? "" : ` after ${formatElapsed(liveAt - createdAt)}`;
+    const time = liveAt === undefined ? "" : ` after ${formatSeconds(liveAt - createdAt)}`;
     return [
       `${green("●")} ${bold(name)} is live: ${bold(info.url)}`,
       `    ${dim(`${id}, deployment #${number}${time}`)}`,
-      ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workersText(detail)}`)}`]),
+      ...(detail.workers === undefined ? [] : [`    ${dim(`workers: ${workerSummaryText(detail)}`)}`]),
       ...workerWarnings(detail, info.words),
-      ...renameWarning(detail, info.words),
+      ...projectRenameWarning(detail, info.words),
     ].join("\n");
   }
   if (status === "ready" || status === "stopped") {
@@ -69,10 +69,10 @@ export function outcomeReport(detail: DeploymentDetail, info: OutcomeContext, st
   }
   const { message, lines, hint } = failure ?? { message: "", lines: [], hint: "" };
   const ending = `${bold(id)} ${status === "failed" ? "failed" : `was ${status}`}`;
-  if (status !== "failed") return `${red("✗")} ${ending}: ${formatMessage(message)}`;
+  if (status !== "failed") return `${red("✗")} ${ending}: ${formatMultiline(message)}`;
   return [
-    `${red("✗")} ${ending}: ${formatMessage(message)}`,
-    ...(detail.canary?.state === "rolled-back" ? canaryLines(detail.canary, style) : []),
+    `${red("✗")} ${ending}: ${formatMultiline(message)}`,
+    ...(detail.canary?.state === "rolled-back" ? canaryStepLines(detail.canary, style) : []),
     ...logLines(withoutPrinted(lines, info.above), style),
     ...(hint === "" ? [] : [`    ${hint}`]),
     ...(info.logs === undefined ? [] : [`    ${dim("logs")}    ${info.logs}`]),
@@ -80,35 +80,35 @@ export function outcomeReport(detail: DeploymentDetail, info: OutcomeContext, st
   ].join("\n");
 }
 
-function workerWarnings(detail: DeploymentDetail, cli: CliInvocation): readonly string[] {
+function workerWarnings(detail: DeploymentDetail, cli: CliInvocationPrefix): readonly string[] {
   return [
     ...failingWorkers(detail).flatMap(({ name, reason }) => [
       `    Warning: The worker "${name}" ${escapeLine(reason)}.`,
       "    Slipway does not roll back automatically, and does not keep the previous version of this worker running.",
-      `    view logs   ${formatCommand(cli, `logs ${detail.id} --process ${name}`)}`,
+      `    view logs   ${formatCliCommand(cli, `logs ${detail.id} --process ${name}`)}`,
     ]),
     ...startingWorkers(detail).map(
       ({ name }) =>
-        `    Warning: The worker "${name}" has not started yet. To check it: ${formatCommand(cli, `status ${detail.id}`)}`,
+        `    Warning: The worker "${name}" has not started yet. To check it: ${formatCliCommand(cli, `status ${detail.id}`)}`,
     ),
   ];
 }
 
-export function workersText({ workers = [] }: DeploymentDetail): string {
+export function workerSummaryText({ workers = [] }: DeploymentDetail): string {
   const counted = (count: number): string =>
     count === 0 ? ' (disabled: see "processes" in slipway.json)' : count === 1 ? "" : ` (${count})`;
   return workers.map(({ name, count }) => name + counted(count)).join(", ");
 }
 
 /** Warns that renaming an application created a separate project, which the user may not expect. */
-export function renameWarning(
+export function projectRenameWarning(
   { earlierProject: earlier }: DeploymentDetail,
-  cli: CliInvocation,
+  cli: CliInvocationPrefix,
 ): readonly string[] {
   if (earlier === undefined) return [];
   return [
     `    This directory was previously deployed as ${earlier}. That project keeps its own traffic, files and variables.`,
-    `    to delete it       ${formatCommand(cli, `delete ${earlier}`)}`,
+    `    to delete it       ${formatCliCommand(cli, `delete ${earlier}`)}`,
     `    to keep using it   rename the application to ${earlier} and deploy again`,
   ];
 }
@@ -133,12 +133,12 @@ function withoutPrinted(lines: readonly string[], above: readonly string[]): rea
   return lines.filter((line) => !above.includes(line));
 }
 
-function logLines(lines: readonly string[], { dim }: TextStyle): readonly string[] {
+function logLines(lines: readonly string[], { dim }: AnsiColors): readonly string[] {
   return lines.map((line) => `      ${dim("│")} ${escapeLine(line)}`);
 }
 
-export interface WelcomeInfo {
-  readonly words: CliInvocation;
+export interface SlipwayWelcomeInfo {
+  readonly words: CliInvocationPrefix;
   readonly dashboard: string;
   readonly pid: number;
   readonly project: string;
@@ -147,19 +147,19 @@ export interface WelcomeInfo {
 }
 
 /** Returns the welcome message: the dashboard's URL and three things to try. */
-export function welcomeMessage(info: WelcomeInfo, style: TextStyle): string {
+export function slipwayWelcomeText(info: SlipwayWelcomeInfo, style: AnsiColors): string {
   const { words, dashboard, pid, project, hasKeys, isImagesOnly } = info;
   const { bold, dim } = style;
   const rows = [
     [
-      formatCommand(words, isImagesOnly ? "deploy --image IMAGE" : "deploy path/to/app"),
+      formatCliCommand(words, isImagesOnly ? "deploy --image IMAGE" : "deploy path/to/app"),
       "deploy your own application",
     ],
     [
-      formatCommand(words, `rollback ${project}`),
+      formatCliCommand(words, `rollback ${project}`),
       "roll back to the previous version (after a second deployment)",
     ],
-    [killCommand(pid), "simulate a crash: Slipway resumes its work when you restart it"],
+    [killPidHint(pid), "simulate a crash: Slipway resumes its work when you restart it"],
   ] as const;
   const width = Math.max(...rows.map(([command]) => command.length));
   return [
@@ -170,14 +170,14 @@ export function welcomeMessage(info: WelcomeInfo, style: TextStyle): string {
     "",
     hasKeys
       ? `  Press ${bold("d")} to redeploy, ${bold("r")} to roll back, ${bold("q")} to quit`
-      : `  To quit: ${stopHint(pid)}`,
+      : `  To quit: ${stopSlipwayHint(pid)}`,
     "",
   ].join("\n");
 }
 
 export function liveAppsTable(
   apps: readonly { readonly name: string; readonly url: string }[],
-  { green, bold }: TextStyle,
+  { green, bold }: AnsiColors,
 ): string {
   const width = Math.max(0, ...apps.map(({ name }) => name.length));
   return apps
@@ -191,12 +191,12 @@ export function liveAppsTable(
 export function deploymentTitle(
   { id, number, source }: Pick<DeploymentView, "id" | "number" | "source">,
   verb: string,
-  { bold }: TextStyle,
+  { bold }: AnsiColors,
 ): string {
-  return `${bold(`${verb} ${id}`)} (#${number}) from ${sourceText(source)}`;
+  return `${bold(`${verb} ${id}`)} (#${number}) from ${deploySourceText(source)}`;
 }
 
-export function sourceText(source: DeploymentView["source"]): string {
+export function deploySourceText(source: DeploymentView["source"]): string {
   switch (source.kind) {
     case "directory":
       return source.directory;

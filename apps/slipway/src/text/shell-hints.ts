@@ -5,15 +5,15 @@ import { shellQuote } from "@holdfast/ui/text";
 const isWindows = process.platform === "win32";
 
 /** Explains how to stop Slipway gracefully. Windows has no command for that. */
-export function stopHint(pid: number): string {
+export function stopSlipwayHint(pid: number): string {
   return isWindows ? "press Ctrl-C in Slipway's terminal" : `kill ${pid}`;
 }
 
-export function killCommand(pid: number): string {
+export function killPidHint(pid: number): string {
   return isWindows ? `taskkill /F /PID ${pid}` : `kill -9 ${pid}`;
 }
 
 /** Quotes a path. Both cmd.exe and PowerShell accept double quotes. */
-export function pathArgument(path: string): string {
+export function quotePathArgument(path: string): string {
   return isWindows ? `"${path}"` : shellQuote(path);
 }

@@ -1,7 +1,7 @@
-import { COLUMN_GAP, tableLines } from "@holdfast/ui/text";
+import { COLUMN_GAP, textTableLines } from "@holdfast/ui/text";
 
-import type { TextStyle } from "./printable.ts";
-import type { Screen } from "./progress-view.ts";
+import type { AnsiColors } from "./printable.ts";
+import type { CliScreen } from "./progress-view.ts";
 
 /** The minimum width to which a column is truncated. */
 const NARROWEST = 8;
@@ -10,14 +10,17 @@ const NARROWEST = 8;
  * Formats aligned rows under their titles. On a narrow terminal, the widest columns are truncated. Other output is never
  * truncated, because programs may parse it.
  */
-export function formatTable(
+export function terminalTable(
   titles: readonly string[],
   rows: readonly (readonly string[])[],
-  { screen, style }: { readonly screen: Pick<Screen, "isTerminal" | "columns">; readonly style: TextStyle },
+  {
+    screen,
+    style,
+  }: { readonly screen: Pick<CliScreen, "isTerminal" | "columns">; readonly style: AnsiColors },
 ): string {
   const columns = titles.map((title) => ({ title }));
   const width = screen.isTerminal ? screen.columns - 1 : Infinity;
-  return tableLines(columns, rows, {
+  return textTableLines(columns, rows, {
     paint: (_, title) => style.dim(title),
     narrow: (widths) => narrow(widths, width),
   }).join("\n");

@@ -1,13 +1,13 @@
-import type { PlannedRequest } from "../model/environment-plan.ts";
+import type { PlannedEnvRequest } from "../model/environment-plan.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { formatRelative } from "./format-time.ts";
 
 /** Describes what a deployment is currently waiting for. Returns undefined if it has finished. */
-export function waitingReason(detail: DeploymentDetail, now: number): string | undefined {
+export function deploymentWaitText(detail: DeploymentDetail, now: number): string | undefined {
   const { status, trouble, queuePlace, liveAt, environment } = detail;
-  const forRequest = requestWaitText(detail);
+  const forRequest = blockingRequestText(detail);
   if (forRequest !== undefined) return forRequest;
-  const forImage = imageWaitText(detail);
+  const forImage = deploymentImageWaitText(detail);
   if (forImage !== undefined) return forImage;
   if (trouble !== undefined) {
     const next =
@@ -26,7 +26,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
     case "queued":
       return queuePlace === undefined
         ? "waiting for the build to start"
-        : `waiting for a build slot: position ${queuePlace}${waitSuffix(detail)}`;
+        : `waiting for a build slot: position ${queuePlace}${waitingStatusSuffix(detail)}`;
     case "building":
       return "build in progress";
     case "deploying":
@@ -42,7 +42,7 @@ export function waitingReason(detail: DeploymentDetail, now: number): string | u
 }
 
 /** Describes a request, such as "rollback to shop-1a2b3c4d". */
-export function requestText({ kind, deployment = "" }: PlannedRequest): string {
+export function envRequestText({ kind, deployment = "" }: PlannedEnvRequest): string {
   return {
     deploy: `deployment ${deployment}`,
     rollback: `rollback to ${deployment}`,
@@ -54,18 +54,18 @@ export function requestText({ kind, deployment = "" }: PlannedRequest): string {
 }
 
 /** Describes the wait if another request keeps the deployment from starting. Returns undefined otherwise. */
-export function requestWaitText({ waitsFor }: DeploymentView): string | undefined {
+export function blockingRequestText({ waitsFor }: DeploymentView): string | undefined {
   if (waitsFor === undefined) return undefined;
   return waitsFor.for === "release"
     ? `waiting for the release command of ${waitsFor.deployment} to finish or be stopped`
-    : `waiting for a later request (${requestText(waitsFor)}); will resume if that request fails`;
+    : `waiting for a later request (${envRequestText(waitsFor)}); will resume if that request fails`;
 }
 
 /**
  * Returns the id of the deployment whose release command is blocking the given deployment. Cancelling the blocking
  * deployment stops the command.
  */
-export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined {
+export function blockingDeployId({ waitsFor }: DeploymentView): string | undefined {
   return waitsFor?.for === "release" ? waitsFor.deployment : undefined;
 }
 
@@ -73,7 +73,7 @@ export function releaseBlocker({ waitsFor }: DeploymentView): string | undefined
  * Describes the wait if the deployment is waiting for its image. An unavailable registry or container engine is not a
  * failure of Slipway.
  */
-export function imageWaitText({ status, steps, trouble }: DeploymentDetail): string | undefined {
+export function deploymentImageWaitText({ status, steps, trouble }: DeploymentDetail): string | undefined {
   const last = steps.at(-1);
   if (last === undefined || last.status === "done" || trouble?.isPaused === true) return undefined;
   if (status !== "building" || (last.name !== "image" && last.name !== "pull")) return undefined;
@@ -86,7 +86,7 @@ export function imageWaitText({ status, steps, trouble }: DeploymentDetail): str
  * Returns a suffix for a status: ", behind shop-1 and blog-4" if the build is queued, ", waiting for shop-1" if another
  * request is blocking the deployment, or an empty string.
  */
-export function waitSuffix({ queuedBehind = [], waitsFor }: DeploymentView): string {
+export function waitingStatusSuffix({ queuedBehind = [], waitsFor }: DeploymentView): string {
   if (waitsFor?.deployment !== undefined) return `, waiting for ${waitsFor.deployment}`;
   return queuedBehind.length === 0 ? "" : `, behind ${new Intl.ListFormat("en-GB").format(queuedBehind)}`;
 }

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readCanary, writeCanary } from "../database/canaries.ts";
-import { passedStepText } from "../model/canary.ts";
-import { countRequest, emptyCounts } from "../model/traffic-counts.ts";
+import { passedCanaryStepText } from "../model/canary.ts";
+import { addToTrafficCounts, emptyTrafficCounts } from "../model/traffic-counts.ts";
 import { CanaryHarness, CANARY_STEPS } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
@@ -47,7 +47,7 @@ describe("a step without a verdict", () => {
     const { summary, steps } = await own.view(next);
     assert.deepEqual([own.live, steps.map(({ isInconclusive }) => isInconclusive)], [next, [true, true]]);
     assert.match(summary, /no verdict in 2 of 2 steps/);
-    assert.equal(passedStepText(steps[0]), "no verdict at the deadline: no requests");
+    assert.equal(passedCanaryStepText(steps[0]), "no verdict at the deadline: no requests");
   });
 
   it("does not continue if most of its few requests have failed", async () => {
@@ -111,7 +111,7 @@ describe("the comparison with the time before the release command", () => {
   /** Adds 500 requests, of which a quarter have the given status and latency. */
   function fill(sample, [status, ms]) {
     for (let index = 0; index < 500; index++)
-      countRequest(sample, index % 4 === 0 ? status : 200, index % 4 === 0 ? ms : 20);
+      addToTrafficCounts(sample, index % 4 === 0 ? status : 200, index % 4 === 0 ? ms : 20);
     return sample;
   }
 
@@ -141,7 +141,7 @@ describe("the comparison with the time before the release command", () => {
       await using test = await open({}, {}, async (own) => {
         const { world } = own;
         const sample = { environment: (await world.production()).id, at: world.machine.clock.now() };
-        await own.report([fill({ ...sample, ...emptyCounts() }, before)]);
+        await own.report([fill({ ...sample, ...emptyTrafficCounts() }, before)]);
         await world.advance("30s");
       });
       const { world, own, next } = test;

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readCanary } from "../database/canaries.ts";
-import { copyRows } from "../database/copy-rows.ts";
-import { transitionStatus } from "../database/status-transition.ts";
+import { replaceDbRows } from "../database/copy-rows.ts";
+import { moveDeployStatus } from "../database/status-transition.ts";
 import { CanaryHarness, openRollout } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
@@ -55,7 +55,7 @@ describe("a canary rollout", () => {
     assert.match(failure.message, /unhealthy in fra at 5%.*50 of 500 requests/);
     assert.deepEqual([own.live, fra.running, (await world.production()).held], [live, [live], undefined]);
     await using copy = await TestSlipway.open();
-    await copyRows(world.machine.database.read, copy.machine.database.read);
+    await replaceDbRows(world.machine.database.read, copy.machine.database.read);
     assert.equal((await copy.views.deployment(next)).canary.steps[0].evidence[0].canary.serverErrors, 50);
   });
 
@@ -378,7 +378,7 @@ describe("a canary for a live version that is down", () => {
       const { database, desired } = world.machine;
       await own.canaries.act("abort", next, ADA);
       await database.change((change) =>
-        transitionStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
+        moveDeployStatus(change, { deployment: live, from: ["ready"], to: "stopped", at: 0 }),
       );
       await desired.apply();
       const restart = async () => {

@@ -11,13 +11,13 @@ import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 import { interruptedError } from "../database/activate.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbReader } from "../database/database.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { selectDeployment } from "../database/queries.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
+import { deploymentQuery } from "../database/queries.ts";
 import { formatCanarySteps } from "../model/canary-settings.ts";
 import {
   advanceCanary,
   nextCanaryCheckAt,
-  passedStepText,
+  passedCanaryStepText,
   canarySteps,
   type Canary,
 } from "../model/canary.ts";
@@ -25,23 +25,23 @@ import { PRODUCTION } from "../model/environment-names.ts";
 import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { canCompareCanary } from "../model/request-order.ts";
-import { parsePlan } from "../model/run-plan.ts";
+import { isCanaryStillEligible } from "../model/request-order.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
 import {
-  HEALTH_RECHECK_MS,
-  instanceProblem,
+  CANARY_HEALTH_RECHECK_MS,
+  canaryProblem,
   isDeploymentFailing,
-  promoteIfLiveIsDown,
+  promoteCanaryIfLiveIsDown,
 } from "./canary-health.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import { failDeployment } from "./deployment-rows.ts";
-import { awaitRequests } from "./drain-requests.ts";
-import { fileConflictWarnings } from "./file-handover-checks.ts";
-import { keepsFiles } from "./regions.ts";
+import { awaitRequestDrain } from "./drain-requests.ts";
+import { canaryFileConflictWarnings } from "./file-handover-checks.ts";
+import { appKeepsFiles } from "./regions.ts";
 import {
-  reportEvent,
+  commitEnvEvent,
   loadEnvState,
-  waitUntil,
+  waitUntilDb,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
@@ -56,22 +56,22 @@ interface Decision {
  *
  * @throws TerminalError "canary_unavailable" if the versions cannot be compared.
  */
-export async function planCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<boolean> {
+export async function needsCanary(ctx: Context, deps: WorkflowDeps, claim: RequestRef): Promise<boolean> {
   const { deployment } = claim.request;
   const describe = ({ note }: Decision): string => note;
   const step = { deployment, name: "canary", describe };
-  return (await trackedStep(ctx, deps, step, () => decide(deps, claim))).isNeeded;
+  return (await runDeployStep(ctx, deps, step, () => decide(deps, claim))).isNeeded;
 }
 
-async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> {
+async function decide(deps: WorkflowDeps, claim: RequestRef): Promise<Decision> {
   const { deployment } = claim.request;
   const { database, clock } = deps;
-  const row = await selectDeployment(database.read, deployment)
+  const row = await deploymentQuery(database.read, deployment)
     .leftJoin("deployment as live", "live.id", "environment.liveId")
     .select(["deployment.plan", "deployment.skipsCanary", "deployment.actor", "deployment.environmentId"])
     .select(["environment.name", "environment.liveId", "environment.replacingId", "live.plan as livePlan"])
     .executeTakeFirstOrThrow();
-  const plan = parsePlan(row.plan);
+  const plan = parseRunPlan(row.plan);
   const settings = plan?.settings.canary;
   if (plan === undefined || settings === undefined) throw new Error(`${deployment} has no canary setting.`);
   const before = await readCanary(database.read, deployment);
@@ -99,7 +99,7 @@ async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> 
   const { liveId: baseline, environmentId } = row;
   if (row.skipsCanary === 1) return skip(`${row.actor} requested it`);
   if (row.name !== PRODUCTION) return skip("the environment is a preview");
-  const liveRegions = parsePlan(row.livePlan)?.regions ?? [];
+  const liveRegions = parseRunPlan(row.livePlan)?.regions ?? [];
   const isLiveOffline =
     liveRegions.length > 0 && findMissingRegions(deps.regions, liveRegions).length === liveRegions.length;
   // If a region of the new version is missing too, the configuration may only be mistyped.
@@ -108,7 +108,10 @@ async function decide(deps: Dependencies, claim: RequestRef): Promise<Decision> 
   const reason = reasonToSkipCanary(await loadEnvState(claim, database.read), info);
   if (reason !== undefined || baseline === null) return skip(reason ?? "no version is live");
   const isReplaced = row.replacingId !== null;
-  if (isReplaced || (plan.settings.keepsFiles ?? (await keepsFiles(deps.regions, baseline, environmentId))))
+  if (
+    isReplaced ||
+    (plan.settings.keepsFiles ?? (await appKeepsFiles(deps.regions, baseline, environmentId)))
+  )
     throw unavailable(`${baseline} keeps persistent files, so two versions cannot run concurrently`);
   const regions = plan.regions.filter((region) => liveRegions.includes(region));
   if (regions.length === 0) throw unavailable(`${baseline} runs in none of the regions of the new version`);
@@ -126,11 +129,11 @@ function unavailable(why: string): TerminalError {
  * Sends a growing share of traffic to a started deployment, and resolves when the deployment may go live. If this function
  * throws, or if the following switch is interrupted, the caller must call `withdrawCanary` and then `stopStartedInstances`.
  */
-export async function rollOutCanary(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
+export async function rollOutCanary(ctx: Context, deps: WorkflowDeps, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
   for (const { name, index } of await ctx.run("begin canary", () => begin(deps, claim))) {
     const describe = ({ note }: Decision): string => note;
-    const { isNeeded } = await trackedStep(ctx, deps, { deployment, name, describe }, ({ signal }) =>
+    const { isNeeded } = await runDeployStep(ctx, deps, { deployment, name, describe }, ({ signal }) =>
       observe(deps, claim, index, signal),
     );
     if (!isNeeded) return;
@@ -140,16 +143,16 @@ export async function rollOutCanary(ctx: Context, deps: Dependencies, claim: Req
 /** Routes all traffic to the live version and drains the canary. Returns the error that ends the attempt to go live. */
 export async function withdrawCanary(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   error: unknown,
 ): Promise<unknown> {
   const { deployment } = claim.request;
   // The row decides the outcome, because a rollback or an abort can be committed after the step was interrupted.
   const failure = await ctx.cleanup((c) => c.run("withdraw canary", () => withdraw(deps, claim)));
-  const warn = (): Promise<readonly string[]> => fileConflictWarnings(deps, deployment);
+  const warn = (): Promise<readonly string[]> => canaryFileConflictWarnings(deps, deployment);
   const drainStep = (c: Context): Promise<string> =>
-    trackedStep(c, deps, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
+    runDeployStep(c, deps, { deployment, name: "drain", describe: String, warn }, ({ signal }) =>
       drain(deps, deployment, failure, signal),
     );
   // A cancellation that ends the rollout drains the canary. A cancellation after the rollout has ended skips the drain.
@@ -158,7 +161,7 @@ export async function withdrawCanary(
 }
 
 /** Starts the first step, unless the rollout has already started. Returns the remaining steps. */
-function begin(deps: Dependencies, claim: RequestRef): Promise<readonly { name: string; index: number }[]> {
+function begin(deps: WorkflowDeps, claim: RequestRef): Promise<readonly { name: string; index: number }[]> {
   const { id, deployment } = claim.request;
   return deps.database.change(async (change) => {
     const now = deps.clock.now();
@@ -171,7 +174,7 @@ function begin(deps: Dependencies, claim: RequestRef): Promise<readonly { name: 
       first.startedAt = now;
       await writeCanary(change, deployment, canary, now);
       // This ends any earlier canary.
-      await dispatchEvent(change, claim.environment, "claim", { id, isImmediate: true }, now);
+      await dispatchEnvEvent(change, claim.environment, "claim", { id, isImmediate: true }, now);
     }
     const hasRegions = canary.steps.some(({ region }) => region !== first.region);
     return canary.steps
@@ -185,17 +188,17 @@ function begin(deps: Dependencies, claim: RequestRef): Promise<readonly { name: 
 
 /** @throws TerminalError "interrupted" if the request must yield, or if either version has been stopped or replaced. */
 async function requireComparable(
-  { clock }: Dependencies,
+  { clock }: WorkflowDeps,
   claim: RequestRef,
   reader: DbReader,
 ): Promise<void> {
-  if (!canCompareCanary(await loadEnvState(claim, reader), claim.request.deployment, clock.now()))
+  if (!isCanaryStillEligible(await loadEnvState(claim, reader), claim.request.deployment, clock.now()))
     throw interruptedError();
 }
 
 /** Resolves when the step is complete. `isNeeded` is false if no further step must run. */
 async function observe(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   index: number,
   cancelled: AbortSignal,
@@ -214,12 +217,13 @@ async function observe(
   await desired.apply();
   const since = clock.now();
   await runUntilPreempted(deps, claim, cancelled, (signal) =>
-    waitUntil(deps, signal, async () => {
+    waitUntilDb(deps, signal, async () => {
       const canary = await read(database.read);
       const step = canary.steps[index];
       if (!isAtStep(canary) || step === undefined) return { isMet: true };
-      const problem = await instanceProblem(deps, database.read, deployment);
-      if (problem === undefined && (await promoteIfLiveIsDown(deps, claim, canary))) return { isMet: true };
+      const problem = await canaryProblem(deps, database.read, deployment);
+      if (problem === undefined && (await promoteCanaryIfLiveIsDown(deps, claim, canary)))
+        return { isMet: true };
       // Start a transaction only if there is a change to store, because every transaction triggers another check.
       if (advanceCanary(canary, clock.now(), problem, since)) {
         await database.change(async (change) => {
@@ -228,7 +232,7 @@ async function observe(
             await writeCanary(change, deployment, latest, clock.now());
         });
       }
-      if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + HEALTH_RECHECK_MS };
+      if (problem !== undefined) return { isMet: false, recheckAt: clock.now() + CANARY_HEALTH_RECHECK_MS };
       return { isMet: false, recheckAt: nextCanaryCheckAt(canary, step) };
     }),
   ).catch(async (error: unknown) => {
@@ -239,24 +243,24 @@ async function observe(
   const step = steps[index];
   if (step === undefined || (state === "promoted" && current === index))
     return { isNeeded: false, note: reason };
-  return { isNeeded: current > index, note: passedStepText(step) };
+  return { isNeeded: current > index, note: passedCanaryStepText(step) };
 }
 
 /** Routes all traffic to the live version. Returns the failure if the rollout has ended permanently. */
-async function withdraw(deps: Dependencies, claim: RequestRef): Promise<DeploymentFailure | null> {
-  await reportEvent(deps, claim, "withdraw", claim.request);
+async function withdraw(deps: WorkflowDeps, claim: RequestRef): Promise<DeploymentFailure | null> {
+  await commitEnvEvent(deps, claim, "withdraw", claim.request);
   await deps.desired.apply();
   return toFailure(await readCanary(deps.database.read, claim.request.deployment)) ?? null;
 }
 
 async function drain(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   deployment: string,
   failure: DeploymentFailure | null,
   cancelled: AbortSignal,
 ): Promise<string> {
   const { edge } = deps;
-  const note = await awaitRequests(deps, deployment, cancelled, (signal) =>
+  const note = await awaitRequestDrain(deps, deployment, cancelled, (signal) =>
     edge.whenDrained(deployment, signal),
   );
   // `stopStartedInstances` sets the status for every other outcome.

@@ -1,37 +1,37 @@
 import type { Context, ObjectContext, RunOptions, StepContext } from "@holdfast/sdk";
 
-import type { Database } from "../database/database.ts";
-import { checkFailedWarning, withWarnings } from "../model/image-warnings.ts";
-import type { BuildCaches, Builder } from "../model/interfaces/builder.ts";
-import type { Certificates } from "../model/interfaces/certificates.ts";
-import type { Clock } from "../model/interfaces/clock.ts";
+import type { SlipwayDb } from "../database/database.ts";
+import { imageCheckFailedWarning, withWarningLines } from "../model/image-warnings.ts";
+import type { BuildCaches, AppBuilder } from "../model/interfaces/builder.ts";
+import type { TlsCertificateManager } from "../model/interfaces/certificates.ts";
+import type { SlipwayClock } from "../model/interfaces/clock.ts";
 import type { Edge } from "../model/interfaces/edge.ts";
-import type { ImageSources } from "../model/interfaces/images.ts";
-import type { ObjectStore } from "../model/interfaces/object-store.ts";
+import type { ImageProvider } from "../model/interfaces/images.ts";
+import type { UploadStore } from "../model/interfaces/object-store.ts";
 import type { Region } from "../model/interfaces/region.ts";
-import type { Secrets } from "../model/interfaces/secrets.ts";
-import type { StepRecorder } from "../model/interfaces/step-recorder.ts";
-import type { TreeStore, Uploads } from "../model/interfaces/tree-store.ts";
-import type { DesiredState } from "./desired-state.ts";
+import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import type { DeployStepStore } from "../model/interfaces/step-recorder.ts";
+import type { FileTreeStore, SourceUploadLookup } from "../model/interfaces/tree-store.ts";
+import type { DesiredStatePublisher } from "./desired-state.ts";
 
-export interface Dependencies {
-  readonly database: Database;
-  readonly desired: DesiredState;
-  readonly clock: Clock;
-  readonly secrets: Secrets;
-  readonly builder: Builder;
-  readonly images: ImageSources;
-  readonly store: TreeStore;
+export interface WorkflowDeps {
+  readonly database: SlipwayDb;
+  readonly desired: DesiredStatePublisher;
+  readonly clock: SlipwayClock;
+  readonly secrets: SecretCipher;
+  readonly builder: AppBuilder;
+  readonly images: ImageProvider;
+  readonly store: FileTreeStore;
   /** True if the store is in a bucket, and may therefore be unavailable. */
   readonly hasBucket: boolean;
-  readonly uploads: Uploads;
-  readonly objects: ObjectStore;
+  readonly uploads: SourceUploadLookup;
+  readonly objects: UploadStore;
   readonly edge: Edge;
   /** Undefined if the edge proxy does not listen for TLS. */
-  readonly certificates: Certificates | undefined;
+  readonly certificates: TlsCertificateManager | undefined;
   readonly regions: readonly Region[];
-  readonly recorder: StepRecorder;
-  readonly workspace: Workspace;
+  readonly recorder: DeployStepStore;
+  readonly workspace: AppDataCleaner;
   /** The domain of the host names in journals and health checks. It never changes. */
   readonly baseDomain: string;
   /** The domains of `--base-domain`, under which the generated host names are also served. Users see the first one. */
@@ -42,10 +42,10 @@ export interface Dependencies {
 }
 
 /**
- * The options for `trackedStep`. `timeout` is omitted, because each execution writes a row and a timeout would count time
+ * The options for `runDeployStep`. `timeout` is omitted, because each execution writes a row and a timeout would count time
  * spent waiting for an unavailable database.
  */
-export interface TrackedStep<Result> extends Omit<RunOptions<Result>, "timeout"> {
+export interface DeploymentStepOptions<Result> extends Omit<RunOptions<Result>, "timeout"> {
   readonly deployment: string;
   readonly name: string;
   /**
@@ -63,10 +63,10 @@ export interface TrackedStep<Result> extends Omit<RunOptions<Result>, "timeout">
  *
  * Use plain `ctx.run` for steps that should not be shown.
  */
-export function trackedStep<Result>(
+export function runDeployStep<Result>(
   ctx: Context,
-  deps: Dependencies,
-  { deployment, name, isOnce = false, describe, warn, ...options }: TrackedStep<Result>,
+  deps: WorkflowDeps,
+  { deployment, name, isOnce = false, describe, warn, ...options }: DeploymentStepOptions<Result>,
   work: (step: StepContext) => Promise<Result>,
 ): Promise<Result> {
   const execute = (step: StepContext): Promise<Result> => {
@@ -75,17 +75,17 @@ export function trackedStep<Result>(
       { deployment, name, key: isOnce ? `once:${name}` : step.idempotencyKey },
       async () => {
         const result = await work(step);
-        warnings = await warn?.().catch(checkFailedWarning);
+        warnings = await warn?.().catch(imageCheckFailedWarning);
         return result;
       },
-      warn === undefined ? describe : (result) => withWarnings(describe?.(result) ?? "", warnings),
+      warn === undefined ? describe : (result) => withWarningLines(describe?.(result) ?? "", warnings),
     );
   };
   return ctx.run(name, execute as never, options) as Promise<Result>;
 }
 
 /** The user-visible contents of the data directory: deployment logs and applications' persistent files. */
-export interface Workspace {
+export interface AppDataCleaner {
   /** Deletes a deployment's logs. Idempotent. */
   remove(deployment: string): Promise<void>;
   /** Deletes an environment's persistent files. Idempotent. */
@@ -96,7 +96,7 @@ export interface Workspace {
  * Wraps a strict handler whose first step is a point of no return. Once the handler has started, it finishes its work even if
  * it is cancelled. A queued call can still be cancelled.
  */
-export function uninterruptible<Input extends readonly unknown[], Output>(
+export function noCancelHandler<Input extends readonly unknown[], Output>(
   handler: (ctx: ObjectContext, ...input: Input) => Promise<Output>,
 ): (ctx: ObjectContext, ...input: Input) => Promise<Output> {
   return (ctx, ...input) => ctx.cleanup((c) => handler(c, ...input));

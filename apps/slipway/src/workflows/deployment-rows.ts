@@ -3,22 +3,22 @@
 import { CancelledError, TerminalError } from "@holdfast/sdk";
 
 import type { DbTransaction } from "../database/database.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { findRow, readRow, updateRow } from "../database/queries.ts";
-import { transitionStatus } from "../database/status-transition.ts";
-import { linkedServices } from "../database/variables.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
+import { findDbRow, requireRowById, updateRow } from "../database/queries.ts";
+import { moveDeployStatus } from "../database/status-transition.ts";
+import { readLinkedServiceNames } from "../database/variables.ts";
 import type { DeploymentStatus } from "../model/deployment-status.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
-import { describeFailure, isFailureCode } from "../model/failure-codes.ts";
+import { describeDeployFailure, isDeployFailureCode } from "../model/failure-codes.ts";
 import { parseImageName } from "../model/image-name.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import { IMAGE_PLACEHOLDER } from "../model/patch/cluster-patch.ts";
-import { countInstances, createRunPlan, type RunPlan } from "../model/run-plan.ts";
-import { parseScope } from "../model/token-scope.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { countPlannedInstances, createRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { parseTokenScope } from "../model/token-scope.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
 
-export async function storePlan(
-  deps: Dependencies,
+export async function storeAppRunPlan(
+  deps: WorkflowDeps,
   deployment: string,
   built: BuildResult,
   beside: { readonly sourceDigest?: string } = {},
@@ -33,13 +33,13 @@ export async function storePlan(
     updateRow(change, "deployment", deployment, {
       ...beside,
       plan: JSON.stringify(plan),
-      instances: countInstances(plan),
+      instances: countPlannedInstances(plan),
     }),
   );
 }
 
 /** Adds the default resource requests to the plan, if any of its regions has them. */
-async function withDefaultRequests({ regions }: Dependencies, plan: RunPlan): Promise<RunPlan> {
+async function withDefaultRequests({ regions }: WorkflowDeps, plan: RunPlan): Promise<RunPlan> {
   const entries = await Promise.all(
     regions
       .filter(({ name }) => plan.regions.includes(name))
@@ -51,7 +51,7 @@ async function withDefaultRequests({ regions }: Dependencies, plan: RunPlan): Pr
 
 /** Adds service discovery to the plan, if any of its regions has edge replicas. */
 async function withDiscovery(
-  { database, regions }: Dependencies,
+  { database, regions }: WorkflowDeps,
   deployment: string,
   plan: RunPlan,
 ): Promise<RunPlan> {
@@ -59,8 +59,8 @@ async function withDiscovery(
     edge !== undefined && plan.regions.includes(name) ? [[name, edge.namespace] as const] : [],
   );
   if (namespaces.length === 0) return plan;
-  const { environmentId } = await readRow(database.read, "deployment", deployment, ["environmentId"]);
-  const links = await linkedServices(database.read, environmentId);
+  const { environmentId } = await requireRowById(database.read, "deployment", deployment, ["environmentId"]);
+  const links = await readLinkedServiceNames(database.read, environmentId);
   return { ...plan, discovery: { namespaces: Object.fromEntries(namespaces), links } };
 }
 
@@ -69,7 +69,7 @@ async function withDiscovery(
  * images with Slipway's login, which can read every project's images.
  */
 async function requireSidecarAccess(
-  { database, images }: Dependencies,
+  { database, images }: WorkflowDeps,
   deployment: string,
   { settings }: RunPlan,
 ): Promise<void> {
@@ -82,22 +82,22 @@ async function requireSidecarAccess(
     );
   });
   if (named.length === 0) return;
-  const row = await readRow(database.read, "deployment", deployment, ["scope"]);
-  const scope = parseScope(row.scope);
+  const row = await requireRowById(database.read, "deployment", deployment, ["scope"]);
+  const scope = parseTokenScope(row.scope);
   if (scope !== undefined)
     for (const image of named) await images.requireAccess(scope, parseImageName(image));
 }
 
-export async function advanceStatus(
+export async function advanceDeploy(
   change: DbTransaction,
   deployment: string,
   from: DeploymentStatus,
   to: DeploymentStatus,
   at: number,
 ): Promise<void> {
-  const hasAdvanced = await transitionStatus(change, { deployment, from: [from], to, at });
+  const hasAdvanced = await moveDeployStatus(change, { deployment, from: [from], to, at });
   if (hasAdvanced) return;
-  const { status } = await readRow(change, "deployment", deployment, ["status"]);
+  const { status } = await requireRowById(change, "deployment", deployment, ["status"]);
   // A re-executed step sees the status left by its first execution, which is not an error.
   const isOver = status === "cancelled" || status === "superseded" || status === "failed";
   if (isOver)
@@ -125,7 +125,7 @@ export async function supersedeBuild(
     .where("plan", "is", null)
     .execute();
   if (rows.length < 2) return false;
-  return transitionStatus(change, {
+  return moveDeployStatus(change, {
     deployment: earlier,
     from: ["queued", "building"],
     to: "superseded",
@@ -139,22 +139,22 @@ export async function supersedeBuild(
  * it can be started again. Does nothing if the deployment has already ended, for example because it was cancelled.
  */
 export async function failDeployment(
-  deps: Pick<Dependencies, "database" | "clock" | "desired">,
+  deps: Pick<WorkflowDeps, "database" | "clock" | "desired">,
   deployment: string,
   failure: DeploymentFailure,
 ): Promise<void> {
   const at = deps.clock.now();
   await deps.database.change(async (change) => {
-    const row = await findRow(change, "deployment", deployment, ["environmentId"]);
+    const row = await findDbRow(change, "deployment", deployment, ["environmentId"]);
     if (row !== undefined)
-      await dispatchEvent(change, row.environmentId, "fail", { deployment, failure }, at);
+      await dispatchEnvEvent(change, row.environmentId, "fail", { deployment, failure }, at);
   });
   await deps.desired.apply();
 }
 
 export function toDeploymentFailure(error: unknown): DeploymentFailure {
-  const { message, lines } = describeFailure(error);
+  const { message, lines } = describeDeployFailure(error);
   if (error instanceof CancelledError) return { code: "engine_killed", message };
-  const code = error instanceof TerminalError && isFailureCode(error.code) ? error.code : "internal";
+  const code = error instanceof TerminalError && isDeployFailureCode(error.code) ? error.code : "internal";
   return { code, message, lines };
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { DesiredState } from "./desired-state.ts";
+import { DesiredStatePublisher } from "./desired-state.ts";
 
 const HOST = "shop.localhost";
 
@@ -37,7 +37,7 @@ describe("a deployment", () => {
   it("retries the switch if the routes could not be applied", async () => {
     await using world = await TestSlipway.open();
     const { edge, recorder } = world.machine;
-    world.machine.desired = new DesiredState({ ...world.machine, onWarning() {} });
+    world.machine.desired = new DesiredStatePublisher({ ...world.machine, onWarning() {} });
     const route = edge.route.bind(edge);
     let failures = 0;
     edge.route = (host, requested) => {

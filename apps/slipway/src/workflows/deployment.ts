@@ -1,35 +1,35 @@
 import { TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { deploymentsWithProject, findRow, selectDeployment, updateRow } from "../database/queries.ts";
+import { deploymentsWithProject, findDbRow, deploymentQuery, updateRow } from "../database/queries.ts";
 import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { withWarnings } from "../model/image-warnings.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import { formatFileCount, type FileTree } from "../model/interfaces/tree-store.ts";
-import { parsePlan } from "../model/run-plan.ts";
-import { parseScope } from "../model/token-scope.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { formatFileCount, type DirTreeRef } from "../model/interfaces/tree-store.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
+import { parseTokenScope } from "../model/token-scope.ts";
+import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import {
-  advanceStatus,
+  advanceDeploy,
   failDeployment,
-  storePlan,
+  storeAppRunPlan,
   supersedeBuild,
   toDeploymentFailure,
 } from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { requireFileAccess } from "./file-handover-checks.ts";
-import { preStartWarnings } from "./image-warnings.ts";
-import { runPreflightStep, needsPreflight } from "./preflight-check.ts";
-import { executeRequest, finishRequest } from "./request.ts";
+import { requireLiveVersionFileAccess } from "./file-handover-checks.ts";
+import { preStartImageWarnings } from "./image-warnings.ts";
+import { runPreflightStep, needsRegionPreflight } from "./preflight-check.ts";
+import { executeActivationRequest, finishEnvRequest } from "./request.ts";
 import { resolveImage } from "./resolve-image.ts";
-import { fetchArtifact, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
-import { STORE_RETRY, withStoreRetry } from "./store-retry.ts";
+import { fetchArtifact, unpackArtifact, IMAGE_PULL_RETRY } from "./start-deployment.ts";
+import { ARTIFACT_RETRY, withArtifactStoreRetry } from "./store-retry.ts";
 
-export interface DeployRequest {
+export interface DeployWorkflowInput {
   readonly deployment: string;
 }
 
@@ -66,7 +66,7 @@ const uploadedTree = z.object({ digest: z.string(), files: z.number(), bytes: z.
  * interruption the workflow resumes after the last completed step. A permanent failure is recorded in the deployment's
  * status, which in turn determines which of its instances run.
  */
-export function defineDeployment(deps: Dependencies) {
+export function defineDeploymentWorkflow(deps: WorkflowDeps) {
   return workflow(
     "deployment",
     {
@@ -88,17 +88,17 @@ export function defineDeployment(deps: Dependencies) {
         // Fetch the image or artifact before calling the environment's exclusive handler, so that a rollback stays possible
         // while a registry or the store is unavailable.
         if (hasImage) {
-          await trackedStep(
+          await runDeployStep(
             ctx,
             deps,
             {
               deployment,
               name: "pull",
-              retry: UNPACK_RETRY,
-              warn: () => preStartWarnings(deps, deployment),
+              retry: IMAGE_PULL_RETRY,
+              warn: () => preStartImageWarnings(deps, deployment),
             },
             async ({ attempt }) => {
-              await requireFileAccess(deps, deployment);
+              await requireLiveVersionFileAccess(deps, deployment);
               await unpackArtifact(deps, deployment, attempt);
             },
           );
@@ -111,7 +111,7 @@ export function defineDeployment(deps: Dependencies) {
           deployment,
           actor: "deployment",
         };
-        const { outcome, from } = await executeRequest(ctx, deps, environment, request, hasCanary);
+        const { outcome, from } = await executeActivationRequest(ctx, deps, environment, request, hasCanary);
         if (outcome === "superseded") throw superseded(deployment);
         const previous = from === undefined || from === deployment ? {} : { previous: from };
         return { deployment, host, artifact, outcome: outcome === "held" ? "held" : "live", ...previous };
@@ -121,22 +121,22 @@ export function defineDeployment(deps: Dependencies) {
         );
         throw error;
       } finally {
-        if (entered !== undefined) await finishRequest(ctx, deps, entered, deployment);
+        if (entered !== undefined) await finishEnvRequest(ctx, deps, entered, deployment);
       }
     },
   );
 }
 
 /** Waits up to an hour for the upload, which runs outside this workflow and may already have finished. */
-async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Promise<void> {
+async function awaitSource(ctx: Ctx, deps: WorkflowDeps, deployment: string): Promise<void> {
   for (const timeout of UPLOAD_WAITS) {
     const uploaded = await ctx.promise("uploaded").get({ timeout });
     if (uploaded.ok) return ctx.run("source", () => recordSource(deps, deployment, uploaded.value));
     if (uploaded.reason === "rejected") {
       throw new TerminalError(uploaded.error.message, { code: "source_not_found", status: 422 });
     }
-    const findUpload = withStoreRetry(STORE_RETRY.attempts, () => deps.uploads.find(deployment));
-    const found = await ctx.run(FIND_UPLOAD_STEP, findUpload, { retry: STORE_RETRY });
+    const findUpload = withArtifactStoreRetry(ARTIFACT_RETRY.attempts, () => deps.uploads.find(deployment));
+    const found = await ctx.run(FIND_UPLOAD_STEP, findUpload, { retry: ARTIFACT_RETRY });
     if (found !== null) return ctx.run("source", () => recordSource(deps, deployment, found));
   }
   throw new TerminalError("The source did not arrive within an hour.", {
@@ -149,8 +149,8 @@ async function awaitSource(ctx: Ctx, deps: Dependencies, deployment: string): Pr
  * Returns true if the source is already stored, as when it comes from an earlier deployment. In that case, also adds this
  * deployment as a holder of the source. Returns "image" if no source is needed.
  */
-async function holdSource({ database, store }: Dependencies, deployment: string): Promise<boolean | "image"> {
-  const row = await findRow(database.read, "deployment", deployment, ["source", "sourceDigest"]);
+async function holdSource({ database, store }: WorkflowDeps, deployment: string): Promise<boolean | "image"> {
+  const row = await findDbRow(database.read, "deployment", deployment, ["source", "sourceDigest"]);
   if (row !== undefined && (JSON.parse(row.source) as DeploymentSource).kind === "image") return "image";
   const digest = row?.sourceDigest ?? null;
   if (digest === null) return false;
@@ -170,23 +170,23 @@ async function holdSource({ database, store }: Dependencies, deployment: string)
 }
 
 async function recordSource(
-  { database, clock }: Dependencies,
+  { database, clock }: WorkflowDeps,
   deployment: string,
-  { digest }: FileTree,
+  { digest }: DirTreeRef,
 ): Promise<void> {
   await database.change(async (change) => {
     await updateRow(change, "deployment", deployment, { sourceDigest: digest });
-    await advanceStatus(change, deployment, "awaiting_upload", "queued", clock.now());
+    await advanceDeploy(change, deployment, "awaiting_upload", "queued", clock.now());
   });
 }
 
-async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<void> {
+async function build(ctx: Ctx, deps: WorkflowDeps, deployment: string): Promise<void> {
   const { builder, database, clock, secrets } = deps;
-  await trackedStep(
+  await runDeployStep(
     ctx,
     deps,
-    { deployment, name: "build", isOnce: true, retry: STORE_RETRY, describe: describeBuild },
-    withStoreRetry(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<BuildResult> => {
+    { deployment, name: "build", isOnce: true, retry: ARTIFACT_RETRY, describe: describeBuild },
+    withArtifactStoreRetry(BUILD_ATTEMPTS, async ({ signal, idempotencyKey: key }): Promise<BuildResult> => {
       const row = await deploymentsWithProject(database.read)
         .select(["deployment.sourceDigest", "deployment.source", "deployment.variables"])
         .select(["deployment.trigger", "environment.id as environment", "environment.name"])
@@ -213,7 +213,7 @@ async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<
           deployment,
           project: row.projectId,
           projectName: row.projectName,
-          scope: parseScope(row.scope),
+          scope: parseTokenScope(row.scope),
           source: row.sourceDigest ?? "",
           key,
           isFresh: row.trigger === "redeploy",
@@ -222,7 +222,7 @@ async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<
           plain: unchanged([...links, ...plain]),
           priority: row.name === PRODUCTION ? "production" : "preview",
           onBegin: () =>
-            database.change((change) => advanceStatus(change, deployment, "queued", "building", clock.now())),
+            database.change((change) => advanceDeploy(change, deployment, "queued", "building", clock.now())),
           succession: {
             environment: row.environment,
             number: row.number,
@@ -233,14 +233,14 @@ async function build(ctx: Ctx, deps: Dependencies, deployment: string): Promise<
         },
         signal,
       );
-      await storePlan(deps, deployment, built);
+      await storeAppRunPlan(deps, deployment, built);
       return built;
     }),
   );
 }
 
 function describeBuild({ artifact, image, isCached, warnings }: BuildResult): string {
-  if (image !== undefined) return withWarnings(image, warnings);
+  if (image !== undefined) return withWarningLines(image, warnings);
   const built = `${formatFileCount(artifact)}, ${artifact.digest.slice(0, SHORT_DIGEST_LENGTH)}${isCached ? ", cached" : ""}`;
   return warnings === undefined ? built : `${built}. ${warnings.join(" ")}`;
 }
@@ -249,20 +249,20 @@ function describeBuild({ artifact, image, isCached, warnings }: BuildResult): st
  * Returns the deployment's environment and artifact, and flags that select the pull, fetch, check and canary steps. Older journals
  * do not have these flags.
  */
-async function readDeployInfo(deps: Dependencies, deployment: string) {
+async function readDeployInfo(deps: WorkflowDeps, deployment: string) {
   const { database, regions, baseDomain, hasBucket } = deps;
-  const row = await selectDeployment(database.read, deployment)
+  const row = await deploymentQuery(database.read, deployment)
     .select(["environment.id", "environment.label", "deployment.plan"])
     .executeTakeFirstOrThrow();
-  const plan = parsePlan(row.plan);
-  if (plan?.image === undefined) await requireFileAccess(deps, deployment); // An image is checked in its "pull" step.
+  const plan = parseRunPlan(row.plan);
+  if (plan?.image === undefined) await requireLiveVersionFileAccess(deps, deployment); // An image is checked in its "pull" step.
   return {
     environment: row.id,
     host: `${row.label}.${baseDomain}`,
     artifact: plan?.artifact ?? "",
     hasImage: plan?.image !== undefined,
     hasBucket,
-    isChecked: needsPreflight(regions, plan),
+    isChecked: needsRegionPreflight(regions, plan),
     ...(plan?.settings.canary !== undefined && { hasCanary: true }),
   };
 }

@@ -1,15 +1,15 @@
 import { canarySplits } from "../database/canaries.ts";
-import type { Database } from "../database/database.ts";
+import type { SlipwayDb } from "../database/database.ts";
 import { deploymentsWithProject, environmentsWithProject } from "../database/queries.ts";
-import { RUNNING_STATUSES } from "../model/deployment-status.ts";
-import { errorReason } from "../model/error-reason.ts";
+import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
+import { errorSummary } from "../model/error-reason.ts";
 import type { Edge, EdgeRoute } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
-import type { Secrets } from "../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../model/interfaces/secrets.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { addPublicRoutes } from "../model/public-hosts.ts";
-import { clusterSpec, parsePlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
-import { RouteDistributor } from "./region-routes.ts";
+import { addPublicDomainRoutes } from "../model/public-hosts.ts";
+import { k8sInstanceSpec, parseRunPlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
+import { EdgeRouteDistributor } from "./region-routes.ts";
 
 /** A route without its version. All routes from one pass share the same version. */
 type Route = Omit<EdgeRoute, "version">;
@@ -28,9 +28,9 @@ interface DesiredProgram {
   readonly balance?: EdgeRoute["balance"];
 }
 
-export interface DesiredStateDeps {
-  readonly database: Database;
-  readonly secrets: Secrets;
+export interface DesiredStatePublisherDeps {
+  readonly database: SlipwayDb;
+  readonly secrets: SecretCipher;
   readonly regions: readonly Region[];
   readonly edge: Edge;
   /** The domain that follows the label in the host names of deployments and environments, such as "localhost". */
@@ -45,9 +45,9 @@ export interface DesiredStateDeps {
  * traffic goes. To make a change, update the rows and then call `apply`. After a crash between the two, the next `apply`
  * catches up.
  */
-export class DesiredState {
-  readonly #deps: DesiredStateDeps;
-  readonly #distributor: RouteDistributor;
+export class DesiredStatePublisher {
+  readonly #deps: DesiredStatePublisherDeps;
+  readonly #distributor: EdgeRouteDistributor;
   #generation = 0;
   #running: Promise<void> = Promise.resolve();
   /** The pass that starts when `#running` has finished. All calls to `apply` until then share this pass. */
@@ -57,9 +57,9 @@ export class DesiredState {
   /** The host names that had a route in the last update of the edge proxy. */
   readonly #notified = new Set<string>();
 
-  constructor(deps: DesiredStateDeps) {
+  constructor(deps: DesiredStatePublisherDeps) {
     this.#deps = deps;
-    this.#distributor = new RouteDistributor(deps.regions, deps.baseDomain);
+    this.#distributor = new EdgeRouteDistributor(deps.regions, deps.baseDomain);
   }
 
   /** Resolves when everything that was committed before this call has been propagated. */
@@ -151,7 +151,7 @@ export class DesiredState {
       .innerJoin("deployment", "deployment.id", "environment.liveId")
       .select(["environment.id as environment", "deployment.id"])
       .where((row) =>
-        row("deployment.status", "in", RUNNING_STATUSES).or("environment.replacingId", "is not", null),
+        row("deployment.status", "in", MUST_RUN_STATUSES).or("environment.replacingId", "is not", null),
       )
       .execute();
     return Object.fromEntries(rows.map(({ environment, id }) => [environment, id]));
@@ -165,7 +165,7 @@ export class DesiredState {
       .select(["deployment.id", "deployment.plan", "deployment.variables", "deployment.environmentId"])
       .select(["environment.label", "environment.liveId", "environment.replacingId"])
       .select(["deployment.status", "environment.isHandingOver"])
-      .where("deployment.status", "in", RUNNING_STATUSES)
+      .where("deployment.status", "in", MUST_RUN_STATUSES)
       .orderBy("deployment.createdAt")
       .orderBy("deployment.number")
       .execute();
@@ -174,10 +174,10 @@ export class DesiredState {
       // A replacement takes over the files of the live deployment, which must stop first.
       const isTooEarly =
         row.replacingId === row.id && row.liveId !== null && row.liveId !== row.id && running.has(row.liveId);
-      const plan = parsePlan(row.plan);
+      const plan = parseRunPlan(row.plan);
       if (isTooEarly || plan === undefined) return [];
       try {
-        const spec = buildWebSpec(this.#deps, row, plan);
+        const spec = buildWebInstanceSpec(this.#deps, row, plan);
         const where = plan.regions;
         const isWorking = row.liveId === row.id && row.status === "ready" && row.isHandingOver === 0;
         const workers = (isWorking ? buildWorkerSpecs(spec, plan) : []).map((each) => ({
@@ -186,7 +186,7 @@ export class DesiredState {
         }));
         return [{ where, spec, balance: plan.settings.balance }, ...workers];
       } catch (error) {
-        onWarning(`${row.id} cannot run: ${errorReason(error)}`);
+        onWarning(`${row.id} cannot run: ${errorSummary(error)}`);
         return [];
       }
     });
@@ -225,7 +225,8 @@ export class DesiredState {
       const route: Route = {
         deployment: row.liveId ?? undefined,
         environment: row.id,
-        ...(routeState(row) ?? this.#regionState(parsePlan(row.plan)?.regions ?? [], row.status === "ready")),
+        ...(routeState(row) ??
+          this.#regionState(parseRunPlan(row.plan)?.regions ?? [], row.status === "ready")),
         ...(canary && { canary }),
         ...(row.port === null ? {} : { port: row.port }),
       };
@@ -233,7 +234,7 @@ export class DesiredState {
       const { port: _, ...others } = route;
       for (const { host, environmentId } of domains) if (environmentId === row.id) routes.set(host, others);
     }
-    addPublicRoutes(routes, this.#deps.publicDomains);
+    addPublicDomainRoutes(routes, this.#deps.publicDomains);
     return routes;
   }
 
@@ -251,8 +252,8 @@ type SpecRow = Readonly<
   Record<"id" | "variables" | "environmentId" | "label" | "project" | "environment", string>
 >;
 
-export function buildWebSpec(
-  { secrets, baseDomain }: Pick<DesiredStateDeps, "secrets" | "baseDomain">,
+export function buildWebInstanceSpec(
+  { secrets, baseDomain }: Pick<DesiredStatePublisherDeps, "secrets" | "baseDomain">,
   row: SpecRow,
   plan: RunPlan,
 ): InstanceSpec {
@@ -266,7 +267,7 @@ export function buildWebSpec(
     variables: decryptVariables(secrets, row.variables, row.environmentId),
     files: row.environmentId,
     ...baseInstanceSpec(plan),
-    ...clusterSpec(plan, row),
+    ...k8sInstanceSpec(plan, row),
     ...(image === undefined ? {} : { image }),
     ...(folder === undefined ? {} : { folder }),
     ...(settings.health === undefined ? {} : { health: settings.health }),
@@ -292,7 +293,7 @@ function routeState(row: {
 }
 
 export function decryptVariables(
-  secrets: Secrets,
+  secrets: SecretCipher,
   sealed: string,
   environment: string,
 ): Readonly<Record<string, string>> {

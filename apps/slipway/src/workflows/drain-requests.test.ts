@@ -5,7 +5,7 @@ import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { servablesOf } from "./services.ts";
+import { listSlipwayServices } from "./services.ts";
 
 const HOST = "shop.localhost";
 
@@ -108,9 +108,9 @@ describe("a version with a long request", () => {
         );
       },
     });
-    await world.restart(servablesOf({ ...services, environment: earlier }));
+    await world.restart(listSlipwayServices({ ...services, environment: earlier }));
     const second = await world.deploy();
-    await world.restart(servablesOf(services));
+    await world.restart(listSlipwayServices(services));
     endRequest();
     await untilRunning(world, second);
     assert.equal((await world.production()).live, second);

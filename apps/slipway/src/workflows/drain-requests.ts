@@ -2,13 +2,13 @@ import { once } from "node:events";
 
 import type { StepContext } from "@holdfast/sdk";
 
-import { findRow, updateRoute } from "../database/queries.ts";
-import { DEFAULT_SETTINGS } from "../model/app-settings.ts";
+import { findDbRow, updateEnvRoute } from "../database/queries.ts";
+import { DEFAULT_APP_SETTINGS } from "../model/app-settings.ts";
 import type { DrainOptions } from "../model/interfaces/edge.ts";
-import { parsePlan, type RunPlan } from "../model/run-plan.ts";
-import { workerLabels } from "../model/workers.ts";
-import type { Dependencies } from "./dependencies.ts";
-import { commandExits } from "./regions.ts";
+import { parseRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { workerInstanceIds } from "../model/workers.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+import { oneOffExitWaits } from "./regions.ts";
 
 /** Describes a handover of an environment's files from the live deployment to the next one. */
 interface HandOver {
@@ -23,13 +23,13 @@ interface HandOver {
  * Waits for the in-flight requests of the versions that `next` replaces. The timeout is the `drain` setting of `next`, and
  * it restarts after a crash. Returns a user-facing description of the result.
  */
-export async function awaitRequests(
-  deps: Dependencies,
+export async function awaitRequestDrain(
+  deps: WorkflowDeps,
   next: string,
   signal: AbortSignal,
   wait: (signal: AbortSignal) => Promise<void>,
 ): Promise<string> {
-  const { drainMs } = (await storedPlan(deps, next))?.settings ?? DEFAULT_SETTINGS;
+  const { drainMs } = (await readStoredRunPlan(deps, next))?.settings ?? DEFAULT_APP_SETTINGS;
   const limit = AbortSignal.timeout(drainMs);
   try {
     await wait(AbortSignal.any([signal, limit]));
@@ -45,7 +45,7 @@ export async function awaitRequests(
  * the `lingering` versions, and then stops its workers. Workers stop last, because requests may need them.
  */
 export async function drainLiveVersion(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   { environment, next, live, lingering }: HandOver,
   { signal: cancelled, idempotencyKey }: Pick<StepContext, "signal" | "idempotencyKey">,
 ): Promise<string> {
@@ -53,44 +53,44 @@ export async function drainLiveVersion(
   // covers them all.
   const displayed = (name: string, work: () => Promise<void>, describe: () => string): Promise<void> =>
     deps.recorder.record({ deployment: next, name, key: `${idempotencyKey}:${name}` }, work, describe);
-  const workers = workerLabels((await storedPlan(deps, live))?.workers).join(", ");
+  const workers = workerInstanceIds((await readStoredRunPlan(deps, live))?.workers).join(", ");
   const endWorkers = (): Promise<void> =>
     displayed(
       "end workers",
       () => handOver(deps, environment, live, cancelled),
       () => `${workers} of ${live}`,
     );
-  const hasCommands = (): boolean => commandExits(deps.regions, live).length > 0;
-  const note = await awaitRequests(deps, next, cancelled, async (signal) => {
+  const hasCommands = (): boolean => oneOffExitWaits(deps.regions, live).length > 0;
+  const note = await awaitRequestDrain(deps, next, cancelled, async (signal) => {
     const describe = (): string =>
       `a command on ${live} ${hasCommands() ? "is still running" : "has finished"}`;
     if (hasCommands()) await displayed("slipway run", () => awaitCommands(deps, live, signal), describe);
-    for (const deployment of lingering) await whenUnused(deps, deployment, signal);
+    for (const deployment of lingering) await whenAppDrained(deps, deployment, signal);
     if (workers !== "") {
-      await whenUnused(deps, live, signal, { isLive: true, staysOpen: true });
+      await whenAppDrained(deps, live, signal, { isLive: true, staysOpen: true });
       await endWorkers();
     }
-    await whenUnused(deps, live, signal, { isLive: true });
+    await whenAppDrained(deps, live, signal, { isLive: true });
   });
   if (workers !== "") await endWorkers(); // The workers are still running if the timeout expired.
   return note;
 }
 
 async function handOver(
-  { database, desired, regions }: Dependencies,
+  { database, desired, regions }: WorkflowDeps,
   environment: string,
   live: string,
   signal: AbortSignal,
 ): Promise<void> {
   signal.throwIfAborted();
-  await database.change((change) => updateRoute(change, environment, { isHandingOver: 1 }));
+  await database.change((change) => updateEnvRoute(change, environment, { isHandingOver: 1 }));
   await desired.apply();
   await Promise.all(regions.map((region) => region.whenStopped(live)));
 }
 
 /** Resolves when a deployment has no long requests in flight. A running one-off command counts as a long request. */
-export async function whenUnused(
-  deps: Dependencies,
+export async function whenAppDrained(
+  deps: WorkflowDeps,
   deployment: string,
   signal: AbortSignal,
   options?: DrainOptions,
@@ -99,23 +99,23 @@ export async function whenUnused(
     await awaitCommands(deps, deployment, signal);
     signal.throwIfAborted();
     await deps.edge.whenDrained(deployment, signal, options);
-  } while (commandExits(deps.regions, deployment).length > 0);
+  } while (oneOffExitWaits(deps.regions, deployment).length > 0);
 }
 
 /** Resolves when no one-off command is running for the deployment, or when the signal aborts. */
 async function awaitCommands(
-  { regions }: Dependencies,
+  { regions }: WorkflowDeps,
   deployment: string,
   signal: AbortSignal,
 ): Promise<void> {
-  while (!signal.aborted && commandExits(regions, deployment).length > 0)
-    await Promise.race([Promise.all(commandExits(regions, deployment)), once(signal, "abort")]);
+  while (!signal.aborted && oneOffExitWaits(regions, deployment).length > 0)
+    await Promise.race([Promise.all(oneOffExitWaits(regions, deployment)), once(signal, "abort")]);
 }
 
-export async function storedPlan(
-  { database }: Dependencies,
+export async function readStoredRunPlan(
+  { database }: WorkflowDeps,
   deployment: string,
 ): Promise<RunPlan | undefined> {
-  const row = await findRow(database.read, "deployment", deployment, ["plan"]);
-  return parsePlan(row?.plan ?? null);
+  const row = await findDbRow(database.read, "deployment", deployment, ["plan"]);
+  return parseRunPlan(row?.plan ?? null);
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { whenServed } from "../platform/platform.ts";
+import { waitUntilLiveServes } from "../platform/platform.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { formatLiveState } from "../text/deployment-report.ts";
+import { formatLiveDeploymentState } from "../text/deployment-report.ts";
 
 const HOST = "shop.localhost";
 
@@ -146,7 +146,7 @@ describe("an environment", () => {
     assert.equal((await world.production()).awaited, second);
     const live = await world.views.deployment(first);
     assert.ok(live !== undefined);
-    assert.equal(formatLiveState(live), `live, but requests are waiting for ${second}`);
+    assert.equal(formatLiveDeploymentState(live), `live, but requests are waiting for ${second}`);
     await world.deployments.cancel(second, "ada");
     await world.advance("10s");
     assert.equal((await world.production()).awaited, undefined);
@@ -227,7 +227,7 @@ describe("an environment", () => {
     world.machine.regions[0].broken.set(live, "the harbour is closed");
     await assert.rejects(world.environments.wake(id, { actor: "ada" }));
     const served = () =>
-      whenServed(world.core, world.views, { host: HOST, live }, AbortSignal.timeout(5_000));
+      waitUntilLiveServes(world.core, world.views, { host: HOST, live }, AbortSignal.timeout(5_000));
     await assert.rejects(served(), /the harbour is closed/);
     world.machine.regions[0].broken.clear();
     await world.environments.wake(id, { actor: "ada" });

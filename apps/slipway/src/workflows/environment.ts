@@ -1,39 +1,44 @@
 import { CancelledError, object, TerminalError, type Duration, type ObjectContext } from "@holdfast/sdk";
 
 import {
-  activateDeployment,
+  commitTrafficSwitch,
   interruptedError,
   stopIfUnrouted,
   type ActivationResult,
 } from "../database/activate.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
-import { requestsToStart, dispatchEvent } from "../database/environment-state.ts";
-import { findRow, readRow, updateRoute, deploymentsOf } from "../database/queries.ts";
-import { allowWake, transitionStatus } from "../database/status-transition.ts";
-import { RUNNING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { inFlightActivations, dispatchEnvEvent } from "../database/environment-state.ts";
+import { findDbRow, requireRowById, updateEnvRoute, deploymentsOf } from "../database/queries.ts";
+import { rearmWakeOnTraffic, moveDeployStatus } from "../database/status-transition.ts";
+import { MUST_RUN_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { earlierStartRequests } from "../model/request-order.ts";
-import { instanceProblem, isReadyForSwitch } from "./canary-health.ts";
-import { type Dependencies, trackedStep, uninterruptible } from "./dependencies.ts";
+import { earlierActivations } from "../model/request-order.ts";
+import { canaryProblem, isCanaryReadyToGoLive } from "./canary-health.ts";
+import { type WorkflowDeps, runDeployStep, noCancelHandler } from "./dependencies.ts";
 import { failDeployment } from "./deployment-rows.ts";
-import { storedPlan, drainLiveVersion } from "./drain-requests.ts";
-import { rejectConflictingFiles } from "./file-handover-checks.ts";
-import { retirementStop, type StopCause } from "./handler-references.ts";
-import { preflightVersion } from "./preflight-check.ts";
-import { mustStopLiveFirst, needsScaleUp, untilAbandonedStopped, untilStopped } from "./regions.ts";
-import { deleteDeployment, deletePreview, endPreview, hasActiveWorkflow } from "./remove-preview.ts";
+import { readStoredRunPlan, drainLiveVersion } from "./drain-requests.ts";
+import { rejectCanaryFileConflicts } from "./file-handover-checks.ts";
+import { retireHandlerRef, type EnvStopCause } from "./handler-references.ts";
+import { runRegionPreflight } from "./preflight-check.ts";
+import { mustStopLiveFirst, needsScaleUp, whenAbandonedDeployStopped, whenAppStopped } from "./regions.ts";
 import {
-  isInterruption,
-  reportEvent,
-  requirePrecedence,
+  purgePreviewDeployment,
+  deletePreviewEnv,
+  stopPreviewEnv,
+  hasActiveWorkflow,
+} from "./remove-preview.ts";
+import {
+  isPreemptedError,
+  commitEnvEvent,
+  requireFirstInLine,
   stopStartedInstances,
   readPrecedence,
   loadEnvState,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
-import { startDeployment, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
-import { untilSwitched } from "./switch-completion.ts";
+import { startDeployment, unpackArtifact, IMAGE_PULL_RETRY } from "./start-deployment.ts";
+import { awaitEdgeTrafficSwitch } from "./switch-completion.ts";
 
 /**
  * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because
@@ -71,7 +76,7 @@ interface View {
  * interleave, however many are requested concurrently. Every long step is interrupted when a later request needs the
  * environment.
  */
-export function defineEnvironment(deps: Dependencies) {
+export function defineEnvironmentObject(deps: WorkflowDeps) {
   const options = { cancellation: "strict" } as const;
   return object("environment", options, {
     /** Switches the environment's traffic to a deployment, starting the deployment first if it is not running. */
@@ -98,7 +103,7 @@ export function defineEnvironment(deps: Dependencies) {
      * Stops the live deployment. After an "idle" stop, the next client request restarts the deployment. After a stop by a
      * user, clients get an offline page until a user starts the deployment again.
      */
-    stop: uninterruptible(async (ctx, by: StopCause): Promise<void> => {
+    stop: noCancelHandler(async (ctx, by: EnvStopCause): Promise<void> => {
       const live = await ctx.run("close", () => closeEnvironment(deps, ctx.key, by));
       if (live === null) return;
       await lastRequests(ctx, deps, live, DRAIN_BEFORE_STOP);
@@ -106,15 +111,15 @@ export function defineEnvironment(deps: Dependencies) {
     }),
 
     /** Stops a preview and deletes all its data. Deployments that are created for the preview during the removal are kept. */
-    remove: uninterruptible(async (ctx, actor: string): Promise<void> => {
-      const { deployments, calls } = await ctx.run("end", () => endPreview(deps, ctx.key, actor));
+    remove: noCancelHandler(async (ctx, actor: string): Promise<void> => {
+      const { deployments, calls } = await ctx.run("end", () => stopPreviewEnv(deps, ctx.key, actor));
       for (const call of calls) ctx.cancel(call);
       // Wait for the deployment workflows to finish, because a running workflow still writes to its deployment's row.
       while (await ctx.run("look", () => hasActiveWorkflow(deps, deployments)))
         await ctx.sleep(POLL_INTERVAL);
       for (const deployment of deployments)
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(deps, deployment));
-      const isGone = await ctx.run("delete rows", () => deletePreview(deps, ctx.key, deployments));
+        await ctx.run(`delete ${deployment}`, () => purgePreviewDeployment(deps, deployment));
+      const isGone = await ctx.run("delete rows", () => deletePreviewEnv(deps, ctx.key, deployments));
       if (isGone) await ctx.run("delete files", () => deps.workspace.removeFiles(ctx.key));
     }),
 
@@ -122,7 +127,7 @@ export function defineEnvironment(deps: Dependencies) {
      * Recovers from an interrupted replacement, such as one that an operator killed. Restarts the live version and resumes
      * its traffic.
      */
-    settle: uninterruptible(async (ctx): Promise<void> => {
+    settle: noCancelHandler(async (ctx): Promise<void> => {
       const { live, halfway } = await ctx.run("look", () => findInterrupted(deps, ctx.key));
       for (const deployment of halfway)
         await ctx.run(`give up ${deployment}`, () => failDeployment(deps, deployment, CUT_OFF));
@@ -131,22 +136,23 @@ export function defineEnvironment(deps: Dependencies) {
   });
 }
 
-async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
+async function readView(deps: WorkflowDeps, claim: RequestRef): Promise<View> {
   const { database, regions } = deps;
   const { environment, request } = claim;
   const found = await readPrecedence(deps, claim);
   if (found.state !== "first") {
     // A restart has not started any instances yet, so it must not stop any. Another request may be starting the same
     // deployment.
-    if (request.kind === "wake") await database.change((change) => allowWake(change, request.deployment));
+    if (request.kind === "wake")
+      await database.change((change) => rearmWakeOnTraffic(change, request.deployment));
     else if (request.isCanary !== true) await stopStartedInstances(deps, claim, interruptedError());
   }
-  requirePrecedence(found);
+  requireFirstInLine(found);
   const rows = await deploymentsOf(database.read, environment)
     .select(["id", "status"])
-    .where("status", "in", RUNNING_STATUSES)
+    .where("status", "in", MUST_RUN_STATUSES)
     .execute();
-  const row = await readRow(database.read, "environment", environment, SWITCH_COLUMNS);
+  const row = await requireRowById(database.read, "environment", environment, SWITCH_COLUMNS);
   const { liveId, replacingId, isHandingOver } = row;
   const isUp =
     rows.some(({ id, status }) => id === request.deployment && UP.includes(status)) &&
@@ -155,12 +161,12 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
   if (liveId === null || liveId === request.deployment) return { isUp };
   // An earlier request started to stop the live version and then yielded. This request continues from there.
   const hasStarted = replacingId !== null || isHandingOver === 1;
-  const plan = await storedPlan(deps, request.deployment);
+  const plan = await readStoredRunPlan(deps, request.deployment);
   const isRunning = rows.some(({ id }) => id === liveId);
   if (!hasStarted && !(isRunning && (await mustStopLiveFirst(regions, { live: liveId, environment }, plan))))
     return { isUp };
   // A replaced canary can drain for minutes, and the next version would start without the files in the meantime.
-  const yielding = earlierStartRequests(await loadEnvState(claim, database.read), request.id);
+  const yielding = earlierActivations(await loadEnvState(claim, database.read), request.id);
   const lingering = rows
     .filter(
       ({ id, status }) => status === "ready" || yielding.some(({ deploymentId }) => deploymentId === id),
@@ -172,15 +178,15 @@ async function readView(deps: Dependencies, claim: RequestRef): Promise<View> {
 
 /** A canary can fail between its last step and the switch. It must then pass its health checks again. */
 async function isUnhealthyCanary(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   { isCanary, deployment }: ActivationRequest,
 ): Promise<boolean> {
-  return isCanary === true && (await instanceProblem(deps, deps.database.read, deployment)) !== undefined;
+  return isCanary === true && (await canaryProblem(deps, deps.database.read, deployment)) !== undefined;
 }
 
 function switchTraffic(
   ctx: ObjectContext,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   request: ActivationRequest,
   cancelSignal: AbortSignal,
 ): Promise<ActivationResult> {
@@ -189,17 +195,17 @@ function switchTraffic(
   let lagging: readonly string[] = [];
   const describe = (activation: ActivationResult): string =>
     describeSwitch(activation) + (lagging.length === 0 ? "" : `; not yet confirmed in ${lagging.join(", ")}`);
-  return trackedStep(ctx, deps, { deployment, name: "switch", describe }, async (step) => {
+  return runDeployStep(ctx, deps, { deployment, name: "switch", describe }, async (step) => {
     // A cancellation ends the waits. It fails the step only before the transaction.
     const signal = AbortSignal.any([step.signal, cancelSignal]);
     // Check again, because the result of "look" may have been recorded before a crash.
-    if (request.isCanary === true && !(await isReadyForSwitch(deps, claim, signal)))
+    if (request.isCanary === true && !(await isCanaryReadyToGoLive(deps, claim, signal)))
       return { outcome: "not running" as const, to: deployment };
     const activation = await deps.database.change((change) =>
-      activateDeployment(change, ctx.key, request, deps.clock.now()),
+      commitTrafficSwitch(change, ctx.key, request, deps.clock.now()),
     );
     await deps.desired.applyOrThrow();
-    lagging = await untilSwitched(deps, claim, activation, signal);
+    lagging = await awaitEdgeTrafficSwitch(deps, claim, activation, signal);
     return activation;
   });
 }
@@ -213,27 +219,27 @@ function describeSwitch({ outcome, from, to }: ActivationResult): string {
  * Starts the deployment. If the live version keeps files, waits for its long requests and stops it first. If the new version
  * then fails, restarts the live version with its files and rethrows the error.
  */
-async function replace(ctx: ObjectContext, deps: Dependencies, claim: RequestRef, view: View): Promise<void> {
+async function replace(ctx: ObjectContext, deps: WorkflowDeps, claim: RequestRef, view: View): Promise<void> {
   const { deployment } = claim.request;
   const { ending, lingering } = view;
   try {
     if (ending !== undefined) {
       // Unpack while the live version is still serving traffic.
-      await trackedStep(
+      await runDeployStep(
         ctx,
         deps,
-        { deployment, name: "unpack", retry: UNPACK_RETRY },
+        { deployment, name: "unpack", retry: IMAGE_PULL_RETRY },
         ({ attempt, signal }) =>
           runUntilPreempted(deps, claim, signal, async (whileNeeded) => {
             await unpackArtifact(deps, deployment, attempt);
-            await preflightVersion(deps, deployment, whileNeeded);
-            if (claim.request.isCanary === true) await rejectConflictingFiles(deps, deployment);
-            await untilAbandonedStopped(deps, ctx.key, deployment);
+            await runRegionPreflight(deps, deployment, whileNeeded);
+            if (claim.request.isCanary === true) await rejectCanaryFileConflicts(deps, deployment);
+            await whenAbandonedDeployStopped(deps, ctx.key, deployment);
           }),
       );
       if (lingering !== undefined) {
         const handOver = { environment: ctx.key, next: deployment, live: ending, lingering };
-        await trackedStep(ctx, deps, { deployment, name: "long requests", describe: String }, (step) =>
+        await runDeployStep(ctx, deps, { deployment, name: "long requests", describe: String }, (step) =>
           runUntilPreempted(deps, claim, step.signal, (signal) =>
             drainLiveVersion(deps, handOver, { signal, idempotencyKey: step.idempotencyKey }),
           ),
@@ -250,12 +256,12 @@ async function replace(ctx: ObjectContext, deps: Dependencies, claim: RequestRef
 /** Stops the instances that the request started, restarts the live version if the request stopped it, and throws `error`. */
 async function abandon(
   ctx: ObjectContext,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   { ending }: View,
   error: unknown,
 ): Promise<never> {
-  if (claim.request.isCanary === true && ending === undefined && isInterruption(error)) throw error;
+  if (claim.request.isCanary === true && ending === undefined && isPreemptedError(error)) throw error;
   await ctx.cleanup(async (c) => {
     await c.run(`give up ${claim.request.deployment}`, () => stopStartedInstances(deps, claim, error));
     if (ending !== undefined) await restartLive(c, deps, ending);
@@ -269,7 +275,7 @@ async function abandon(
  */
 async function end(
   ctx: ObjectContext,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   ending: string,
   lingering: readonly string[],
@@ -277,21 +283,21 @@ async function end(
   const { database, desired } = deps;
   const next = claim.request.deployment;
   await ctx.run("hold visitors", async () => {
-    requirePrecedence(await readPrecedence(deps, claim));
-    await database.change((change) => updateRoute(change, ctx.key, { replacingId: next }));
+    requireFirstInLine(await readPrecedence(deps, claim));
+    await database.change((change) => updateEnvRoute(change, ctx.key, { replacingId: next }));
     await desired.apply();
   });
   await lastRequests(ctx, deps, ending, DRAIN_WHILE_HELD);
-  await trackedStep(
+  await runDeployStep(
     ctx,
     deps,
     { deployment: next, name: "end", describe: () => `stopped ${ending}, holding requests` },
     async ({ signal }) => {
       const all = [...lingering.filter((deployment) => deployment !== next), ending];
-      if (lingering.length > 0) await reportEvent(deps, claim, "freeCapacity", claim.request);
+      if (lingering.length > 0) await commitEnvEvent(deps, claim, "freeCapacity", claim.request);
       for (const deployment of all) await stopReady(deps, deployment);
       await runUntilPreempted(deps, claim, signal, () =>
-        Promise.all(all.map((each) => untilStopped(deps, each))),
+        Promise.all(all.map((each) => whenAppStopped(deps, each))),
       );
     },
   );
@@ -299,7 +305,7 @@ async function end(
 
 async function lastRequests(
   ctx: ObjectContext,
-  { edge }: Dependencies,
+  { edge }: WorkflowDeps,
   deployment: string,
   timeout: Duration,
 ): Promise<void> {
@@ -315,13 +321,13 @@ async function lastRequests(
 
 /** Marks the environment as stopped, unless this is an idle stop. Returns the live deployment if it needs to be stopped. */
 async function closeEnvironment(
-  { database, desired, clock }: Dependencies,
+  { database, desired, clock }: WorkflowDeps,
   environment: string,
-  by: StopCause,
+  by: EnvStopCause,
 ): Promise<string | null> {
   const live = await database.change(async (change) => {
     if (by !== "idle") {
-      const outcome = await dispatchEvent(change, environment, "close", { id: by.request }, clock.now());
+      const outcome = await dispatchEnvEvent(change, environment, "close", { id: by.request }, clock.now());
       if (outcome === "superseded") return undefined;
       await change
         .updateTable("environment")
@@ -351,7 +357,12 @@ async function closeEnvironment(
  * Stops the live version. If the environment has files, also stops a draining canary and the earlier versions that are
  * still running, because the next version would not get the files while they are running.
  */
-async function stopLive(deps: Dependencies, environment: string, live: string, by: StopCause): Promise<void> {
+async function stopLive(
+  deps: WorkflowDeps,
+  environment: string,
+  live: string,
+  by: EnvStopCause,
+): Promise<void> {
   const { database, regions, clock } = deps;
   if (await mustStopLiveFirst(regions, { live, environment }, undefined)) {
     const earlier = await deploymentsOf(database.read, environment)
@@ -364,15 +375,15 @@ async function stopLive(deps: Dependencies, environment: string, live: string, b
     const id = by === "idle" ? undefined : by.request;
     if (id !== undefined)
       await database.change((change) =>
-        dispatchEvent(change, environment, "freeCapacity", { id }, clock.now()),
+        dispatchEnvEvent(change, environment, "freeCapacity", { id }, clock.now()),
       );
   }
   await stopReady(deps, live);
 }
 
-async function stopReady({ database, desired, clock }: Dependencies, deployment: string): Promise<void> {
+async function stopReady({ database, desired, clock }: WorkflowDeps, deployment: string): Promise<void> {
   await database.change((change) =>
-    transitionStatus(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
+    moveDeployStatus(change, { deployment, from: ["ready"], to: "stopped", at: clock.now() }),
   );
   await desired.apply();
 }
@@ -382,7 +393,7 @@ async function stopReady({ database, desired, clock }: Dependencies, deployment:
  * another attempt. If another request, such as a rollback, needs the environment, traffic stays held and that request takes
  * over.
  */
-async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string): Promise<void> {
+async function restartLive(ctx: ObjectContext, deps: WorkflowDeps, live: string): Promise<void> {
   const { database, desired, clock } = deps;
   const request = { id: `revive:${live}`, kind: "wake", deployment: live, actor: "slipway" } as const;
   // The version may have been serving requests without a missing region until it was stopped.
@@ -392,14 +403,14 @@ async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string)
   } catch (error) {
     const isTakenOver = await ctx.run(`give up ${live}`, async () => {
       await stopStartedInstances(deps, claim, error);
-      return isInterruption(error) && (await readPrecedence(deps, claim)).state !== "over";
+      return isPreemptedError(error) && (await readPrecedence(deps, claim)).state !== "over";
     });
     if (isTakenOver) return;
   }
   await ctx.run("let visitors in", async () => {
     await database.change(async (change) => {
-      await transitionStatus(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
-      await updateRoute(change, ctx.key, { replacingId: null, isHandingOver: 0 });
+      await moveDeployStatus(change, { deployment: live, from: ["verifying"], to: "ready", at: clock.now() });
+      await updateEnvRoute(change, ctx.key, { replacingId: null, isHandingOver: 0 });
     });
     await desired.apply();
   });
@@ -409,8 +420,8 @@ async function restartLive(ctx: ObjectContext, deps: Dependencies, live: string)
  * Finds the work that an interrupted replacement left behind. This runs in the exclusive handler, so any start that no
  * request is waiting for must have been abandoned.
  */
-async function findInterrupted({ database }: Dependencies, environment: string) {
-  const row = await findRow(database.read, "environment", environment, SWITCH_COLUMNS);
+async function findInterrupted({ database }: WorkflowDeps, environment: string) {
+  const row = await findDbRow(database.read, "environment", environment, SWITCH_COLUMNS);
   const halfway = await deploymentsOf(database.read, environment)
     .select("id")
     .where("liveAt", "is not", null)
@@ -418,7 +429,7 @@ async function findInterrupted({ database }: Dependencies, environment: string) 
     .execute();
   const abandoned: string[] = [];
   for (const { id } of halfway)
-    if ((await requestsToStart(database.read, id)).length === 0) abandoned.push(id);
+    if ((await inFlightActivations(database.read, id)).length === 0) abandoned.push(id);
   const isHeld = row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
   return { live: isHeld ? row.liveId : null, halfway: abandoned };
 }
@@ -426,7 +437,7 @@ async function findInterrupted({ database }: Dependencies, environment: string) 
 /** Schedules the replaced version to stop after its keep-warm period and its last requests. */
 async function retire(
   ctx: ObjectContext,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   { id }: ActivationRequest,
   { outcome, from }: ActivationResult,
 ): Promise<void> {
@@ -434,11 +445,11 @@ async function retire(
   if (replaced === undefined) return;
   const delay = await ctx.run("keep warm", () => keepWarmMs(deps, replaced));
   // Use the switch's id as the idempotency key, because the same deployment may go live and be replaced again.
-  await ctx.send(retirementStop, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
+  await ctx.send(retireHandlerRef, { deployment: replaced, activation: id }, { delay: `${delay}ms`, id });
 }
 
-async function keepWarmMs(deps: Dependencies, deployment: string): Promise<number> {
-  return (await storedPlan(deps, deployment))?.settings.keepWarmMs ?? 0;
+async function keepWarmMs(deps: WorkflowDeps, deployment: string): Promise<number> {
+  return (await readStoredRunPlan(deps, deployment))?.settings.keepWarmMs ?? 0;
 }
 
 function unstable(deployment: string): TerminalError {

@@ -3,13 +3,13 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { DbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { CanaryHarness, openRollout } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
 async function open(): Promise<TestSlipway> {
   const world = await TestSlipway.open();
-  const real = new DbStepRecorder(world.machine);
+  const real = new SlipwayDbStepRecorder(world.machine);
   world.machine.recorder.record = real.record.bind(real);
   return world;
 }

@@ -9,7 +9,7 @@ import type { HandlerRef } from "@holdfast/sdk";
 import type { ActivationResult } from "../database/activate.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 
-export interface RetirementRequest {
+export interface RetireDeployInput {
   readonly deployment: string;
   /** The traffic switch that replaced the deployment. */
   readonly activation: string;
@@ -19,7 +19,7 @@ export interface RetirementRequest {
  * The cause of a stop. `request` is the ID of the request's row. It is absent for stops that older Slipway versions
  * accepted.
  */
-export type StopCause = "idle" | { readonly actor: string; readonly request?: string };
+export type EnvStopCause = "idle" | { readonly actor: string; readonly request?: string };
 
 function reference<Args extends readonly unknown[], Output>(
   service: string,
@@ -34,17 +34,17 @@ function exclusive<Input extends readonly unknown[], Output>(service: string, ha
   return reference<[key: string, ...Input], Output>(service, handler, "exclusive");
 }
 
-export const retirementStop = reference<[input: RetirementRequest], void>("retirement", "stop", "plain");
+export const retireHandlerRef = reference<[input: RetireDeployInput], void>("retirement", "stop", "plain");
 
-export const environmentActivate = exclusive<[input: ActivationRequest], ActivationResult>(
+export const activateEnvHandlerRef = exclusive<[input: ActivationRequest], ActivationResult>(
   "environment",
   "activate",
 );
 
-export const environmentStop = exclusive<[by: StopCause], void>("environment", "stop");
+export const stopEnvHandlerRef = exclusive<[by: EnvStopCause], void>("environment", "stop");
 
-export const environmentRemove = exclusive<[actor: string], void>("environment", "remove");
+export const removeEnvHandlerRef = exclusive<[actor: string], void>("environment", "remove");
 
-export const environmentSettle = exclusive<[], void>("environment", "settle");
+export const settleEnvHandlerRef = exclusive<[], void>("environment", "settle");
 
-export const projectPurge = exclusive<[deletion: string], void>("project", "purge");
+export const purgeProjectHandlerRef = exclusive<[deletion: string], void>("project", "purge");

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { imagesToKeep } from "../database/pushed-images.ts";
-import { DbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
 /** Every build yields an image that is named after its deployment. */
 async function openWithImages() {
   const world = await TestSlipway.open();
   const { builder, recorder } = world.machine;
-  const real = new DbStepRecorder(world.machine);
+  const real = new SlipwayDbStepRecorder(world.machine);
   recorder.record = real.record.bind(real);
   const build = builder.build.bind(builder);
   builder.build = async (request, signal) => ({

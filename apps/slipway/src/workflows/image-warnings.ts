@@ -1,23 +1,26 @@
 /** Warnings about how an image runs in its regions. They appear in step descriptions, never in the journal. */
 
 import type { DbReader } from "../database/database.ts";
-import { selectDeployment } from "../database/queries.ts";
+import { deploymentQuery } from "../database/queries.ts";
 import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
-import { checkFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
-import { parsePlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
-import { unsavedFilesText } from "../model/unsaved-files-text.ts";
-import type { Dependencies } from "./dependencies.ts";
-import { fileWarnings } from "./file-handover-checks.ts";
+import { imageCheckFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
+import { parseRunPlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
+import { lostContainerFilesText } from "../model/unsaved-files-text.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+import { lostAppFileWarnings } from "./file-handover-checks.ts";
 
 /**
  * Returns the warnings that are known once the image has been pulled, including the files that will be lost with the live
  * version's containers.
  */
-export async function preStartWarnings(deps: Dependencies, deployment: string): Promise<readonly string[]> {
-  const row = await selectDeployment(deps.database.read, deployment)
+export async function preStartImageWarnings(
+  deps: WorkflowDeps,
+  deployment: string,
+): Promise<readonly string[]> {
+  const row = await deploymentQuery(deps.database.read, deployment)
     .select(["deployment.plan", "deployment.environmentId", "environment.liveId"])
     .executeTakeFirst();
-  const plan = parsePlan(row?.plan ?? null);
+  const plan = parseRunPlan(row?.plan ?? null);
   if (row === undefined || plan?.image === undefined) return [];
   const {
     artifact,
@@ -37,7 +40,7 @@ export async function preStartWarnings(deps: Dependencies, deployment: string): 
   return [
     ...(regions.some(({ takes }) => takes === "images") ? clusterImageWarnings(plan) : []),
     ...(await linkWarnings(deps.database.read, row.environmentId, plan)),
-    ...((await local?.imageWarnings?.(version).catch(checkFailedWarning)) ?? []),
+    ...((await local?.imageWarnings?.(version).catch(imageCheckFailedWarning)) ?? []),
     ...(row.liveId === null || row.liveId === deployment
       ? []
       : await unsavedFilesWarning(deps, row.liveId, plan)),
@@ -62,12 +65,12 @@ async function linkWarnings(
 }
 
 /** Returns the warnings that are known only after the release command and the first containers have run. */
-export async function postStartWarnings(
-  deps: Dependencies,
+export async function imageWarningsAfterFirstRun(
+  deps: WorkflowDeps,
   deployment: string,
   plan: RunPlan,
 ): Promise<readonly string[]> {
-  const ofFiles = await fileWarnings(deps, deployment);
+  const ofFiles = await lostAppFileWarnings(deps, deployment);
   if (plan.image === undefined) return ofFiles;
   const local = deps.regions.filter(({ takes }) => takes !== "images");
   const notes = local.flatMap((region) => region.notes?.().get(deployment) ?? []);
@@ -75,12 +78,12 @@ export async function postStartWarnings(
 }
 
 async function unsavedFilesWarning(
-  { regions }: Dependencies,
+  { regions }: WorkflowDeps,
   writer: string,
   { settings }: RunPlan,
 ): Promise<readonly string[]> {
   if (settings.keepsFiles === false) return [];
   // Asking one local region is enough, because all regions on this machine share the container engine.
   const paths = (await regions.find(({ takes }) => takes !== "images")?.unsavedFiles?.(writer)) ?? [];
-  return paths.length === 0 ? [] : [`${writer} ${unsavedFilesText(paths)}.`];
+  return paths.length === 0 ? [] : [`${writer} ${lostContainerFilesText(paths)}.`];
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { parseSettings } from "../model/app-settings.ts";
+import { parseSlipwayJson } from "../model/app-settings.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
 it("a route has the balance setting of its deployment", async () => {
@@ -10,9 +10,9 @@ it("a route has the balance setting of its deployment", async () => {
     [...world.machine.edge.routes.values()]
       .filter((route) => route.deployment === deployment)
       .map(({ balance }) => balance);
-  world.machine.builder.settings = parseSettings('{ "balance": "request" }').app;
+  world.machine.builder.settings = parseSlipwayJson('{ "balance": "request" }').app;
   assert.deepEqual(balances(await world.deploy()), ["request", "request"]);
   world.machine.builder.settings = {};
   assert.deepEqual(balances(await world.deploy()), [undefined, undefined]);
-  assert.throws(() => parseSettings('{ "balance": "random" }'), { code: "settings_invalid" });
+  assert.throws(() => parseSlipwayJson('{ "balance": "random" }'), { code: "settings_invalid" });
 });

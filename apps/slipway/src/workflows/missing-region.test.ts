@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { FAILURE_KINDS } from "../model/failure-codes.ts";
+import { DEPLOY_FAILURES } from "../model/failure-codes.ts";
 import { CanaryHarness } from "../testing/canary-harness.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
 
@@ -35,7 +35,7 @@ describe("a deployment in a region that is no longer configured", () => {
       await world.advance("5s");
       assert.match(failure?.message, /Unknown region "fra"/);
       assert.equal(failure.code, "no_region");
-      assert.match(FAILURE_KINDS.no_region.hint, /or restore the region/);
+      assert.match(DEPLOY_FAILURES.no_region.hint, /or restore the region/);
 
       await renameFirstRegion(world, "fra");
       assert.equal(routes.get(PREVIEW).state, undefined);

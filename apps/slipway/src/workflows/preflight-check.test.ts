@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { parsePlan } from "../model/run-plan.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { preflightVersion } from "./preflight-check.ts";
+import { runRegionPreflight } from "./preflight-check.ts";
 
 /** Whether the first of two regions may be skipped when it is unreachable and when it is full, after the second has responded. */
 async function isSkipped(ready, release, problems = []) {
@@ -14,7 +14,7 @@ async function isSkipped(ready, release, problems = []) {
   const id = await world.deploy();
   await machine.database.change(async (change) => {
     const { plan } = await change.selectFrom("deployment").select("plan").executeTakeFirstOrThrow();
-    const withImage = JSON.stringify({ ...parsePlan(plan), image: "shop:1", release });
+    const withImage = JSON.stringify({ ...parseRunPlan(plan), image: "shop:1", release });
     await change.updateTable("deployment").set({ plan: withImage, status: "building" }).execute();
   });
   let answers;
@@ -25,7 +25,7 @@ async function isSkipped(ready, release, problems = []) {
     answers = [isDispensable("unreachable"), isDispensable("full")];
     return { problems: [], warnings: [] };
   };
-  const result = preflightVersion(machine, id, new AbortController().signal);
+  const result = runRegionPreflight(machine, id, new AbortController().signal);
   await (problems.length === 0 ? result : assert.rejects(result, { code: "cluster_refused" }));
   return answers;
 }

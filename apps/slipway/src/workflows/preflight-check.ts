@@ -3,11 +3,11 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { deploymentsWithProject } from "../database/queries.ts";
-import { withWarnings } from "../model/image-warnings.ts";
-import type { PreflightRequest, PreflightResult, Region } from "../model/interfaces/region.ts";
-import { parsePlan, type RunPlan, regionFailuresMax } from "../model/run-plan.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
-import { buildWebSpec, buildWorkerSpecs } from "./desired-state.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
+import type { PreflightPrograms, PreflightResult, Region } from "../model/interfaces/region.ts";
+import { parseRunPlan, type RunPlan, regionFailuresMax } from "../model/run-plan.ts";
+import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
+import { buildWebInstanceSpec, buildWorkerSpecs } from "./desired-state.ts";
 import { mustStopLiveFirst, requireRegion } from "./regions.ts";
 
 const MESSAGES_MAX = 50;
@@ -17,7 +17,7 @@ const MESSAGES_MAX = 50;
  */
 const RETRY = { attempts: 10, max: "10s" } as const;
 
-export function needsPreflight(regions: readonly Region[], plan: RunPlan | undefined): boolean {
+export function needsRegionPreflight(regions: readonly Region[], plan: RunPlan | undefined): boolean {
   const canCheck = regions.some(
     (region) => region.check !== undefined && plan?.regions.includes(region.name),
   );
@@ -25,10 +25,10 @@ export function needsPreflight(regions: readonly Region[], plan: RunPlan | undef
 }
 
 /** Runs the "check" step of a new deployment, which displays the warnings. */
-export async function runPreflightStep(ctx: Context, deps: Dependencies, deployment: string): Promise<void> {
-  const describe = (warnings: readonly string[]): string => withWarnings("", warnings);
-  await trackedStep(ctx, deps, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
-    preflightVersion(deps, deployment, signal),
+export async function runPreflightStep(ctx: Context, deps: WorkflowDeps, deployment: string): Promise<void> {
+  const describe = (warnings: readonly string[]): string => withWarningLines("", warnings);
+  await runDeployStep(ctx, deps, { deployment, name: "check", retry: RETRY, describe }, ({ signal }) =>
+    runRegionPreflight(deps, deployment, signal),
   );
 }
 
@@ -38,8 +38,8 @@ export async function runPreflightStep(ctx: Context, deps: Dependencies, deploym
  *
  * @throws TerminalError "cluster_refused", listing the problems of all regions.
  */
-export async function preflightVersion(
-  deps: Dependencies,
+export async function runRegionPreflight(
+  deps: WorkflowDeps,
   deployment: string,
   signal: AbortSignal,
 ): Promise<readonly string[]> {
@@ -54,9 +54,9 @@ export async function preflightVersion(
     ])
     .where("deployment.id", "=", deployment)
     .executeTakeFirst();
-  const plan = parsePlan(row?.plan ?? null);
+  const plan = parseRunPlan(row?.plan ?? null);
   if (row === undefined || plan?.image === undefined) return [];
-  const web = buildWebSpec(deps, row, plan);
+  const web = buildWebInstanceSpec(deps, row, plan);
   const release = row.status === "queued" || row.status === "building" ? plan.release : undefined;
   const replacesLive =
     row.liveId !== null &&
@@ -68,7 +68,7 @@ export async function preflightVersion(
     plan.regions.map(async (name, index) => {
       // Only the first region runs workers and the release command.
       const programs = index === 0 ? { workers: buildWorkerSpecs(web, plan), release } : { workers: [] };
-      const isDispensable: PreflightRequest["isDispensable"] = (state) => {
+      const isDispensable: PreflightPrograms["isDispensable"] = (state) => {
         if (hasProblems()) return true; // The deployment fails anyway.
         // An unreachable region cannot be skipped if it runs the release command. The command must wait for that region
         // anyway, and must not run without a dry run.

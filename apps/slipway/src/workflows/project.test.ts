@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { defineProject } from "./project.ts";
+import { defineProjectObject } from "./project.ts";
 
 const HOST = "shop.localhost";
 
@@ -33,7 +33,7 @@ describe("a project", () => {
     const apply = desired.apply.bind(desired);
     const committed = Promise.withResolvers<void>();
     desired.apply = () => new Promise(() => committed.resolve());
-    const { invocationId } = await world.engine.send(defineProject(world.machine).restore, id, "ada");
+    const { invocationId } = await world.engine.send(defineProjectObject(world.machine).restore, id, "ada");
     await committed.promise;
     desired.apply = apply;
     await world.restart();

@@ -2,15 +2,15 @@ import { object, type ObjectContext } from "@holdfast/sdk";
 
 import { recordAudit } from "../database/audit.ts";
 import type { DbReader, DbTransaction } from "../database/database.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { appendEvent } from "../database/event-log.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
+import { addProjectEvent } from "../database/event-log.ts";
 import { deploymentsWithEnvironment, updateRow, insertRow } from "../database/queries.ts";
-import { projectRevision, readRevisions } from "../database/revisions.ts";
-import { transitionStatus } from "../database/status-transition.ts";
-import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import { type Dependencies, uninterruptible } from "./dependencies.ts";
-import { environmentActivate, projectPurge } from "./handler-references.ts";
-import { deleteDeployment } from "./remove-preview.ts";
+import { projectRevisionDigest, readEnvRevisionDigests } from "../database/revisions.ts";
+import { moveDeployStatus } from "../database/status-transition.ts";
+import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import { type WorkflowDeps, noCancelHandler } from "./dependencies.ts";
+import { activateEnvHandlerRef, purgeProjectHandlerRef } from "./handler-references.ts";
+import { purgePreviewDeployment } from "./remove-preview.ts";
 
 /**
  * How early a purge call can arrive and still be carried out, in milliseconds on the machine's clock. If the call arrives
@@ -18,7 +18,7 @@ import { deleteDeployment } from "./remove-preview.ts";
  */
 const EARLY_MS = 60_000;
 
-export interface DeletionRequest {
+export interface ProjectDeletionRequest {
   /** The deletion's id, chosen by the caller. Requests with the same id refer to the same deletion. */
   readonly id: string;
   /** When the project is purged, in epoch milliseconds. It can be restored until then. */
@@ -29,7 +29,7 @@ export interface DeletionRequest {
   readonly ifRevision?: string;
 }
 
-export type DeletionOutcome =
+export type ProjectDeletionOutcome =
   | { readonly kind: "scheduled"; readonly id: string; readonly dueAt: number }
   /** A deletion was already scheduled, so the request had no effect. */
   | { readonly kind: "unchanged"; readonly id: string; readonly dueAt: number }
@@ -40,12 +40,12 @@ export type DeletionOutcome =
  * Defines the virtual object that deletes and restores a project. Its handlers run one at a time, so if a restore races with
  * the purge, the first one wins.
  */
-export function defineProject(deps: Dependencies) {
+export function defineProjectObject(deps: WorkflowDeps) {
   const { database, desired, clock } = deps;
   const options = { cancellation: "strict" } as const;
   return object("project", options, {
     /** Takes the project offline and schedules its deletion. */
-    delete: uninterruptible(async (ctx, request: DeletionRequest): Promise<DeletionOutcome> => {
+    delete: noCancelHandler(async (ctx, request: ProjectDeletionRequest): Promise<ProjectDeletionOutcome> => {
       const outcome = await ctx.run("schedule", async () => {
         const scheduled = await database.change((change) => schedule(change, ctx.key, request, clock.now()));
         await desired.apply();
@@ -53,7 +53,7 @@ export function defineProject(deps: Dependencies) {
       });
       if (outcome.kind !== "scheduled") return outcome;
       const delay = `${Math.max(0, outcome.dueAt - (await ctx.date.now()))}ms` as const;
-      const purge = await ctx.send(projectPurge, ctx.key, outcome.id, { delay, id: outcome.id });
+      const purge = await ctx.send(purgeProjectHandlerRef, ctx.key, outcome.id, { delay, id: outcome.id });
       await ctx.run("note the call", () =>
         database.change((change) =>
           updateRow(change, "deletion", outcome.id, { invocationId: purge.invocationId }),
@@ -63,7 +63,7 @@ export function defineProject(deps: Dependencies) {
     }),
 
     /** Cancels the scheduled deletion. Returns false if there is none, or if it is too late. */
-    restore: uninterruptible(async (ctx, actor: string): Promise<boolean> => {
+    restore: noCancelHandler(async (ctx, actor: string): Promise<boolean> => {
       const restored = await ctx.run("restore", async () => {
         const found = await database.change((change) => restore(change, ctx, actor, clock.now()));
         await desired.apply();
@@ -74,19 +74,19 @@ export function defineProject(deps: Dependencies) {
       for (const { environment, live } of restored.stopped) {
         const id = `restore:${restored.id}:${live}`;
         const request = { id, kind: "wake", deployment: live, actor } as const;
-        await ctx.send(environmentActivate, environment, request, { id });
+        await ctx.send(activateEnvHandlerRef, environment, request, { id });
       }
       return true;
     }),
 
     /** Deletes everything that belongs to the project. Each step is idempotent, and the rows are deleted last. */
-    purge: uninterruptible(async (ctx, deletion: string): Promise<void> => {
+    purge: noCancelHandler(async (ctx, deletion: string): Promise<void> => {
       const deployments = await ctx.run("begin", () =>
         database.change((change) => beginPurge(change, ctx.key, deletion, clock.now())),
       );
       if (deployments === null) return;
       for (const deployment of deployments) {
-        await ctx.run(`delete ${deployment}`, () => deleteDeployment(deps, deployment));
+        await ctx.run(`delete ${deployment}`, () => purgePreviewDeployment(deps, deployment));
       }
       await ctx.run("delete files", () => deleteFiles(deps, ctx.key));
       await ctx.run("delete rows", async () => {
@@ -100,9 +100,9 @@ export function defineProject(deps: Dependencies) {
 async function schedule(
   change: DbTransaction,
   projectId: string,
-  { id, dueAt, actor, reason, ifRevision }: DeletionRequest,
+  { id, dueAt, actor, reason, ifRevision }: ProjectDeletionRequest,
   at: number,
-): Promise<DeletionOutcome> {
+): Promise<ProjectDeletionOutcome> {
   const project = await change
     .selectFrom("project")
     .leftJoin("deletion", "deletion.id", "project.deletionId")
@@ -116,7 +116,7 @@ async function schedule(
   }
   if (
     ifRevision !== undefined &&
-    ifRevision !== projectRevision(await readRevisions(change, "projectId", projectId))
+    ifRevision !== projectRevisionDigest(await readEnvRevisionDigests(change, "projectId", projectId))
   )
     return { kind: "outdated" };
   await insertRow(change, "deletion", {
@@ -132,7 +132,7 @@ async function schedule(
   await updateRow(change, "project", projectId, { deletionId: id });
   await bumpRouteVersions(change, projectId);
   await stopAll(change, projectId, at);
-  await appendEvent(change, {
+  await addProjectEvent(change, {
     at,
     projectId,
     kind: "deletion",
@@ -154,20 +154,20 @@ async function bumpRouteVersions(change: DbTransaction, projectId: string): Prom
 
 async function stopAll(change: DbTransaction, projectId: string, at: number): Promise<void> {
   for (const id of await environmentIds(change, projectId))
-    await dispatchEvent(change, id, "cancelRequests", undefined, at);
+    await dispatchEnvEvent(change, id, "cancelRequests", undefined, at);
   const running = await deploymentsWithEnvironment(change)
     .select(["deployment.id", "deployment.status", "deployment.liveAt"])
     .where("environment.projectId", "=", projectId)
-    .where("deployment.status", "in", [...new Set([...IN_FLIGHT_STATUSES, ...RUNNING_STATUSES])])
+    .where("deployment.status", "in", [...new Set([...DEPLOYING_STATUSES, ...MUST_RUN_STATUSES])])
     .execute();
   const failure = { code: "project_deleted", message: "The project is scheduled for deletion." } as const;
   for (const { id: deployment, status, liveAt } of running) {
     const wasReady = status === "ready" || liveAt !== null;
-    await transitionStatus(
+    await moveDeployStatus(
       change,
       wasReady
         ? { deployment, from: [status], to: "stopped", at }
-        : { deployment, from: IN_FLIGHT_STATUSES, to: "cancelled", at, failure },
+        : { deployment, from: DEPLOYING_STATUSES, to: "cancelled", at, failure },
     );
   }
 }
@@ -195,7 +195,7 @@ async function restore(
     await updateRow(change, "deletion", deletion.id, { state: "restored", invocationId });
     await updateRow(change, "project", projectId, { deletionId: null });
     await bumpRouteVersions(change, projectId);
-    await appendEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
+    await addProjectEvent(change, { at, projectId, kind: "deletion", detail: { state: "restored", actor } });
     await recordAudit(change, { at, actor, action: "restore", target: deletion.name });
   }
   const environments = await change
@@ -231,7 +231,7 @@ async function beginPurge(
   return deployments.map(({ id }) => id);
 }
 
-async function deleteFiles({ database, workspace }: Dependencies, projectId: string): Promise<void> {
+async function deleteFiles({ database, workspace }: WorkflowDeps, projectId: string): Promise<void> {
   for (const id of await environmentIds(database.read, projectId)) await workspace.removeFiles(id);
 }
 

@@ -1,10 +1,10 @@
 import type { DbReader } from "../database/database.ts";
-import type { UnversionedRoute } from "../model/interfaces/edge.ts";
+import type { EdgeRouteDraft } from "../model/interfaces/edge.ts";
 import type { InstanceSpec, Region } from "../model/interfaces/region.ts";
-import { parsePlan } from "../model/run-plan.ts";
-import { toServiceName } from "../model/service-discovery.ts";
+import { parseRunPlan } from "../model/run-plan.ts";
+import { toK8sServiceName } from "../model/service-discovery.ts";
 
-type Routes = ReadonlyMap<string, UnversionedRoute>;
+type Routes = ReadonlyMap<string, EdgeRouteDraft>;
 
 /** The most deployments that one query reads. */
 const QUERY_IDS_MAX = 500;
@@ -13,7 +13,7 @@ const QUERY_IDS_MAX = 500;
  * Distributes the routes among the edge proxies. An edge proxy that serves none of a version's regions gets an offline route
  * for it, so that clients get an explanation immediately instead of a timeout.
  */
-export class RouteDistributor {
+export class EdgeRouteDistributor {
   readonly #regions: readonly Region[];
   readonly #baseDomain: string;
   /** The regions of each deployment that has a route. A deployment's regions never change. */
@@ -27,9 +27,9 @@ export class RouteDistributor {
   /** Publishes the routes to the regions that have edge replicas. Returns the routes for Slipway's own edge proxy. */
   async distribute(
     reader: DbReader,
-    routes: Map<string, UnversionedRoute>,
+    routes: Map<string, EdgeRouteDraft>,
     running: readonly { readonly where: readonly string[]; readonly spec: InstanceSpec }[],
-  ): Promise<Map<string, UnversionedRoute>> {
+  ): Promise<Map<string, EdgeRouteDraft>> {
     if (this.#regions.every(({ edge }) => edge === undefined)) return routes;
     await this.#readPlacements(reader, routes);
     const labels = await reader.selectFrom("environment").select("label").execute();
@@ -40,7 +40,7 @@ export class RouteDistributor {
         running.filter(({ where }) => where.includes(name)).map(({ spec }) => spec.host),
       );
       const services = labels
-        .map(({ label }) => [`${label}.${this.#baseDomain}`, toServiceName(label)] as const)
+        .map(({ label }) => [`${label}.${this.#baseDomain}`, toK8sServiceName(label)] as const)
         .filter(([host]) => starting.has(host) || this.#findRegions(routes.get(host))?.includes(name));
       const hosts = this.#limited(routes, [name], `The application does not run in the region ${name}.`);
       edge.publish({ hosts, services: new Map(services) });
@@ -49,11 +49,11 @@ export class RouteDistributor {
     return this.#limited(routes, own, "The application is served only by the edge replicas in its cluster.");
   }
 
-  #findRegions(route: UnversionedRoute | undefined): readonly string[] | undefined {
+  #findRegions(route: EdgeRouteDraft | undefined): readonly string[] | undefined {
     return this.#placements.get(route?.deployment ?? "");
   }
 
-  #limited(routes: Routes, served: readonly string[], reason: string): Map<string, UnversionedRoute> {
+  #limited(routes: Routes, served: readonly string[], reason: string): Map<string, EdgeRouteDraft> {
     return new Map(
       [...routes].map(([host, route]) => {
         const isServed = this.#findRegions(route)?.some((name) => served.includes(name)) ?? true;
@@ -73,7 +73,7 @@ export class RouteDistributor {
         .where("id", "in", unknown.splice(0, QUERY_IDS_MAX))
         .execute();
       for (const { id, plan } of rows) {
-        const regions = parsePlan(plan)?.regions;
+        const regions = parseRunPlan(plan)?.regions;
         if (regions !== undefined) placements.set(id, regions);
       }
     }

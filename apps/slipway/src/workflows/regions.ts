@@ -1,9 +1,9 @@
 import { TerminalError } from "@holdfast/sdk";
 
-import { findRow } from "../database/queries.ts";
+import { findDbRow } from "../database/queries.ts";
 import type { Region } from "../model/interfaces/region.ts";
 import type { RunPlan } from "../model/run-plan.ts";
-import type { Dependencies } from "./dependencies.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
 
 /** @throws TerminalError "no_region". Waiting for the region could keep a stopped live version offline indefinitely. */
 export function requireRegion(regions: readonly Region[], name: string): Region {
@@ -21,12 +21,12 @@ export function needsScaleUp(regions: readonly Region[], deployment: string): bo
   return regions.some((region) => region.lacksCapacity?.(deployment) === true);
 }
 
-export function commandExits(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
+export function oneOffExitWaits(regions: readonly Region[], deployment: string): readonly Promise<unknown>[] {
   return regions.flatMap((region) => region.commandsOf(deployment));
 }
 
 /**
- * Returns true if the live version must stop before the next one starts. The plan's `keepsFiles` decides if it is set.
+ * Returns true if the live version must stop before the next one starts. The plan's `appKeepsFiles` decides if it is set.
  * Otherwise this is true if the live version has written files, or has a running command that may be about to write some.
  */
 export async function mustStopLiveFirst(
@@ -36,11 +36,11 @@ export async function mustStopLiveFirst(
 ): Promise<boolean> {
   if (next?.settings.keepsFiles !== undefined) return next.settings.keepsFiles;
   const local = regions.filter(({ takes }) => takes !== "images"); // Files written in a pod are lost anyway.
-  if (commandExits(local, live).length > 0) return true;
-  return keepsFiles(regions, live, environment);
+  if (oneOffExitWaits(local, live).length > 0) return true;
+  return appKeepsFiles(regions, live, environment);
 }
 
-export async function untilStopped({ regions }: Dependencies, deployment: string): Promise<void> {
+export async function whenAppStopped({ regions }: WorkflowDeps, deployment: string): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
 }
 
@@ -48,18 +48,18 @@ export async function untilStopped({ regions }: Dependencies, deployment: string
  * Waits until an abandoned replacement has stopped. A replacement that failed or yielded may still be writing the
  * environment's files, so `next` must not start before then.
  */
-export async function untilAbandonedStopped(
-  deps: Dependencies,
+export async function whenAbandonedDeployStopped(
+  deps: WorkflowDeps,
   environment: string,
   next: string,
 ): Promise<void> {
-  const row = await findRow(deps.database.read, "environment", environment, ["replacingId"]);
+  const row = await findDbRow(deps.database.read, "environment", environment, ["replacingId"]);
   const abandoned = row?.replacingId ?? next;
-  if (abandoned !== next) await untilStopped(deps, abandoned);
+  if (abandoned !== next) await whenAppStopped(deps, abandoned);
 }
 
 /** Unlike `mustStopLiveFirst`, ignores running commands. If a command writes files, the switch stops the live version first. */
-export async function keepsFiles(
+export async function appKeepsFiles(
   regions: readonly Region[],
   live: string,
   environment: string,

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { DbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import type { AppSettings } from "../model/app-settings.ts";
 import type { DesiredInstances } from "../model/interfaces/region.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { describeDeployment } from "../text/deployment-report.ts";
-import { createStyle } from "../text/printable.ts";
-import { waitSuffix } from "../text/wait-reasons.ts";
+import { formatDeployDetail } from "../text/deployment-report.ts";
+import { ansiColors } from "../text/printable.ts";
+import { waitingStatusSuffix } from "../text/wait-reasons.ts";
 
 const ADA = { actor: "ada" };
 
 /** Deploys two versions without a release command, and gives every later deployment one. Steps are stored, as in production. */
 async function withRelease(world: TestSlipway, settings: Partial<AppSettings> = {}) {
-  Object.assign(world.machine, { recorder: new DbStepRecorder(world.machine) });
+  Object.assign(world.machine, { recorder: new SlipwayDbStepRecorder(world.machine) });
   const [region] = world.machine.regions;
   world.machine.builder.settings = settings;
   const [first, second] = [await world.deploy(), await world.deploy()];
@@ -60,10 +60,10 @@ describe("a release command", () => {
     const hotfix = await begin();
     const info = { words: { program: "slipway", flags: "" }, now: 0, url: "" };
     const detail = (await world.views.deployment(hotfix)) ?? assert.fail("no deployment");
-    const status = describeDeployment(detail, info, createStyle(false));
+    const status = formatDeployDetail(detail, info, ansiColors(false));
     assert.match(status, new RegExp(`cancel blocker +slipway cancel ${blocker}`));
     assert.deepEqual(
-      (await world.views.deployments()).flatMap((each) => waitSuffix(each) || []),
+      (await world.views.deployments()).flatMap((each) => waitingStatusSuffix(each) || []),
       [`, waiting for ${blocker}`],
     );
     await world.deployments.cancel(blocker, "ada");

@@ -6,18 +6,18 @@
 import { TerminalError, type Context } from "@holdfast/sdk";
 
 import { interruptedError } from "../database/activate.ts";
-import { findRequest, dispatchEvent } from "../database/environment-state.ts";
-import { newerRelease } from "../database/status-transition.ts";
-import { getRequest, type DeploymentFailure } from "../model/environment-state.ts";
-import { blockedByRelease, blockingRelease } from "../model/request-order.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { findEnvRequest, dispatchEnvEvent } from "../database/environment-state.ts";
+import { newerReleaseRun } from "../database/status-transition.ts";
+import { getEnvRequest, type DeploymentFailure } from "../model/environment-state.ts";
+import { releaseCommandWaiter, releaseCommandBlocker } from "../model/request-order.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
 import {
-  reportEvent,
+  commitEnvEvent,
   loadEnvState,
-  waitUntil,
+  waitUntilDb,
   runUntilPreempted,
   type RequestRef,
-  type WaitCondition,
+  type WaitConditionResult,
 } from "./request-precedence.ts";
 
 /** The default for `releaseGrace`. It is long, because stopping a migration that is merely slow does more harm than waiting. */
@@ -27,7 +27,7 @@ const RELEASE_GRACE_MS = 15 * 60_000;
  * Runs the release command. Aborts the command's signal if the command must be stopped for a later request or a
  * cancellation. Settles only after the command has exited.
  */
-export type RunReleaseCommand = (
+export type ReleaseCommandRunner = (
   signal: AbortSignal,
   command: (signal: AbortSignal) => Promise<void>,
 ) => Promise<void>;
@@ -41,16 +41,16 @@ export type RunReleaseCommand = (
  */
 export async function withReleaseLock(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   graceMs: number | undefined,
-  step: (run: RunReleaseCommand) => Promise<void>,
+  step: (run: ReleaseCommandRunner) => Promise<void>,
 ): Promise<void> {
   await ctx.run("wait for other release commands", async ({ signal }) => {
     if (await hasReleaseLock(deps, claim)) return;
     const failure = await runUntilPreempted(deps, claim, signal, (inner) => acquireLock(deps, claim, inner));
     if (failure === undefined) return;
-    await reportEvent(deps, claim, "supersede", { deployment: claim.request.deployment, failure });
+    await commitEnvEvent(deps, claim, "supersede", { deployment: claim.request.deployment, failure });
     throw new TerminalError(failure.message, { code: failure.code, status: 409 });
   });
   let running: Promise<unknown> = Promise.resolve();
@@ -65,31 +65,31 @@ export async function withReleaseLock(
     await ctx.cleanup((c) => c.run("wait for the release command to stop", async () => void (await running)));
     throw error;
   }
-  await ctx.run("end release turn", () => reportEvent(deps, claim, "endRelease", claim.request));
+  await ctx.run("end release turn", () => commitEnvEvent(deps, claim, "endRelease", claim.request));
 }
 
-export async function hasReleaseLock({ database }: Dependencies, { request }: RequestRef): Promise<boolean> {
-  const own = await findRequest(database.read, request.id);
+export async function hasReleaseLock({ database }: WorkflowDeps, { request }: RequestRef): Promise<boolean> {
+  const own = await findEnvRequest(database.read, request.id);
   return own !== undefined && own.releasingSince !== null;
 }
 
 /** Returns a failure if the release command must not run. */
 async function acquireLock(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   signal: AbortSignal,
 ): Promise<DeploymentFailure | undefined> {
   const { database, clock } = deps;
   const { environment, request } = claim;
-  await reportEvent(deps, claim, "awaitRelease", request);
+  await commitEnvEvent(deps, claim, "awaitRelease", request);
   for (;;) {
-    await waitUntil(deps, signal, async () => ({
-      isMet: blockingRelease(await loadEnvState(claim, database.read), request.id) === undefined,
+    await waitUntilDb(deps, signal, async () => ({
+      isMet: releaseCommandBlocker(await loadEnvState(claim, database.read), request.id) === undefined,
     }));
     const outcome = await database.change(async (change) => {
       signal.throwIfAborted();
-      const input = { ...request, newerRelease: await newerRelease(change, request.deployment) };
-      return dispatchEvent(change, environment, "beginRelease", input, clock.now());
+      const input = { ...request, newerRelease: await newerReleaseRun(change, request.deployment) };
+      return dispatchEnvEvent(change, environment, "beginRelease", input, clock.now());
     });
     if (outcome === "interrupted") throw interruptedError();
     if (outcome !== "busy") return outcome === "acquired" ? undefined : outcome;
@@ -97,7 +97,7 @@ async function acquireLock(
 }
 
 async function runStoppably(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   graceMs: number,
   signal: AbortSignal,
@@ -106,7 +106,7 @@ async function runStoppably(
   const stop = new AbortController();
   const both = AbortSignal.any([signal, stop.signal]);
   let reason: TerminalError | undefined;
-  const check = async (): Promise<WaitCondition> => {
+  const check = async (): Promise<WaitConditionResult> => {
     const found = await reasonToStop(deps, claim, graceMs);
     if (!(found instanceof TerminalError)) return { isMet: false, recheckAt: found };
     reason = found;
@@ -116,13 +116,13 @@ async function runStoppably(
   try {
     await check();
     both.throwIfAborted();
-    waitUntil(deps, both, check).catch(() => undefined);
+    waitUntilDb(deps, both, check).catch(() => undefined);
     await command(both);
   } catch (error) {
     if (reason === undefined || signal.aborted) throw error;
     const { deployment } = claim.request;
     const failure = { code: "superseded_by_newer", message: reason.message } as const;
-    await reportEvent(deps, claim, "supersede", { deployment, failure });
+    await commitEnvEvent(deps, claim, "supersede", { deployment, failure });
     throw reason;
   } finally {
     stop.abort();
@@ -134,19 +134,19 @@ async function runStoppably(
  * it has no deadline.
  */
 async function reasonToStop(
-  { database, clock }: Dependencies,
+  { database, clock }: WorkflowDeps,
   claim: RequestRef,
   graceMs: number,
 ): Promise<TerminalError | number | undefined> {
   const { request } = claim;
   const state = await loadEnvState(claim, database.read);
-  const own = getRequest(state, request.id);
+  const own = getEnvRequest(state, request.id);
   if (own === undefined && request.isRecorded !== true) return undefined;
   if (own === undefined || own.endedAs === "cancelled") {
     const message = `The release command of ${request.deployment} was cancelled.`;
     return new TerminalError(message, { code: "cancelled_by_user", status: 409 });
   }
-  const later = blockedByRelease(state, own);
+  const later = releaseCommandWaiter(state, own);
   if (later === undefined) return undefined;
   const deadline = (own.releasingSince ?? 0) + graceMs;
   if (clock.now() < deadline) return deadline;

@@ -1,18 +1,18 @@
 /** The idempotent steps that remove a preview. */
 
-import { dispatchEvent } from "../database/environment-state.ts";
-import { appendEvent } from "../database/event-log.ts";
-import { findRow, updateRoute, deploymentsOf } from "../database/queries.ts";
-import { transitionStatus } from "../database/status-transition.ts";
-import { IN_FLIGHT_STATUSES } from "../model/deployment-status.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
+import { addProjectEvent } from "../database/event-log.ts";
+import { findDbRow, updateEnvRoute, deploymentsOf } from "../database/queries.ts";
+import { moveDeployStatus } from "../database/status-transition.ts";
+import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
 
 /**
  * Deletes the preview's branch, removes its route, and stops its deployments. Returns those deployments and the workflow
  * invocations that are still working on them.
  */
-export async function endPreview(
-  { database, desired, clock }: Dependencies,
+export async function stopPreviewEnv(
+  { database, desired, clock }: WorkflowDeps,
   environment: string,
   actor: string,
 ) {
@@ -21,24 +21,24 @@ export async function endPreview(
     const rows = await deploymentsOf(change, environment)
       .select(["id", "status", "liveAt", "invocationId"])
       .execute();
-    await updateRoute(change, environment, {
+    await updateEnvRoute(change, environment, {
       branch: null,
       liveId: null,
       replacingId: null,
       isHandingOver: 0,
     });
-    await dispatchEvent(change, environment, "cancelRequests", undefined, at);
+    await dispatchEnvEvent(change, environment, "cancelRequests", undefined, at);
     const failure = {
       code: "cancelled_by_user",
       message: `The environment was removed by ${actor}.`,
     } as const;
     for (const { id: deployment, status, liveAt } of rows) {
-      if (status === "ready" || (liveAt !== null && IN_FLIGHT_STATUSES.includes(status)))
-        await transitionStatus(change, { deployment, from: [status], to: "stopped", at });
+      if (status === "ready" || (liveAt !== null && DEPLOYING_STATUSES.includes(status)))
+        await moveDeployStatus(change, { deployment, from: [status], to: "stopped", at });
       else
-        await transitionStatus(change, {
+        await moveDeployStatus(change, {
           deployment,
-          from: IN_FLIGHT_STATUSES,
+          from: DEPLOYING_STATUSES,
           to: "cancelled",
           at,
           failure,
@@ -47,7 +47,7 @@ export async function endPreview(
     return {
       deployments: rows.map(({ id }) => id),
       calls: rows.flatMap(({ status, invocationId }) =>
-        invocationId !== null && IN_FLIGHT_STATUSES.includes(status) ? [invocationId] : [],
+        invocationId !== null && DEPLOYING_STATUSES.includes(status) ? [invocationId] : [],
       ),
     };
   });
@@ -57,7 +57,7 @@ export async function endPreview(
 
 /** Returns true if a workflow is still working on any of these deployments. `MaintenanceLoop` records when a workflow completes. */
 export async function hasActiveWorkflow(
-  { database }: Dependencies,
+  { database }: WorkflowDeps,
   deployments: readonly string[],
 ): Promise<boolean> {
   if (deployments.length === 0) return false;
@@ -71,8 +71,8 @@ export async function hasActiveWorkflow(
   return row !== undefined;
 }
 
-export async function deleteDeployment(
-  { regions, store, workspace }: Dependencies,
+export async function purgePreviewDeployment(
+  { regions, store, workspace }: WorkflowDeps,
   deployment: string,
 ): Promise<void> {
   await Promise.all(regions.map((region) => region.whenStopped(deployment)));
@@ -84,8 +84,8 @@ export async function deleteDeployment(
  * Deletes the preview's rows. If a new deployment was created for the preview during the removal, keeps the environment and
  * returns false.
  */
-export async function deletePreview(
-  { database, desired, clock }: Dependencies,
+export async function deletePreviewEnv(
+  { database, desired, clock }: WorkflowDeps,
   environment: string,
   deployments: readonly string[],
 ): Promise<boolean> {
@@ -97,7 +97,7 @@ export async function deletePreview(
     }
     const other = await deploymentsOf(change, environment).select("id").limit(1).executeTakeFirst();
     if (other !== undefined) return false;
-    const row = await findRow(change, "environment", environment, ["projectId", "name"]);
+    const row = await findDbRow(change, "environment", environment, ["projectId", "name"]);
     // An earlier execution of this step has already deleted the environment.
     if (row === undefined) return true;
     for (const table of ["variable", "domain"] as const)
@@ -105,7 +105,7 @@ export async function deletePreview(
     await change.deleteFrom("environment").where("id", "=", environment).execute();
     const { projectId, name } = row;
     const detail = { removed: true, name };
-    await appendEvent(change, { at: clock.now(), projectId, kind: "environment", detail });
+    await addProjectEvent(change, { at: clock.now(), projectId, kind: "environment", detail });
     return true;
   });
   await desired.apply();

@@ -4,16 +4,16 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { interruptedError } from "../database/activate.ts";
 import type { DbReader } from "../database/database.ts";
-import { dispatchEvent, readEnvState } from "../database/environment-state.ts";
-import { allowWake } from "../database/status-transition.ts";
+import { dispatchEnvEvent, readEnvState } from "../database/environment-state.ts";
+import { rearmWakeOnTraffic } from "../database/status-transition.ts";
 import type {
   TransitionName,
   TransitionInput,
   TransitionResult,
 } from "../model/environment-state-machine.ts";
 import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
-import { getPrecedence, type Precedence } from "../model/request-order.ts";
-import type { Dependencies } from "./dependencies.ts";
+import { requestPrecedence, type RequestPrecedence } from "../model/request-order.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
 import { toDeploymentFailure, failDeployment } from "./deployment-rows.ts";
 
 export interface RequestRef {
@@ -23,7 +23,7 @@ export interface RequestRef {
   readonly skipsMissingRegions?: boolean;
 }
 
-export interface WaitCondition {
+export interface WaitConditionResult {
   readonly isMet: boolean;
   /** The time at which the condition can change without a database change, in epoch milliseconds. */
   readonly recheckAt?: number | undefined;
@@ -37,33 +37,33 @@ export function loadEnvState(
 }
 
 export async function readPrecedence(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   reader: DbReader = deps.database.read,
-): Promise<Precedence> {
-  return getPrecedence(await loadEnvState(claim, reader), claim.request, deps.clock.now());
+): Promise<RequestPrecedence> {
+  return requestPrecedence(await loadEnvState(claim, reader), claim.request, deps.clock.now());
 }
 
 /** Reports an event to the environment's state machine, in a transaction of its own. */
-export function reportEvent<Name extends TransitionName>(
-  { database, clock }: Dependencies,
+export function commitEnvEvent<Name extends TransitionName>(
+  { database, clock }: WorkflowDeps,
   { environment }: RequestRef,
   event: Name,
   input: TransitionInput<Name>,
 ): Promise<TransitionResult<Name>> {
-  return database.change((change) => dispatchEvent(change, environment, event, input, clock.now()));
+  return database.change((change) => dispatchEnvEvent(change, environment, event, input, clock.now()));
 }
 
 /** @throws TerminalError "interrupted", unless the request may continue. */
-export function requirePrecedence({ state }: Precedence): void {
+export function requireFirstInLine({ state }: RequestPrecedence): void {
   if (state !== "first") throw interruptedError();
 }
 
 /** Resolves when the condition is met. It is checked after every change in the database. */
-export async function waitUntil(
-  { database, clock }: Dependencies,
+export async function waitUntilDb(
+  { database, clock }: WorkflowDeps,
   signal: AbortSignal,
-  check: () => Promise<WaitCondition>,
+  check: () => Promise<WaitConditionResult>,
 ): Promise<void> {
   for (;;) {
     signal.throwIfAborted();
@@ -95,15 +95,15 @@ export async function waitUntil(
  * @throws TerminalError "interrupted".
  */
 export async function runUntilPreempted<Result>(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   signal: AbortSignal,
   work: (signal: AbortSignal) => Promise<Result>,
 ): Promise<Result> {
-  requirePrecedence(await readPrecedence(deps, claim));
+  requireFirstInLine(await readPrecedence(deps, claim));
   const done = new AbortController();
   const both = AbortSignal.any([signal, done.signal]);
-  const overtaken = waitUntil(deps, both, async () => {
+  const overtaken = waitUntilDb(deps, both, async () => {
     const { state, recheckAt } = await readPrecedence(deps, claim);
     return { isMet: state !== "first", recheckAt };
   });
@@ -112,14 +112,14 @@ export async function runUntilPreempted<Result>(
   } catch (error) {
     // The error may mean that a later request stopped the instances, and the region noticed first. Report an interruption in
     // that case.
-    if (!signal.aborted) requirePrecedence(await readPrecedence(deps, claim));
+    if (!signal.aborted) requireFirstInLine(await readPrecedence(deps, claim));
     throw error;
   } finally {
     done.abort();
   }
 }
 
-export function isInterruption(error: unknown): boolean {
+export function isPreemptedError(error: unknown): boolean {
   return error instanceof TerminalError && error.code === "interrupted";
 }
 
@@ -128,17 +128,17 @@ export function isInterruption(error: unknown): boolean {
  * error fails the request.
  */
 export async function stopStartedInstances(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   { environment, request }: RequestRef,
   error: unknown,
 ): Promise<void> {
   const { database, desired, clock } = deps;
   const { deployment } = request;
-  const hasFailed = !isInterruption(error);
+  const hasFailed = !isPreemptedError(error);
   if (hasFailed) await failDeployment(deps, deployment, toDeploymentFailure(error));
   await database.change(async (change) => {
-    await dispatchEvent(change, environment, "standDown", { ...request, hasFailed }, clock.now());
-    if (request.kind === "wake") await allowWake(change, deployment);
+    await dispatchEnvEvent(change, environment, "standDown", { ...request, hasFailed }, clock.now());
+    if (request.kind === "wake") await rearmWakeOnTraffic(change, deployment);
   });
   await desired.apply();
 }

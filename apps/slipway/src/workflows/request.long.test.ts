@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { describe, it } from "node:test";
 
 import { BuildQueue } from "../builders/build-queue.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { requestWaitText } from "../text/wait-reasons.ts";
+import { blockingRequestText } from "../text/wait-reasons.ts";
 
 const ADA = { actor: "ada" };
 
@@ -85,7 +85,10 @@ for (const keepsFiles of [false, true]) {
       await world.advance("31s");
       assert.ok(!region.running.includes(first));
       const detail = await world.views.deployment(first);
-      assert.match((detail && requestWaitText(detail)) ?? "", new RegExp(`later request .deployment ${fix}`));
+      assert.match(
+        (detail && blockingRequestText(detail)) ?? "",
+        new RegExp(`later request .deployment ${fix}`),
+      );
       region.broken.set(fix, "it crashes");
       await unblock();
       assert.equal((await rollback).outcome, "switch");
@@ -273,7 +276,7 @@ describe("requests and restarts", () => {
     const live = await world.deploy();
     const { id: environmentId } = await world.production();
     const stop = { ...ADA, id: "delayed" };
-    await world.machine.database.change((change) => dispatchEvent(change, environmentId, "stop", stop, 0));
+    await world.machine.database.change((change) => dispatchEnvEvent(change, environmentId, "stop", stop, 0));
     await world.environments.wake(environmentId, ADA);
     await world.look();
     await world.advance("20s");
@@ -315,7 +318,7 @@ describe("interrupted requests", () => {
     const { id: environmentId } = await world.production();
     const requested = { ...ADA, id: "lost", previous: first, seen: second };
     await world.machine.database.change((change) =>
-      dispatchEvent(change, environmentId, "rollback", requested, 0),
+      dispatchEnvEvent(change, environmentId, "rollback", requested, 0),
     );
     await world.look();
     await world.advance("10s");

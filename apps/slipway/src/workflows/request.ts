@@ -1,51 +1,51 @@
 import { workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { concludeRequest, type ActivationResult } from "../database/activate.ts";
-import { findRequest, dispatchEvent } from "../database/environment-state.ts";
-import { findRow, selectDeployment } from "../database/queries.ts";
+import { concludeActivationRequest, type ActivationResult } from "../database/activate.ts";
+import { findEnvRequest, dispatchEnvEvent } from "../database/environment-state.ts";
+import { findDbRow, deploymentQuery } from "../database/queries.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { exclusiveRelease } from "../model/request-order.ts";
-import { planCanary, rollOutCanary, withdrawCanary } from "./canary.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
-import { storedPlan } from "./drain-requests.ts";
+import { runningReleaseRequest } from "../model/request-order.ts";
+import { needsCanary, rollOutCanary, withdrawCanary } from "./canary.ts";
+import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
+import { readStoredRunPlan } from "./drain-requests.ts";
 import {
-  environmentActivate,
-  environmentRemove,
-  environmentSettle,
-  environmentStop,
+  activateEnvHandlerRef,
+  removeEnvHandlerRef,
+  settleEnvHandlerRef,
+  stopEnvHandlerRef,
 } from "./handler-references.ts";
 import { mustStopLiveFirst } from "./regions.ts";
 import { hasReleaseLock } from "./release-lock.ts";
 import {
-  isInterruption,
-  reportEvent,
+  isPreemptedError,
+  commitEnvEvent,
   stopStartedInstances,
   readPrecedence,
   loadEnvState,
-  waitUntil,
+  waitUntilDb,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
-import { startDeployment, resumeRelease, unpackArtifact, UNPACK_RETRY } from "./start-deployment.ts";
+import { startDeployment, finishReleaseCmd, unpackArtifact, IMAGE_PULL_RETRY } from "./start-deployment.ts";
 
 const input = z.object({ id: z.string() });
 
 /** Carries out a promotion, rollback, restart, stop or removal that the state machine has accepted. */
-export function defineRequest(deps: Dependencies) {
+export function defineEnvRequestWorkflow(deps: WorkflowDeps) {
   return workflow(
     "request",
     { input, key: ({ id }) => id, cancellation: "strict" },
     async (ctx, { id }): Promise<ActivationResult | null> => {
-      // A cancelled request also needs its row, for `finishRequest`.
+      // A cancelled request also needs its row, for `finishEnvRequest`.
       const row = await ctx.cleanup((c) =>
-        c.run("read", async () => (await findRequest(deps.database.read, id)) ?? null),
+        c.run("read", async () => (await findEnvRequest(deps.database.read, id)) ?? null),
       );
       if (row === null) return null;
       const { environmentId: environment, kind, deploymentId, actor, reason } = row;
       try {
-        if (kind === "stop") await ctx.call(environmentStop, environment, { actor, request: id });
-        else if (kind === "remove") await ctx.call(environmentRemove, environment, actor);
+        if (kind === "stop") await ctx.call(stopEnvHandlerRef, environment, { actor, request: id });
+        else if (kind === "remove") await ctx.call(removeEnvHandlerRef, environment, actor);
         else {
           const request = {
             id,
@@ -54,11 +54,11 @@ export function defineRequest(deps: Dependencies) {
             actor,
             ...(reason !== null && { reason }),
           };
-          return await executeRequest(ctx, deps, environment, request);
+          return await executeActivationRequest(ctx, deps, environment, request);
         }
         return null;
       } finally {
-        await finishRequest(ctx, deps, environment, id);
+        await finishEnvRequest(ctx, deps, environment, id);
       }
     },
   );
@@ -66,14 +66,14 @@ export function defineRequest(deps: Dependencies) {
 
 /**
  * Starts a deployment and switches traffic to it, unless a later request succeeds first. The caller must call
- * `finishRequest` afterwards.
+ * `finishEnvRequest` afterwards.
  *
  * The deployment starts outside the environment's exclusive handler, unless the live version has to stop first.
  * `hasCanary` is set only for a new deployment with the "canary" setting.
  */
-export async function executeRequest(
+export async function executeActivationRequest(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   environment: string,
   requested: ActivationRequest,
   hasCanary = false,
@@ -88,7 +88,7 @@ export async function executeRequest(
     if (next === "conclude") {
       return ctx.run("conclude", async () => {
         const result = await database.change((change) =>
-          concludeRequest(change, environment, request, clock.now()),
+          concludeActivationRequest(change, environment, request, clock.now()),
         );
         await desired.apply();
         return result;
@@ -97,9 +97,9 @@ export async function executeRequest(
     try {
       const isCanary = await prepareSwitch(ctx, deps, claim, next, hasCanary);
       if (isCanary) return await switchToCanary(ctx, deps, claim);
-      if (next !== "release") return await ctx.call(environmentActivate, environment, request);
+      if (next !== "release") return await ctx.call(activateEnvHandlerRef, environment, request);
     } catch (error) {
-      if (!isInterruption(error)) throw error;
+      if (!isPreemptedError(error)) throw error;
     }
   }
 }
@@ -111,19 +111,19 @@ export async function executeRequest(
 type Preparation = "release" | "start" | "fetch" | "none";
 
 async function awaitPrecedence(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   signal: AbortSignal,
 ): Promise<Preparation | "conclude"> {
   const { database, regions } = deps;
   const { kind, deployment } = claim.request;
   if (await hasReleaseLock(deps, claim)) return "release";
-  await reportEvent(deps, claim, "enter", claim.request);
-  await waitUntil(deps, signal, async () => ({
+  await commitEnvEvent(deps, claim, "enter", claim.request);
+  await waitUntilDb(deps, signal, async () => ({
     isMet: (await readPrecedence(deps, claim)).state !== "behind",
   }));
   if ((await readPrecedence(deps, claim)).state === "over") return "conclude";
-  const { status, liveId, liveStatus, replacingId } = await selectDeployment(database.read, deployment)
+  const { status, liveId, liveStatus, replacingId } = await deploymentQuery(database.read, deployment)
     .leftJoin("deployment as live", "live.id", "environment.liveId")
     .select([
       "deployment.status",
@@ -133,7 +133,7 @@ async function awaitPrecedence(
     ])
     .executeTakeFirstOrThrow();
   if (status === "ready") return "none";
-  const plan = await storedPlan(deps, deployment);
+  const plan = await readStoredRunPlan(deps, deployment);
   // A cluster does not know whether a stopped version keeps files.
   const isUnknown = replacingId !== null || (kind !== "deploy" && liveStatus !== "ready");
   if (
@@ -147,7 +147,7 @@ async function awaitPrecedence(
 /** Returns true if the deployment has completed a rollout and still receives its share of the traffic. */
 async function prepareSwitch(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   what: Preparation,
   hasCanary: boolean,
@@ -157,26 +157,30 @@ async function prepareSwitch(
   let hasTraffic = false;
   try {
     if (what === "release") {
-      await resumeRelease(ctx, deps, claim);
+      await finishReleaseCmd(ctx, deps, claim);
       return false;
     }
-    const isCanary = hasCanary && (await planCanary(ctx, deps, claim));
+    const isCanary = hasCanary && (await needsCanary(ctx, deps, claim));
     if (what === "start" || isCanary) await startDeployment(ctx, deps, claim);
     hasTraffic = isCanary;
     if (isCanary) await rollOutCanary(ctx, deps, claim);
     if (what === "fetch") {
       // Pull the image before calling the exclusive handler, where retries and their backoff would delay later requests.
-      await trackedStep(ctx, deps, { deployment, name: "pull", retry: UNPACK_RETRY }, ({ attempt, signal }) =>
-        runUntilPreempted(deps, claim, signal, () => unpackArtifact(deps, deployment, attempt)),
+      await runDeployStep(
+        ctx,
+        deps,
+        { deployment, name: "pull", retry: IMAGE_PULL_RETRY },
+        ({ attempt, signal }) =>
+          runUntilPreempted(deps, claim, signal, () => unpackArtifact(deps, deployment, attempt)),
       );
     }
     await ctx.run("queue", async ({ signal }) => {
-      await reportEvent(deps, claim, "queue", { id });
+      await commitEnvEvent(deps, claim, "queue", { id });
       // Wait here for any release command that is running in the exclusive handler. A call that is queued for that handler
       // would not notice a cancellation until the command had ended.
       await runUntilPreempted(deps, claim, signal, (inner) =>
-        waitUntil(deps, inner, async () => ({
-          isMet: exclusiveRelease(await loadEnvState(claim, database.read), id) === undefined,
+        waitUntilDb(deps, inner, async () => ({
+          isMet: runningReleaseRequest(await loadEnvState(claim, database.read), id) === undefined,
         })),
       );
     });
@@ -189,13 +193,13 @@ async function prepareSwitch(
 /** If the switch is interrupted, drains the canary outside the exclusive handler, so that the later request can proceed. */
 async function switchToCanary(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
 ): Promise<ActivationResult> {
   try {
-    return await ctx.call(environmentActivate, claim.environment, { ...claim.request, isCanary: true });
+    return await ctx.call(activateEnvHandlerRef, claim.environment, { ...claim.request, isCanary: true });
   } catch (error) {
-    if (!isInterruption(error)) throw error;
+    if (!isPreemptedError(error)) throw error;
     return stopInstances(ctx, deps, claim, error, true);
   }
 }
@@ -203,7 +207,7 @@ async function switchToCanary(
 /** Stops the instances that the request has started, and throws. Drains them first if they receive traffic as a canary. */
 async function stopInstances(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   error: unknown,
   hasTraffic: boolean,
@@ -219,20 +223,20 @@ async function stopInstances(
  * Deletes the request's row. If an earlier request stopped the live version and then yielded to this request, restarts the
  * live version.
  */
-export async function finishRequest(
+export async function finishEnvRequest(
   ctx: Context,
-  { database, clock }: Dependencies,
+  { database, clock }: WorkflowDeps,
   environment: string,
   id: string,
 ): Promise<void> {
   await ctx.cleanup(async (c) => {
     const isHeld = await c.run("finish", () =>
       database.change(async (change) => {
-        await dispatchEvent(change, environment, "finish", { id }, clock.now());
-        const row = await findRow(change, "environment", environment, ["replacingId", "isHandingOver"]);
+        await dispatchEnvEvent(change, environment, "finish", { id }, clock.now());
+        const row = await findDbRow(change, "environment", environment, ["replacingId", "isHandingOver"]);
         return row !== undefined && (row.replacingId !== null || row.isHandingOver === 1);
       }),
     );
-    if (isHeld) await c.send(environmentSettle, environment);
+    if (isHeld) await c.send(settleEnvHandlerRef, environment);
   });
 }

@@ -1,17 +1,17 @@
 import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
-import { findRow, readRow, selectDeployment } from "../database/queries.ts";
+import { findDbRow, requireRowById, deploymentQuery } from "../database/queries.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
-import { storedImageName } from "../model/image-name.ts";
-import { withWarnings } from "../model/image-warnings.ts";
+import { parseStoredImageName } from "../model/image-name.ts";
+import { withWarningLines } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
-import { createRunPlan, parsePlan, type RunPlan } from "../model/run-plan.ts";
-import { diffVersions } from "../model/version-diff.ts";
-import { type Dependencies, trackedStep } from "./dependencies.ts";
-import { advanceStatus, storePlan } from "./deployment-rows.ts";
-import { storeFailure } from "./store-retry.ts";
+import { createRunPlan, parseRunPlan, type RunPlan } from "../model/run-plan.ts";
+import { diffDeployments } from "../model/version-diff.ts";
+import { type WorkflowDeps, runDeployStep } from "./dependencies.ts";
+import { advanceDeploy, storeAppRunPlan } from "./deployment-rows.ts";
+import { artifactStoreFailure } from "./store-retry.ts";
 
 /** Retries for about 15 minutes. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;
@@ -23,9 +23,9 @@ type ResolvedImage = BuildResult & { readonly inheritance?: string };
  * Resolves a deployment's image to a digest. For image deployments, this step takes the place of the upload and build steps.
  * The tag is never read again.
  */
-export function resolveImage(ctx: Context, deps: Dependencies, deployment: string): Promise<ResolvedImage> {
+export function resolveImage(ctx: Context, deps: WorkflowDeps, deployment: string): Promise<ResolvedImage> {
   const { database, images, clock } = deps;
-  return trackedStep(
+  return runDeployStep(
     ctx,
     deps,
     {
@@ -33,22 +33,23 @@ export function resolveImage(ctx: Context, deps: Dependencies, deployment: strin
       name: "image",
       isOnce: true,
       retry: RETRY,
-      describe: ({ image = "", inheritance = "", warnings }) => withWarnings(image + inheritance, warnings),
+      describe: ({ image = "", inheritance = "", warnings }) =>
+        withWarningLines(image + inheritance, warnings),
     },
     async ({ signal, attempt }): Promise<ResolvedImage> => {
-      const row = await readRow(database.read, "deployment", deployment, ["source"]);
+      const row = await requireRowById(database.read, "deployment", deployment, ["source"]);
       const source = JSON.parse(row.source) as ImageSource;
-      await database.change((change) => advanceStatus(change, deployment, "queued", "building", clock.now()));
+      await database.change((change) => advanceDeploy(change, deployment, "queued", "building", clock.now()));
       const predecessor = await findPreviousVersion(deps, deployment, source);
       const requested = { ...source, ...(predecessor && { inherited: predecessor.inherited }) };
       const built = await images.adopt(requested, deployment, signal).catch((error: unknown) => {
         if (attempt < RETRY.attempts) throw error;
-        if (error instanceof StoreUnavailableError) throw storeFailure(error);
+        if (error instanceof StoreUnavailableError) throw artifactStoreFailure(error);
         if (!(error instanceof RegistryUnavailableError)) throw error;
         throw new TerminalError(error.message, { code: "registry_unavailable", status: 503 });
       });
-      await storePlan(deps, deployment, built, {
-        sourceDigest: storedImageName(built.image ?? "").reference,
+      await storeAppRunPlan(deps, deployment, built, {
+        sourceDigest: parseStoredImageName(built.image ?? "").reference,
       });
       if (predecessor === undefined) return built;
       const warnings = [
@@ -73,7 +74,7 @@ type ImageSource = Extract<DeploymentSource, { readonly kind: "image" }>;
 /** Settings that affect only the build or the choice of project. */
 const NOT_INHERITED = new Set(["$schema", "name", "install", "build", "static", "dockerfile"]);
 
-export interface PreviousVersion {
+export interface PreviousImageDeployment {
   readonly id: string;
   readonly plan: RunPlan;
   readonly inherited: Readonly<Record<string, unknown>>;
@@ -81,17 +82,17 @@ export interface PreviousVersion {
 
 /** Returns the version to compare an image with, or undefined if the image comes with its own settings. */
 async function findPreviousVersion(
-  { database }: Dependencies,
+  { database }: WorkflowDeps,
   deployment: string,
   { tag, settings, settingsFrom }: ImageSource,
-): Promise<PreviousVersion | undefined> {
+): Promise<PreviousImageDeployment | undefined> {
   if (settings !== undefined) return undefined;
-  const target = await selectDeployment(database.read, deployment)
+  const target = await deploymentQuery(database.read, deployment)
     .select("environment.liveId")
     .executeTakeFirst();
   for (const id of [settingsFrom, target?.liveId]) {
-    const row = await findRow(database.read, "deployment", id ?? "", ["id", "plan", "source"]);
-    const plan = parsePlan(row?.plan ?? null);
+    const row = await findDbRow(database.read, "deployment", id ?? "", ["id", "plan", "source"]);
+    const plan = parseRunPlan(row?.plan ?? null);
     if (row === undefined || plan === undefined) continue;
     const source = JSON.parse(row.source) as DeploymentSource;
     // Plans from older versions of Slipway have no `externalSettings`.
@@ -110,9 +111,9 @@ async function findPreviousVersion(
  * Returns a warning that lists the settings that changed or were removed. Omits their values, because a command can contain
  * a password.
  */
-function settingsWarnings({ id, plan: before }: PreviousVersion, after: RunPlan): readonly string[] {
+function settingsWarnings({ id, plan: before }: PreviousImageDeployment, after: RunPlan): readonly string[] {
   const versionOf = (plan: RunPlan) => ({ sourceDigest: null, plan, variables: {} });
-  const lost = diffVersions(versionOf(before), versionOf(after))
+  const lost = diffDeployments(versionOf(before), versionOf(after))
     .filter(({ name, change }) => change !== "added" && (name !== "start" || before.image !== undefined))
     .map(({ name, change }) => `${name} (${change})`);
   if (lost.length === 0) return [];

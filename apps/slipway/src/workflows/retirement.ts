@@ -1,23 +1,25 @@
 import { CancelledError, service, TerminalError } from "@holdfast/sdk";
 
 import { stopIfUnrouted } from "../database/activate.ts";
-import { selectDeployment } from "../database/queries.ts";
-import type { Dependencies } from "./dependencies.ts";
-import { awaitRequests, whenUnused } from "./drain-requests.ts";
-import type { RetirementRequest } from "./handler-references.ts";
+import { deploymentQuery } from "../database/queries.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+import { awaitRequestDrain, whenAppDrained } from "./drain-requests.ts";
+import type { RetireDeployInput } from "./handler-references.ts";
 
 /** Stops a deployment that has been replaced. It can be restarted from its artifact. */
-export function defineRetirement(deps: Dependencies) {
+export function defineRetireDeploymentService(deps: WorkflowDeps) {
   const { database, desired, clock } = deps;
   const options = { cancellation: "strict" } as const;
   return service("retirement", options, {
-    stop: async (ctx, { deployment, activation }: RetirementRequest): Promise<void> => {
+    stop: async (ctx, { deployment, activation }: RetireDeployInput): Promise<void> => {
       const isDue = await ctx.run("is it due", () => isStillReplaced(deps, deployment, activation));
       if (!isDue) return;
       try {
         await ctx.run("last requests", async (step) => {
           const next = (await findEnvironment(deps, deployment))?.liveId ?? deployment;
-          await awaitRequests(deps, next, step.signal, (signal) => whenUnused(deps, deployment, signal));
+          await awaitRequestDrain(deps, next, step.signal, (signal) =>
+            whenAppDrained(deps, deployment, signal),
+          );
         });
       } catch (error) {
         // Older versions of Slipway recorded the drain timeout as a failure of this step.
@@ -33,8 +35,8 @@ export function defineRetirement(deps: Dependencies) {
   });
 }
 
-function findEnvironment({ database }: Dependencies, deployment: string) {
-  return selectDeployment(database.read, deployment)
+function findEnvironment({ database }: WorkflowDeps, deployment: string) {
+  return deploymentQuery(database.read, deployment)
     .select(["deployment.environmentId", "environment.liveId"])
     .executeTakeFirst();
 }
@@ -44,7 +46,7 @@ function findEnvironment({ database }: Dependencies, deployment: string) {
  * live and been replaced again, the retirement call for that later switch stops it instead.
  */
 async function isStillReplaced(
-  { database }: Dependencies,
+  { database }: WorkflowDeps,
   deployment: string,
   activation: string,
 ): Promise<boolean> {

@@ -1,31 +1,31 @@
 import type { Servable } from "@holdfast/sdk";
 
-import type { Dependencies } from "./dependencies.ts";
-import { defineDeployment } from "./deployment.ts";
-import { defineEnvironment } from "./environment.ts";
-import { defineProject } from "./project.ts";
-import { defineRequest } from "./request.ts";
-import { defineRetirement } from "./retirement.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+import { defineDeploymentWorkflow } from "./deployment.ts";
+import { defineEnvironmentObject } from "./environment.ts";
+import { defineProjectObject } from "./project.ts";
+import { defineEnvRequestWorkflow } from "./request.ts";
+import { defineRetireDeploymentService } from "./retirement.ts";
 
-export interface Services {
-  readonly deployment: ReturnType<typeof defineDeployment>;
-  readonly environment: ReturnType<typeof defineEnvironment>;
-  readonly project: ReturnType<typeof defineProject>;
-  readonly request: ReturnType<typeof defineRequest>;
-  readonly retirement: ReturnType<typeof defineRetirement>;
+export interface SlipwayServices {
+  readonly deployment: ReturnType<typeof defineDeploymentWorkflow>;
+  readonly environment: ReturnType<typeof defineEnvironmentObject>;
+  readonly project: ReturnType<typeof defineProjectObject>;
+  readonly request: ReturnType<typeof defineEnvRequestWorkflow>;
+  readonly retirement: ReturnType<typeof defineRetireDeploymentService>;
 }
 
-export function defineServices(deps: Dependencies): Services {
+export function defineSlipwayServices(deps: WorkflowDeps): SlipwayServices {
   return {
-    deployment: defineDeployment(deps),
-    environment: defineEnvironment(deps),
-    project: defineProject(deps),
-    request: defineRequest(deps),
-    retirement: defineRetirement(deps),
+    deployment: defineDeploymentWorkflow(deps),
+    environment: defineEnvironmentObject(deps),
+    project: defineProjectObject(deps),
+    request: defineEnvRequestWorkflow(deps),
+    retirement: defineRetireDeploymentService(deps),
   };
 }
 
-export function servablesOf(services: Services): readonly Servable[] {
+export function listSlipwayServices(services: SlipwayServices): readonly Servable[] {
   const { deployment, environment, project, request, retirement } = services;
   return [deployment, environment, project, request, retirement];
 }

@@ -3,40 +3,40 @@ import { once } from "node:events";
 import { TerminalError, type Context, type RetryOptions, type StepContext } from "@holdfast/sdk";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
-import { dispatchEvent } from "../database/environment-state.ts";
-import { deploymentsWithProject, findRow, readRow, selectDeployment } from "../database/queries.ts";
-import { hasRunReleaseCommand, transitionStatus } from "../database/status-transition.ts";
-import { RUNNING_STATUSES } from "../model/deployment-status.ts";
+import { dispatchEnvEvent } from "../database/environment-state.ts";
+import { deploymentsWithProject, findDbRow, requireRowById, deploymentQuery } from "../database/queries.ts";
+import { hasRunReleaseCommand, moveDeployStatus } from "../database/status-transition.ts";
+import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { errorReason } from "../model/error-reason.ts";
-import { isHealthyStatus } from "../model/healthy-status.ts";
+import { errorSummary } from "../model/error-reason.ts";
+import { isHealthyHttpStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
-import type { Address } from "../model/interfaces/region.ts";
+import type { HostPort } from "../model/interfaces/region.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { earlierStartRequests } from "../model/request-order.ts";
+import { earlierActivations } from "../model/request-order.ts";
 import {
-  clusterSpec,
+  k8sInstanceSpec,
   baseInstanceSpec,
-  originalCommand,
-  parsePlan,
+  stripEnvScript,
+  parseRunPlan,
   type RunPlan,
   regionFailuresMax,
 } from "../model/run-plan.ts";
-import { trackedStep, type Dependencies } from "./dependencies.ts";
+import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
-import { awaitFileHandover } from "./file-handover-checks.ts";
-import { postStartWarnings, preStartWarnings } from "./image-warnings.ts";
-import { requireRegion, untilAbandonedStopped } from "./regions.ts";
-import { withReleaseLock, type RunReleaseCommand } from "./release-lock.ts";
+import { awaitWorkDirHandover } from "./file-handover-checks.ts";
+import { imageWarningsAfterFirstRun, preStartImageWarnings } from "./image-warnings.ts";
+import { requireRegion, whenAbandonedDeployStopped } from "./regions.ts";
+import { withReleaseLock, type ReleaseCommandRunner } from "./release-lock.ts";
 import {
-  isInterruption,
-  requirePrecedence,
+  isPreemptedError,
+  requireFirstInLine,
   readPrecedence,
   loadEnvState,
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
-import { STORE_RETRY, storeFailure, withStoreRetry } from "./store-retry.ts";
+import { ARTIFACT_RETRY, artifactStoreFailure, withArtifactStoreRetry } from "./store-retry.ts";
 
 const SMOKE_TEST_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 /** The maximum number of pull attempts. With backoff, they take about ten minutes. */
@@ -46,7 +46,7 @@ const PULL_ATTEMPTS_MAX = 66;
  * container engine. The number of attempts is limited for every kind of failure, because the environment cannot switch
  * traffic during the retries.
  */
-export const UNPACK_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
+export const IMAGE_PULL_RETRY: RetryOptions = { attempts: PULL_ATTEMPTS_MAX, max: "10s" };
 /**
  * The timeout for the test request. A step timeout is not used, because it would also count time spent waiting for an
  * unavailable database.
@@ -65,16 +65,16 @@ interface StartInfo {
  * Starts a deployment, and resolves when it is healthy and has passed the "visit" step. It has received no traffic at that
  * point. The caller must call `stopStartedInstances` if this fails or is interrupted.
  */
-export async function startDeployment(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
+export async function startDeployment(ctx: Context, deps: WorkflowDeps, claim: RequestRef): Promise<void> {
   const { deployment } = claim.request;
   const info = await ctx.run(`look at ${deployment}`, async ({ signal }) => {
-    await awaitFileHandover(deps, claim, signal); // The release command needs the files too.
+    await awaitWorkDirHandover(deps, claim, signal); // The release command needs the files too.
     return readStartInfo(deps, claim);
   });
   const { plan } = info;
   if (info.isFirstTime && plan.release !== undefined) await runRelease(ctx, deps, claim, info);
   const describe = (): string => plan.regions.join(", ");
-  await trackedStep(ctx, deps, { deployment, name: "start", retry: UNPACK_RETRY, describe }, (step) =>
+  await runDeployStep(ctx, deps, { deployment, name: "start", retry: IMAGE_PULL_RETRY, describe }, (step) =>
     start(deps, claim, step),
   );
   await untilHealthy(ctx, deps, claim, plan);
@@ -86,32 +86,32 @@ export async function startDeployment(ctx: Context, deps: Dependencies, claim: R
  * before it yields to a later request, because later requests wait for that lock. Simply releasing the lock is unsafe,
  * because the command may still be running in a cluster.
  */
-export async function resumeRelease(ctx: Context, deps: Dependencies, claim: RequestRef): Promise<void> {
+export async function finishReleaseCmd(ctx: Context, deps: WorkflowDeps, claim: RequestRef): Promise<void> {
   const info = await ctx.run(`look at ${claim.request.deployment}`, () => readStartInfo(deps, claim));
   await runRelease(ctx, deps, claim, info);
 }
 
-function runRelease(ctx: Context, deps: Dependencies, claim: RequestRef, info: StartInfo): Promise<void> {
+function runRelease(ctx: Context, deps: WorkflowDeps, claim: RequestRef, info: StartInfo): Promise<void> {
   return withReleaseLock(ctx, deps, claim, info.plan.settings.releaseGraceMs, (run) =>
     release(ctx, deps, claim.request.deployment, info, run),
   );
 }
 
 async function readStartInfo(
-  { database, baseDomain, instancesMax }: Dependencies,
+  { database, baseDomain, instancesMax }: WorkflowDeps,
   claim: RequestRef,
 ): Promise<StartInfo> {
   const { request } = claim;
   const { deployment } = request;
-  const row = await selectDeployment(database.read, deployment)
+  const row = await deploymentQuery(database.read, deployment)
     .select(["deployment.plan", "deployment.liveAt", "environment.label", "environment.id"])
     .executeTakeFirst();
-  const plan = parsePlan(row?.plan ?? null);
+  const plan = parseRunPlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw endedError(deployment);
   const isFirstTime = row.liveAt === null && !(await hasRunReleaseCommand(database.read, deployment));
   // `start` checks capacity too. Check it now as well, because a release command's changes cannot be undone.
   if (isFirstTime && plan.release !== undefined) {
-    const earlier = earlierStartRequests(await loadEnvState(claim, database.read), request.id);
+    const earlier = earlierActivations(await loadEnvState(claim, database.read), request.id);
     const yielding = earlier.flatMap(({ deploymentId }) => deploymentId ?? []);
     const lack = await capacityShortage(database.read, deployment, instancesMax, yielding);
     if (lack !== undefined) throw lack;
@@ -122,14 +122,14 @@ async function readStartInfo(
 /** Runs the release command, such as a new version's migrations. If it fails, the previous version stays live. */
 function release(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   deployment: string,
   info: StartInfo,
-  run: RunReleaseCommand,
+  run: ReleaseCommandRunner,
 ): Promise<void> {
   const { plan, host, environment } = info;
   const { release: command = "", artifact, start: startCommand, folder } = plan;
-  return trackedStep(
+  return runDeployStep(
     ctx,
     deps,
     {
@@ -137,7 +137,7 @@ function release(
       name: "release",
       isOnce: true,
       retry: { attempts: 1 },
-      describe: () => originalCommand(command),
+      describe: () => stripEnvScript(command),
     },
     (step) =>
       run(step.signal, async (signal) => {
@@ -159,7 +159,7 @@ function release(
           const spec = { deployment, host, artifact, start: startCommand, variables, files: environment };
           const target = { ...(folder === undefined ? {} : { folder }), ...imageField(plan) };
           return region.runOnce(
-            { ...spec, ...target, ...baseInstanceSpec(plan), ...clusterSpec(plan, row) },
+            { ...spec, ...target, ...baseInstanceSpec(plan), ...k8sInstanceSpec(plan, row) },
             command,
             signal,
           );
@@ -178,17 +178,17 @@ function imageField({ image }: RunPlan): { readonly image?: string } {
  */
 export function fetchArtifact(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   deployment: string,
   artifact: string,
 ): Promise<void> {
-  const fetch = withStoreRetry(STORE_RETRY.attempts, async ({ attempt }) => {
+  const fetch = withArtifactStoreRetry(ARTIFACT_RETRY.attempts, async ({ attempt }) => {
     // Check the store first. If a region had to wait for the store, no instance of the environment could start in the
     // meantime.
     await deps.store.hold(artifact, deployment);
     await prepare(deps, deployment, attempt);
   });
-  return trackedStep(ctx, deps, { deployment, name: "fetch", retry: STORE_RETRY }, fetch);
+  return runDeployStep(ctx, deps, { deployment, name: "fetch", retry: ARTIFACT_RETRY }, fetch);
 }
 
 /**
@@ -196,26 +196,26 @@ export function fetchArtifact(
  * the environment.
  */
 export async function unpackArtifact(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   deployment: string,
   attempt: number,
   claim?: RequestRef,
 ): Promise<void> {
   await prepare(deps, deployment, attempt, claim).catch((error: unknown) => {
-    throw error instanceof StoreUnavailableError ? storeFailure(error) : error;
+    throw error instanceof StoreUnavailableError ? artifactStoreFailure(error) : error;
   });
 }
 
 /** Creates the deployment's directory or pulls its image. For a large application, this takes longer than starting it. */
 async function prepare(
-  deps: Dependencies,
+  deps: WorkflowDeps,
   deployment: string,
   attempt: number,
   claim?: RequestRef,
 ): Promise<void> {
   const { database, regions } = deps;
-  const row = await findRow(database.read, "deployment", deployment, ["plan", "environmentId"]);
-  const plan = parsePlan(row?.plan ?? null);
+  const row = await findDbRow(database.read, "deployment", deployment, ["plan", "environmentId"]);
+  const plan = parseRunPlan(row?.plan ?? null);
   if (row === undefined || plan === undefined) throw endedError(deployment);
   const version = { deployment, artifact: plan.artifact, files: row.environmentId, ...imageField(plan) };
   const needed = neededRegions(deps, plan, claim).map((name) => requireRegion(regions, name));
@@ -224,14 +224,14 @@ async function prepare(
   } catch (error) {
     if (plan.image === undefined || error instanceof TerminalError || attempt < PULL_ATTEMPTS_MAX)
       throw error;
-    const message = `Could not pull the image for ${deployment}: ${errorReason(error)}`;
+    const message = `Could not pull the image for ${deployment}: ${errorSummary(error)}`;
     throw new TerminalError(message, { code: "image_pull_failed", status: 503 });
   }
 }
 
 /** Returns the names of the regions in which the deployment must start. */
 function neededRegions(
-  { regions }: Dependencies,
+  { regions }: WorkflowDeps,
   plan: RunPlan,
   claim: RequestRef | undefined,
 ): readonly string[] {
@@ -241,20 +241,20 @@ function neededRegions(
 }
 
 /** Adds the deployment's instances to the desired state, if there is capacity for them. */
-async function start(deps: Dependencies, claim: RequestRef, { attempt, signal }: StepContext): Promise<void> {
+async function start(deps: WorkflowDeps, claim: RequestRef, { attempt, signal }: StepContext): Promise<void> {
   const { database, clock, desired } = deps;
   const { deployment } = claim.request;
   // Unpack first, so that the time spent unpacking does not count toward the health timeout.
   await runUntilPreempted(deps, claim, signal, async () => {
     await unpackArtifact(deps, deployment, attempt, claim);
-    await untilAbandonedStopped(deps, claim.environment, deployment);
+    await whenAbandonedDeployStopped(deps, claim.environment, deployment);
   });
   await database.change(async (change) => {
-    requirePrecedence(await readPrecedence(deps, claim, change));
+    requireFirstInLine(await readPrecedence(deps, claim, change));
     await reserveCapacity(change, deps, claim);
-    const { status } = await readRow(change, "deployment", deployment, ["status"]);
-    if (RUNNING_STATUSES.includes(status)) return;
-    const isStarted = await transitionStatus(change, {
+    const { status } = await requireRowById(change, "deployment", deployment, ["status"]);
+    if (MUST_RUN_STATUSES.includes(status)) return;
+    const isStarted = await moveDeployStatus(change, {
       deployment,
       from: ["queued", "building", "stopped"],
       to: "deploying",
@@ -272,16 +272,16 @@ async function start(deps: Dependencies, claim: RequestRef, { attempt, signal }:
  */
 async function reserveCapacity(
   change: DbTransaction,
-  { clock, instancesMax }: Dependencies,
+  { clock, instancesMax }: WorkflowDeps,
   { environment, request }: RequestRef,
 ): Promise<void> {
   const { id, deployment } = request;
   const now = clock.now();
   const isFull = (await capacityShortage(change, deployment, instancesMax)) !== undefined;
-  if (isFull) await dispatchEvent(change, environment, "freeCapacity", request, now);
+  if (isFull) await dispatchEnvEvent(change, environment, "freeCapacity", request, now);
   const lack = isFull ? await capacityShortage(change, deployment, instancesMax) : undefined;
   if (lack !== undefined) throw lack;
-  await dispatchEvent(change, environment, "claim", { id, isImmediate: isFull }, now);
+  await dispatchEnvEvent(change, environment, "claim", { id, isImmediate: isFull }, now);
 }
 
 async function capacityShortage(
@@ -293,10 +293,10 @@ async function capacityShortage(
   const others = await reader
     .selectFrom("deployment")
     .select(({ fn }) => fn.sum<number | null>("instances").as("sum"))
-    .where("status", "in", RUNNING_STATUSES)
+    .where("status", "in", MUST_RUN_STATUSES)
     .where("id", "not in", [deployment, ...ignored])
     .executeTakeFirstOrThrow();
-  const { instances } = await readRow(reader, "deployment", deployment, ["instances"]);
+  const { instances } = await requireRowById(reader, "deployment", deployment, ["instances"]);
   const running = Number(others.sum ?? 0);
   if (running + instances <= instancesMax) return undefined;
   return new TerminalError(
@@ -311,7 +311,7 @@ async function capacityShortage(
  */
 async function untilHealthy(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   plan: RunPlan,
 ): Promise<void> {
@@ -322,7 +322,7 @@ async function untilHealthy(
     const isDispensable = (): boolean =>
       failuresMax > 0 && plan.regions.every((other) => other === name || isServedIn(deps, other, deployment));
     try {
-      await trackedStep(ctx, deps, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
+      await runDeployStep(ctx, deps, { deployment, name: `healthy ${name}`, describe: addressText }, (step) =>
         runUntilPreempted(deps, claim, step.signal, async (signal) => {
           // A skipped region keeps its step, so that replay does not depend on the configuration.
           if (!neededRegions(deps, plan, claim).includes(name)) return null;
@@ -331,18 +331,18 @@ async function untilHealthy(
       );
     } catch (error) {
       failures += 1;
-      if (failures > failuresMax || isInterruption(error) || !(error instanceof TerminalError)) throw error;
+      if (failures > failuresMax || isPreemptedError(error) || !(error instanceof TerminalError)) throw error;
     }
   });
   await Promise.all(waits);
 }
 
-function isServedIn({ regions }: Dependencies, name: string, deployment: string): boolean {
+function isServedIn({ regions }: WorkflowDeps, name: string, deployment: string): boolean {
   const instances = regions.find((region) => region.name === name)?.list() ?? [];
   return instances.some((each) => each.deployment === deployment && each.status === "healthy");
 }
 
-function addressText(address: Address | null): string {
+function addressText(address: HostPort | null): string {
   return address === null
     ? "skipped, because the region is not configured"
     : `${address.host}:${address.port}`;
@@ -354,7 +354,7 @@ function addressText(address: Address | null): string {
  */
 function smokeTest(
   ctx: Context,
-  deps: Dependencies,
+  deps: WorkflowDeps,
   claim: RequestRef,
   { host, plan, isFirstTime }: StartInfo,
 ): Promise<number> {
@@ -362,7 +362,7 @@ function smokeTest(
   const { clock, database, edge } = deps;
   const { health } = plan.settings;
   let fallback: readonly string[] = [];
-  return trackedStep(
+  return runDeployStep(
     ctx,
     deps,
     {
@@ -372,18 +372,18 @@ function smokeTest(
       // With a public domain, `host` is an internal name that users cannot open.
       describe: (status) =>
         `${deps.publicDomains.length === 0 ? `http://${host}` : "GET /"} returned ${status}`,
-      // Report `preStartWarnings` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
+      // Report `preStartImageWarnings` here for a rollback. A new deployment reports them in its "pull" step, which a rollback
       // does not have.
       warn: async () => [
         ...fallback,
-        ...(isFirstTime ? [] : await preStartWarnings(deps, deployment)),
-        ...(await postStartWarnings(deps, deployment, plan)),
+        ...(isFirstTime ? [] : await preStartImageWarnings(deps, deployment)),
+        ...(await imageWarningsAfterFirstRun(deps, deployment, plan)),
       ],
     },
     ({ signal: cancelled, attempt }) =>
       runUntilPreempted(deps, claim, cancelled, async (signal) => {
         const isVerifying = await database.change((change) =>
-          transitionStatus(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
+          moveDeployStatus(change, { deployment, from: ["deploying"], to: "verifying", at: clock.now() }),
         );
         if (!isVerifying && !(await isReady(deps, deployment))) throw endedError(deployment);
         const limit = AbortSignal.timeout(SMOKE_TEST_MS);
@@ -398,9 +398,9 @@ function smokeTest(
           return response.status;
         };
         const status = await statusOf("/");
-        if (isHealthyStatus(status, undefined)) return status;
+        if (isHealthyHttpStatus(status, undefined)) return status;
         const healthStatus = health === undefined ? undefined : await statusOf(health);
-        if (healthStatus !== undefined && isHealthyStatus(healthStatus, health)) {
+        if (healthStatus !== undefined && isHealthyHttpStatus(healthStatus, health)) {
           fallback = [
             `GET / returned ${status}. The deployment continues because its health check at ${health} succeeded.`,
           ];
@@ -416,8 +416,8 @@ function smokeTest(
   );
 }
 
-async function isReady({ database }: Dependencies, deployment: string): Promise<boolean> {
-  const row = await findRow(database.read, "deployment", deployment, ["status"]);
+async function isReady({ database }: WorkflowDeps, deployment: string): Promise<boolean> {
+  const row = await findDbRow(database.read, "deployment", deployment, ["status"]);
   return row?.status === "ready";
 }
 

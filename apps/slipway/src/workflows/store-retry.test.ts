@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { DbStepRecorder } from "../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { waitingReason } from "../text/wait-reasons.ts";
+import { deploymentWaitText } from "../text/wait-reasons.ts";
 
 const AWAY = new StoreUnavailableError("The store is away.");
 
@@ -42,7 +42,7 @@ it("a build fails after 30 minutes without the store, and after three attempts f
 
 it("a built deployment waits for the store without blocking a rollback", async () => {
   await using world = await TestSlipway.open();
-  Object.assign(world.machine, { hasBucket: true, recorder: new DbStepRecorder(world.machine) });
+  Object.assign(world.machine, { hasBucket: true, recorder: new SlipwayDbStepRecorder(world.machine) });
   const [first, second] = [await world.deploy(), await world.deploy()];
   const [region] = world.machine.regions;
   const prepare = region.prepare.bind(region);
@@ -51,7 +51,7 @@ it("a built deployment waits for the store without blocking a rollback", async (
   const third = await world.begin();
   await world.advance("10m");
   const waiting = await world.views.deployment(third);
-  assert.match(waitingReason(waiting, 0), /^The store is away\. Retrying/);
+  assert.match(deploymentWaitText(waiting, 0), /^The store is away\. Retrying/);
   assert.equal(waiting.trouble.storeOutage, AWAY.message);
   await world.environments.promote(first, { actor: "ada" });
   assert.equal((await world.production()).live, first);
@@ -72,12 +72,12 @@ it("a failed check for the upload is a store outage only if the store failed", a
     [new Error("No such table"), /^Internal Slipway error: .*No such table/],
   ] as const) {
     await using world = await TestSlipway.open();
-    const recorder = new DbStepRecorder(world.machine);
+    const recorder = new SlipwayDbStepRecorder(world.machine);
     const id = await world.begin({ source: { kind: "upload", upload: "u1" }, tree: undefined });
     world.machine.uploads.find = (deployment) =>
       recorder.record({ deployment, name: "upload", key: "upload" }, () => Promise.reject(error));
     await world.advance("5m");
-    assert.match(waitingReason(await world.views.deployment(id), 0), reason);
+    assert.match(deploymentWaitText(await world.views.deployment(id), 0), reason);
   }
 });
 

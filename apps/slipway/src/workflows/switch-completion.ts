@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { ActivationResult } from "../database/activate.ts";
-import { pendingRequests } from "../database/environment-state.ts";
+import { openEnvRequests } from "../database/environment-state.ts";
 import { regionFailuresMax } from "../model/run-plan.ts";
-import type { Dependencies } from "./dependencies.ts";
-import { storedPlan } from "./drain-requests.ts";
-import { waitUntil, type RequestRef } from "./request-precedence.ts";
+import type { WorkflowDeps } from "./dependencies.ts";
+import { readStoredRunPlan } from "./drain-requests.ts";
+import { waitUntilDb, type RequestRef } from "./request-precedence.ts";
 
 /** How long a switch waits for its last region with `"ready": "all but one"`, in milliseconds. */
 const DISPENSABLE_MS = 10_000;
@@ -17,15 +17,15 @@ const DISPENSABLE_MS = 10_000;
  * The wait ends early if another request needs the environment. An unreachable region therefore never blocks a rollback in
  * the other regions. It also ends, without an error, when `cancelled` aborts.
  */
-export async function untilSwitched(
-  deps: Dependencies,
+export async function awaitEdgeTrafficSwitch(
+  deps: WorkflowDeps,
   { environment, request }: RequestRef,
   { outcome, from }: ActivationResult,
   cancelled: AbortSignal,
 ): Promise<readonly string[]> {
   if (outcome !== "switch" || deps.regions.every(({ edge }) => edge === undefined)) return [];
-  const plan = await storedPlan(deps, request.deployment);
-  const previous = from === undefined ? undefined : await storedPlan(deps, from);
+  const plan = await readStoredRunPlan(deps, request.deployment);
+  const previous = from === undefined ? undefined : await readStoredRunPlan(deps, from);
   const names = new Set([...(plan?.regions ?? []), ...(previous?.regions ?? [])]);
   const regions = deps.regions.filter(({ name, edge }) => edge !== undefined && names.has(name));
   const pending = new Set(regions.map(({ name }) => name));
@@ -44,8 +44,8 @@ export async function untilSwitched(
     do await sleep(DISPENSABLE_MS, undefined, { signal });
     while (!isEnough());
   };
-  const overtaken = waitUntil(deps, signal, async () => {
-    const requests = await pendingRequests(deps.database.read, environment);
+  const overtaken = waitUntilDb(deps, signal, async () => {
+    const requests = await openEnvRequests(deps.database.read, environment);
     return { isMet: requests.some(({ id, isQueued }) => id !== request.id && isQueued === 1) };
   });
   await Promise.race([Promise.all(routed), dispensed(), overtaken])

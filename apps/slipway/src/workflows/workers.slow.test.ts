@@ -6,8 +6,8 @@ import { until } from "@holdfast/testkit";
 
 import { OneOffCommands } from "../operations/one-off-commands.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { createStyle } from "../text/printable.ts";
-import { outcomeReport } from "../text/report.ts";
+import { ansiColors } from "../text/printable.ts";
+import { deployReport } from "../text/report.ts";
 
 const HOST = "shop.localhost";
 const ADA = { actor: "ada" };
@@ -48,7 +48,7 @@ describe("workers", () => {
     regions[0].readinessOf = () => ({ status: "overdue", reason: "the probe fails" });
     const id = await world.deploy();
     const info = { words: { program: "slipway", flags: "" }, url: "", above: [] };
-    const report = outcomeReport(await world.views.deployment(id), info, createStyle(false));
+    const report = deployReport(await world.views.deployment(id), info, ansiColors(false));
     assert.deepEqual(report.match(/Warning.*/g), [
       'Warning: The worker "clock" is not ready: the probe fails.',
     ]);

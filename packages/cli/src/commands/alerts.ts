@@ -1,15 +1,15 @@
 import type { AlertTestResult } from "@holdfast/protocol";
 
-import { mutationOptions, defineCommand, type Command } from "../command.ts";
+import { mutationFlags, defineCommand, type CliCommand } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
-export const test: Command = defineCommand({
+export const test: CliCommand = defineCommand({
   description:
     "The running server sends the alert to each receiver, regardless of its severity filter. A PagerDuty test alert is resolved " +
     "immediately. The exit code is 1 if a receiver does not accept the alert.",
   args: [{ name: "RECEIVER", help: "test only the receiver with this name", optional: true }],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     { line: "holdfast alerts test", help: "test all receivers" },
     { line: "holdfast alerts test oncall", help: "test one receiver" },
@@ -23,7 +23,7 @@ export const test: Command = defineCommand({
   },
 });
 
-function show({ receiver, format, accepted, responses }: AlertTestResult, out: Output): void {
+function show({ receiver, format, accepted, responses }: AlertTestResult, out: CliOutput): void {
   const verdict = accepted ? out.paint("green", "accepted") : out.paint("red", "did not accept");
   const formatNote = format === receiver ? "" : ` (${format})`;
   out.print(`Receiver "${receiver}"${formatNote} ${verdict} the test alert.`);

@@ -1,15 +1,15 @@
 import { auditActionText, type AuditEntry } from "@holdfast/protocol";
 
-import { type Command, connectionOptions, defineCommand, stringOption, definedFields } from "../command.ts";
-import { readInstant } from "../invocations/filter-options.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag, definedFields } from "../command.ts";
+import { parseTimeFlag } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
 import { readCount } from "../shared/option-parsers.ts";
 import { fetchPages } from "../shared/paged-output.ts";
 
 const LIMIT_DEFAULT = 50;
 
-export const audit: Command = defineCommand({
+export const audit: CliCommand = defineCommand({
   description:
     "Lists changes made through the admin API, newest first. Rejected requests appear only in the server log.",
   args: [
@@ -20,12 +20,12 @@ export const audit: Command = defineCommand({
     },
   ],
   options: {
-    name: stringOption("NAME", "filter by token name"),
-    action: stringOption("ACTION", "filter by action as shown by --json, e.g. kill"),
-    after: stringOption("TIME", "only entries after this time, or newer than a duration such as 2h"),
-    before: stringOption("TIME", "only entries before this time, or older than a duration such as 2h"),
+    name: stringFlag("NAME", "filter by token name"),
+    action: stringFlag("ACTION", "filter by action as shown by --json, e.g. kill"),
+    after: stringFlag("TIME", "only entries after this time, or newer than a duration such as 2h"),
+    before: stringFlag("TIME", "only entries before this time, or older than a duration such as 2h"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast audit --after 1d", help: "show changes from the last 24 hours" },
@@ -37,8 +37,8 @@ export const audit: Command = defineCommand({
     const { name, action, after, before } = options;
     const filter = {
       ...definedFields({ contains: args[0], name, action }),
-      ...(after === undefined ? {} : { after: readInstant(after, "--after", out.now) }),
-      ...(before === undefined ? {} : { before: readInstant(before, "--before", out.now) }),
+      ...(after === undefined ? {} : { after: parseTimeFlag(after, "--after", out.now) }),
+      ...(before === undefined ? {} : { before: parseTimeFlag(before, "--before", out.now) }),
     };
     const { items, hasMore } = await fetchPages(limit, (page) => admin.audit({ ...filter, ...page }));
     if (out.isJson) for (const entry of items) out.jsonLine(entry);
@@ -47,8 +47,8 @@ export const audit: Command = defineCommand({
   },
 });
 
-function show(entries: readonly AuditEntry[], isFiltered: boolean, out: Output): void {
-  const columns: ReadonlyArray<ItemColumn<AuditEntry>> = [
+function show(entries: readonly AuditEntry[], isFiltered: boolean, out: CliOutput): void {
+  const columns: ReadonlyArray<CliListColumn<AuditEntry>> = [
     ["TIME", ({ at }) => relativeTime(at, out.now)],
     ["ACTOR", ({ name, from }) => name ?? from ?? "the server"],
     ["ACTION", ({ action }) => auditActionText(action)],

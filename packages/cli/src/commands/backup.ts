@@ -19,15 +19,15 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
+  mutationFlags,
+  type CliCommand,
   type ConnectionOptionValues,
   defineCommand,
-  stringOption,
+  stringFlag,
 } from "../command.ts";
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 import { programVersion } from "../program-version.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { connectClient } from "../shared/connect-client.ts";
@@ -35,7 +35,7 @@ import { connectClient } from "../shared/connect-client.ts";
 const STDOUT = "-";
 const PROGRESS_BYTES = 32 * 1024 * 1024;
 
-export const backup: Command = defineCommand({
+export const backup: CliCommand = defineCommand({
   description:
     "Creates a consistent backup of a running server, which can be on another machine. The backup contains everything acknowledged before the " +
     "command started. Use --data to back up the directory of a stopped server. The backup is as sensitive as the data itself.",
@@ -46,8 +46,8 @@ export const backup: Command = defineCommand({
     },
   ],
   options: {
-    data: stringOption("DIR", "back up the data directory of a stopped server"),
-    ...mutationOptions,
+    data: stringFlag("DIR", "back up the data directory of a stopped server"),
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast backup /backups/", help: "create a timestamped file in this directory" },
@@ -79,7 +79,7 @@ export const backup: Command = defineCommand({
 type Target = { readonly path: string; readonly write: (backup: PackedBackup) => Promise<void> };
 
 /** Resolves and validates the target before any request is sent to the server. */
-function resolveTarget(target: string, environment: Environment): Target {
+function resolveTarget(target: string, environment: CliEnv): Target {
   const name = backupName(environment.now());
   if (target === STDOUT) return { path: STDOUT, write: ({ contents }) => writeOut(contents, environment) };
   if (isS3Address(target)) {
@@ -118,7 +118,7 @@ function requireFree(path: string): void {
   }
 }
 
-async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environment): Promise<void> {
+async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: CliEnv): Promise<void> {
   if (stdout.isTTY === true)
     throw usageError("A backup cannot be written to a terminal", {
       hint: "Pipe the output to a program, or redirect it to a file.",
@@ -132,7 +132,7 @@ async function writeOut(contents: AsyncIterable<Uint8Array>, { stdout }: Environ
 
 async function openSource(
   options: ConnectionOptionValues & { readonly data: string | undefined },
-  environment: Environment,
+  environment: CliEnv,
 ): Promise<PackedBackup> {
   if (options.data === undefined) {
     const { bytes, contents } = await connectClient(options, environment).admin.backup();
@@ -178,7 +178,7 @@ async function* readChunks(stream: ReadableStream<Uint8Array>): AsyncGenerator<U
 
 async function* withProgress(
   { contents, bytes }: PackedBackup,
-  out: Output,
+  out: CliOutput,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let done = 0;
   let reported = 0;

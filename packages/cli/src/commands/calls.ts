@@ -3,22 +3,22 @@
 import { parseDuration } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { type Command, connectionOptions, defineCommand, stringOption } from "../command.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { callArgs, callOptions, parseCallArgs } from "../handler-calls/call-options.ts";
-import { fullTime } from "../output/format-time.ts";
+import { callArgumentSpecs, callOptionSpecs, parseCallArgs } from "../handler-calls/call-options.ts";
+import { formatTimeWithRelative } from "../output/format-time.ts";
 import { printValue } from "../output/print-value.ts";
 import { readDuration } from "../shared/option-parsers.ts";
 
-export const call: Command = defineCommand({
+export const call: CliCommand = defineCommand({
   description:
     "Waits for the result and prints it as JSON. There is no timeout by default. If the handler fails, the exit code is " +
     "1. Ctrl-C and --timeout stop the command, but the invocation continues.",
-  args: callArgs,
+  args: callArgumentSpecs,
   options: {
-    ...callOptions("call"),
-    timeout: stringOption("DURATION", "stop waiting after this duration"),
-    ...connectionOptions,
+    ...callOptionSpecs("call"),
+    timeout: stringFlag("DURATION", "stop waiting after this duration"),
+    ...connectFlags,
   },
   examples: [
     { line: `holdfast call greeter/greet '{"name":"Ada"}'`, help: "call a service" },
@@ -51,13 +51,13 @@ export const call: Command = defineCommand({
   },
 });
 
-export const send: Command = defineCommand({
+export const send: CliCommand = defineCommand({
   description: "Prints the invocation ID as soon as the invocation is durably stored.",
-  args: callArgs,
+  args: callArgumentSpecs,
   options: {
-    delay: stringOption("DURATION", "start after this delay, e.g. 90s, 1h30m or 3d"),
-    ...callOptions("send"),
-    ...connectionOptions,
+    delay: stringFlag("DURATION", "start after this delay, e.g. 90s, 1h30m or 3d"),
+    ...callOptionSpecs("send"),
+    ...connectFlags,
   },
   examples: [
     { line: `holdfast send mail/send '{"to":"ada@example.com"}'`, help: "start immediately" },
@@ -85,7 +85,7 @@ export const send: Command = defineCommand({
       out.print(invocationId);
       if (status === "PreviouslyAccepted")
         out.note("A call with this key was already sent. The ID is that of the existing invocation.");
-      if (executionTime !== undefined) out.note(`Starts ${fullTime(executionTime, out.now)}`);
+      if (executionTime !== undefined) out.note(`Starts ${formatTimeWithRelative(executionTime, out.now)}`);
     });
   },
 });

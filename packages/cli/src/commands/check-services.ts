@@ -3,7 +3,7 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import {
   decodeValue,
   encodeValue,
-  runReplayCheck,
+  runInProcessReplayCheck,
   type HandlerEndpoint,
   type JournalExportLine,
   type JournalMessage,
@@ -12,16 +12,16 @@ import {
 } from "@holdfast/protocol";
 import type { ValueCodec } from "@holdfast/sdk";
 
-import { defineCommand, type Command } from "../command.ts";
-import { toLoadError } from "../dev/file-error.ts";
-import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
-import { findCatchOrFinally } from "../replay-check/catch-blocks.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
+import { toServicesLoadError } from "../dev/file-error.ts";
+import { importFileExports, loadServices, ImportedSdkLocator } from "../dev/load-services.ts";
+import { enclosingCatchOrFinally } from "../replay-check/catch-blocks.ts";
 import type { ReplayCheckerMessage } from "../replay-check/checker-process.ts";
-import { journalMessages } from "../replay-check/journal-source.ts";
+import { parseExportedJournal } from "../replay-check/journal-source.ts";
 import {
-  guardOmittedFields,
-  hasOmissionMarker,
-  watchOmittedFields,
+  trapRedactedFieldReads,
+  hasRedactionMarker,
+  watchRedactedFieldReads,
 } from "../replay-check/redacted-fields.ts";
 
 const NO_KEY = {
@@ -45,22 +45,22 @@ const SDK_TOO_OLD: Verdict = {
 };
 
 /** An internal command that `check` starts in a child process with an IPC channel. The child exits when `check` exits. */
-export const checkServices: Command = defineCommand({
+export const checkServices: CliCommand = defineCommand({
   args: [{ name: "file", help: "the services file" }],
   async run({ args: [file = ""], environment }) {
     const sendToParent = (message: ReplayCheckerMessage): void => void process.send?.(message);
     process.on("disconnect", () => process.exit());
     try {
-      const sdk = new ImportedSdk();
+      const sdk = new ImportedSdkLocator();
       const services = await loadServices(file);
-      const { codec: own } = (await importExports(file)) as { readonly codec?: ValueCodec };
+      const { codec: own } = (await importFileExports(file)) as { readonly codec?: ValueCodec };
       const { inProcessEndpoint } = await sdk.load();
       const endpoint = inProcessEndpoint(
         services,
         {
           codec: guarded(own ?? { encode: encodeValue, decode: decodeValue }),
         },
-        { errorBlockOf: findCatchOrFinally },
+        { errorBlockOf: enclosingCatchOrFinally },
       );
       let queue: Promise<unknown> = Promise.resolve();
       process.on("message", (line: JournalExportLine) => {
@@ -75,7 +75,7 @@ export const checkServices: Command = defineCommand({
       });
       sendToParent({ kind: "ready", manifest: endpoint.manifest });
     } catch (error) {
-      sendToParent({ kind: "failed", error: toLoadError(error, environment.directory) });
+      sendToParent({ kind: "failed", error: toServicesLoadError(error, environment.directory) });
     }
     return await new Promise<never>(() => undefined);
   },
@@ -84,7 +84,7 @@ export const checkServices: Command = defineCommand({
 function guarded(codec: ValueCodec): ValueCodec {
   return {
     encode: (value, root, location) => codec.encode(value, root, location),
-    decode: (bytes, location) => guardOmittedFields(codec.decode(bytes, location), bytes),
+    decode: (bytes, location) => trapRedactedFieldReads(codec.decode(bytes, location), bytes),
     isRandomized: codec.isRandomized === true,
   };
 }
@@ -97,15 +97,15 @@ async function checkJournal(
   const bytes = Buffer.from(line.frames, "base64");
   if (!hasCodec && bytes.includes('["$encrypted",'))
     return { ...NO_KEY, reason: "the journal values are encrypted" };
-  const [start, ...journal] = journalMessages(line);
+  const [start, ...journal] = parseExportedJournal(line);
   const seen = { mark: false };
-  if (hasOmissionMarker(bytes)) watchOmittedFields([start, ...journal], () => (seen.mark = true));
+  if (hasRedactionMarker(bytes)) watchRedactedFieldReads([start, ...journal], () => (seen.mark = true));
   // Add a default `lookAhead`, because journals from an older server have neither that field nor the stored data for a
   // look-ahead.
   const check = { lookAhead: { now: Date.now() }, ...(start as StartMessage) };
   if (check.isStrict === true && endpoint.manifest.takesFailures !== true) return SDK_TOO_OLD;
-  const verdict = await runReplayCheck(endpoint, check, journal as JournalMessage[]);
-  if (seen.mark || (verdict.kind === "stops" && hasOmissionMarker(verdict.detail))) return LEFT_OUT;
+  const verdict = await runInProcessReplayCheck(endpoint, check, journal as JournalMessage[]);
+  if (seen.mark || (verdict.kind === "stops" && hasRedactionMarker(verdict.detail))) return LEFT_OUT;
   // Report an unreadable value as unknown, because the production environment may have different encryption keys.
   return verdict.kind !== "goes-on" && verdict.cause === "unreadable" ? { ...verdict, ...NO_KEY } : verdict;
 }

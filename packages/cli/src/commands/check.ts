@@ -11,41 +11,41 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { type Command, defineCommand, stringOption } from "../command.ts";
-import type { Environment } from "../environment.ts";
+import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readFilter, filterOptions, type FilterValues } from "../invocations/filter-options.ts";
-import type { Output } from "../output/output.ts";
+import { parseFilterFlags, callFilterFlags, type CliFilterValues } from "../invocations/filter-options.ts";
+import type { CliOutput } from "../output/output.ts";
 import { FileReplayCheck } from "../replay-check/check-file.ts";
 import {
-  fetchBaselines,
+  fetchReplayBaselines,
   fetchJournals,
   readJournalFile,
-  type JournalSource,
+  type ReplayCheckJournalSource,
 } from "../replay-check/journal-source.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { printCheckReport } from "../shared/replay-check-view.ts";
+import { printCompatibilityReport } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const PROGRESS_EVERY = 500;
 
-export const check: Command = defineCommand({
+export const check: CliCommand = defineCommand({
   description:
     "Replays the journal of every in-flight invocation against the file, then simulates the handler up to its next step. " +
     "Schedules and open batches are also checked, and the triggers that the file changes are listed. No step, call or send is executed, but code outside steps does run. " +
     "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`.",
   args: [{ name: "file", help: "the services file with the new code" }],
   options: {
-    against: stringOption(
+    against: stringFlag(
       "URL|FILE",
       "an admin API URL, or a file written by holdfast journals export; default HOLDFAST_ADMIN_URL or http://localhost:9070",
     ),
-    "admin-url": stringOption("URL", "same as --against URL"),
+    "admin-url": stringFlag("URL", "same as --against URL"),
     strict: {
       type: "boolean",
       help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the file lacks the service of an invocation or schedule",
     },
-    ...filterOptions,
+    ...callFilterFlags,
   },
   examples: [
     {
@@ -75,7 +75,7 @@ export const check: Command = defineCommand({
     out.endProgress();
     const { triggers, warnings } = await changedTriggers(journals, await fileCheck.manifest, out);
     out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
-      printCheckReport(out, report);
+      printCompatibilityReport(out, report);
       showTriggerChanges(triggers, out);
       for (const warning of [...triggerWarnings(triggers), ...(warnings ?? [])])
         out.print(out.paint("yellow", escapeLine(warning)));
@@ -92,9 +92,9 @@ export const check: Command = defineCommand({
 });
 
 async function changedTriggers(
-  { client }: JournalSource,
+  { client }: ReplayCheckJournalSource,
   full: EndpointManifest,
-  out: Output,
+  out: CliOutput,
 ): Promise<CheckTriggersResponse> {
   if (client === undefined) return { triggers: [] };
   // Schemas can exceed the server's limit for a request body, and the comparison does not read them.
@@ -139,16 +139,16 @@ function hasCheckedNothing(report: CompatibilityReport): boolean {
 
 function journalSource(
   against: string | undefined,
-  options: FilterValues,
-  environment: Environment,
-): JournalSource {
-  const filter = readFilter(options, environment.now());
+  options: CliFilterValues,
+  environment: CliEnv,
+): ReplayCheckJournalSource {
+  const filter = parseFilterFlags(options, environment.now());
   if (against === undefined || /^https?:\/\//i.test(against)) {
     const client = connectClient({ "admin-url": against, "ingress-url": undefined }, environment);
     return {
       client,
       lines: fetchJournals(client, filter),
-      withBaselines: (requested) => fetchBaselines(client, requested),
+      withBaselines: (requested) => fetchReplayBaselines(client, requested),
     };
   }
   if (Object.keys(filter).length === 0)

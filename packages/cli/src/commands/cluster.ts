@@ -7,16 +7,16 @@ import {
   escapeLine,
 } from "@holdfast/protocol";
 
-import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   description:
     "You can query any server in the cluster. BEHIND is the number of shared log entries that a server had not read at its last " +
     "report. Servers report every second. A server that has not reported for five seconds is not listed.",
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast cluster list", help: "show the leader and its followers" },
     {
@@ -36,7 +36,7 @@ function formatVersion({ version, build }: ClusterServerInfo): string {
   return build === undefined ? version : `${version}+${build}`;
 }
 
-function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output): void {
+function showPartitions(partitions: readonly ClusterPartitionInfo[], out: CliOutput): void {
   out.list(partitions, [
     ["PARTITION", ({ id }) => id, "right"],
     ["LEADER", ({ servers }) => servers[0]?.name ?? { text: "unavailable", style: "red" }],
@@ -68,7 +68,7 @@ function showPartitions(partitions: readonly ClusterPartitionInfo[], out: Output
   }
 }
 
-function showCluster({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: Output): void {
+function showCluster({ servers, epoch, position, checkpointPosition }: ClusterInfo, out: CliOutput): void {
   out.list(servers, [
     ["NAME", ({ name }) => name],
     ["ROLE", ({ role }) => (role === "leading" ? { text: role, style: "green" } : role)],
@@ -89,11 +89,11 @@ function showCluster({ servers, epoch, position, checkpointPosition }: ClusterIn
     out.note("The cluster has no followers. No server can take over if the leader fails.");
 }
 
-export const handOver: Command = defineCommand({
+export const handOver: CliCommand = defineCommand({
   description:
     "Use this before maintenance on the leader's machine. No requests fail, and invocations resume after their last recorded step. " +
     "You cannot choose which follower takes over. With several partitions, the leader of partition 0 hands over all of its partitions.",
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [{ line: "holdfast cluster hand-over", help: "transfer leadership and print the new leader" }],
   async run({ out, admin }) {
     const [before] = (await admin.cluster()).servers;

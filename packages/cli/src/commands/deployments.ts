@@ -9,7 +9,7 @@ import {
 import {
   type DeploymentInfo,
   escapeLine,
-  formatSinceUsage,
+  formatSinceNameUsage,
   type RegisterDeploymentResponse,
   type SinceName,
   unservedHeadline,
@@ -23,26 +23,26 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  mutationOptions,
-  type Command,
-  confirmOption,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  yesFlag,
+  connectFlags,
   defineCommand,
-  stringOption,
+  stringFlag,
   listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { relativeTime, fullTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import type { Cell } from "../output/table.ts";
-import { readHeaders, readKeyValues } from "../shared/option-parsers.ts";
-import { printCheckGroups, printCheckReport } from "../shared/replay-check-view.ts";
+import { relativeTime, formatTimeWithRelative } from "../output/format-time.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import type { CliCell } from "../output/table.ts";
+import { parseHeaderFlags, parseKeyValues } from "../shared/option-parsers.ts";
+import { printIncompatibleGroups, printCompatibilityReport } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
-const RELEASE_COLUMN: ItemColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
+const RELEASE_COLUMN: CliListColumn<DeploymentInfo> = ["RELEASE", ({ release }) => release ?? ""];
 
-export const list: Command = defineCommand({
-  options: connectionOptions,
+export const list: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [
     { line: "holdfast deployments list", help: "list all deployments" },
     {
@@ -53,7 +53,7 @@ export const list: Command = defineCommand({
   async run({ out, admin }) {
     const deployments = await admin.deployments.list();
     const none = "No deployments found. To register one: holdfast deployments register http://localhost:9080";
-    const columns: ReadonlyArray<ItemColumn<DeploymentInfo>> = [
+    const columns: ReadonlyArray<CliListColumn<DeploymentInfo>> = [
       ["ID", ({ id }) => id],
       ["STATUS", deploymentStatusCell],
       ["ACTIVE", ({ activeInvocations }) => activeInvocations, "right"],
@@ -81,21 +81,21 @@ const CODE_NOTE =
   "The server compares handlers and their options, not code. Any new code at this URL is already in use, including by " +
   "in-flight invocations. To keep them on the old code, give each version its own URL.";
 
-export const register: Command = defineCommand({
+export const register: CliCommand = defineCommand({
   description:
     "Discovers the services at the URL and replays in-flight invocations against their code. New invocations of these services are routed " +
     'to the URL. In-flight invocations stay on their deployment, unless they are compatible and their handler has versioning "newest". Registering the same ' +
     "URL again has no effect, so it is safe in a startup script. To return to an older deployment, use deployments activate.",
   args: [{ name: "url", help: "URL on which the SDK's serve() listens, e.g. http://localhost:9080" }],
   options: {
-    release: stringOption("NAME", "name of the release, such as a version or Git commit"),
+    release: stringFlag("NAME", "name of the release, such as a version or Git commit"),
     force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },
     header: listOption("NAME:VALUE", "send this header with every request to the deployment"),
     metadata: listOption("NAME=VALUE", "metadata to store with the deployment"),
     "no-check": { type: "boolean", help: "skip the replay check of in-flight invocations" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast deployments register http://localhost:9080", help: "register a local service" },
@@ -106,8 +106,8 @@ export const register: Command = defineCommand({
     },
   ],
   async run({ args, options, out, admin }) {
-    const headers = readHeaders(options.header);
-    const metadata = readKeyValues(options.metadata, "--metadata");
+    const headers = parseHeaderFlags(options.header);
+    const metadata = parseKeyValues(options.metadata, "--metadata");
     const request = {
       url: args[0] ?? "",
       ...(options.release === undefined ? {} : { release: options.release }),
@@ -124,7 +124,7 @@ export const register: Command = defineCommand({
   },
 });
 
-function showRegistration(response: RegisterDeploymentResponse, url: string, out: Output): void {
+function showRegistration(response: RegisterDeploymentResponse, url: string, out: CliOutput): void {
   const { deployment, created, replaced, dryRun, changes } = response;
   const isSame = !created && replaced !== true && changes.every(({ change }) => change === "unchanged");
   const what = isSame ? "Already registered" : dryRun ? "Would register" : "Registered";
@@ -135,9 +135,9 @@ function showRegistration(response: RegisterDeploymentResponse, url: string, out
   if (isSame && changes.every(({ warnings }) => warnings.length === 0)) out.print(CODE_NOTE);
 }
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   args: [{ name: "deployment", help: "deployment ID or ID prefix (dp_1…)" }],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     {
       line: "holdfast deployments describe dp_1cPQ",
@@ -150,7 +150,7 @@ export const describe: Command = defineCommand({
   },
 });
 
-export const activate: Command = defineCommand({
+export const activate: CliCommand = defineCommand({
   description:
     "Routes new calls back to this deployment, for example because a newer one is broken. The deployment must be reachable. In-flight invocations " +
     'move only if they are compatible and their handler has versioning "newest" in this deployment. To move the others too, use services rollback.',
@@ -158,7 +158,7 @@ export const activate: Command = defineCommand({
   options: {
     breaking: { type: "boolean", help: "allow removing handlers that exist only in the newer deployment" },
     "dry-run": { type: "boolean", help: "show the changes without applying them" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [{ line: "holdfast deployments activate dp_1cPQ", help: "switch back to an earlier version" }],
   async run({ args, options, out, admin }) {
@@ -174,11 +174,11 @@ export const activate: Command = defineCommand({
   },
 });
 
-export const unserved: Command = defineCommand({
+export const unserved: CliCommand = defineCommand({
   description:
     "An invocation is listed if its deployment was removed or is unreachable, its handler no longer exists, or the code is incompatible with its journal. " +
     "No progress is lost.",
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast deployments unserved", help: "group by cause, with suggested fixes" },
     {
@@ -190,16 +190,16 @@ export const unserved: Command = defineCommand({
     const report = await admin.deployments.unserved();
     out.result(report, () => {
       out.print(`${unservedHeadline(report.total)}.`);
-      printCheckGroups(out, report.groups);
+      printIncompatibleGroups(out, report.groups);
     });
   },
 });
 
-export const since: Command = defineCommand({
+export const since: CliCommand = defineCommand({
   description:
     "Replays in-flight invocations against the newest code, and counts those for which each ctx.since call returns false. When the count is zero, delete " +
     "the call and keep the new branch. A call outside the handler's own function is listed only if an in-flight invocation has reached it.",
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast deployments since", help: "list all names and their status" },
     {
@@ -222,11 +222,14 @@ export const since: Command = defineCommand({
   },
 });
 
-function stateCell(name: SinceName): Cell {
-  return { text: formatSinceUsage(name), style: name.neededBy + name.cannotTell === 0 ? "green" : "yellow" };
+function stateCell(name: SinceName): CliCell {
+  return {
+    text: formatSinceNameUsage(name),
+    style: name.neededBy + name.cannotTell === 0 ? "green" : "yellow",
+  };
 }
 
-export const move: Command = defineCommand({
+export const move: CliCommand = defineCommand({
   description:
     "Use this when invocations cannot continue at the old URL. The new URL must serve the same handlers. " +
     "Register a different version as a separate deployment instead.",
@@ -236,7 +239,7 @@ export const move: Command = defineCommand({
   ],
   options: {
     "dry-run": { type: "boolean", help: "check the new URL without changing the deployment" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast deployments move dp_1cPQ http://shop-v42.new:9080", help: "move to another host" },
@@ -251,7 +254,7 @@ export const move: Command = defineCommand({
   },
 });
 
-export const remove: Command = defineCommand({
+export const remove: CliCommand = defineCommand({
   description:
     "Fails with exit code 4 if the deployment receives new calls or has pinned invocations. With --force, new calls are " +
     "rejected, and pinned invocations pause at their next attempt. Resume them on another deployment.",
@@ -262,8 +265,8 @@ export const remove: Command = defineCommand({
       short: "f",
       help: "remove the deployment even if it is in use, after confirmation",
     },
-    ...confirmOption,
-    ...mutationOptions,
+    ...yesFlag,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast deployments remove dp_1cPQ", help: "remove a drained deployment" },
@@ -304,13 +307,13 @@ async function removeUnforced(
   }
 }
 
-function deploymentStatusCell({ status, reachability }: DeploymentInfo): Cell {
+function deploymentStatusCell({ status, reachability }: DeploymentInfo): CliCell {
   if (reachability.status === "unreachable") return { text: `${status}, unreachable`, style: "red" };
   if (status === "active") return { text: status, style: "green" };
   return { text: status, style: status === "draining" ? "yellow" : "dim" };
 }
 
-function showDeployment(deployment: DeploymentInfo, out: Output): void {
+function showDeployment(deployment: DeploymentInfo, out: CliOutput): void {
   const { id, url, wire, sdk, runtime, createdAt, activeInvocations, reachability } = deployment;
   out.fields([
     ["ID", id],
@@ -319,7 +322,7 @@ function showDeployment(deployment: DeploymentInfo, out: Output): void {
     ["Active invocations", String(activeInvocations)],
     ["Last error", reachability.lastError],
     ["Release", deployment.release],
-    ["Created", fullTime(createdAt, out.now)],
+    ["Created", formatTimeWithRelative(createdAt, out.now)],
     ["Transport", wire],
     ["SDK", `${sdk} on ${runtime}`],
     ["Request headers", deployment.additionalHeaders?.join(", ")],
@@ -336,7 +339,7 @@ function showDeployment(deployment: DeploymentInfo, out: Output): void {
 const CHANGE_STYLES = { added: "green", updated: "yellow", unchanged: "dim", removed: "red" } as const;
 
 /** Prints what a registration changed, with one row per service. */
-function showServiceChanges({ changes, triggers }: RegisterDeploymentResponse, out: Output): void {
+function showServiceChanges({ changes, triggers }: RegisterDeploymentResponse, out: CliOutput): void {
   const warnings = triggerWarnings(triggers);
   out.list(changes, [
     [
@@ -374,7 +377,7 @@ function changeDetails({ change, handlersAdded, handlersRemoved, warnings }: Ser
 async function checkAndRegister(
   { deployments }: AdminClient,
   request: RegisterDeploymentRequest,
-  out: Output,
+  out: CliOutput,
 ): Promise<RegisterDeploymentResponse & { readonly check?: CompatibilityReport }> {
   const planned = await deployments.register({ ...request, dryRun: true });
   const check = mayAffectInFlight(planned, request.force === true)
@@ -382,7 +385,7 @@ async function checkAndRegister(
     : undefined;
   if (check !== undefined && hasVerdicts(check) && !out.isJson) {
     out.print("Replay check of in-flight invocations against this code:");
-    printCheckReport(out, withoutOtherServices(check));
+    printCompatibilityReport(out, withoutOtherServices(check));
     for (const sentence of describeInFlightImpact(planned, check)) out.print(escapeLine(sentence));
     out.print();
   }
@@ -406,7 +409,7 @@ async function registerWithCallChecks(
 async function checked(
   deployments: AdminClient["deployments"],
   { url, additionalHeaders }: RegisterDeploymentRequest,
-  out: Output,
+  out: CliOutput,
 ): Promise<CompatibilityReport | undefined> {
   out.progress("Replaying in-flight invocations…");
   try {

@@ -1,13 +1,17 @@
 import { resolve } from "node:path";
 
-import { DEV_MODE_OPTION, type Servable } from "@holdfast/protocol";
+import { DEV_MODE_SYMBOL, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
-import { type Command, defineCommand, stringOption } from "../command.ts";
-import { toLoadError } from "../dev/file-error.ts";
-import { DRAIN_MS, type FromServicesMessage, type ToServicesMessage } from "../dev/ipc-messages.ts";
-import { importExports, loadServices, ImportedSdk } from "../dev/load-services.ts";
-import { fileStamp } from "../dev/watched-files.ts";
+import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
+import { toServicesLoadError } from "../dev/file-error.ts";
+import {
+  DEV_DRAIN_MS,
+  type DevChildToParentMessage,
+  type DevParentToChildMessage,
+} from "../dev/ipc-messages.ts";
+import { importFileExports, loadServices, ImportedSdkLocator } from "../dev/load-services.ts";
+import { fileChangeStamp } from "../dev/watched-files.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
@@ -15,9 +19,9 @@ import { readPort } from "../shared/option-parsers.ts";
  * An internal command that `dev` starts in a child process with an IPC channel. The child exits when `dev` exits, even if
  * `dev` was killed.
  */
-export const devServices: Command = defineCommand({
+export const devServices: CliCommand = defineCommand({
   args: [{ name: "file", help: "the services file" }],
-  options: { port: stringOption("PORT", "port to listen on, if it is free") },
+  options: { port: stringFlag("PORT", "port to listen on, if it is free") },
   async run({ args, options, environment }) {
     const file = resolve(environment.directory, args[0] ?? "");
     process.on("disconnect", () => process.exit());
@@ -29,7 +33,7 @@ export const devServices: Command = defineCommand({
       await sendToParent({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
-      await sendToParent({ kind: "failed", error: toLoadError(error, environment.directory) });
+      await sendToParent({ kind: "failed", error: toServicesLoadError(error, environment.directory) });
       process.exit(ExitCode.failed);
     }
     // Exit explicitly, because the services file may have open connections and timers.
@@ -38,13 +42,13 @@ export const devServices: Command = defineCommand({
 });
 
 async function start(file: string, port: number): Promise<ServedEndpoint> {
-  const sdk = new ImportedSdk();
+  const sdk = new ImportedSdkLocator();
   const reported = new Set<string>();
   const services = await loadServices(file, (imported) => {
     // Report each file once. Only the first report carries the stamp of the version that was actually loaded.
     if (reported.has(imported)) return;
     reported.add(imported);
-    void sendToParent({ kind: "imported", file: imported, stamp: fileStamp(imported) }); // The import continues even if this fails.
+    void sendToParent({ kind: "imported", file: imported, stamp: fileChangeStamp(imported) }); // The import continues even if this fails.
   });
   const { serve } = await sdk.load();
   const interceptors = await findInterceptors(file);
@@ -54,8 +58,8 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
       services: services as Servable[],
       port: at,
       ...(interceptors === undefined ? {} : { interceptors }),
-      drainTimeout: `${DRAIN_MS.reload}ms`,
-      [DEV_MODE_OPTION]: true,
+      drainTimeout: `${DEV_DRAIN_MS.reload}ms`,
+      [DEV_MODE_SYMBOL]: true,
     });
   return serveAt(port).catch((error: NodeJS.ErrnoException) => {
     if (error.code === "EADDRINUSE") return serveAt(0);
@@ -65,7 +69,7 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
 
 /** An export of this name can also belong to another library, so a different shape only causes a warning. */
 async function findInterceptors(file: string): Promise<readonly Interceptor[] | undefined> {
-  const { interceptors } = await importExports(file);
+  const { interceptors } = await importFileExports(file);
   const hasHook = (each: unknown): boolean => "attempt" in Object(each) || "step" in Object(each);
   if (Array.isArray(interceptors) && interceptors.every(hasHook)) return interceptors as Interceptor[];
   if (interceptors !== undefined)
@@ -78,15 +82,15 @@ async function findInterceptors(file: string): Promise<readonly Interceptor[] | 
 /** Waits for a stop request. Resolves with the drain timeout for running steps, in milliseconds. */
 function untilStopped(): Promise<number> {
   return new Promise((resolve) => {
-    process.on("SIGTERM", () => resolve(DRAIN_MS.stop));
-    process.on("message", (message: ToServicesMessage) => {
+    process.on("SIGTERM", () => resolve(DEV_DRAIN_MS.stop));
+    process.on("message", (message: DevParentToChildMessage) => {
       if (message.kind === "stop") resolve(message.drainMs);
     });
   });
 }
 
 /** Sends a message to `dev`. Resolves once it has been sent, so that the process can then exit. */
-function sendToParent(message: FromServicesMessage): Promise<void> {
+function sendToParent(message: DevChildToParentMessage): Promise<void> {
   return new Promise((resolve) => {
     if (process.send === undefined) resolve();
     else process.send(message, undefined, {}, () => resolve());

@@ -4,17 +4,17 @@ import { basename, resolve } from "node:path";
 import { startServer } from "@holdfast/server";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { type Command, defineCommand, stringOption } from "../command.ts";
+import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
 import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
-import type { Output } from "../output/output.ts";
-import { loadServerConfig, serverOptions, inProcessAdmin } from "../server/server-options.ts";
-import { failureExitCode, toStartupError } from "../server/start-failure.ts";
-import { stopSignal } from "../server/stop-signal.ts";
+import type { CliOutput } from "../output/output.ts";
+import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
+import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
+import { createShutdownSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
 /** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */
@@ -22,16 +22,16 @@ const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
 
 const SERVICES_FILES = ["services.ts", "services.mts", "services.js", "services.mjs"];
 
-export const dev: Command = defineCommand({
+export const dev: CliCommand = defineCommand({
   description:
     "Runs a server, and a separate process for the services, objects and workflows that the file exports. That process " +
     "restarts when you save the file or one of its imports. The server keeps running, and invocations continue with the new code. " +
     "Data is kept between runs.",
   args: [{ name: "file", help: "TypeScript or JavaScript file that exports services" }],
   options: {
-    ...serverOptions,
-    data: stringOption("DIR", `data directory; default ${DEV_DIRECTORY}`),
-    "service-port": stringOption("PORT", "port for your services; default: the port of the previous run"),
+    ...serverOptionSpecs,
+    data: stringFlag("DIR", `data directory; default ${DEV_DIRECTORY}`),
+    "service-port": stringFlag("PORT", "port for your services; default: the port of the previous run"),
     fresh: { type: "boolean", help: "delete all data before starting" },
   },
   examples: [
@@ -54,12 +54,12 @@ export const dev: Command = defineCommand({
     const data = resolve(environment.directory, config.values.data);
     if (options.fresh) await wipeDevDirectory(data);
     const reporter = new DevReporter(out, environment.directory);
-    using stop = stopSignal(() => out.note("Stopping."));
+    using stop = createShutdownSignal(() => out.note("Stopping."));
     let loadedAt = Date.now();
     const server = await startServer({
       config,
       hadOtherCode: (_url, createdAt) => createdAt < loadedAt,
-      onFailed: (reason) => process.exit(failureExitCode(reason)),
+      onFailed: (reason) => process.exit(engineFailureExitCode(reason)),
       onLog: (line) => reporter.log(line),
     }).catch((error: unknown) => {
       throw toStartupError(error, data);
@@ -87,7 +87,7 @@ export const dev: Command = defineCommand({
  * Returns the child's environment variables, with `FORCE_COLOR` set if our own output is colored. The child writes to a pipe
  * and would otherwise disable color.
  */
-function childVariables({ variables, stdout }: Environment, out: Output): Environment["variables"] {
+function childVariables({ variables, stdout }: CliEnv, out: CliOutput): CliEnv["variables"] {
   const isColoured = !out.isJson && shouldUseColor(stdout, variables);
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;
 }

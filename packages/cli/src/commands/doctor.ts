@@ -7,17 +7,17 @@ import { inspectDataDirectory, type DataDirectoryReport } from "@holdfast/server
 import { isS3Address, restoreBackup } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
-import { defineCommand, type Command } from "../command.ts";
-import type { Environment } from "../environment.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { toStartupError } from "../server/start-failure.ts";
 import { openBackup } from "../shared/open-backup.ts";
 
 const PROBLEMS_SHOWN = 20;
 
-export const doctor: Command = defineCommand({
+export const doctor: CliCommand = defineCommand({
   description:
     "Verifies the checkpoint, the log and the resulting tables without modifying them. The exit code is 0 if every " +
     "invocation is accounted for, and 12 if data is damaged or missing. It is 11 if a process is using the directory, because files that " +
@@ -39,7 +39,7 @@ export const doctor: Command = defineCommand({
 });
 
 /** Inspects a data directory. A backup is first restored into a temporary directory. */
-async function inspect(path: string, environment: Environment): Promise<DataDirectoryReport> {
+async function inspect(path: string, environment: CliEnv): Promise<DataDirectoryReport> {
   const isFile = statSync(path, { throwIfNoEntry: false })?.isFile() === true;
   if (!isFile && !isS3Address(path)) return inspectDataDirectory(path);
   const temporary = mkdtempSync(join(tmpdir(), "holdfast-doctor-"));
@@ -70,7 +70,7 @@ function noReport(error: unknown, directory: string): unknown {
   });
 }
 
-function show(report: DataDirectoryReport, out: Output): void {
+function show(report: DataDirectoryReport, out: CliOutput): void {
   const { directory, tables, inUseBy, problems } = report;
   out.print(`${out.paint("bold", "Data directory")} ${escapeLine(directory)}`);
   out.print();
@@ -107,7 +107,7 @@ function fileFields(
   ];
 }
 
-function showProblems({ problems, inUseBy, partitions }: DataDirectoryReport, out: Output): void {
+function showProblems({ problems, inUseBy, partitions }: DataDirectoryReport, out: CliOutput): void {
   const count = problems.length === 1 ? "1 problem" : `${problems.length} problems`;
   out.print(out.paint("red", `${count}:`));
   for (const [index, problem] of problems.slice(0, PROBLEMS_SHOWN).entries()) {

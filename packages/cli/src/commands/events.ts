@@ -11,57 +11,62 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
-  confirmOption,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  yesFlag,
+  connectFlags,
   defineCommand,
-  type OptionSpecs,
-  stringOption,
+  type CliOptionSpecs,
+  stringFlag,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readFlowControl } from "../handler-calls/call-options.ts";
-import { readInstant } from "../invocations/filter-options.ts";
+import { parseFlowControlOptions } from "../handler-calls/call-options.ts";
+import { parseTimeFlag } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn } from "../output/output.ts";
-import { previewText } from "../output/print-value.ts";
-import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
-import { pagingOptions, showRows } from "../shared/paged-output.ts";
-import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
+import type { CliListColumn } from "../output/output.ts";
+import { formatValuePreview } from "../output/print-value.ts";
+import { JSON_INPUT_HELP, readJsonArg } from "../shared/json-input.ts";
+import { pagingOptions, printPagedRows } from "../shared/paged-output.ts";
+import { rejectUnsafeInts } from "../shared/unsafe-integer-check.ts";
 
 const eventSelectionOptions = {
-  key: stringOption("KEY", "only events with this key"),
-  scope: stringOption("SCOPE", "only events in this scope; default all scopes"),
-  id: stringOption("ID", "only the event with this ID"),
-  before: stringOption("TIME", "only events before this time, or older than a duration such as 2h"),
-} as const satisfies OptionSpecs;
+  key: stringFlag("KEY", "only events with this key"),
+  scope: stringFlag("SCOPE", "only events in this scope; default all scopes"),
+  id: stringFlag("ID", "only the event with this ID"),
+  before: stringFlag("TIME", "only events before this time, or older than a duration such as 2h"),
+} as const satisfies CliOptionSpecs;
 
 const eventFilterOptions = {
   ...eventSelectionOptions,
-  after: stringOption("TIME", "only events after this time, or newer than a duration such as 2h"),
+  after: stringFlag("TIME", "only events after this time, or newer than a duration such as 2h"),
   missed: { type: "boolean", help: "only events that arrived after their name had lost its subscribers" },
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
 function readEventSelection({ key, scope, id, before }: EventSelection, now: number): EventSelection {
-  return { key, scope, id, before: before === undefined ? undefined : readInstant(before, "--before", now) };
+  return {
+    key,
+    scope,
+    id,
+    before: before === undefined ? undefined : parseTimeFlag(before, "--before", now),
+  };
 }
 
 function readEventFilter(options: EventFilter, now: number): EventFilter {
-  const after = options.after === undefined ? undefined : readInstant(options.after, "--after", now);
+  const after = options.after === undefined ? undefined : parseTimeFlag(options.after, "--after", now);
   return { ...readEventSelection(options, now), after, missed: options.missed };
 }
 
-export const send: Command = defineCommand({
+export const send: CliCommand = defineCommand({
   description: "Prints the event ID as soon as the event is durably stored.",
   args: [
     { name: "name", help: "name of the event" },
     { name: "payload", help: JSON_INPUT_HELP, optional: true },
   ],
   options: {
-    key: stringOption("KEY", "key of the event; the CLI cannot derive it from the payload"),
-    id: stringOption("ID", "events with the same ID are sent once, so the command is safe to retry"),
-    scope: stringOption("SCOPE", "scope of the event, e.g. a tenant"),
-    ...connectionOptions,
+    key: stringFlag("KEY", "key of the event; the CLI cannot derive it from the payload"),
+    id: stringFlag("ID", "events with the same ID are sent once, so the command is safe to retry"),
+    scope: stringFlag("SCOPE", "scope of the event, e.g. a tenant"),
+    ...connectFlags,
   },
   examples: [
     {
@@ -70,9 +75,9 @@ export const send: Command = defineCommand({
     },
   ],
   async run({ args: [name = "", provided], options, out, environment, client }) {
-    const payload = await readJson(provided, "payload", environment);
-    await checkLargeIntegers(payload, "payload");
-    const address = { key: options.key, id: options.id, ...readFlowControl(options) };
+    const payload = await readJsonArg(provided, "payload", environment);
+    await rejectUnsafeInts(payload, "payload");
+    const address = { key: options.key, id: options.id, ...parseFlowControlOptions(options) };
     const sent = await client.emit({ name }, payload, address);
     out.result(sent, () => {
       out.print(sent.id);
@@ -85,29 +90,29 @@ export const send: Command = defineCommand({
   },
 });
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   description: "Lists the retained events, ordered by scope, name, key and time.",
   args: [{ name: "name", help: "name of the events; default all names", optional: true }],
-  options: { ...eventFilterOptions, ...pagingOptions, ...connectionOptions },
+  options: { ...eventFilterOptions, ...pagingOptions, ...connectFlags },
   examples: [
     { line: "holdfast events list --key 4711", help: "list the events of all names that have this key" },
     { line: "holdfast events list order/paid --missed", help: "list the events that found no subscriber" },
   ],
   async run({ args: [name], options, out, admin }) {
-    const columns: ReadonlyArray<ItemColumn<EventInfo>> = [
+    const columns: ReadonlyArray<CliListColumn<EventInfo>> = [
       ["NAME", (event) => event.name, "shrinks"],
       ["KEY", ({ key }) => key, "shrinks"],
       ["SCOPE", ({ scope }) => scope],
       ["ID", ({ id }) => id],
       ["ACCEPTED", ({ acceptedAt }) => relativeTime(acceptedAt, out.now)],
       ["DELIVERED TO", recipientsText, "shrinks"],
-      ["PAYLOAD", ({ value }) => previewText(value), "shrinks"],
+      ["PAYLOAD", ({ value }) => formatValuePreview(value), "shrinks"],
     ];
     const found = admin.events.each({
       name,
       ...readEventFilter(options, out.now),
     });
-    await showRows(out, found, options, { columns, empty: "No events found." });
+    await printPagedRows(out, found, options, { columns, empty: "No events found." });
   },
 });
 
@@ -128,7 +133,7 @@ const NOTHING_MISSED =
   "No missed events match. An event counts as missed only if its name had no subscriber left. " +
   "If this subscriber was removed while others remained, run the same command without --missed.";
 
-export const redeliver: Command = defineCommand({
+export const redeliver: CliCommand = defineCommand({
   description:
     "Delivers retained events to one subscriber. Other subscribers and waits receive nothing. " +
     "Events that the handler has already received are skipped, so the command is safe to repeat.",
@@ -143,8 +148,8 @@ export const redeliver: Command = defineCommand({
       help: "also deliver the events that the handler has already received; does not repair a failure",
     },
     "dry-run": { type: "boolean", help: "count the events without delivering them" },
-    ...confirmOption,
-    ...mutationOptions,
+    ...yesFlag,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -184,7 +189,7 @@ export const redeliver: Command = defineCommand({
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description:
     "Deletes retained events, and removes them from the batches that have not started. " +
     "Invocations keep the payloads that they have received.",
@@ -192,8 +197,8 @@ const remove: Command = defineCommand({
   options: {
     ...eventSelectionOptions,
     "dry-run": { type: "boolean", help: "count the events without deleting them" },
-    ...confirmOption,
-    ...mutationOptions,
+    ...yesFlag,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast events delete --key ada", help: "delete the events of all names that have this key" },

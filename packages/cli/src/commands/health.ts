@@ -1,11 +1,11 @@
 import { countNoun, incidentCountsText, formatPause, formatBytes, type HealthInfo } from "@holdfast/protocol";
 
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
+import { connectFlags, defineCommand, type CliCommand } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { fullTime } from "../output/format-time.ts";
-import type { Output } from "../output/output.ts";
+import { formatTimeWithRelative } from "../output/format-time.ts";
+import type { CliOutput } from "../output/output.ts";
 
-export const health: Command = defineCommand({
+export const health: CliCommand = defineCommand({
   description:
     "The exit code is 0 if the server is healthy, 1 if it has a problem (such as an unreachable deployment that an invocation needs), and " +
     "5 if no server responds. Open incidents are shown but do not affect the exit code; use holdfast incidents for that. With --live, the exit code is 1 only if the process must be " +
@@ -14,7 +14,7 @@ export const health: Command = defineCommand({
     live: { type: "boolean", help: "check only that the process is alive (liveness probe)" },
     ready: { type: "boolean", help: "check only that the server accepts work (readiness probe)" },
     counts: { type: "boolean", help: "count invocations by status; can be slow with many invocations" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast health", help: "check the server for problems" },
@@ -49,7 +49,7 @@ function statusText({ status, problems }: HealthInfo): string {
     : status;
 }
 
-function show(info: HealthInfo, out: Output): void {
+function show(info: HealthInfo, out: CliOutput): void {
   const { startedAt, runningAttempts, deployments, memory, disk, invocations, partitions } = info;
   const incidents = incidentCountsText(info.incidents);
   const incidentStyle = info.incidents?.urgent === 0 ? "yellow" : "red";
@@ -67,7 +67,7 @@ function show(info: HealthInfo, out: Output): void {
         ? undefined
         : { text: `${incidents}. Run holdfast incidents`, style: incidentStyle },
     ],
-    ["Started", fullTime(startedAt, out.now)],
+    ["Started", formatTimeWithRelative(startedAt, out.now)],
     ["Running attempts", String(runningAttempts)],
     ["Deployments", `${deployments.total} registered, ${deployments.unreachable} unreachable`],
     ["Memory", formatBytes(memory.residentBytes)],

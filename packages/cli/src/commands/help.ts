@@ -1,6 +1,6 @@
-import { defineCommand, type Command } from "../command.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
 
-export const help: Command = defineCommand({
+export const help: CliCommand = defineCommand({
   args: [
     {
       name: "command",

@@ -8,36 +8,36 @@ import {
   type Incident,
   incidentClosureReason,
   localizeTimes,
-  needsAttention,
+  incidentNeedsAttention,
 } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
 import {
   type ArgumentSpec,
-  mutationOptions,
-  type Command,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  connectFlags,
   defineCommand,
-  stringOption,
+  stringFlag,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 import { readCount } from "../shared/option-parsers.ts";
 
 const ID_ARGUMENT: ArgumentSpec = { name: "id", help: "incident ID (inc_…)" };
 
-function formatSentence(text: string, out: Output): string {
+function formatSentence(text: string, out: CliOutput): string {
   return escapeLine(localizeTimes(text, out.now));
 }
 
 /** Prints an incident. If `isComplete` is true, also lists the invocations that need manual repair. */
-function showIncident(incident: Incident, out: Output, isComplete = false): void {
+function showIncident(incident: Incident, out: CliOutput, isComplete = false): void {
   const { id, severity, title, impact, tags, cause, outlook, actions, acknowledged, healedAt } = incident;
   const { invocations = [], schedules = [], calls } = incident;
   const ended = incidentClosureReason(incident) === undefined ? "Resolved: " : "Closed: ";
   const state = healedAt !== undefined ? ended : severity === "page" ? "Urgent: " : "";
   const seen = incident.requiresAcknowledgement === true ? ` --calls ${calls}` : "";
-  const isOpen = healedAt === undefined && (needsAttention(incident) || seen !== "");
+  const isOpen = healedAt === undefined && (incidentNeedsAttention(incident) || seen !== "");
   out.heading(state + formatSentence(title, out));
   const lines = [
     ["Incident", `${id}, ${localizeTimes(formatIncidentPeriod(incident), out.now)}`],
@@ -73,13 +73,13 @@ function showIncident(incident: Incident, out: Output, isComplete = false): void
 
 const RESOLVED_SHOWN = 5;
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   description:
     "Shows the same incidents as the console's overview, most severe first, with times in the local time zone. The exit code is 1 if an " +
     "incident needs attention, and 0 if all open incidents are acknowledged or have low priority.",
   options: {
     all: { type: "boolean", help: "show low-priority incidents in full, and all resolved incidents" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast incidents list", help: "list the incidents that need attention" },
@@ -109,15 +109,15 @@ export const list: Command = defineCommand({
         );
       }
     });
-    return open.some(needsAttention) ? ExitCode.failed : ExitCode.ok;
+    return open.some(incidentNeedsAttention) ? ExitCode.failed : ExitCode.ok;
   },
 });
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   description:
     "Shows an open or resolved incident. For permanent failures and steps that were not undone, it lists the calls that need manual repair.",
   args: [ID_ARGUMENT],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast incidents describe inc_1bcde", help: "show an incident and its affected calls" },
   ],
@@ -134,15 +134,15 @@ export const describe: Command = defineCommand({
   },
 });
 
-export const acknowledge: Command = defineCommand({
+export const acknowledge: CliCommand = defineCommand({
   description:
     "Records that you are handling the incident. If the incident gets worse, it needs attention again. An incident that cannot resolve " +
     "automatically, such as a failed undo step, is closed.",
   args: [ID_ARGUMENT],
   options: {
-    note: stringOption("TEXT", "note to show with the incident and record in the audit log"),
-    calls: stringOption("N", "do not close the incident if it now has more than N calls"),
-    ...mutationOptions,
+    note: stringFlag("TEXT", "note to show with the incident and record in the audit log"),
+    calls: stringFlag("N", "do not close the incident if it now has more than N calls"),
+    ...mutationFlags,
   },
   examples: [
     {
@@ -160,11 +160,11 @@ export const acknowledge: Command = defineCommand({
   },
 });
 
-export const unacknowledge: Command = defineCommand({
+export const unacknowledge: CliCommand = defineCommand({
   description:
     "Marks the incident as needing attention again. If the acknowledgement closed the incident, it is reopened.",
   args: [ID_ARGUMENT],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     { line: "holdfast incidents unacknowledge inc_1bcde", help: "hand the incident back to the team" },
   ],

@@ -5,21 +5,21 @@ import { join, relative, resolve } from "node:path";
 
 import { escapeLine } from "@holdfast/protocol";
 
-import { defineCommand, type Command } from "../command.ts";
-import { compilerWarning, inspectProject, type ProjectInfo } from "../init/inspect-project.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
+import { typeScriptVersionWarning, inspectProject, type UserPackage } from "../init/inspect-project.ts";
 import {
   installPackages,
-  planInstallations,
+  planInitPackageInstalls,
   nodeUpgradeHint,
-  nodePackage,
+  nodeBinPackage,
 } from "../init/install-packages.ts";
-import { addPackagesCommand, findPackageManager, runScriptCommand } from "../init/package-commands.ts";
+import { packageInstallCommand, findPackageManager, packageScriptCommand } from "../init/package-commands.ts";
 import { readPackageJson } from "../init/package-json.ts";
 import { ancestorDirectories } from "../init/project-directory.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
-import { writeProject } from "../init/write-project.ts";
+import { writeScaffold } from "../init/write-project.ts";
 
-export const init: Command = defineCommand({
+export const init: CliCommand = defineCommand({
   description:
     "Adds a workflow, a test, and scripts to run them to a new or existing project. The command follows the project's package manager, " +
     "module system, tsconfig and test runner, and does not overwrite files or scripts. It installs typescript and @types/node if " +
@@ -38,20 +38,20 @@ export const init: Command = defineCommand({
     const manager = findPackageManager(directory, environment.variables["npm_config_user_agent"]);
     const sample = planScaffold(project);
     const { services } = sample;
-    const { written, scripts } = writeProject(project, sample);
+    const { written, scripts } = writeScaffold(project, sample);
     formatSources(
       project,
       [services, sample.test.path].filter((path) => written.includes(path)),
     );
     const commands = {
-      dev: runScriptCommand(manager, scripts.dev),
-      test: runScriptCommand(manager, scripts.test),
+      dev: packageScriptCommand(manager, scripts.dev),
+      test: packageScriptCommand(manager, scripts.test),
     };
     const { platform, arch, versions } = process;
     const nodeVersion = "bun" in versions || "deno" in versions ? undefined : versions.node;
     const installed: string[] = [];
     const missing: string[] = [];
-    for (const installation of planInstallations(project, manager, { platform, arch, nodeVersion })) {
+    for (const installation of planInitPackageInstalls(project, manager, { platform, arch, nodeVersion })) {
       const { packages, command } = installation;
       if (!options["no-install"]) out.progress(`Installing ${packages.join(", ")}`);
       const isInstalled =
@@ -60,13 +60,13 @@ export const init: Command = defineCommand({
       else missing.push(command);
     }
     out.endProgress();
-    const warning = compilerWarning(project);
+    const warning = typeScriptVersionWarning(project);
     const path = relative(environment.directory, directory);
     const next = [
       ...(path === "" ? [] : [[`cd ${escapeLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
       ...(canImportHoldfast(directory)
         ? []
-        : [[addPackagesCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
+        : [[packageInstallCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
       ...missing.map(
         (command) =>
           [command, options["no-install"] ? "" : "this installation failed; run it to see why"] as const,
@@ -82,7 +82,7 @@ export const init: Command = defineCommand({
           : `Wrote ${written.join(", ")}.`,
       );
       if (installed.length > 0) out.print(`Installed ${installed.join(", ")}.`);
-      if (!project.isEmpty && installed.includes(nodePackage(process)))
+      if (!project.isEmpty && installed.includes(nodeBinPackage(process)))
         out.print(
           "The project's scripts now run on this Node version. If the project has native add-ons, rebuild them.",
         );
@@ -111,7 +111,7 @@ const FORMATTERS = { prettier: ["--write"], oxfmt: [], "@biomejs/biome": ["check
 const TIMEOUT_MS = 60_000;
 
 /** A formatter that is not installed or fails is ignored, because the files work without it. */
-function formatSources({ directory, dependencies }: ProjectInfo, files: readonly string[]): void {
+function formatSources({ directory, dependencies }: UserPackage, files: readonly string[]): void {
   if (files.length === 0) return;
   for (const [name, args] of Object.entries(FORMATTERS)) {
     if (!dependencies.has(name)) continue;

@@ -2,12 +2,12 @@
 
 import type { BulkProgress } from "@holdfast/protocol";
 
-import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
-import { showBulkDetails } from "../invocations/bulk-run.ts";
-import { fullTime, relativeTime } from "../output/format-time.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
+import { printBulkReport } from "../invocations/bulk-run.ts";
+import { formatTimeWithRelative, relativeTime } from "../output/format-time.ts";
 
-export const list: Command = defineCommand({
-  options: connectionOptions,
+export const list: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [{ line: "holdfast jobs list", help: "list running jobs and the last 100 finished jobs" }],
   async run({ out, admin }) {
     const jobs = await admin.invocations.bulkActions();
@@ -23,9 +23,9 @@ export const list: Command = defineCommand({
   },
 });
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   args: [{ name: "job", help: "job ID (bulk_…)" }],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast jobs describe bulk_1cPQ", help: "show progress and failures" },
     {
@@ -42,20 +42,20 @@ export const describe: Command = defineCommand({
         ["Filter", JSON.stringify(job.filter ?? {})],
         ["Requested by", job.by?.name ?? job.by?.role],
         ["Reason", job.reason],
-        ["Started", fullTime(job.startedAt, out.now)],
-        ["Finished", fullTime(job.finishedAt, out.now)],
+        ["Started", formatTimeWithRelative(job.startedAt, out.now)],
+        ["Finished", formatTimeWithRelative(job.finishedAt, out.now)],
         ["State", formatJobProgress(job)],
       ]);
-      showBulkDetails(job, out);
+      printBulkReport(job, out);
     });
   },
 });
 
-export const stop: Command = defineCommand({
+export const stop: CliCommand = defineCommand({
   description:
     "Actions that were already applied are not undone. The remaining invocations are left unchanged.",
   args: [{ name: "job", help: "job ID (bulk_…)" }],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [{ line: "holdfast jobs stop bulk_1cPQ", help: "stop a running job" }],
   async run({ args, out, admin }) {
     const job = await admin.invocations.stopBulk(args[0] ?? "");

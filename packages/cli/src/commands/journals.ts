@@ -11,18 +11,18 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "../cli-error.ts";
-import { mutationOptions, defineCommand, type Command, listOption } from "../command.ts";
+import { mutationFlags, defineCommand, type CliCommand, listOption } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readFilter, filterOptions } from "../invocations/filter-options.ts";
+import { parseFilterFlags, callFilterFlags } from "../invocations/filter-options.ts";
 import {
   JOURNAL_EXPORT_HEADER,
-  toJournalLine,
+  formatJournalExportLine,
   fetchJournals,
-  journalMessages,
+  parseExportedJournal,
 } from "../replay-check/journal-source.ts";
 import { FieldRedactor } from "../replay-check/redacted-fields.ts";
 
-export const exportJournals: Command = defineCommand({
+export const exportJournals: CliCommand = defineCommand({
   description:
     "Use the export to run holdfast check without access to the server. The file contains inputs, results and state as plain text. " +
     "The current deployments replay every exported journal, so their code outside steps runs. " +
@@ -30,8 +30,8 @@ export const exportJournals: Command = defineCommand({
   args: [{ name: "file", help: "the file to write; an existing export is overwritten" }],
   options: {
     omit: listOption("FIELD", "omit fields, headers and tags with these comma-separated names, at any depth"),
-    ...filterOptions,
-    ...mutationOptions,
+    ...callFilterFlags,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -44,7 +44,7 @@ export const exportJournals: Command = defineCommand({
     await requireReplaceable(file);
     const names = options.omit.flatMap((list) => list.split(",").map((name) => name.trim())).filter(Boolean);
     const omission = new FieldRedactor(names);
-    const journals = fetchJournals(client, readFilter(options, environment.now()), {
+    const journals = fetchJournals(client, parseFilterFlags(options, environment.now()), {
       baselines: true,
     });
     let count = 0;
@@ -52,7 +52,7 @@ export const exportJournals: Command = defineCommand({
       yield `${JSON.stringify({ ...JOURNAL_EXPORT_HEADER, time: new Date(environment.now()), omitted: names })}\n`;
       for await (const line of journals) {
         if (line.schedule === undefined) count += 1;
-        yield `${names.length === 0 ? toJournalLine(line, journalMessages(line)) : lineWithout(omission, line)}\n`;
+        yield `${names.length === 0 ? formatJournalExportLine(line, parseExportedJournal(line)) : lineWithout(omission, line)}\n`;
       }
       yield `${JOURNAL_EXPORT_END}\n`;
     }
@@ -74,9 +74,9 @@ export const exportJournals: Command = defineCommand({
 
 function lineWithout(omission: FieldRedactor, line: JournalExportLine): string {
   const tags = Object.entries(line.tags ?? {}).filter(([name]) => !omission.has(name));
-  const messages = journalMessages(line).map((message) => omission.from(message));
+  const messages = parseExportedJournal(line).map((message) => omission.from(message));
   const { baseline } = line;
-  return toJournalLine(
+  return formatJournalExportLine(
     {
       ...line,
       ...(line.tags && { tags: Object.fromEntries(tags) }),

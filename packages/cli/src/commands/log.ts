@@ -1,16 +1,16 @@
 import { resolve } from "node:path";
 
-import { redactAddress, escapeLine } from "@holdfast/protocol";
+import { redactUrl, escapeLine } from "@holdfast/protocol";
 import { copyToDirectory, copyToShared } from "@holdfast/server";
 
 import { usageError } from "../cli-error.ts";
-import { type Command, defineCommand, stringOption } from "../command.ts";
+import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
 import { shellQuote } from "../handler-calls/curl-command.ts";
 import { toStartupError } from "../server/start-failure.ts";
 
 const URL_FORM = /^[a-z]+:\/\//i;
 
-export const copy: Command = defineCommand({
+export const copy: CliCommand = defineCommand({
   description:
     "In-flight invocations continue at the destination, and servers can no longer start from the source. If the source is a directory, stop its server " +
     "first. Servers on a shared log keep running until the copy is complete, and then stop. See docs/operations/high-availability.md.",
@@ -19,7 +19,7 @@ export const copy: Command = defineCommand({
     { name: "to", help: "destination: a shared log if the source is a directory, otherwise a directory" },
   ],
   options: {
-    checkpoints: stringOption(
+    checkpoints: stringFlag(
       "URL",
       "the source's cluster.checkpoints: s3://bucket/prefix; uses the AWS_ variables",
     ),
@@ -62,9 +62,9 @@ export const copy: Command = defineCommand({
     };
     try {
       const { position, partitions } = await (isToShared ? copyToShared(options) : copyToDirectory(options));
-      out.result({ from: redactAddress(from), to: redactAddress(to), position, partitions }, () => {
+      out.result({ from: redactUrl(from), to: redactUrl(to), position, partitions }, () => {
         out.print("Copy complete.");
-        const location = isToShared ? `--log ${shellQuote(redactAddress(to))}` : `--data ${to}`;
+        const location = isToShared ? `--log ${shellQuote(redactUrl(to))}` : `--data ${to}`;
         const count = isToShared && partitions !== undefined ? ` --partitions ${partitions}` : "";
         out.print(`To start the server: holdfast serve ${escapeLine(location)}${count}`);
       });

@@ -4,16 +4,16 @@ import { formatDuration, formatBytes, escapeLine } from "@holdfast/protocol";
 import { growPartitionCount, GrowthError } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { type Command, defineCommand, stringOption } from "../command.ts";
+import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { toStartupError } from "../server/start-failure.ts";
 
-export const grow: Command = defineCommand({
+export const grow: CliCommand = defineCommand({
   description:
     "Stop the server and create a backup first, because only a restore reduces the number of partitions. IDs, state and in-flight " +
     "invocations are kept. If the command is interrupted, repeat it. See docs/operations/partitions.md.",
   args: [{ name: "count", help: "the new number of partitions, a multiple of the current number" }],
-  options: { data: stringOption("DIR", "the data directory of the stopped server") },
+  options: { data: stringFlag("DIR", "the data directory of the stopped server") },
   examples: [
     { line: "holdfast partitions grow 4 --data ./data", help: "spread the data over four partitions" },
   ],

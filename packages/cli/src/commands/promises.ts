@@ -1,38 +1,38 @@
 /** The commands for workflow promises and awakeables. */
 
 import type { AdminClient } from "@holdfast/client";
-import { isUnlimitedTime, type OpenDecision, parseAwakeableId, type PromiseInfo } from "@holdfast/protocol";
+import { isFarFutureTime, type OpenDecision, parseAwakeableId, type PromiseInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { mutationOptions, type Command, defineCommand } from "../command.ts";
-import { readFlowControl } from "../handler-calls/call-options.ts";
-import { fullTime, relativeTime, formatRetentionEnd } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import { previewText } from "../output/print-value.ts";
-import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
-import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
+import { mutationFlags, type CliCommand, defineCommand } from "../command.ts";
+import { parseFlowControlOptions } from "../handler-calls/call-options.ts";
+import { formatTimeWithRelative, relativeTime, formatRetentionEnd } from "../output/format-time.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import { formatValuePreview } from "../output/print-value.ts";
+import { JSON_INPUT_HELP, readJsonArg } from "../shared/json-input.ts";
+import { OBJECT_ADDRESS_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import { pagedItems } from "../shared/paged-output.ts";
 import {
   parsePromiseAddress,
-  promiseArgs,
-  promiseOptions,
+  promiseArgumentSpecs,
+  promiseCliOptions,
   promiseStatusCell,
   readAwakeableArgs,
-  reportAwakeable,
-  settlePromiseArgs,
+  reportAwakeableSettled,
+  settlePromiseArgumentSpecs,
   settlePromise,
 } from "../shared/promise-arguments.ts";
-import { checkLargeIntegers } from "../shared/unsafe-integer-check.ts";
+import { rejectUnsafeInts } from "../shared/unsafe-integer-check.ts";
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   args: [
     {
       name: "workflow",
-      help: `${OBJECT_HELP}; omit it to list all pending promises and awakeables that invocations are waiting for, oldest first`,
+      help: `${OBJECT_ADDRESS_HELP}; omit it to list all pending promises and awakeables that invocations are waiting for, oldest first`,
       optional: true,
     },
   ],
-  options: promiseOptions,
+  options: promiseCliOptions,
   examples: [
     { line: "holdfast promises list", help: "list pending promises and awakeables" },
     { line: "holdfast promises list deploy/shop@42", help: "list the promises of a workflow run" },
@@ -43,9 +43,9 @@ export const list: Command = defineCommand({
       return;
     }
     const { service, key } = parseObjectAddress(args[0]);
-    const promises = await admin.promises(service, key, readFlowControl(options));
+    const promises = await admin.promises(service, key, parseFlowControlOptions(options));
     out.result(promises, () => {
-      const columns: ReadonlyArray<ItemColumn<PromiseInfo>> = [
+      const columns: ReadonlyArray<CliListColumn<PromiseInfo>> = [
         ["NAME", ({ name }) => name],
         ["STATUS", ({ status }) => promiseStatusCell(status)],
         ["COMPLETED", ({ completedAt }) => relativeTime(completedAt, out.now)],
@@ -54,7 +54,7 @@ export const list: Command = defineCommand({
       out.list(promises, columns, "No promises found.");
       const [first] = promises.flatMap(({ unclaimedUntil }) => unclaimedUntil ?? []).toSorted();
       const until = relativeTime(first, out.now);
-      const expiry = isUnlimitedTime(first) ? "do not expire" : `the first one expires ${until}`;
+      const expiry = isFarFutureTime(first) ? "do not expire" : `the first one expires ${until}`;
       if (until !== undefined)
         out.note(`The workflow has not started. Its settled promises are retained, and ${expiry}.`);
     });
@@ -63,13 +63,13 @@ export const list: Command = defineCommand({
 
 function valueText({ value, failure, waiting }: PromiseInfo): string {
   const waiters = waiting.length > 0 ? `awaited by ${waiting.join(", ")}` : "";
-  return failure?.message ?? (value === undefined ? waiters : previewText(value));
+  return failure?.message ?? (value === undefined ? waiters : formatValuePreview(value));
 }
 
-async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
+async function listDecisions(admin: AdminClient, out: CliOutput): Promise<void> {
   const decisions: OpenDecision[] = [];
   for await (const decision of pagedItems((page) => admin.decisions(page))) decisions.push(decision);
-  const columns: ReadonlyArray<ItemColumn<OpenDecision>> = [
+  const columns: ReadonlyArray<CliListColumn<OpenDecision>> = [
     ["SINCE", ({ since }) => relativeTime(since, out.now)],
     ["TIMEOUT", ({ until }) => relativeTime(until, out.now)],
     ["WAITING FOR", ({ promise, awakeable }) => promise ?? awakeable, "shrinks"],
@@ -85,9 +85,9 @@ async function listDecisions(admin: AdminClient, out: Output): Promise<void> {
     );
 }
 
-export const peek: Command = defineCommand({
-  args: promiseArgs,
-  options: promiseOptions,
+export const peek: CliCommand = defineCommand({
+  args: promiseArgumentSpecs,
+  options: promiseCliOptions,
   examples: [
     { line: "holdfast promises peek deploy/shop@42 approval", help: "show the status of a promise" },
     {
@@ -97,13 +97,13 @@ export const peek: Command = defineCommand({
   ],
   async run({ args, options, out, admin }) {
     const { service, key, name } = parsePromiseAddress(args);
-    const promise = await admin.promise(service, key, name, readFlowControl(options));
+    const promise = await admin.promise(service, key, name, parseFlowControlOptions(options));
     out.result(promise, () =>
       out.fields([
         ["Status", promiseStatusCell(promise.status)],
-        ["Value", promise.value === undefined ? undefined : previewText(promise.value)],
+        ["Value", promise.value === undefined ? undefined : formatValuePreview(promise.value)],
         ["Failure", promise.failure?.message],
-        ["Completed", fullTime(promise.completedAt, out.now)],
+        ["Completed", formatTimeWithRelative(promise.completedAt, out.now)],
         ["Retained until", formatRetentionEnd(promise.unclaimedUntil, out.now)],
         ["Awaited by", promise.waiting.length > 0 ? promise.waiting.join(", ") : undefined],
       ]),
@@ -111,11 +111,11 @@ export const peek: Command = defineCommand({
   },
 });
 
-export const resolve: Command = defineCommand({
+export const resolve: CliCommand = defineCommand({
   description:
     "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
-  args: settlePromiseArgs({ name: "value", help: JSON_INPUT_HELP }),
-  options: { ...promiseOptions, ...mutationOptions },
+  args: settlePromiseArgumentSpecs({ name: "value", help: JSON_INPUT_HELP }),
+  options: { ...promiseCliOptions, ...mutationFlags },
   examples: [
     {
       line: `holdfast promises resolve deploy/shop@42 approval '{"ok":true}'`,
@@ -127,26 +127,26 @@ export const resolve: Command = defineCommand({
     const awakeable = readAwakeableArgs(args);
     if (awakeable !== undefined) {
       const { id, text } = awakeable;
-      const provided = await readJson(text, "value", environment);
+      const provided = await readJsonArg(text, "value", environment);
       const invocationId = parseAwakeableId(id)?.invocationId;
-      if (invocationId !== undefined) await checkLargeIntegers(provided, "value", { admin, invocationId });
-      return reportAwakeable(id, await admin.settleAwakeable(id).resolve(provided), out);
+      if (invocationId !== undefined) await rejectUnsafeInts(provided, "value", { admin, invocationId });
+      return reportAwakeableSettled(id, await admin.settleAwakeable(id).resolve(provided), out);
     }
-    const value = await readJson(args[2], "value", environment);
+    const value = await readJsonArg(args[2], "value", environment);
     const address = parsePromiseAddress(args);
-    await checkLargeIntegers(value, "value", { admin, service: address.service });
-    return settlePromise(admin, address, readFlowControl(options), { ok: true, value }, out);
+    await rejectUnsafeInts(value, "value", { admin, service: address.service });
+    return settlePromise(admin, address, parseFlowControlOptions(options), { ok: true, value }, out);
   },
 });
 
 /** The code that the ingress assigns to a rejection that specifies none. */
 const REJECTION_CODE = 500;
 
-export const reject: Command = defineCommand({
+export const reject: CliCommand = defineCommand({
   description:
     "A promise can be completed only once. If it already has a different outcome, the exit code is 4.",
-  args: settlePromiseArgs({ name: "reason", help: "the error message" }),
-  options: { ...promiseOptions, ...mutationOptions },
+  args: settlePromiseArgumentSpecs({ name: "reason", help: "the error message" }),
+  options: { ...promiseCliOptions, ...mutationFlags },
   examples: [
     {
       line: `holdfast promises reject deploy/shop@42 approval "not before Monday"`,
@@ -158,8 +158,12 @@ export const reject: Command = defineCommand({
     const message = awakeable === undefined ? args[2] : awakeable.text;
     if (message === undefined) throw usageError("A reason is required");
     if (awakeable !== undefined)
-      return reportAwakeable(awakeable.id, await admin.settleAwakeable(awakeable.id).reject(message), out);
+      return reportAwakeableSettled(
+        awakeable.id,
+        await admin.settleAwakeable(awakeable.id).reject(message),
+        out,
+      );
     const rejection = { ok: false, reason: "rejected", code: REJECTION_CODE, message } as const;
-    return settlePromise(admin, parsePromiseAddress(args), readFlowControl(options), rejection, out);
+    return settlePromise(admin, parsePromiseAddress(args), parseFlowControlOptions(options), rejection, out);
   },
 });

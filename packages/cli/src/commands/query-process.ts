@@ -1,8 +1,8 @@
 import { superviseQueries } from "@holdfast/server";
 
-import { defineCommand, type Command } from "../command.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
 
-export const queryProcess: Command = defineCommand({
+export const queryProcess: CliCommand = defineCommand({
   run() {
     superviseQueries();
     return new Promise<never>(() => undefined);

@@ -3,11 +3,11 @@ import { resolve } from "node:path";
 import { formatBytes, escapeLine } from "@holdfast/protocol";
 import { restoreBackup } from "@holdfast/server/backup";
 
-import { defineCommand, type Command } from "../command.ts";
+import { defineCommand, type CliCommand } from "../command.ts";
 import { toBackupError } from "../server/backup-failure.ts";
-import { openBackup, requireOneInstallation } from "../shared/open-backup.ts";
+import { openBackup, requireSameInstallation } from "../shared/open-backup.ts";
 
-export const restore: Command = defineCommand({
+export const restore: CliCommand = defineCommand({
   description:
     "The whole backup is verified before the new directory is put in place. An existing " +
     "directory is never modified. Stop the old server before you start a server on the restored data. See docs/operations/backup.md.",
@@ -33,7 +33,7 @@ export const restore: Command = defineCommand({
     const [source = "", target = ""] = args;
     const directory = resolve(environment.directory, target);
     try {
-      const { name, contents } = await openBackup(source, environment, requireOneInstallation);
+      const { name, contents } = await openBackup(source, environment, requireSameInstallation);
       const { time, position, version, bytes } = await restoreBackup(contents, directory, {
         onManifest: (manifest) =>
           out.note(`Restoring ${formatBytes(manifest.bytes)} from ${escapeLine(name)}`),

@@ -1,42 +1,42 @@
 import type { Client } from "@holdfast/client";
 import {
   rollbackSourceRelease,
-  rollbackWarnings,
+  rollbackPlanWarnings,
   describeRollbackFailures,
   describeRollback,
   escapeLine,
-  countUncheckable,
+  countUnknownVerdicts,
   type RestartChoices,
   type RollBack,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { mutationOptions, type Command, confirmOption, defineCommand, stringOption } from "../command.ts";
+import { mutationFlags, type CliCommand, yesFlag, defineCommand, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { actionOptions, readActionFields } from "../invocations/action-options.ts";
-import { showBulkDetails, runBulk, type BulkReport } from "../invocations/bulk-run.ts";
-import type { CommandLine } from "../invocations/restart-questions.ts";
-import type { Output } from "../output/output.ts";
+import { actionCliFlags, parseActionFlags } from "../invocations/action-options.ts";
+import { printBulkReport, runBulkActions, type BulkReport } from "../invocations/bulk-run.ts";
+import type { EnteredCliCommand } from "../invocations/restart-questions.ts";
+import type { CliOutput } from "../output/output.ts";
 import { connectClient } from "../shared/connect-client.ts";
-import { printCheckGroups } from "../shared/replay-check-view.ts";
+import { printIncompatibleGroups } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
 const CHOICES = new Set(["keep", "rerun", "repeat-step", "others", "reread-state"]);
 
 const choiceOptions = Object.fromEntries(
-  Object.entries(actionOptions("restart"))
+  Object.entries(actionCliFlags("restart"))
     .filter(([option]) => CHOICES.has(option))
     .map(([option, spec]) => [option, { ...spec, help: `with --restart-failed, like restart --${option}` }]),
 ) as object;
 
-export const rollBack: Command = defineCommand({
+export const rollBack: CliCommand = defineCommand({
   description:
     "Routes new calls to the last healthy release. In-flight invocations of later releases move to it if a replay shows that " +
     "they are compatible. Failing invocations are retried immediately. The command shows the plan and asks for confirmation. A repeated " +
     "rollback moves only the remaining invocations. To go further back, or forward again, use --to.",
   args: [{ name: "service", help: "name of the service" }],
   options: {
-    to: stringOption("RELEASE", "name or ID of a release, or ID of a deployment"),
+    to: stringFlag("RELEASE", "name or ID of a release, or ID of a deployment"),
     breaking: {
       type: "boolean",
       help: "with --yes, allow removing handlers that exist only in the newer deployment",
@@ -51,8 +51,8 @@ export const rollBack: Command = defineCommand({
     },
     ...choiceOptions,
     "dry-run": { type: "boolean", help: "show the plan without applying it" },
-    ...confirmOption,
-    ...mutationOptions,
+    ...yesFlag,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -70,7 +70,7 @@ export const rollBack: Command = defineCommand({
     const because = options.because ?? "";
     if (because.trim() === "" && !options["dry-run"])
       throw usageError("A rollback requires a reason", { hint: 'For example: --reason "payments fail"' });
-    const choices: RestartChoices = await readActionFields("restart", { args, options, environment });
+    const choices: RestartChoices = await parseActionFlags("restart", { args, options, environment });
     if (Object.keys(choices).length > 0 && !options["restart-failed"])
       throw usageError(
         "--keep, --rerun, --repeat-step, --others and --reread-state require --restart-failed",
@@ -129,17 +129,17 @@ function headingText(rollBack: RollBack): string {
   return changesNothing(rollBack) ? "Nothing to roll back." : "Rolled back.";
 }
 
-function show(rollBack: RollBack, out: Output): void {
+function show(rollBack: RollBack, out: CliOutput): void {
   out.print(out.paint("bold", headingText(rollBack)));
   for (const sentence of describeRollback(rollBack, out.now)) out.print(escapeLine(sentence));
   showTriggerChanges(rollBack.triggers, out);
-  for (const caution of rollbackWarnings(rollBack)) out.print(out.paint("yellow", escapeLine(caution)));
+  for (const caution of rollbackPlanWarnings(rollBack)) out.print(out.paint("yellow", escapeLine(caution)));
   const failures = describeRollbackFailures(rollBack);
   if (failures !== undefined) out.print(escapeLine(failures));
   if ((rollBack.failed.errors?.length ?? 0) > 1)
     out.print("To restart only one kind of failure, see: holdfast invocations failures");
-  printCheckGroups(out, rollBack.staying);
-  if (countUncheckable(rollBack) > 0)
+  printIncompatibleGroups(out, rollBack.staying);
+  if (countUnknownVerdicts(rollBack) > 0)
     out.print(
       "\nUse --unchecked to also move invocations whose verdict is unknown. Read the reasons first: such an invocation can fail, repeat a step, or continue with different values.",
     );
@@ -149,13 +149,13 @@ type RestartOptions = {
   readonly isWanted: boolean;
   readonly asks: boolean;
   readonly choices: RestartChoices;
-  readonly command: CommandLine;
+  readonly command: EnteredCliCommand;
 };
 
 async function restartFailed(
   { failed: { ids, count } }: RollBack,
   client: Client,
-  out: Output,
+  out: CliOutput,
   { isWanted, asks, choices, command }: RestartOptions,
 ): Promise<BulkReport | undefined> {
   if (count === 0) return undefined;
@@ -171,7 +171,7 @@ async function restartFailed(
     out.note("To restart them from their failed step, repeat the command with --restart-failed.");
     return undefined;
   }
-  const report = await runBulk(
+  const report = await runBulkActions(
     client,
     out,
     [{ action: "restart", fromCommand: "failed", ...choices, filter: { ids } }],
@@ -179,6 +179,6 @@ async function restartFailed(
   );
   if (!out.isJson) out.print(`${report.done} of ${count} restarted.`);
   if (count > ids.length) out.note("Repeat the command to restart the rest.");
-  showBulkDetails(report, out, command);
+  printBulkReport(report, out, command);
   return report;
 }

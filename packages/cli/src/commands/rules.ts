@@ -4,25 +4,30 @@ import type { LimitRuleOptions, LimitRuleUse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  connectFlags,
   defineCommand,
   type OptionValues,
-  stringOption,
+  stringFlag,
   definedFields,
 } from "../command.ts";
-import type { ItemColumn } from "../output/output.ts";
-import { formatLimit, ruleHandlerOption, rulePatternArg, readRulePattern } from "../shared/limit-rule.ts";
-import { readCount, readNonNegative } from "../shared/option-parsers.ts";
-import { queueOptions, toQueueOptions } from "../shared/queue-options.ts";
-import { expectedVersion } from "../shared/state-change.ts";
+import type { CliListColumn } from "../output/output.ts";
+import {
+  formatRule,
+  limitRuleHandlerOptionSpec,
+  limitRulePatternArgSpec,
+  parseLimitRulePatternArgs,
+} from "../shared/limit-rule.ts";
+import { readCount, parseNonNegative } from "../shared/option-parsers.ts";
+import { queueOptionSpecs, toQueueOptions } from "../shared/queue-options.ts";
+import { parseExpectVersion } from "../shared/state-change.ts";
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   description:
     "A rule limits each matching scope separately, unless a more specific rule sets the same limit. A rule whose pattern starts with " +
     "handler: is shared by all callers. SCOPES is the number of scopes or limit keys with running or waiting invocations.",
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast rules list", help: "list rules with the number of running and waiting invocations" },
     {
@@ -33,9 +38,9 @@ export const list: Command = defineCommand({
   async run({ out, admin }) {
     const rules = await admin.limitRules.list();
     const none = "No rules found. Any number of invocations can run concurrently.";
-    const columns: ReadonlyArray<ItemColumn<LimitRuleUse>> = [
+    const columns: ReadonlyArray<CliListColumn<LimitRuleUse>> = [
       ["PATTERN", ({ pattern }) => pattern],
-      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : formatLimit(rule))],
+      ["LIMIT", (rule) => (rule.disabled ? { text: "disabled", style: "dim" } : formatRule(rule))],
       ["SCOPES", ({ lanes }) => lanes, "right"],
       ["RUNNING", ({ running }) => running, "right"],
       ["WAITING", ({ waiting }) => waiting, "right"],
@@ -47,37 +52,37 @@ export const list: Command = defineCommand({
 });
 
 const limitOptions = {
-  concurrency: stringOption("N", "maximum number of concurrent invocations; 0 pauses them"),
-  rate: stringOption("N/TIME", "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m"),
-  burst: stringOption(
+  concurrency: stringFlag("N", "maximum number of concurrent invocations; 0 pauses them"),
+  rate: stringFlag("N/TIME", "maximum rate at which attempts start, spread evenly, e.g. 100/1s or 5/m"),
+  burst: stringFlag(
     "N",
     "maximum number of attempts that start together; default: the rate per 100 ms, at least 1",
   ),
-  weight: stringOption("N", "number of starts per round of fair scheduling, up to 100; default 1"),
+  weight: stringFlag("N", "number of starts per round of fair scheduling, up to 100; default 1"),
   unlimited: { type: "boolean", help: "override the concurrency and rate limits of less specific rules" },
   refuse: {
     type: "boolean",
     help: "with a limit of 0, reject calls with 503 and the description instead of queuing them",
   },
-  ...queueOptions,
+  ...queueOptionSpecs,
 } as const;
 
-export const set: Command = defineCommand({
+export const set: CliCommand = defineCommand({
   description:
     "Replaces any existing rule with the same pattern. The rule also applies to waiting invocations, but does not interrupt running attempts. A scope rule " +
     "limits each scope separately, and the most specific rule that sets a limit takes precedence. A handler rule is shared by all " +
     "callers, and their scopes are served round-robin.",
-  args: [rulePatternArg],
+  args: [limitRulePatternArgSpec],
   options: {
-    ...ruleHandlerOption,
+    ...limitRuleHandlerOptionSpec,
     ...limitOptions,
-    description: stringOption("TEXT", "purpose of the rule"),
+    description: stringFlag("TEXT", "purpose of the rule"),
     disabled: { type: "boolean", help: "keep the rule without applying it" },
-    "expect-version": stringOption(
+    "expect-version": stringFlag(
       "N",
       "fail with exit code 4 unless the rule has this version (see list --json); 0 means that the rule must not exist",
     ),
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -101,21 +106,21 @@ export const set: Command = defineCommand({
   async run({ args, options, out, admin }) {
     const { description, disabled } = options;
     const rule = await admin.limitRules.set({
-      pattern: readRulePattern(args[0], options.handler),
+      pattern: parseLimitRulePatternArgs(args[0], options.handler),
       ...readLimits(options),
       ...(description === undefined ? {} : { description }),
       disabled,
-      ...expectedVersion(options["expect-version"]),
+      ...parseExpectVersion(options["expect-version"]),
     });
     const state = rule.disabled ? ", disabled" : "";
-    out.result(rule, () => out.print(`${rule.handler ?? rule.pattern}: ${formatLimit(rule)}${state}`));
+    out.result(rule, () => out.print(`${rule.handler ?? rule.pattern}: ${formatRule(rule)}${state}`));
     if (rule.warning !== undefined) out.note(rule.warning);
   },
 });
 
 function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOptions {
   const { rate, burst, weight, unlimited, refuse } = options;
-  const concurrency = readNonNegative(options.concurrency, "--concurrency");
+  const concurrency = parseNonNegative(options.concurrency, "--concurrency");
   const limits = {
     ...definedFields({ concurrency, rate }),
     ...(burst === undefined ? {} : { burst: readCount(burst, "--burst", 1) }),
@@ -135,16 +140,16 @@ function readLimits(options: OptionValues<typeof limitOptions>): LimitRuleOption
   return unlimited && !isEmpty ? { ...limits, unlimited } : limits;
 }
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description:
     "Invocations that the rule was holding back start immediately, unless a less specific rule limits them.",
-  args: [rulePatternArg],
-  options: { ...ruleHandlerOption, ...mutationOptions },
+  args: [limitRulePatternArgSpec],
+  options: { ...limitRuleHandlerOptionSpec, ...mutationFlags },
   examples: [
     { line: "holdfast rules delete tenant-1", help: "make the rule for all scopes apply to tenant-1 again" },
   ],
   async run({ args, options, out, admin }) {
-    const rule = await admin.limitRules.delete(readRulePattern(args[0], options.handler));
+    const rule = await admin.limitRules.delete(parseLimitRulePatternArgs(args[0], options.handler));
     out.result({ ...rule, removed: true }, () => out.print(`${rule.handler ?? rule.pattern} removed`));
   },
 });

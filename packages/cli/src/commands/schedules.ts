@@ -3,7 +3,7 @@
 import {
   countNoun,
   escapeLine,
-  type Overlap,
+  type OverlapPolicy,
   OVERLAP_POLICIES,
   SCHEDULE_STATUSES,
   type ScheduleInfo,
@@ -17,26 +17,26 @@ import {
 import { CliError, usageError } from "../cli-error.ts";
 import {
   type ArgumentSpec,
-  mutationOptions,
-  type Command,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  connectFlags,
   defineCommand,
-  type OptionSpecs,
+  type CliOptionSpecs,
   type OptionValues,
-  stringOption,
+  stringFlag,
   definedFields,
   listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { callArgs } from "../handler-calls/call-options.ts";
+import { callArgumentSpecs } from "../handler-calls/call-options.ts";
 import { parseCallTarget } from "../handler-calls/call-target.ts";
-import { readInstant } from "../invocations/filter-options.ts";
+import { parseTimeFlag } from "../invocations/filter-options.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn } from "../output/output.ts";
-import { JSON_INPUT_HELP, readJson } from "../shared/json-input.ts";
-import { readChoice, readCount } from "../shared/option-parsers.ts";
+import type { CliListColumn } from "../output/output.ts";
+import { JSON_INPUT_HELP, readJsonArg } from "../shared/json-input.ts";
+import { parseChoice, readCount } from "../shared/option-parsers.ts";
 import { fetchPages } from "../shared/paged-output.ts";
-import { showSchedule, showScheduleChange, showSchedulePlan } from "../shared/schedule-view.ts";
+import { showSchedule, showScheduleChange, printNextOccurrences } from "../shared/schedule-view.ts";
 
 const NAME_ARGUMENT: ArgumentSpec = {
   name: "name",
@@ -49,25 +49,25 @@ const scheduleOptions = {
     "EXPRESSION",
     'cron expression with an optional leading seconds field, e.g. "0 2 * * MON-FRI"',
   ),
-  every: stringOption("DURATION", "fixed interval instead of --cron, e.g. 90s or 15m"),
-  zone: stringOption("ZONE", "time zone for --cron, e.g. Europe/Berlin; default UTC"),
-  start: stringOption("TIME", "start time of the schedule; intervals are counted from it"),
-  end: stringOption("TIME", "end time of the schedule, e.g. 2030-01-31T08:00:00Z"),
-  jitter: stringOption("DURATION", "delay each run by a random duration up to this value"),
-  overlap: stringOption(
+  every: stringFlag("DURATION", "fixed interval instead of --cron, e.g. 90s or 15m"),
+  zone: stringFlag("ZONE", "time zone for --cron, e.g. Europe/Berlin; default UTC"),
+  start: stringFlag("TIME", "start time of the schedule; intervals are counted from it"),
+  end: stringFlag("TIME", "end time of the schedule, e.g. 2030-01-31T08:00:00Z"),
+  jitter: stringFlag("DURATION", "delay each run by a random duration up to this value"),
+  overlap: stringFlag(
     "RULE",
     `what to do if an earlier run is still in progress: ${OVERLAP_POLICIES.join(", ")}; default skip`,
   ),
-  "catch-up": stringOption(
+  "catch-up": stringFlag(
     "DURATION",
     "how late an occurrence may still run; by default one minute, but the most recent occurrence always runs",
   ),
   "pause-on-failure": { type: "boolean", help: "pause the schedule when a run fails" },
-  key: stringOption("KEY", "object key, or the key prefix for workflow runs"),
-  scope: stringOption("SCOPE", "scope of the runs, e.g. a tenant"),
-  "limit-key": stringOption("KEY", "limit key within the scope: a or a/b"),
-  description: stringOption("TEXT", "purpose of the schedule"),
-} as const satisfies OptionSpecs;
+  key: stringFlag("KEY", "object key, or the key prefix for workflow runs"),
+  scope: stringFlag("SCOPE", "scope of the runs, e.g. a tenant"),
+  "limit-key": stringFlag("KEY", "limit key within the scope: a or a/b"),
+  description: stringFlag("TEXT", "purpose of the schedule"),
+} as const satisfies CliOptionSpecs;
 
 /** Returns only the options that were given on the command line. */
 function readScheduleOptions(options: OptionValues<typeof scheduleOptions>): ScheduleOptions {
@@ -90,22 +90,22 @@ function readScheduleOptions(options: OptionValues<typeof scheduleOptions>): Sch
   return definedFields(all) as ScheduleOptions;
 }
 
-function readOverlap(text: string | undefined): { readonly overlap?: Overlap } {
-  return text === undefined ? {} : { overlap: readChoice(OVERLAP_POLICIES, text, "--overlap") };
+function readOverlap(text: string | undefined): { readonly overlap?: OverlapPolicy } {
+  return text === undefined ? {} : { overlap: parseChoice(OVERLAP_POLICIES, text, "--overlap") };
 }
 
 const LIMIT_DEFAULT = 100;
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   description: "Schedules declared in code are listed first. Each group is sorted by name.",
   args: [{ name: "prefix", help: "name prefix", optional: true }],
   options: {
-    service: stringOption("NAME", "filter by target service"),
-    scope: stringOption("SCOPE", "filter by scope"),
+    service: stringFlag("NAME", "filter by target service"),
+    scope: stringFlag("SCOPE", "filter by scope"),
     status: { type: "string", value: "STATUS", help: SCHEDULE_STATUSES.join(", ") },
     missed: { type: "boolean", help: "only schedules that have missed an occurrence" },
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast schedules list", help: "list all schedules" },
@@ -117,12 +117,12 @@ export const list: Command = defineCommand({
     const limit = readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const filter = {
       ...definedFields({ prefix, service, scope }),
-      ...(status === undefined ? {} : { status: readChoice(SCHEDULE_STATUSES, status, "--status") }),
+      ...(status === undefined ? {} : { status: parseChoice(SCHEDULE_STATUSES, status, "--status") }),
       ...(missed ? { missed } : {}),
     };
     const { items, hasMore } = await fetchPages(limit, (page) => schedules.list({ ...filter, ...page }));
     if (out.isJson) return items.forEach((info) => out.jsonLine(info));
-    const columns: ReadonlyArray<ItemColumn<ScheduleInfo>> = [
+    const columns: ReadonlyArray<CliListColumn<ScheduleInfo>> = [
       ["NAME", ({ name }) => name],
       ["TARGET", scheduleTargetText, "shrinks"],
       ["TIMING", scheduleTimingText, "shrinks"],
@@ -149,9 +149,9 @@ export const list: Command = defineCommand({
   },
 });
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   args: [NAME_ARGUMENT],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast schedules describe nightly", help: "show recent outcomes and the next occurrences" },
   ],
@@ -161,16 +161,16 @@ export const describe: Command = defineCommand({
   },
 });
 
-export const create: Command = defineCommand({
+export const create: CliCommand = defineCommand({
   description:
     "Prints a description of the schedule and its next three occurrences. Repeating the command with the same settings has no effect.",
-  args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgs],
+  args: [{ name: "name", help: 'letters, digits, "_", ".", ":", "@" and "-"' }, ...callArgumentSpecs],
   options: {
     ...scheduleOptions,
     paused: { type: "boolean", help: "create the schedule paused, or pause it if it exists" },
     replace: { type: "boolean", help: "replace an existing schedule with this name, keeping its history" },
     "dry-run": { type: "boolean", help: "show the next occurrences without creating the schedule" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -192,26 +192,26 @@ export const create: Command = defineCommand({
     const info = await admin.schedules.create(args[0] ?? "", ref, {
       ...readScheduleOptions(options),
       ...(key === undefined ? {} : { key }),
-      input: await readJson(args[2], "input", environment),
+      input: await readJsonArg(args[2], "input", environment),
       paused: options.paused,
       replace: options.replace,
       dryRun: options["dry-run"],
     });
-    if (!options["dry-run"]) return showSchedulePlan(out, info);
+    if (!options["dry-run"]) return printNextOccurrences(out, info);
     out.result(info, () => showSchedule(out, info));
     out.note("Dry run: the schedule was not created.");
   },
 });
 
-export const update: Command = defineCommand({
+export const update: CliCommand = defineCommand({
   description:
     "For a schedule declared in code, your changes override the code across deployments until you remove them with --unset.",
   args: [NAME_ARGUMENT],
   options: {
     ...scheduleOptions,
-    input: stringOption("JSON", JSON_INPUT_HELP),
+    input: stringFlag("JSON", JSON_INPUT_HELP),
     unset: listOption("OPTION", "reset an option to its value in the code, or to the default"),
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -222,9 +222,9 @@ export const update: Command = defineCommand({
   ],
   async run({ args, options, out, environment, admin }) {
     const unset = options.unset
-      .map((option) => readChoice([...Object.keys(scheduleOptions), "input"], option, "--unset"))
+      .map((option) => parseChoice([...Object.keys(scheduleOptions), "input"], option, "--unset"))
       .map((option) => [option.replace(/-(.)/g, (_, letter: string) => letter.toUpperCase()), null] as const);
-    const input = await readJson(options.input, "input", environment);
+    const input = await readJsonArg(options.input, "input", environment);
     const changes = {
       ...Object.fromEntries(unset),
       ...readScheduleOptions(options),
@@ -232,15 +232,15 @@ export const update: Command = defineCommand({
     };
     if (Object.keys(changes).length === 0)
       throw usageError("Specify at least one option to change", { hint: 'For example: --cron "0 4 * * *"' });
-    showSchedulePlan(out, await admin.schedules.update(args[0] ?? "", changes));
+    printNextOccurrences(out, await admin.schedules.update(args[0] ?? "", changes));
   },
 });
 
-export const pause: Command = defineCommand({
+export const pause: CliCommand = defineCommand({
   description:
     "Occurrences are skipped until the schedule is resumed, including those already waiting. Runs in progress continue. The schedule's status shows the --reason text.",
   args: [NAME_ARGUMENT],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     { line: 'holdfast schedules pause nightly --reason "warehouse migration"', help: "pause with a reason" },
   ],
@@ -249,23 +249,23 @@ export const pause: Command = defineCommand({
   },
 });
 
-export const resume: Command = defineCommand({
+export const resume: CliCommand = defineCommand({
   description:
     "The schedule continues with its next occurrence. To run the occurrences that were skipped during the pause, use schedules backfill.",
   args: [NAME_ARGUMENT],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [{ line: "holdfast schedules resume nightly", help: "resume a paused schedule" }],
   async run({ args, out, admin }) {
     showScheduleChange(out, await admin.schedules.resume(args[0] ?? ""));
   },
 });
 
-export const run: Command = defineCommand({
+export const run: CliCommand = defineCommand({
   description: "Prints the invocation ID. You can also run a paused schedule, which stays paused.",
   args: [NAME_ARGUMENT],
   options: {
     overlap: { ...scheduleOptions.overlap, help: "override the schedule's overlap policy" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast schedules run nightly", help: "run immediately" },
@@ -287,10 +287,10 @@ export const run: Command = defineCommand({
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description: "Also deletes the schedule's history. Runs in progress continue.",
   args: [NAME_ARGUMENT],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [{ line: "holdfast schedules delete sync.acme", help: "delete a customer's schedule" }],
   async run({ args, out, admin }) {
     const info = await admin.schedules.delete(args[0] ?? "");
@@ -299,17 +299,17 @@ const remove: Command = defineCommand({
 });
 export { remove as delete };
 
-export const backfill: Command = defineCommand({
+export const backfill: CliCommand = defineCommand({
   description:
     "Runs the occurrences from --from to --to, inclusive, one at a time. The occurrences are computed from the current settings. " +
     "Those that already ran are skipped. If the history does not show whether an occurrence ran, the command fails and starts nothing.",
   args: [NAME_ARGUMENT],
   options: {
-    from: stringOption(
+    from: stringFlag(
       "TIME",
       "start of the range: a time, a date in the schedule's time zone, or a duration ago, e.g. 3d",
     ),
-    to: stringOption("TIME", "end of the range; a date includes that whole day; default now"),
+    to: stringFlag("TIME", "end of the range; a date includes that whole day; default now"),
     again: { type: "boolean", help: "also run occurrences that already ran, except retained workflow runs" },
     "include-unknown": { type: "boolean", help: "also run occurrences that may already have run" },
     overlap: {
@@ -317,7 +317,7 @@ export const backfill: Command = defineCommand({
       help: "overlap policy; default queue; allow runs them all concurrently",
     },
     "dry-run": { type: "boolean", help: "list the occurrences without running them" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -353,6 +353,6 @@ export const backfill: Command = defineCommand({
 
 /** Parses a range bound. A date is not converted to an instant, because only the server knows the schedule's time zone. */
 function parseBound(text: string, option: string, now: number): string {
-  const instant = readInstant(text, option, now);
+  const instant = parseTimeFlag(text, option, now);
   return /^\d{4}[-/]\d\d?[-/]\d\d?$/.test(text.trim()) ? instant.slice(0, "2030-01-31".length) : instant;
 }

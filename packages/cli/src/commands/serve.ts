@@ -19,28 +19,28 @@ import {
 import { hasPartitions } from "@holdfast/server/partitions";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
-import { type Command, defineCommand, stringOption, listOption } from "../command.ts";
+import { type CliCommand, defineCommand, stringFlag, listOption } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/gc-tuning.ts";
-import { logSink } from "../server/log-sink.ts";
-import { loadServerConfig, serverOptions, inProcessAdmin } from "../server/server-options.ts";
-import { failureExitCode, toStartupError } from "../server/start-failure.ts";
-import { stopSignal, untilAborted } from "../server/stop-signal.ts";
+import { createCliLogSink } from "../server/log-sink.ts";
+import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
+import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
+import { createShutdownSignal, waitForAbort } from "../server/stop-signal.ts";
 import { cliSpawnCommand } from "../shared/self-command.ts";
 
-export const serve: Command = defineCommand({
+export const serve: CliCommand = defineCommand({
   description:
     "Command-line options override environment variables (HOLDFAST_INGRESS_PORT, …), which override the settings file. On Ctrl-C or SIGTERM, " +
     "the server waits for running steps to finish (session.drainTimeout) and for accepted work to be durable, and then stops. No data is lost after kill -9 either: restart the server with the " +
     "same directory, and it resumes.",
   options: {
-    ...serverOptions,
-    partitions: stringOption("N", "number of partitions (preview: docs/operations/partitions.md)"),
+    ...serverOptionSpecs,
+    partitions: stringFlag("N", "number of partitions (preview: docs/operations/partitions.md)"),
     rehearse: { type: "boolean", help: "load restored or copied data, show what a start would do, and exit" },
     "service-url": listOption("URL", "register the services at this URL as soon as it is reachable"),
-    release: stringOption("NAME", "release name for these URLs"),
+    release: stringFlag("NAME", "release name for these URLs"),
     force: { type: "boolean", short: "f", help: "replace the existing registrations for these URLs" },
     breaking: { type: "boolean", help: "allow removing handlers and changing the kind of a service" },
   },
@@ -62,10 +62,10 @@ export const serve: Command = defineCommand({
     const config = loadServerConfig(options, environment);
     if (options.rehearse) return await reportRehearsal(config, out);
     const isWatched = environment.stderr.isTTY === true;
-    using stop = stopSignal(() => {
+    using stop = createShutdownSignal(() => {
       if (isWatched) out.note("Stopping. Press Ctrl-C again to stop immediately.");
     });
-    const log = logSink(config.values["logging.format"], { out, environment });
+    const log = createCliLogSink(config.values["logging.format"], { out, environment });
     const isNew = startsEmpty(config);
     tuneGarbageCollector();
     const server = await start({
@@ -74,7 +74,7 @@ export const serve: Command = defineCommand({
         log.release();
         // Exit without a graceful shutdown, because a failed server must not acknowledge any more requests.
         if (out.isJson) out.jsonLine({ event: "failed", message: reason.message });
-        process.exit(failureExitCode(reason));
+        process.exit(engineFailureExitCode(reason));
       },
       onLog: log.write,
     }).catch((error: unknown) => {
@@ -95,7 +95,7 @@ export const serve: Command = defineCommand({
         { server, config, out, stop },
       ),
     );
-    await untilAborted(stop);
+    await waitForAbort(stop);
     await Promise.all(registered);
     await server.close();
     if (out.isJson) out.jsonLine({ event: "stopped" });
@@ -132,7 +132,7 @@ function authenticationText({ values }: LoadedConfig): string {
   return `ingress: ${ingress}, admin API: ${admin}`;
 }
 
-function announce(server: StartedServer, config: LoadedConfig, isNew: boolean, out: Output): void {
+function announce(server: StartedServer, config: LoadedConfig, isNew: boolean, out: CliOutput): void {
   const { ingressUrl, adminUrl, data, cluster, recovery, pids } = server;
   const { records, continued } = recovery;
   if (out.isJson) {
@@ -171,7 +171,7 @@ async function register(
   scope: {
     readonly server: StartedServer;
     readonly config: LoadedConfig;
-    readonly out: Output;
+    readonly out: CliOutput;
     readonly stop: AbortSignal;
   },
 ): Promise<void> {
@@ -235,7 +235,7 @@ async function registerWhenReachable(
   return undefined;
 }
 
-async function reportRehearsal(config: LoadedConfig, out: Output): Promise<ExitCode> {
+async function reportRehearsal(config: LoadedConfig, out: CliOutput): Promise<ExitCode> {
   const report = await rehearse(config).catch((error: unknown) => {
     throw toStartupError(error, config.values.data);
   });
@@ -243,7 +243,7 @@ async function reportRehearsal(config: LoadedConfig, out: Output): Promise<ExitC
   return report.problems.length === 0 ? ExitCode.ok : ExitCode.dataDamaged;
 }
 
-function showRehearsal(report: Rehearsal, out: Output): void {
+function showRehearsal(report: Rehearsal, out: CliOutput): void {
   out.print("Rehearsal: nothing was started or changed.");
   out.fields([
     ["  Newest record", report.lastRecordAt],

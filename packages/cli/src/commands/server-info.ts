@@ -2,11 +2,11 @@
 
 import { formatBytes, formatDuration, formatSetting, type LimitInfo, UNLIMITED } from "@holdfast/protocol";
 
-import { type Command, connectionOptions, defineCommand } from "../command.ts";
+import { type CliCommand, connectFlags, defineCommand } from "../command.ts";
 
-export const whoami: Command = defineCommand({
+export const whoami: CliCommand = defineCommand({
   description: "See docs/operations/security.md#roles for the permissions of each role.",
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast whoami --json | jq -r .role", help: "print the role: viewer, operator or admin" },
   ],
@@ -16,8 +16,8 @@ export const whoami: Command = defineCommand({
   },
 });
 
-export const limits: Command = defineCommand({
-  options: connectionOptions,
+export const limits: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [
     {
       line: "holdfast limits",
@@ -42,11 +42,11 @@ function formatAmount(value: number, unit: LimitInfo["unit"]): string {
   return unit === "ms" ? formatDuration(value) : String(value);
 }
 
-export const config: Command = defineCommand({
+export const config: CliCommand = defineCommand({
   description: "docs/reference/configuration.md describes every setting.",
   options: {
     changed: { type: "boolean", help: "only settings that differ from their default" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [{ line: "holdfast config --changed", help: "show changed settings and their sources" }],
   async run({ options, out, admin }) {

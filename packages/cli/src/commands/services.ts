@@ -5,7 +5,7 @@ import {
   formatHandlerDurations,
   formatLimitRule,
   escapeLine,
-  formatPattern,
+  formatLimitPattern,
   formatPause,
   type HandlerInfo,
   type LimitRuleInfo,
@@ -18,21 +18,21 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
 import { curlCommand } from "../handler-calls/curl-command.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import type { Cell } from "../output/table.ts";
-import { formatLimit, pauseScopeOption, pauseTargetArg, readPauseTarget } from "../shared/limit-rule.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import type { CliCell } from "../output/table.ts";
+import { formatRule, pauseScopeOption, pauseTargetArg, readPauseTarget } from "../shared/limit-rule.ts";
 
-export const list: Command = defineCommand({
-  options: connectionOptions,
+export const list: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [{ line: "holdfast services list", help: "list all services" }],
   async run({ out, admin }) {
     const services = await admin.services.list();
     const none =
       "No services found. To register a deployment: holdfast deployments register http://localhost:9080";
-    const columns: ReadonlyArray<ItemColumn<ServiceInfo>> = [
+    const columns: ReadonlyArray<CliListColumn<ServiceInfo>> = [
       ["NAME", ({ name }) => name],
       ["KIND", ({ kind, public: isPublic }) => (isPublic ? kind : `${kind}, private`)],
       ["REVISION", ({ revision }) => revision, "right"],
@@ -45,9 +45,9 @@ export const list: Command = defineCommand({
   },
 });
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   args: [{ name: "service", help: "name of the service" }],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast services describe deploy", help: "show the handlers, options and example calls" },
   ],
@@ -69,7 +69,7 @@ function showService(
   service: ServiceInfo,
   rules: readonly LimitRuleInfo[],
   ingressUrl: string,
-  out: Output,
+  out: CliOutput,
 ): void {
   const { name, kind, revision, deployment, documentation, metadata, handlers } = service;
   const taking = handlers.filter(({ versioning }) => versioning === "newest").map((handler) => handler.name);
@@ -111,7 +111,7 @@ function showService(
   for (const handler of callable) out.print(`  ${curlCommand(ingressUrl, service, handler)}`);
 }
 
-function handlerRow(handler: HandlerInfo): readonly Cell[] {
+function handlerRow(handler: HandlerInfo): readonly CliCell[] {
   const { initialIntervalMs, factor, maxIntervalMs, maxAttempts, onMaxAttempts } = handler.retryPolicy;
   const cap = maxIntervalMs < UNLIMITED ? ` up to ${formatDuration(maxIntervalMs)}` : "";
   const growth = factor === 1 ? "" : ` ×${factor}${cap}`;
@@ -124,16 +124,16 @@ function handlerRow(handler: HandlerInfo): readonly Cell[] {
   ];
 }
 
-export const releases: Command = defineCommand({
+export const releases: CliCommand = defineCommand({
   description:
     "Lists the releases of a service with their health, followed by the history of which release received new calls. Both lists are " +
     "sorted newest first.",
   args: [{ name: "service", help: "name of the service" }],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [{ line: "holdfast services releases billing", help: "show the release history of billing" }],
   async run({ args: [service = ""], out, admin }) {
     const history = await admin.services.releases(service);
-    const releaseColumns: ReadonlyArray<ItemColumn<ReleaseInfo>> = [
+    const releaseColumns: ReadonlyArray<CliListColumn<ReleaseInfo>> = [
       ["ID", ({ id }) => id],
       ["NAME", ({ id, name }) => (name === id ? "" : name)],
       ["STATUS", ({ status }) => status],
@@ -141,7 +141,7 @@ export const releases: Command = defineCommand({
       ["EVIDENCE", ({ healthReason }) => healthReason, "shrinks"],
       ["DEPLOYMENT", ({ deployment }) => deployment],
     ];
-    const changeColumns: ReadonlyArray<ItemColumn<ReleaseHistory["changes"][number]>> = [
+    const changeColumns: ReadonlyArray<CliListColumn<ReleaseHistory["changes"][number]>> = [
       ["SINCE", ({ at }) => relativeTime(at, out.now)],
       ["ACTIVE RELEASE", ({ release }) => history.releases.find(({ id }) => id === release)?.name ?? release],
       ["CAUSE", ({ cause }) => cause],
@@ -158,7 +158,7 @@ export const releases: Command = defineCommand({
   },
 });
 
-export const pause: Command = defineCommand({
+export const pause: CliCommand = defineCommand({
   description:
     "Sets a rule with a limit of 0, so no attempt starts for new, queued, retrying or suspended invocations. Running handlers " +
     "finish their current steps and then wait. Queued calls with an expiry can still expire. " +
@@ -170,9 +170,9 @@ export const pause: Command = defineCommand({
       type: "boolean",
       help: "reject external calls with 503 and the reason instead of queuing them",
     },
-    ...mutationOptions,
+    ...mutationFlags,
     because: {
-      ...mutationOptions.because,
+      ...mutationFlags.because,
       help: "the reason for the pause, shown on waiting invocations and recorded in the audit log",
     },
   },
@@ -206,21 +206,21 @@ export const pause: Command = defineCommand({
   },
 });
 
-export const resume: Command = defineCommand({
+export const resume: CliCommand = defineCommand({
   description:
     "Restores the rule that applied before the pause. If there was none, all waiting invocations start immediately. To start them " +
     "gradually, first set a rate with rules set, which does not end the pause.",
   args: [pauseTargetArg],
-  options: { ...pauseScopeOption, ...mutationOptions },
+  options: { ...pauseScopeOption, ...mutationFlags },
   examples: [
     { line: "holdfast services resume billing", help: "resume a service and start its queued calls" },
   ],
   async run({ args, options, out, admin }) {
     const pattern = normalizeLimitPattern(readPauseTarget(args[0], options.scope));
     const response = await admin.limitRules.resume(pattern);
-    const limit = response.rule === undefined ? "" : `: ${formatLimit(response.rule)}`;
+    const limit = response.rule === undefined ? "" : `: ${formatRule(response.rule)}`;
     const isStillHeld = response.rule?.concurrency === 0 && !response.rule.disabled;
     const state = isStillHeld ? "remains paused: its own rule has a limit of 0" : `resumed${limit}`;
-    out.result(response, () => out.print(`${formatPattern(pattern)} ${state}`));
+    out.result(response, () => out.print(`${formatLimitPattern(pattern)} ${state}`));
   },
 });

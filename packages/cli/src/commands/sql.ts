@@ -1,13 +1,13 @@
-import { formatQueryValue, rowsAsObjects, type QueryValue } from "@holdfast/protocol";
+import { formatQueryValue, rowsAsObjects, type SqlQueryValue } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
-import type { Column } from "../output/table.ts";
+import { connectFlags, defineCommand, type CliCommand } from "../command.ts";
+import type { CliColumn } from "../output/table.ts";
 
 const TABLES =
   "SELECT table_name AS \"table\", group_concat(column_name, ', ') AS columns FROM information_schema.columns GROUP BY 1";
 
-export const sql: Command = defineCommand({
+export const sql: CliCommand = defineCommand({
   description:
     "Runs one read-only SELECT statement on the views described in docs/reference/sql.md. The query sees all changes made before it was sent. Each " +
     "question mark is bound to the next --parameter.",
@@ -22,7 +22,7 @@ export const sql: Command = defineCommand({
       help: "string value for a ? placeholder",
     },
     csv: { type: "boolean", help: "print CSV with a header row" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     {
@@ -64,9 +64,9 @@ export const sql: Command = defineCommand({
   },
 });
 
-type Row = readonly QueryValue[];
+type Row = readonly SqlQueryValue[];
 
-function toColumn(title: string, index: number, rows: readonly Row[]): Column {
+function toColumn(title: string, index: number, rows: readonly Row[]): CliColumn {
   const isNumeric = rows.length > 0 && rows.every((row) => typeof (row[index] ?? 0) === "number");
   return isNumeric ? { title, align: "right" } : { title, shrinks: true };
 }

@@ -14,28 +14,28 @@ import {
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
-  confirmOption,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  yesFlag,
+  connectFlags,
   defineCommand,
-  stringOption,
+  stringFlag,
   definedFields,
   listOption,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import { showBlockers } from "../shared/blocker-view.ts";
-import { JSON_INPUT_HELP, parseJson, readJson } from "../shared/json-input.ts";
-import { OBJECT_HELP, parseObjectAddress } from "../shared/object-address.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import { printBlockingChain } from "../shared/blocker-view.ts";
+import { JSON_INPUT_HELP, parseJsonArgument, readJsonArg } from "../shared/json-input.ts";
+import { OBJECT_ADDRESS_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import { readCount } from "../shared/option-parsers.ts";
 import { PAGE_MAX } from "../shared/paged-output.ts";
-import { expectedVersion, reportStateChange, stateVersionOption } from "../shared/state-change.ts";
+import { parseExpectVersion, printStateEditResult, stateVersionOption } from "../shared/state-change.ts";
 
 const LIMIT_DEFAULT = 100;
 
-const KEY_COLUMNS: ReadonlyArray<ItemColumn<StateKeyInfo>> = [
+const KEY_COLUMNS: ReadonlyArray<CliListColumn<StateKeyInfo>> = [
   ["KEY", ({ key }) => key, "shrinks"],
   ["VERSION", ({ version }) => version, "right"],
   ["ENTRIES", ({ entries }) => entries, "right"],
@@ -45,7 +45,7 @@ const KEY_COLUMNS: ReadonlyArray<ItemColumn<StateKeyInfo>> = [
   ["QUEUED", ({ queued }) => queued, "right"],
 ];
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   args: [
     {
       name: "service",
@@ -54,10 +54,10 @@ export const list: Command = defineCommand({
     },
   ],
   options: {
-    prefix: stringOption("TEXT", "only keys with this prefix, longest queue first"),
+    prefix: stringFlag("TEXT", "only keys with this prefix, longest queue first"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     all: { type: "boolean", short: "a", help: "show all keys" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast state list", help: "list the keys with the longest queues, and their lock holders" },
@@ -97,12 +97,12 @@ export const list: Command = defineCommand({
   },
 });
 
-function showObjects({ items, hasMore }: ObjectList, out: Output): void {
+function showObjects({ items, hasMore }: ObjectList, out: CliOutput): void {
   if (out.isJson) {
     for (const item of items) out.jsonLine(item);
     return;
   }
-  const columns: ReadonlyArray<ItemColumn<ObjectInfo>> = [
+  const columns: ReadonlyArray<CliListColumn<ObjectInfo>> = [
     ["QUEUED", ({ queued }) => queued, "right"],
     ["KEY", ({ service, key }) => `${service}/${key}`, "shrinks"],
     ["SCOPE", ({ scope }) => scope],
@@ -115,11 +115,11 @@ function showObjects({ items, hasMore }: ObjectList, out: Output): void {
   if (hasMore) out.note("More keys are available. Specify a service or --prefix to narrow the list.");
 }
 
-export const queue: Command = defineCommand({
-  args: [{ name: "object", help: OBJECT_HELP }],
+export const queue: CliCommand = defineCommand({
+  args: [{ name: "object", help: OBJECT_ADDRESS_HELP }],
   options: {
-    scope: stringOption("SCOPE", "scope of the key"),
-    ...connectionOptions,
+    scope: stringFlag("SCOPE", "scope of the key"),
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast state queue cart/ada", help: "show the lock holder and what it is waiting for" },
@@ -132,7 +132,7 @@ export const queue: Command = defineCommand({
       const { blockedBy, queued, queue: first } = found;
       const name = `\`${service}/${key}\``;
       out.print(escapeLine(blockedBy?.text ?? `${name} is not locked`));
-      if (blockedBy !== undefined) showBlockers(blockedBy, out);
+      if (blockedBy !== undefined) printBlockingChain(blockedBy, out);
       if (queued === 0) return;
       out.heading(`Queue (${queued})`);
       out.list(first, [
@@ -146,12 +146,12 @@ export const queue: Command = defineCommand({
   },
 });
 
-export const get: Command = defineCommand({
+export const get: CliCommand = defineCommand({
   args: [
-    { name: "object", help: OBJECT_HELP },
+    { name: "object", help: OBJECT_ADDRESS_HELP },
     { name: "name", help: "name of one entry to print as JSON", optional: true },
   ],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast state get counter/visits", help: "show all entries and lists" },
     {
@@ -209,7 +209,7 @@ function missingEntryError(address: string, name: string, { entries, lists = [] 
 const VALUE_LENGTH_MAX = 20_000;
 
 /** Prints a table of entries, with each value on one line. */
-function showStateEntries(entries: Readonly<Record<string, unknown>>, out: Output): void {
+function showStateEntries(entries: Readonly<Record<string, unknown>>, out: CliOutput): void {
   const rows = Object.entries(entries).map(([name, value]) => [
     name,
     truncateText(JSON.stringify(value), VALUE_LENGTH_MAX),
@@ -217,14 +217,14 @@ function showStateEntries(entries: Readonly<Record<string, unknown>>, out: Outpu
   out.table([{ title: "NAME" }, { title: "VALUE", shrinks: true }], rows);
 }
 
-export const set: Command = defineCommand({
+export const set: CliCommand = defineCommand({
   description:
     "Handlers see the change in their next attempt. The change is rejected while a running invocation is using the state.",
   args: [
-    { name: "object", help: OBJECT_HELP },
+    { name: "object", help: OBJECT_ADDRESS_HELP },
     { name: "name=json", help: "entries to set; strings must include their JSON quotes", many: true },
   ],
-  options: { ...stateVersionOption, ...mutationOptions },
+  options: { ...stateVersionOption, ...mutationFlags },
   examples: [
     { line: "holdfast state set counter/visits count=0", help: "set a number" },
     { line: `holdfast state set profile/ada 'name="Ada"' tags='["vip"]'`, help: "set a string and an array" },
@@ -239,9 +239,9 @@ export const set: Command = defineCommand({
     const { state } = admin;
     const response = await state.patch(address.service, address.key, {
       entries: parseEntries(pairs),
-      ...expectedVersion(options["expect-version"]),
+      ...parseExpectVersion(options["expect-version"]),
     });
-    return reportStateChange(address, response, out);
+    return printStateEditResult(address, response, out);
   },
 });
 
@@ -255,23 +255,23 @@ function parseEntries(pairs: readonly string[]): Readonly<Record<string, unknown
         });
       }
       const name = pair.slice(0, at);
-      return [name, parseJson(pair.slice(at + 1), `value of ${name}`)];
+      return [name, parseJsonArgument(pair.slice(at + 1), `value of ${name}`)];
     }),
   );
 }
 
-export const patch: Command = defineCommand({
+export const patch: CliCommand = defineCommand({
   description:
     "Sets the entries in the JSON object and removes those named by --remove. Other entries are unchanged.",
   args: [
-    { name: "object", help: OBJECT_HELP },
+    { name: "object", help: OBJECT_ADDRESS_HELP },
     { name: "entries", help: `a JSON object: ${JSON_INPUT_HELP}`, optional: true },
   ],
   options: {
     remove: listOption("NAME", "remove this entry"),
     replace: { type: "boolean", help: "remove all entries that the JSON object does not contain" },
     ...stateVersionOption,
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     {
@@ -290,7 +290,7 @@ export const patch: Command = defineCommand({
       throw usageError("--remove cannot be used with --replace, which already removes all other entries");
     }
     const { state } = admin;
-    const version = expectedVersion(options["expect-version"]);
+    const version = parseExpectVersion(options["expect-version"]);
     const response = options.replace
       ? await state.replace(address.service, address.key, { entries: entries ?? {}, ...version })
       : await state.patch(address.service, address.key, {
@@ -298,23 +298,23 @@ export const patch: Command = defineCommand({
           ...(options.remove.length === 0 ? {} : { remove: options.remove }),
           ...version,
         });
-    return reportStateChange(address, response, out);
+    return printStateEditResult(address, response, out);
   },
 });
 
 async function readEntries(
   provided: string | undefined,
-  environment: Parameters<typeof readJson>[2],
+  environment: Parameters<typeof readJsonArg>[2],
 ): Promise<Readonly<Record<string, unknown>> | undefined> {
-  const entries = await readJson(provided, "entries", environment);
+  const entries = await readJsonArg(provided, "entries", environment);
   if (entries === undefined) return undefined;
   if (isJsonObject(entries)) return entries;
   throw usageError("The entries must be a JSON object", { hint: `Use the form {"name": value, …}.` });
 }
 
-export const clear: Command = defineCommand({
+export const clear: CliCommand = defineCommand({
   args: [
-    { name: "object", help: OBJECT_HELP },
+    { name: "object", help: OBJECT_ADDRESS_HELP },
     {
       name: "name",
       help: "entries or lists to remove; omit them to remove all of them after confirmation",
@@ -322,7 +322,7 @@ export const clear: Command = defineCommand({
       many: true,
     },
   ],
-  options: { ...stateVersionOption, ...confirmOption, ...mutationOptions },
+  options: { ...stateVersionOption, ...yesFlag, ...mutationFlags },
   examples: [
     { line: "holdfast state clear counter/visits draft", help: "remove one entry" },
     { line: "holdfast state clear counter/visits -y", help: "remove all entries and lists" },
@@ -332,9 +332,13 @@ export const clear: Command = defineCommand({
     const address = parseObjectAddress(object);
     const { service, key } = address;
     const { state } = admin;
-    const version = expectedVersion(options["expect-version"]);
+    const version = parseExpectVersion(options["expect-version"]);
     if (names.length > 0)
-      return reportStateChange(address, await state.patch(service, key, { remove: names, ...version }), out);
+      return printStateEditResult(
+        address,
+        await state.patch(service, key, { remove: names, ...version }),
+        out,
+      );
     if (!options.yes) {
       const { entries, lists } = await state.get(service, key);
       const count = Object.keys(entries).length;
@@ -342,6 +346,6 @@ export const clear: Command = defineCommand({
       if (!(await out.confirm(`Remove all ${count} entries${andLists} of ${object}?`)))
         return ExitCode.failed;
     }
-    return reportStateChange(address, await state.clear(service, key, version), out);
+    return printStateEditResult(address, await state.clear(service, key, version), out);
   },
 });

@@ -7,37 +7,37 @@ import {
   formatDuration,
   type StreamEvent,
   type StreamInfo,
-  type StreamName,
+  type StreamRef,
   stringifyExactJson,
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
-  confirmOption,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  yesFlag,
+  connectFlags,
   defineCommand,
-  stringOption,
+  stringFlag,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readFlowControl } from "../handler-calls/call-options.ts";
-import { resolveInvocationId } from "../invocations/selection.ts";
+import { parseFlowControlOptions } from "../handler-calls/call-options.ts";
+import { resolveInvocationArgument } from "../invocations/selection.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import { pagingOptions, showRows } from "../shared/paged-output.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import { pagingOptions, printPagedRows } from "../shared/paged-output.ts";
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   options: {
-    prefix: stringOption("TEXT", "only streams whose name has this prefix"),
-    scope: stringOption("SCOPE", "only streams in this scope; default all scopes"),
+    prefix: stringFlag("TEXT", "only streams whose name has this prefix"),
+    scope: stringFlag("SCOPE", "only streams in this scope; default all scopes"),
     ...pagingOptions,
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [{ line: "holdfast streams list --prefix build/", help: "list the build logs and their sizes" }],
   async run({ options, out, admin }) {
     const { streams } = admin;
-    const columns: ReadonlyArray<ItemColumn<StreamInfo>> = [
+    const columns: ReadonlyArray<CliListColumn<StreamInfo>> = [
       ["NAME", ({ name }) => name, "shrinks"],
       ["SCOPE", ({ scope }) => scope],
       ["ENTRIES", ({ entries }) => entries, "right"],
@@ -50,20 +50,20 @@ export const list: Command = defineCommand({
       ],
     ];
     const found = streams.each({ prefix: options.prefix, scope: options.scope });
-    await showRows(out, found, options, { columns, empty: "No streams found." });
+    await printPagedRows(out, found, options, { columns, empty: "No streams found." });
   },
 });
 
-export const read: Command = defineCommand({
+export const read: CliCommand = defineCommand({
   description:
     "Prints the retained items, one per line, and then new items until Ctrl-C. With --json, prints every event of the stream.",
   args: [{ name: "name", help: "name of the stream" }],
   options: {
-    invocation: stringOption("ID", "only the items of this invocation; exit when it completes"),
+    invocation: stringFlag("ID", "only the items of this invocation; exit when it completes"),
     new: { type: "boolean", help: "skip the items that were already written" },
-    after: stringOption("ID", "resume after the stream event with this ID"),
-    scope: stringOption("SCOPE", "scope of the stream"),
-    ...connectionOptions,
+    after: stringFlag("ID", "resume after the stream event with this ID"),
+    scope: stringFlag("SCOPE", "scope of the stream"),
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast streams read build/42", help: "follow a stream" },
@@ -73,12 +73,12 @@ export const read: Command = defineCommand({
     },
   ],
   async run({ args: [name = ""], options, out, client }) {
-    const { scope } = readFlowControl(options);
+    const { scope } = parseFlowControlOptions(options);
     const provided = options.invocation;
     const invocationId =
       provided === undefined
         ? undefined
-        : await expandId(client, await resolveInvocationId(provided, { client, out }));
+        : await expandId(client, await resolveInvocationArgument(provided, { client, out }));
     const from = options.new === true ? "now" : "start";
     /** The number of printed items of each open execution. */
     const printed = new Map<number, number>();
@@ -99,7 +99,7 @@ async function expandId(client: Client, id: string): Promise<string> {
   }
 }
 
-function showEvent(event: StreamEvent, printed: Map<number, number>, out: Output): void {
+function showEvent(event: StreamEvent, printed: Map<number, number>, out: CliOutput): void {
   if (event.type === "trimmed") out.note("Earlier items are no longer retained.");
   else if (event.type === "end") out.note(`${event.invocationId} ended: ${event.outcome}`);
   else if (event.type === "item") {
@@ -118,16 +118,16 @@ function showEvent(event: StreamEvent, printed: Map<number, number>, out: Output
   }
 }
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description:
     "Deletes all items of the streams. Items that an in-flight invocation writes afterward are kept.",
   args: [{ name: "name", help: "names of the streams", optional: true, many: true }],
   options: {
-    prefix: stringOption("TEXT", "delete all streams whose name has this prefix"),
-    scope: stringOption("SCOPE", "scope of the streams; default no scope"),
+    prefix: stringFlag("TEXT", "delete all streams whose name has this prefix"),
+    scope: stringFlag("SCOPE", "scope of the streams; default no scope"),
     "all-scopes": { type: "boolean", help: "with --prefix, delete the matching streams of every scope" },
-    ...confirmOption,
-    ...mutationOptions,
+    ...yesFlag,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast streams delete build/42", help: "delete one stream" },
@@ -140,7 +140,7 @@ const remove: Command = defineCommand({
     if (isEveryScope && (prefix === undefined || scope !== undefined))
       throw usageError("--all-scopes requires --prefix, and cannot be combined with --scope");
     const { streams } = admin;
-    const selected: StreamName[] = names.map((name) => ({ name, scope }));
+    const selected: StreamRef[] = names.map((name) => ({ name, scope }));
     let bytes = 0;
     if (prefix !== undefined) {
       for await (const stream of streams.each({ prefix, scope: isEveryScope ? undefined : (scope ?? "") })) {

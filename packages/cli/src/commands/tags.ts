@@ -1,18 +1,23 @@
 /** The commands for tag definitions. */
 
-import { mutationOptions, type Command, connectionOptions, defineCommand } from "../command.ts";
-import { parseTagTarget, readTags, showTagInfos, TAG_TARGET_HELP } from "../shared/tags.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand } from "../command.ts";
+import {
+  parseServiceHandlerArg,
+  parseTagArguments,
+  printTagDefinitions,
+  TAG_TARGET_HELP,
+} from "../shared/tags.ts";
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   args: [{ name: "service", help: "filter by service", optional: true }],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [{ line: "holdfast tags list", help: "list the tags that you can search by" }],
   async run({ args, out, admin }) {
-    showTagInfos(await admin.tags.list(args[0]), out);
+    printTagDefinitions(await admin.tags.list(args[0]), out);
   },
 });
 
-export const set: Command = defineCommand({
+export const set: CliCommand = defineCommand({
   description:
     "Works with handlers of any SDK. The tag applies to new invocations, persists across deployments, and overrides a " +
     "handler's own tag with the same name. Tags are visible to anyone who can list invocations, including viewers, who cannot see inputs.",
@@ -24,7 +29,7 @@ export const set: Command = defineCommand({
       many: true,
     },
   ],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     {
       line: "holdfast tags set billing customer=customer.id",
@@ -36,18 +41,18 @@ export const set: Command = defineCommand({
     },
   ],
   async run({ args: [address = "", ...words], out, admin }) {
-    const paths = readTags(words, "customer=customer.id");
-    showTagInfos(await admin.tags.set(parseTagTarget(address), paths), out);
+    const paths = parseTagArguments(words, "customer=customer.id");
+    printTagDefinitions(await admin.tags.set(parseServiceHandlerArg(address), paths), out);
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description: "Existing invocations keep the tag.",
   args: [
     { name: "address", help: `${TAG_TARGET_HELP}, as passed to tags set` },
     { name: "name", help: "name of the tag" },
   ],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     {
       line: "holdfast tags delete billing customer",
@@ -55,7 +60,7 @@ const remove: Command = defineCommand({
     },
   ],
   async run({ args: [address = "", name = ""], out, admin }) {
-    const target = parseTagTarget(address);
+    const target = parseServiceHandlerArg(address);
     await admin.tags.delete(target, name);
     out.result({ ...target, name, removed: true }, () => out.print(`${name} removed from ${address}`));
   },

@@ -1,10 +1,10 @@
-import { connectionOptions, defineCommand, type Command } from "../command.ts";
+import { connectFlags, defineCommand, type CliCommand } from "../command.ts";
 import { programVersion } from "../program-version.ts";
 
-export const version: Command = defineCommand({
+export const version: CliCommand = defineCommand({
   isLocal: true,
   options: {
-    ...connectionOptions,
+    ...connectFlags,
     server: { type: "boolean", help: "also print the version of the server" },
   },
   examples: [

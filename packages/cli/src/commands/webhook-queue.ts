@@ -8,27 +8,27 @@ import {
 
 import { usageError } from "../cli-error.ts";
 import {
-  mutationOptions,
-  type Command,
-  confirmOption,
-  connectionOptions,
+  mutationFlags,
+  type CliCommand,
+  yesFlag,
+  connectFlags,
   defineCommand,
-  stringOption,
+  stringFlag,
 } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn } from "../output/output.ts";
-import { pagingOptions, showRows } from "../shared/paged-output.ts";
+import type { CliListColumn } from "../output/output.ts";
+import { pagingOptions, printPagedRows } from "../shared/paged-output.ts";
 
 const TARGET = { name: "target", help: "SERVICE or SERVICE/HANDLER; default all", optional: true } as const;
 
 const filterOptions = {
-  id: stringOption("ID", "only the delivery with this ID"),
-  key: stringOption("KEY", "only deliveries to this object or workflow key"),
+  id: stringFlag("ID", "only the delivery with this ID"),
+  key: stringFlag("KEY", "only deliveries to this object or workflow key"),
 } as const;
 
 const statusOption = {
-  status: stringOption("STATUS", "only deliveries that are waiting, or rejected"),
+  status: stringFlag("STATUS", "only deliveries that are waiting, or rejected"),
 } as const;
 
 function readFilter(
@@ -47,14 +47,14 @@ function deliveries(count: number): string {
   return countNoun(count, "delivery", "deliveries");
 }
 
-export const list: Command = defineCommand({
+export const list: CliCommand = defineCommand({
   args: [TARGET],
-  options: { ...filterOptions, ...statusOption, ...pagingOptions, ...connectionOptions },
+  options: { ...filterOptions, ...statusOption, ...pagingOptions, ...connectFlags },
   examples: [
     { line: "holdfast webhook-queue list hooks/github", help: "list the deliveries to one handler" },
   ],
   async run({ args: [target], options, out, admin }) {
-    const columns: ReadonlyArray<ItemColumn<QueuedDelivery>> = [
+    const columns: ReadonlyArray<CliListColumn<QueuedDelivery>> = [
       ["ID", ({ id }) => id],
       ["HANDLER", ({ service, handler }) => `${service}/${handler}`],
       ["KEY", ({ key }) => key, "shrinks"],
@@ -64,13 +64,13 @@ export const list: Command = defineCommand({
       ["ERROR", ({ error = "" }) => error, "shrinks"],
     ];
     const found = admin.webhookQueue.each(readFilter(target, options));
-    await showRows(out, found, options, { columns, empty: "No queued deliveries found." });
+    await printPagedRows(out, found, options, { columns, empty: "No queued deliveries found." });
   },
 });
 
-export const retry: Command = defineCommand({
+export const retry: CliCommand = defineCommand({
   args: [TARGET],
-  options: { ...filterOptions, ...mutationOptions },
+  options: { ...filterOptions, ...mutationFlags },
   examples: [
     { line: "holdfast webhook-queue retry hooks/github", help: "retry after you correct the secret" },
   ],
@@ -80,10 +80,10 @@ export const retry: Command = defineCommand({
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description: "The sender has received a response for these deliveries, and may not send them again.",
   args: [TARGET],
-  options: { ...filterOptions, ...statusOption, ...confirmOption, ...mutationOptions },
+  options: { ...filterOptions, ...statusOption, ...yesFlag, ...mutationFlags },
   examples: [
     { line: "holdfast webhook-queue delete --status rejected", help: "delete all rejected deliveries" },
   ],

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 
-import { Output } from "../output/output.ts";
+import { CliOutput } from "../output/output.ts";
 import { DevReporter } from "./dev-reporter.ts";
 
 test("log lines about unreachable services are hidden, and a pause is shown with the command to resume", () => {
@@ -16,7 +16,7 @@ test("log lines about unreachable services are hidden, and a pause is shown with
     directory: "/",
     now: () => 0,
   };
-  const reporter = new DevReporter(new Output(environment, { json: false, noColour: true }), "/");
+  const reporter = new DevReporter(new CliOutput(environment, { json: false, noColour: true }), "/");
   const log = (message: string, fields: Readonly<Record<string, string>>): void =>
     reporter.log({ time: 0, level: "warn", kind: "problem", message, fields });
   log("the connection was lost", { by: "connection" });

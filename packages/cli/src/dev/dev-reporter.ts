@@ -12,9 +12,9 @@ import type { LogLine } from "@holdfast/server";
 
 import { errorReportLines, type ErrorReport } from "../error-report.ts";
 import { curlCommand } from "../handler-calls/curl-command.ts";
-import type { TextStyle } from "../output/colors.ts";
-import type { Output } from "../output/output.ts";
-import { printCheckGroups } from "../shared/replay-check-view.ts";
+import type { AnsiStyle } from "../output/colors.ts";
+import type { CliOutput } from "../output/output.ts";
+import { printIncompatibleGroups } from "../shared/replay-check-view.ts";
 import type { ServicesLoadError } from "./ipc-messages.ts";
 
 export type DevServerInfo = { readonly ingressUrl: string; readonly adminUrl: string; readonly data: string };
@@ -31,12 +31,12 @@ export type ServicesReadyInfo = {
 };
 
 export class DevReporter {
-  readonly #out: Output;
+  readonly #out: CliOutput;
   readonly #directory: string;
   /** The example calls that were last shown. The examples are printed again only if they change. */
   #shownCalls = "";
 
-  constructor(out: Output, directory: string) {
+  constructor(out: CliOutput, directory: string) {
     this.#out = out;
     this.#directory = directory;
   }
@@ -91,7 +91,7 @@ export class DevReporter {
       "yellow",
     );
     const { paint } = this.#out;
-    printCheckGroups({ paint, print: (line?: string) => this.#print(line ?? "") }, report.groups);
+    printIncompatibleGroups({ paint, print: (line?: string) => this.#print(line ?? "") }, report.groups);
   }
 
   changed(files: readonly string[]): void {
@@ -161,12 +161,12 @@ export class DevReporter {
     if (this.#out.isJson) this.#out.jsonLine({ event: "stopped" });
   }
 
-  #print(text: string, style?: TextStyle): void {
+  #print(text: string, style?: AnsiStyle): void {
     const formatted = style === undefined ? text : this.#out.paint(style, text);
     this.#out.print(`${this.#prefix("holdfast", "green")}${formatted}`);
   }
 
-  #prefix(name: "holdfast" | "services", style: TextStyle): string {
+  #prefix(name: "holdfast" | "services", style: AnsiStyle): string {
     return this.#out.paint(style, `${name} │ `);
   }
 

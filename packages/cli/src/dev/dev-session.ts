@@ -7,14 +7,14 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { AdminClient } from "@holdfast/client";
 
 import { toErrorReport } from "../error-report.ts";
-import { untilAborted } from "../server/stop-signal.ts";
+import { waitForAbort } from "../server/stop-signal.ts";
 import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
-import { DRAIN_MS } from "./ipc-messages.ts";
+import { DEV_DRAIN_MS } from "./ipc-messages.ts";
 import {
-  ServicesProcess,
-  type ServicesProcessOptions,
-  type ServicesStartResult,
+  DevServicesProcess,
+  type DevServicesProcessOptions,
+  type DevServicesStartResult,
 } from "./services-process.ts";
 import { WatchedFiles } from "./watched-files.ts";
 
@@ -29,7 +29,7 @@ export type DevSessionOptions = {
   /** Called before each start of the services process. */
   readonly onLoad: () => void;
   readonly stop: AbortSignal;
-} & Pick<ServicesProcessOptions, "directory" | "variables">;
+} & Pick<DevServicesProcessOptions, "directory" | "variables">;
 
 const RETRY_MS_MIN = 250;
 const RETRY_MS_MAX = 5_000;
@@ -79,7 +79,7 @@ export class DevSession {
   async #runOnce(began: number): Promise<RunEnd> {
     const { file, directory, variables, reporter, stop } = this.#options;
     this.#options.onLoad();
-    const services = new ServicesProcess({
+    const services = new DevServicesProcess({
       file,
       directory,
       variables,
@@ -89,14 +89,14 @@ export class DevSession {
     });
     using interrupted = new Interruption(stop);
     const changed = this.#untilChanged(interrupted.signal);
-    const stopped = untilAborted(stop).then((): RunEnd => ({ why: "stopped" }));
+    const stopped = waitForAbort(stop).then((): RunEnd => ({ why: "stopped" }));
     const outcome = await Promise.race([services.started, changed, stopped]);
     if ("kind" in outcome) await this.#report(outcome, { began, pid: services.pid });
     // If the file failed to load, ignore the process exit and wait for the file to change before restarting.
     const isReady = "kind" in outcome && outcome.kind === "ready";
     const exited = services.exited.then((how): RunEnd => ({ why: "exited", how }));
     const ended = await Promise.race([changed, stopped, ...(isReady ? [exited] : [])]);
-    await services.stop(isReady && ended.why === "stopped" ? DRAIN_MS.stop : DRAIN_MS.reload);
+    await services.stop(isReady && ended.why === "stopped" ? DEV_DRAIN_MS.stop : DEV_DRAIN_MS.reload);
     return ended;
   }
 
@@ -108,7 +108,7 @@ export class DevSession {
     return { why: "changed" };
   }
 
-  async #report(outcome: ServicesStartResult, life: ProcessRun): Promise<void> {
+  async #report(outcome: DevServicesStartResult, life: ProcessRun): Promise<void> {
     const { reporter, stop } = this.#options;
     if (outcome.kind === "failed") {
       reporter.fileFailed(outcome.error);
@@ -122,7 +122,7 @@ export class DevSession {
   }
 
   async #register(
-    outcome: ServicesStartResult & { readonly kind: "ready" },
+    outcome: DevServicesStartResult & { readonly kind: "ready" },
     life: ProcessRun,
   ): Promise<void> {
     const { admin, reporter, data, ingressUrl } = this.#options;

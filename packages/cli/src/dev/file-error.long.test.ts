@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { loadProject, writeFiles, type Files } from "../testing/load-project.ts";
-import { toLoadError } from "./file-error.ts";
+import { toServicesLoadError } from "./file-error.ts";
 import type { ServicesLoadError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
@@ -107,7 +107,7 @@ test("the error for a file without services lists its exports", async () => {
 });
 
 test("a thrown value that is not an Error is shown as is", () => {
-  assert.deepEqual(toLoadError("a text", "/"), { message: "The file threw a text", places: [] });
+  assert.deepEqual(toServicesLoadError("a text", "/"), { message: "The file threw a text", places: [] });
 });
 
 test("definitions are found in exports and exported arrays, without duplicates", async () => {

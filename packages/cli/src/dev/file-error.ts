@@ -3,16 +3,16 @@ import { relative } from "node:path";
 import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 
-import { withCauses } from "@holdfast/protocol";
+import { appendCauses } from "@holdfast/protocol";
 
-import { FACADE_FILE_NAME } from "../loader/module-facades.ts";
+import { GENERATED_MODULE_NAME } from "../loader/module-facades.ts";
 import { findFailedImport } from "../loader/module-hooks.ts";
 import type { ServicesLoadError } from "./ipc-messages.ts";
 import { missingPackageHint } from "./missing-package.ts";
 
 const FRAMES_SHOWN = 8;
 
-export function toLoadError(error: unknown, directory: string): ServicesLoadError {
+export function toServicesLoadError(error: unknown, directory: string): ServicesLoadError {
   if (!(error instanceof Error)) return { message: `The file threw ${String(error)}`, places: [] };
   const lines = (error.stack ?? `${error.name}: ${error.message}`).split("\n");
   const firstFrame = lines.findIndex((line) => /^\s+at /.test(line));
@@ -20,10 +20,11 @@ export function toLoadError(error: unknown, directory: string): ServicesLoadErro
   const frames = firstFrame === -1 ? [] : lines.slice(firstFrame);
   const hint = errorHint(error);
   return {
-    message: withoutUrls(withCauses(head.join("\n").trim(), error), directory),
+    message: withoutUrls(appendCauses(head.join("\n").trim(), error), directory),
     places: frames
       .filter(
-        (line) => !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(FACADE_FILE_NAME),
+        (line) =>
+          !/\(?node:/.test(line) && !line.includes(OWN_SOURCES) && !line.includes(GENERATED_MODULE_NAME),
       )
       .slice(0, FRAMES_SHOWN)
       .map((line) => withoutUrls(line, directory).trim()),

@@ -9,16 +9,16 @@ export type ServicesLoadError = {
   readonly hint?: string;
 };
 
-export type FromServicesMessage =
+export type DevChildToParentMessage =
   /** A file was read. `stamp` identifies its version. */
   | { readonly kind: "imported"; readonly file: string; readonly stamp: string }
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
   | { readonly kind: "failed"; readonly error: ServicesLoadError };
 
-export type ToServicesMessage = { readonly kind: "stop"; readonly drainMs: number };
+export type DevParentToChildMessage = { readonly kind: "stop"; readonly drainMs: number };
 
 /**
  * The drain timeouts for running steps, in milliseconds. Interrupted steps are executed again. The reload timeout is short
  * because the developer is waiting.
  */
-export const DRAIN_MS = { reload: 1_000, stop: 10_000 } as const;
+export const DEV_DRAIN_MS = { reload: 1_000, stop: 10_000 } as const;

@@ -3,7 +3,7 @@ import { registerHooks } from "node:module";
 import { basename } from "node:path";
 import { pathToFileURL } from "node:url";
 
-import { ENDPOINT_FACTORY, type Servable } from "@holdfast/protocol";
+import { ENDPOINT_FACTORY_KEY, type Servable } from "@holdfast/protocol";
 import type * as Sdk from "@holdfast/sdk";
 
 import { registerModuleHooks } from "../loader/module-hooks.ts";
@@ -22,7 +22,7 @@ const IMPORTER: string = "data:text/javascript,export const load = (url) => impo
  * Finds the copy of the SDK that the user's file imports. That copy must also serve the file, because the SDK recognizes
  * definitions and errors by their classes.
  */
-export class ImportedSdk {
+export class ImportedSdkLocator {
   #url: string | undefined;
   readonly #hooks = registerHooks({
     resolve: (specifier, context, next) => {
@@ -51,7 +51,7 @@ export async function loadServices(
   onFile: FileReadListener = () => {},
 ): Promise<readonly Servable[]> {
   await registerModuleHooks(file, onFile);
-  const exports = await importExports(file);
+  const exports = await importFileExports(file);
   const candidates: unknown[] = Object.values(exports).flatMap((value: unknown) => value);
   const services = new Set(candidates.filter(isServable));
   if (services.size > 0) return [...services];
@@ -70,7 +70,7 @@ export async function loadServices(
   );
 }
 
-export async function importExports(file: string): Promise<Readonly<Record<string, unknown>>> {
+export async function importFileExports(file: string): Promise<Readonly<Record<string, unknown>>> {
   const { load } = (await import(IMPORTER)) as {
     load(url: string): Promise<Readonly<Record<string, unknown>>>;
   };
@@ -101,7 +101,7 @@ function isServable(value: unknown): value is Servable {
   return (
     (typeof value === "object" || typeof value === "function") &&
     value !== null &&
-    ENDPOINT_FACTORY in value &&
-    typeof value[ENDPOINT_FACTORY] === "function"
+    ENDPOINT_FACTORY_KEY in value &&
+    typeof value[ENDPOINT_FACTORY_KEY] === "function"
   );
 }

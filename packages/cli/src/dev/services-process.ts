@@ -7,12 +7,12 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
 import { cliSpawnCommand } from "../shared/self-command.ts";
-import type { ServicesLoadError, FromServicesMessage, ToServicesMessage } from "./ipc-messages.ts";
+import type { ServicesLoadError, DevChildToParentMessage, DevParentToChildMessage } from "./ipc-messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;
 
-export type ServicesProcessOptions = {
+export type DevServicesProcessOptions = {
   readonly file: string;
   readonly port: number;
   readonly directory: string;
@@ -21,18 +21,18 @@ export type ServicesProcessOptions = {
   readonly onLine: (stream: "stdout" | "stderr", line: string) => void;
 };
 
-export type ServicesStartResult =
+export type DevServicesStartResult =
   | { readonly kind: "ready"; readonly url: string; readonly port: number }
   | { readonly kind: "failed"; readonly error: ServicesLoadError };
 
-export class ServicesProcess {
+export class DevServicesProcess {
   /** The result of importing and serving the file. */
-  readonly started: Promise<ServicesStartResult>;
+  readonly started: Promise<DevServicesStartResult>;
   /** Resolves with a description of how the process exited, which is shown if the exit was unexpected. */
   readonly exited: Promise<string>;
   readonly #child: ChildProcess;
 
-  constructor(options: ServicesProcessOptions) {
+  constructor(options: DevServicesProcessOptions) {
     const { file: program, args } = cliSpawnCommand();
     const argv = ["dev-services", options.file, "--port", String(options.port)];
     this.#child = spawn(program, [...args, ...argv], {
@@ -52,7 +52,7 @@ export class ServicesProcess {
 
   /** Stops the process. Resolves after it has exited. */
   async stop(drainMs: number): Promise<void> {
-    const stop: ToServicesMessage = { kind: "stop", drainMs };
+    const stop: DevParentToChildMessage = { kind: "stop", drainMs };
     if (this.#child.connected) this.#child.send(stop, () => {});
     else this.#child.kill("SIGTERM");
     const timer = setTimeout(() => this.#child.kill("SIGKILL"), drainMs + EXIT_MS_MAX);
@@ -60,14 +60,14 @@ export class ServicesProcess {
     clearTimeout(timer);
   }
 
-  async #untilStarted({ onImported }: ServicesProcessOptions): Promise<ServicesStartResult> {
-    const outcome = new Promise<ServicesStartResult>((resolve) => {
-      this.#child.on("message", (message: FromServicesMessage) => {
+  async #untilStarted({ onImported }: DevServicesProcessOptions): Promise<DevServicesStartResult> {
+    const outcome = new Promise<DevServicesStartResult>((resolve) => {
+      this.#child.on("message", (message: DevChildToParentMessage) => {
         if (message.kind === "imported") onImported(message.file, message.stamp);
         else resolve(message);
       });
     });
-    const died = this.exited.then((how): ServicesStartResult => ({
+    const died = this.exited.then((how): DevServicesStartResult => ({
       kind: "failed",
       error: { message: `The services process ${how} before it was ready`, places: [] },
     }));

@@ -25,7 +25,7 @@ export class WatchedFiles {
   }
 
   /** Watches a file. The file need not exist yet; its creation counts as a change. */
-  add(file: string, stamp: string = fileStamp(file)): void {
+  add(file: string, stamp: string = fileChangeStamp(file)): void {
     this.#stamps.set(file, stamp);
     const directory = dirname(file);
     if (!this.#watchers.has(directory)) this.#watch(directory);
@@ -76,7 +76,7 @@ export class WatchedFiles {
   #check(file: string): void {
     const known = this.#stamps.get(file);
     if (known === undefined) return;
-    const stamp = fileStamp(file);
+    const stamp = fileChangeStamp(file);
     if (stamp === known) return;
     this.#stamps.set(file, stamp);
     this.#changed.add(file);
@@ -89,7 +89,7 @@ export class WatchedFiles {
 }
 
 /** Returns a string that differs between versions of a file. It can also change when a file is saved unmodified. */
-export function fileStamp(path: string): string {
+export function fileChangeStamp(path: string): string {
   const stat = statSync(path, { throwIfNoEntry: false });
   return stat === undefined ? "absent" : `${stat.mtimeMs} ${stat.size} ${stat.ino}`;
 }

@@ -3,9 +3,9 @@ import type { HandlerRef } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 
-export const TARGET_HELP = "service/handler, or service/key/handler for objects and workflows";
+export const CALL_TARGET_HELP = "service/handler, or service/key/handler for objects and workflows";
 
-export type CallTarget = {
+export type CliCallTarget = {
   readonly ref: HandlerRef<readonly unknown[], unknown>;
   /**
    * The key as a one-element array, or an empty array. Pass it to the client's `call` or `send` between the reference and
@@ -17,12 +17,12 @@ export type CallTarget = {
 };
 
 /** Parses a target. The first segment is the service and the last is the handler, so the key may contain slashes. */
-export function parseCallTarget(text: string, keyOption: string | undefined): CallTarget {
+export function parseCallTarget(text: string, keyOption: string | undefined): CliCallTarget {
   const parts = text.split("/");
   const [service = ""] = parts;
   const handler = parts.at(-1) ?? "";
   if (parts.length < 2 || service === "" || handler === "") {
-    throw usageError(`"${text}" is not a valid handler address`, { hint: `Use ${TARGET_HELP}.` });
+    throw usageError(`"${text}" is not a valid handler address`, { hint: `Use ${CALL_TARGET_HELP}.` });
   }
   if (keyOption !== undefined && parts.length > 2) {
     throw usageError(`The address "${text}" already contains a key, so --key cannot be used`, {

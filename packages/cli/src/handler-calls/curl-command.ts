@@ -1,7 +1,7 @@
 /** Builds the curl command that calls a handler. */
 import type { HandlerInfo, ServiceInfo } from "@holdfast/protocol";
 
-import { schemaSample } from "./schema-sample.ts";
+import { sampleOfSchema } from "./schema-sample.ts";
 
 const KEY = "some-key";
 const TAKES_JSON = /^(?:\*\/\*|application\/(?:\*|json))\s*(?:;|$)/i;
@@ -16,7 +16,7 @@ export function curlCommand(
   const path = [service.name, ...key, handler.name].map(encodeURIComponent).join("/");
   const url = `${ingressUrl}/${path}`;
   if (handler.raw === true) return `curl ${url} --data-binary @FILE`;
-  const body = handler.inputSchema === undefined ? "{}" : JSON.stringify(schemaSample(handler.inputSchema));
+  const body = handler.inputSchema === undefined ? "{}" : JSON.stringify(sampleOfSchema(handler.inputSchema));
   if (body === undefined) return `curl -X POST ${url}`;
   const type = handler.inputContentType ?? "application/json";
   if (TAKES_JSON.test(type)) return `curl ${url} --json ${shellQuote(body)}`;

@@ -19,7 +19,7 @@ const LENGTH_MAX = 1_000;
  * Returns a sample for `pattern`. Each quantified part occurs `repeats` times, within the bounds of its quantifier. Throws
  * if JavaScript cannot parse the pattern.
  */
-export function regexSample(pattern: string, repeats: number): string {
+export function sampleMatchingRegex(pattern: string, repeats: number): string {
   return firstChoice([...(pattern.match(TOKEN) ?? [])], repeats);
 }
 

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { z } from "zod";
 
 import { curlCommand, shellQuote } from "./curl-command.ts";
-import { schemaSample } from "./schema-sample.ts";
+import { sampleOfSchema } from "./schema-sample.ts";
 
 test("a sample has the required properties with the right types", () => {
   const schema = z.object({
@@ -19,7 +19,7 @@ test("a sample has the required properties with the right types", () => {
     maybe: z.string().nullable(),
     left: z.string().optional(),
   });
-  const sample = schemaSample(z.toJSONSchema(schema));
+  const sample = sampleOfSchema(z.toJSONSchema(schema));
   assert.deepEqual(sample, {
     app: "app",
     replicas: 2,
@@ -39,13 +39,13 @@ test("unions, tuples, references and intersections are followed", () => {
     z.object({ pair: z.tuple([z.string(), z.number()]) }),
     z.object({ either: z.union([z.object({ a: z.literal(1) }), z.object({ b: z.literal(2) })]) }),
   );
-  schema.parse(schemaSample(z.toJSONSchema(schema)));
+  schema.parse(sampleOfSchema(z.toJSONSchema(schema)));
   const reference = {
     $defs: { name: { type: "string", minLength: 6 } },
     type: "object",
     properties: { who: { $ref: "#/$defs/name" } },
   };
-  assert.deepEqual(schemaSample(reference), { who: "whoxxx" });
+  assert.deepEqual(sampleOfSchema(reference), { who: "whoxxx" });
 });
 
 test("samples respect patterns, bounds and lengths", () => {
@@ -76,12 +76,12 @@ test("samples respect patterns, bounds and lengths", () => {
     z.record(z.enum(["eu", "us"]), z.number()),
     tree,
   ])
-    schema.parse(schemaSample(z.toJSONSchema(schema)));
-  assert.deepEqual(schemaSample({ type: "array", items: [{ type: "string" }, { type: "integer" }] }), [
+    schema.parse(sampleOfSchema(z.toJSONSchema(schema)));
+  assert.deepEqual(sampleOfSchema({ type: "array", items: [{ type: "string" }, { type: "integer" }] }), [
     "text",
     1,
   ]);
-  assert.equal(schemaSample({ type: "string", pattern: "(?P<of>python" }), "text");
+  assert.equal(sampleOfSchema({ type: "string", pattern: "(?P<of>python" }), "text");
 });
 
 test("a handler that does not accept JSON is called with its own content type", () => {
@@ -97,19 +97,19 @@ test("a handler that does not accept JSON is called with its own content type", 
 test("sampling a recursive schema terminates", () => {
   const node = { $ref: "#" };
   const tree = { type: "object", properties: { left: node, right: node }, required: ["left", "right"] };
-  assert.equal(typeof schemaSample(tree), "object");
-  assert.deepEqual(schemaSample({ $ref: "#" }), {});
-  assert.deepEqual(schemaSample({ $ref: "https://elsewhere" }), {});
+  assert.equal(typeof sampleOfSchema(tree), "object");
+  assert.deepEqual(sampleOfSchema({ $ref: "#" }), {});
+  assert.deepEqual(sampleOfSchema({ $ref: "https://elsewhere" }), {});
 });
 
 test("schemas with few or no constraints still produce a sample", () => {
-  assert.deepEqual(schemaSample(true), {});
-  assert.deepEqual(schemaSample({}), {});
-  assert.equal(schemaSample({ type: ["null", "string"] }), "text");
-  assert.equal(schemaSample({ type: "null" }), null);
-  assert.equal(schemaSample({ default: 3, type: "number" }), 3);
-  assert.equal(schemaSample({ type: "integer", exclusiveMinimum: 5, multipleOf: 4 }), 8);
-  assert.equal(schemaSample(false), undefined);
+  assert.deepEqual(sampleOfSchema(true), {});
+  assert.deepEqual(sampleOfSchema({}), {});
+  assert.equal(sampleOfSchema({ type: ["null", "string"] }), "text");
+  assert.equal(sampleOfSchema({ type: "null" }), null);
+  assert.equal(sampleOfSchema({ default: 3, type: "number" }), 3);
+  assert.equal(sampleOfSchema({ type: "integer", exclusiveMinimum: 5, multipleOf: 4 }), 8);
+  assert.equal(sampleOfSchema(false), undefined);
 });
 
 test("the curl command can be pasted into a shell", () => {

@@ -1,5 +1,5 @@
 /** Generates a small value that satisfies a JSON Schema, as an example of a handler's input. */
-import { regexSample } from "./regex-sample.ts";
+import { sampleMatchingRegex } from "./regex-sample.ts";
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -22,7 +22,7 @@ const FORMATS: Readonly<Record<string, string>> = {
 };
 
 /** Returns a sample value, or undefined if the schema allows no value. */
-export function schemaSample(schema: unknown): unknown {
+export function sampleOfSchema(schema: unknown): unknown {
   return new Sampler(schema).sample(schema, "", 0);
 }
 
@@ -147,7 +147,7 @@ function sampleText(schema: Schema, name: string): string {
   if (typeof pattern !== "string") return text;
   try {
     const expression = new RegExp(pattern, /\\[pPu]\{/.test(pattern) ? "u" : "");
-    const made = [1, 0, least].map((repeats) => regexSample(pattern, repeats));
+    const made = [1, 0, least].map((repeats) => sampleMatchingRegex(pattern, repeats));
     const fits = (each: string): boolean =>
       each.length >= least && each.length <= most && expression.test(each);
     return [text, ...made].find(fits) ?? text;

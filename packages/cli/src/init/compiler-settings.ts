@@ -8,7 +8,7 @@ import type TypeScript from "typescript";
 
 import { loadTypeScript } from "../loader/typescript.ts";
 
-export type CompilerSettings = {
+export type TsconfigSummary = {
   /** The project-relative directory for new sources. A file elsewhere could violate `rootDir` or move the build output. */
   readonly sourceDirectory: string;
   readonly allowsTsImports: boolean;
@@ -24,7 +24,7 @@ export type CompilerSettings = {
 };
 
 /** Follows `extends` and `references`. Errors in a tsconfig are left to the project's own compiler. */
-export function readCompilerSettings(tsconfig: string, directory: string): CompilerSettings {
+export function readTsconfigSummary(tsconfig: string, directory: string): TsconfigSummary {
   const ts = loadTypeScript();
   const local = (path: string): string => relative(directory, path).replaceAll(sep, "/");
   const filesOf = ({ fileNames }: TypeScript.ParsedCommandLine): readonly string[] =>
@@ -67,7 +67,7 @@ export function readCompilerSettings(tsconfig: string, directory: string): Compi
     importsFromCommonJs:
       module !== ts.ModuleKind.Node16 &&
       module !== ts.ModuleKind.Node18 &&
-      !(followsNode && isCompilerOlderThan("5.8", directory)) &&
+      !(followsNode && isTypeScriptOlderThan("5.8", directory)) &&
       !(emitsRequire && options.verbatimModuleSyntax === true),
     checksLibraries: options.skipLibCheck !== true,
     checksJavaScript: options.checkJs === true,
@@ -92,7 +92,7 @@ function parse(path: string): TypeScript.ParsedCommandLine {
  * Checks the version of the project's own TypeScript, which can be older than the one that reads its tsconfig.
  * Returns false if no compiler is installed. `minimum` has the form "5.8".
  */
-export function isCompilerOlderThan(minimum: string, directory: string): boolean {
+export function isTypeScriptOlderThan(minimum: string, directory: string): boolean {
   try {
     const load = createRequire(join(directory, "package.json"));
     const { version } = load("typescript/package.json") as { readonly version: string };

@@ -3,15 +3,15 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type CompilerSettings, isCompilerOlderThan, readCompilerSettings } from "./compiler-settings.ts";
-import { workspaceRoot } from "./package-commands.ts";
+import { type TsconfigSummary, isTypeScriptOlderThan, readTsconfigSummary } from "./compiler-settings.ts";
+import { npmWorkspaceRoot } from "./package-commands.ts";
 import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./package-json.ts";
 import { listSources } from "./project-directory.ts";
 
 /** The keys that a package manager writes when it adds a package in an empty directory. */
 const DEPENDENCIES_ONLY = /^(private|packageManager|(dev)?[dD]ependencies)$/;
 
-export type ProjectInfo = {
+export type UserPackage = {
   readonly directory: string;
   readonly manifest: PackageJson;
   readonly scripts: Readonly<Record<string, string>>;
@@ -19,14 +19,14 @@ export type ProjectInfo = {
   readonly dependencies: ReadonlySet<string>;
   readonly sources: readonly string[];
   /** Undefined if the project has no tsconfig. */
-  readonly compiler: CompilerSettings | undefined;
+  readonly compiler: TsconfigSummary | undefined;
   /** True if the project has neither code nor a tsconfig, so that `init` can choose its settings. */
   readonly isEmpty: boolean;
 };
 
-export function inspectProject(directory: string): ProjectInfo {
+export function inspectProject(directory: string): UserPackage {
   const manifest = readPackageJson(directory) ?? { private: true };
-  const root = workspaceRoot(directory) ?? directory;
+  const root = npmWorkspaceRoot(directory) ?? directory;
   const sources = listSources(directory);
   const tsconfig = (sources.length === 0 ? [directory] : [directory, root])
     .map((each) => join(each, "tsconfig.json"))
@@ -40,18 +40,18 @@ export function inspectProject(directory: string): ProjectInfo {
     scripts: existingScripts(manifest),
     dependencies: new Set([...dependencyNames(manifest), ...dependencyNames(readPackageJson(root))]),
     sources,
-    compiler: tsconfig === undefined ? undefined : readCompilerSettings(tsconfig, directory),
+    compiler: tsconfig === undefined ? undefined : readTsconfigSummary(tsconfig, directory),
     isEmpty,
   };
 }
 
 /** Says what the user must change if the installed compiler cannot build the sample. */
-export function compilerWarning({ directory, compiler, isEmpty }: ProjectInfo): string | undefined {
+export function typeScriptVersionWarning({ directory, compiler, isEmpty }: UserPackage): string | undefined {
   // `erasableSyntaxOnly` needs TypeScript 5.8.
-  if (isEmpty && isCompilerOlderThan("5.8", directory))
+  if (isEmpty && isTypeScriptOlderThan("5.8", directory))
     return "The installed TypeScript cannot read the new tsconfig.json: upgrade it to 5.9.";
   // The generic `Uint8Array` needs TypeScript 5.7.
-  if (compiler?.checksLibraries === true && isCompilerOlderThan("5.7", directory))
+  if (compiler?.checksLibraries === true && isTypeScriptOlderThan("5.7", directory))
     return `The installed TypeScript cannot check Holdfast's types: before you build, upgrade it to 5.9 or set "skipLibCheck": true in your tsconfig.`;
   return undefined;
 }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { planInstallations, nodeUpgradeHint } from "./install-packages.ts";
+import { planInitPackageInstalls, nodeUpgradeHint } from "./install-packages.ts";
 import { dependencyNames } from "./package-json.ts";
 
 const commands = (machine, project = {}, name = "npm") =>
-  planInstallations(
+  planInitPackageInstalls(
     { isEmpty: true, dependencies: new Set(), ...project },
     { name, rootOptions: [] },
     { platform: "linux", arch: "x64", nodeVersion: "24.15.0", ...machine },
@@ -42,7 +42,7 @@ test("Node is installed as a platform-specific package with the user's package m
 test("the user must install Node if the package manager would install it on other platforms too", () => {
   const machine = { platform: "win32", arch: "x64", nodeVersion: "22.13.0" };
   for (const manager of [{ name: "pnpm" }, { name: "yarn", isModernYarn: true }]) {
-    assert.deepEqual(planInstallations({}, manager, machine), []);
+    assert.deepEqual(planInitPackageInstalls({}, manager, machine), []);
     assert.match(nodeUpgradeHint(manager, machine), /^Install Node 24\.15/);
   }
   assert.equal(nodeUpgradeHint({ name: "npm" }, machine), undefined);

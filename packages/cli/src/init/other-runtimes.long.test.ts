@@ -6,7 +6,7 @@ import { before, describe, it } from "node:test";
 
 import { Child, runProgram, TemporaryDirectory } from "@holdfast/testkit";
 
-import { nodePackage } from "./install-packages.ts";
+import { nodeBinPackage } from "./install-packages.ts";
 import {
   AI_SDK,
   documentedRuntimes,
@@ -46,7 +46,7 @@ describe("the tarball", { timeout: 900_000 }, () => {
   for (const version of ["16.20.2", "18.20.8", "20.11.1", "22.12.0"])
     it(`names the required version on Node ${version}, for each entry point`, async () => {
       using directory = new TemporaryDirectory();
-      await install(directory.path, AI_SDK, `${nodePackage(process).split("@")[0]}@${version}`);
+      await install(directory.path, AI_SDK, `${nodeBinPackage(process).split("@")[0]}@${version}`);
       const assertNamed = async (entry, ...args) => {
         const command = directory.file("node_modules/.bin/node");
         const { stderr } = await new Child({ command, args, directory: directory.path }).ended;

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import { readPackageJson } from "./package-json.ts";
-import { ancestorDirectories, readText } from "./project-directory.ts";
+import { ancestorDirectories, readFileIfExists } from "./project-directory.ts";
 
 /** npm comes last, because an accidental `npm install` leaves its lock file in the projects of other managers. */
 const MANAGERS = {
@@ -25,13 +25,14 @@ export type PackageManager = {
 
 /** The project and its workspace take precedence over `userAgent`, which identifies the manager that started the CLI. */
 export function findPackageManager(directory: string, userAgent = ""): PackageManager {
-  const root = workspaceRoot(directory) ?? directory;
+  const root = npmWorkspaceRoot(directory) ?? directory;
   const name =
     declaredManager(directory) ??
     declaredManager(root) ??
     NAMES.find((each) => userAgent.startsWith(`${each}/`)) ??
     "npm";
-  const isModernYarn = name === "yarn" && /^__metadata:/m.test(readText(join(root, "yarn.lock")) ?? "");
+  const isModernYarn =
+    name === "yarn" && /^__metadata:/m.test(readFileIfExists(join(root, "yarn.lock")) ?? "");
   const rootOptions: string[] = [];
   if (name === "pnpm" && existsSync(join(directory, "pnpm-workspace.yaml")))
     rootOptions.push("--workspace-root");
@@ -39,11 +40,11 @@ export function findPackageManager(directory: string, userAgent = ""): PackageMa
   return { name, isModernYarn, rootOptions };
 }
 
-export function workspaceRoot(directory: string): string | undefined {
+export function npmWorkspaceRoot(directory: string): string | undefined {
   return ancestorDirectories(directory).find(isWorkspaceRoot);
 }
 
-export function addPackagesCommand(
+export function packageInstallCommand(
   { name, rootOptions }: PackageManager,
   packages: readonly string[],
   kind?: "dev" | "optional",
@@ -52,7 +53,7 @@ export function addPackagesCommand(
   return [name, add, ...(kind === undefined ? [] : [flag + kind]), ...rootOptions, ...packages].join(" ");
 }
 
-export function runScriptCommand({ name }: PackageManager, script: string): string {
+export function packageScriptCommand({ name }: PackageManager, script: string): string {
   // `bun test` starts Bun's own test runner instead of the script.
   return script === "test" && name !== "bun" ? `${name} test` : `${name} run ${script}`;
 }

@@ -3,7 +3,7 @@ import { join } from "node:path";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import { readText } from "./project-directory.ts";
+import { readFileIfExists } from "./project-directory.ts";
 
 export type PackageJson = Readonly<Record<string, unknown>> & {
   readonly type?: unknown;
@@ -16,7 +16,7 @@ const NO_TEST = /no test specified/;
 /** Parses a directory's package.json. Returns undefined if there is none. */
 export function readPackageJson(directory: string): PackageJson | undefined {
   const file = join(directory, "package.json");
-  const text = readText(file);
+  const text = readFileIfExists(file);
   return text === undefined ? undefined : parse(text, file);
 }
 

@@ -5,7 +5,7 @@ import { dirname, join } from "node:path";
 const GENERATED = /^(\.|(node_modules|dist|build|out|coverage)$)/;
 const DEPTH_MAX = 6;
 
-export function readText(file: string): string | undefined {
+export function readFileIfExists(file: string): string | undefined {
   return existsSync(file) ? readFileSync(file, "utf8") : undefined;
 }
 

@@ -6,7 +6,7 @@ import { before, describe, it } from "node:test";
 
 import { Child, freePort, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { planInstallations } from "./install-packages.ts";
+import { planInitPackageInstalls } from "./install-packages.ts";
 import { findPackageManager } from "./package-commands.ts";
 import { packTarball } from "./testing/runtimes.ts";
 
@@ -177,7 +177,11 @@ describe("`init` in an existing project", { timeout: 3_000_000 }, () => {
 /** Returns the dependencies that `init` would add on Windows and macOS machines with an old Node. */
 function nodesOfOtherPlatforms({ directory }: Project) {
   const installations = ["win32", "darwin"].flatMap((platform) =>
-    planInstallations({}, findPackageManager(directory), { platform, arch: "arm64", nodeVersion: "20.19.0" }),
+    planInitPackageInstalls({}, findPackageManager(directory), {
+      platform,
+      arch: "arm64",
+      nodeVersion: "20.19.0",
+    }),
   );
   return Object.fromEntries(installations.map(({ packages }) => packages[0].split("@")));
 }

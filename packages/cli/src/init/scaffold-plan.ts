@@ -2,13 +2,13 @@
 import { existsSync } from "node:fs";
 import { join, posix } from "node:path";
 
-import type { ProjectInfo } from "./inspect-project.ts";
-import { ancestorDirectories, readText } from "./project-directory.ts";
+import type { UserPackage } from "./inspect-project.ts";
+import { ancestorDirectories, readFileIfExists } from "./project-directory.ts";
 
 /** "other" is a runner for which there is no template, or one that cannot load the sample. */
 type Runner = "node" | "vitest" | "jest" | "bun" | "other";
 
-export type ScaffoldTest = {
+export type TestScaffold = {
   readonly path: string;
   /** The module that exports `test`. Undefined for Jest's globals. */
   readonly framework: "node:test" | "vitest" | "bun:test" | "@jest/globals" | undefined;
@@ -25,7 +25,7 @@ export type ScaffoldPlan = {
   readonly isTypeScript: boolean;
   /** True if the files use `require`, because Jest runs JavaScript as CommonJS. */
   readonly usesRequire: boolean;
-  readonly test: ScaffoldTest;
+  readonly test: TestScaffold;
 };
 
 const RUNNER_COMMANDS = [
@@ -37,7 +37,7 @@ const RUNNER_COMMANDS = [
 const TEST_FILE = /\.(test|spec)\.[cm]?[jt]sx?$/;
 const TYPESCRIPT_FILE = /\.[cm]?tsx?$/;
 
-export function planScaffold(project: ProjectInfo): ScaffoldPlan {
+export function planScaffold(project: UserPackage): ScaffoldPlan {
   const { manifest, compiler, sources } = project;
   const isModule = manifest.type === "module";
   const isTypeScript =
@@ -56,7 +56,7 @@ export function planScaffold(project: ProjectInfo): ScaffoldPlan {
 }
 
 /** Returns the services file of an earlier run, or else a path that does not shadow a module of the project. */
-function servicesPath({ directory, compiler, scripts, sources }: ProjectInfo, extension: string): string {
+function servicesPath({ directory, compiler, scripts, sources }: UserPackage, extension: string): string {
   const served = [scripts["dev"], scripts["dev:holdfast"]]
     .flatMap((script) => /holdfast dev ([^&|;]*)/.exec(script ?? "")?.[1]?.split(/[\s"']+/) ?? [])
     .map((word) => posix.normalize(word))
@@ -77,7 +77,7 @@ function servicesPath({ directory, compiler, scripts, sources }: ProjectInfo, ex
   }
 }
 
-function detectRunner(project: ProjectInfo, isTypeScript: boolean): Runner {
+function detectRunner(project: UserPackage, isTypeScript: boolean): Runner {
   const { scripts, dependencies, manifest, compiler } = project;
   const runner =
     runnerInScript(project) ??
@@ -94,12 +94,12 @@ function detectRunner(project: ProjectInfo, isTypeScript: boolean): Runner {
     : "other";
 }
 
-function runnerInScript({ scripts }: ProjectInfo): Runner | undefined {
+function runnerInScript({ scripts }: UserPackage): Runner | undefined {
   return RUNNER_COMMANDS.find(([, command]) => command.test(scripts["test"] ?? ""))?.[0];
 }
 
 /** Returns one of the project's unit tests. A runner's configuration is code, so its file patterns cannot be read. */
-function exampleTest({ directory, sources, compiler }: ProjectInfo): string | undefined {
+function exampleTest({ directory, sources, compiler }: UserPackage): string | undefined {
   const tests = sources
     .filter((path) => TEST_FILE.test(path) && !usesOtherRunner(join(directory, path)))
     .toSorted((a, b) => a.split("/").length - b.split("/").length);
@@ -109,14 +109,14 @@ function exampleTest({ directory, sources, compiler }: ProjectInfo): string | un
 /** A Playwright test imports `test` from its package or from a file of fixtures. */
 function usesOtherRunner(file: string): boolean {
   const source = /\{[^{}]*\btest\b[^{}]*\}\s*(?:from |= require\()["']([^"']+)/.exec(
-    readText(file) ?? "",
+    readFileIfExists(file) ?? "",
   )?.[1];
   return source === undefined
     ? imports(file, "@playwright/test")
     : !["vitest", "@jest/globals", "bun:test"].includes(source);
 }
 
-function runnerTest(project: ProjectInfo, services: string, runner: "vitest" | "jest" | "bun"): ScaffoldTest {
+function runnerTest(project: UserPackage, services: string, runner: "vitest" | "jest" | "bun"): TestScaffold {
   const { compiler, dependencies, manifest, scripts } = project;
   const { dir, name, ext } = posix.parse(services);
   const example = exampleTest(project) ?? `${dir}/example.test.ts`;
@@ -143,7 +143,7 @@ function runnerTest(project: ProjectInfo, services: string, runner: "vitest" | "
   };
 }
 
-function nodeTest(project: ProjectInfo, services: string, runner: "node" | "other"): ScaffoldTest {
+function nodeTest(project: UserPackage, services: string, runner: "node" | "other"): TestScaffold {
   const { compiler, isEmpty, manifest, scripts } = project;
   const { base, ext } = posix.parse(services);
   // Node requires the real extension in an import. If the project's compiler rejects that, the test is JavaScript.
@@ -169,7 +169,7 @@ function nodeTest(project: ProjectInfo, services: string, runner: "node" | "othe
 }
 
 function imports(file: string, name: string): boolean {
-  return new RegExp(`(from |require\\()["']${name}["']`).test(readText(file) ?? "");
+  return new RegExp(`(from |require\\()["']${name}["']`).test(readFileIfExists(file) ?? "");
 }
 
 function withoutExtension(path: string): string {

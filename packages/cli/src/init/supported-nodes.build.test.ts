@@ -10,13 +10,13 @@ import { after, before, describe, it } from "node:test";
 
 import { Child, runProgram, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { nodePackage } from "./install-packages.ts";
+import { nodeBinPackage } from "./install-packages.ts";
 import { findUnsupportedUses } from "./testing/newer-built-ins.ts";
 import { AI_SDK, documentedRuntimes, packTarball, testEntryPoints } from "./testing/runtimes.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
 const { engines } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-const [NODE_PACKAGE, RANGE_OF_INIT] = nodePackage(process).split("@");
+const [NODE_PACKAGE, RANGE_OF_INIT] = nodeBinPackage(process).split("@");
 const DOCUMENTED = documentedRuntimes().filter(({ name }) => name === "Node.js");
 const SERVING = DOCUMENTED.filter(({ serves }) => serves).map(({ version }) => version);
 const VERSIONS = process.env["HOLDFAST_NODES"]?.split(",") ?? new Set([...SERVING, RANGE_OF_INIT]);

@@ -4,9 +4,9 @@ import { dirname, join } from "node:path";
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
 import { GITIGNORE_ENTRIES, servicesTemplate, testTemplate, TSCONFIG_TEMPLATE } from "./file-templates.ts";
-import type { ProjectInfo } from "./inspect-project.ts";
+import type { UserPackage } from "./inspect-project.ts";
 import { formatPackageJson } from "./package-json.ts";
-import { readText } from "./project-directory.ts";
+import { readFileIfExists } from "./project-directory.ts";
 import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
 export type ScaffoldResult = {
@@ -17,7 +17,7 @@ export type ScaffoldResult = {
 };
 
 /** Adds the missing files and scripts to a project. Nothing is replaced, so it is safe to call this again. */
-export function writeProject(project: ProjectInfo, sample: ScaffoldPlan): ScaffoldResult {
+export function writeScaffold(project: UserPackage, sample: ScaffoldPlan): ScaffoldResult {
   const { directory, manifest } = project;
   const exists = (path: string): boolean => existsSync(join(directory, path));
   const added: Record<string, string> = {};
@@ -36,7 +36,7 @@ export function writeProject(project: ProjectInfo, sample: ScaffoldPlan): Scaffo
   const files = new Map<string, string | Buffer>();
   if (Object.keys(added).length > 0) {
     const updated = { ...manifest, scripts: { ...manifest.scripts, ...added } };
-    files.set("package.json", formatPackageJson(updated, readText(join(directory, "package.json"))));
+    files.set("package.json", formatPackageJson(updated, readFileIfExists(join(directory, "package.json"))));
   }
   const ignored = exists(".gitignore") ? readFileSync(join(directory, ".gitignore")) : Buffer.alloc(0);
   const addition = missingLines(ignored.toString(), GITIGNORE_ENTRIES);

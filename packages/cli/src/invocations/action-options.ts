@@ -1,19 +1,19 @@
 /** Maps the fields of an action to command-line options. */
 import {
-  actionInfo,
+  callActionInfo,
   MANUAL_STEP_OUTCOMES,
   parseInstant,
-  type ActionField,
-  type ActionValueTypes,
+  type CallActionParamSpec,
+  type ActionFieldJsonTypes,
   type InvocationAction,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { CommandContext, OptionSpec, OptionSpecs } from "../command.ts";
-import { parseJson, readJson } from "../shared/json-input.ts";
-import { readDuration, readNonNegative } from "../shared/option-parsers.ts";
+import type { CliCommandContext, CliOptionSpec, CliOptionSpecs } from "../command.ts";
+import { parseJsonArgument, readJsonArg } from "../shared/json-input.ts";
+import { readDuration, parseNonNegative } from "../shared/option-parsers.ts";
 
-type ActionInput = Pick<CommandContext, "args" | "environment"> & {
+type ActionInput = Pick<CliCommandContext, "args" | "environment"> & {
   readonly options: Readonly<Record<string, unknown>>;
 };
 
@@ -22,41 +22,45 @@ type Reader = {
   readonly read: (text: string, option: string, provided: ActionInput) => unknown;
 };
 
-const READERS: Readonly<Record<Exclude<keyof ActionValueTypes, "flag">, Reader>> = {
+const READERS: Readonly<Record<Exclude<keyof ActionFieldJsonTypes, "flag">, Reader>> = {
   text: { placeholder: "TEXT", read: (text) => text },
-  count: { placeholder: "N", read: readNonNegative },
+  count: { placeholder: "N", read: parseNonNegative },
   time: { placeholder: "TIME", read: readTime },
   duration: { placeholder: "DURATION", read: readDuration },
-  value: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "value", environment) },
+  value: { placeholder: "JSON", read: (text, _, { environment }) => readJsonArg(text, "value", environment) },
   deployment: { placeholder: "DEPLOYMENT", read: (text) => text },
   restartPoint: {
     placeholder: "N|failed|all-failed",
     read: (text, option) =>
-      text === "failed" || text === "all-failed" ? text : readNonNegative(text, option),
+      text === "failed" || text === "all-failed" ? text : parseNonNegative(text, option),
   },
   step: { placeholder: "STEP", read: readStep },
   outcome: { placeholder: MANUAL_STEP_OUTCOMES.join("|"), read: readOutcome },
   steps: { placeholder: "STEP", read: readStep },
   stepChoice: { placeholder: "keep|rerun", read: readStepChoice },
   editedResult: { placeholder: "N|STEP=JSON", read: readEdit },
-  patch: { placeholder: "JSON", read: (text, _, { environment }) => readJson(text, "patch", environment) },
+  patch: { placeholder: "JSON", read: (text, _, { environment }) => readJsonArg(text, "patch", environment) },
 };
 
-function withOption(action: InvocationAction): ReadonlyArray<ActionField & { name: string; option: string }> {
-  return Object.entries(actionInfo(action).fields).flatMap(([name, { option, ...field }]) =>
+function withOption(
+  action: InvocationAction,
+): ReadonlyArray<CallActionParamSpec & { name: string; option: string }> {
+  return Object.entries(callActionInfo(action).fields).flatMap(([name, { option, ...field }]) =>
     option === undefined ? [] : { ...field, name, option },
   );
 }
 
 /** Returns the fields that follow the invocation ID as positional arguments. */
-export function actionArguments(action: InvocationAction): ReadonlyArray<ActionField & { name: string }> {
-  return Object.entries(actionInfo(action).fields).flatMap(([name, field]) =>
+export function positionalActionFields(
+  action: InvocationAction,
+): ReadonlyArray<CallActionParamSpec & { name: string }> {
+  return Object.entries(callActionInfo(action).fields).flatMap(([name, field]) =>
     field.isArgument === true ? { ...field, name } : [],
   );
 }
 
-export function actionOptions(action: InvocationAction): OptionSpecs {
-  const specs = withOption(action).map(({ option, kind, help }): [string, OptionSpec] => [
+export function actionCliFlags(action: InvocationAction): CliOptionSpecs {
+  const specs = withOption(action).map(({ option, kind, help }): [string, CliOptionSpec] => [
     option,
     kind === "flag"
       ? { type: "boolean", help }
@@ -65,13 +69,13 @@ export function actionOptions(action: InvocationAction): OptionSpecs {
   return Object.fromEntries(specs);
 }
 
-export async function readActionFields(
+export async function parseActionFlags(
   action: InvocationAction,
   provided: ActionInput,
 ): Promise<Readonly<Record<string, unknown>>> {
   const fields: Record<string, unknown> = {};
   const [id = "", ...texts] = provided.args;
-  for (const [index, { name, kind }] of actionArguments(action).entries())
+  for (const [index, { name, kind }] of positionalActionFields(action).entries())
     if (kind !== "flag")
       fields[name] = await READERS[kind].read(texts[index] ?? "", name, { ...provided, args: [id] });
   for (const { name, option, kind, help, isRequired = false } of withOption(action)) {
@@ -90,9 +94,9 @@ export async function readActionFields(
     throw usageError("--input requires exactly one invocation ID", {
       hint: "To change input fields of several invocations, use --patch.",
     });
-  const [one = "", other = ""] = actionInfo(action).notBoth ?? [];
+  const [one = "", other = ""] = callActionInfo(action).notBoth ?? [];
   if (!(one in fields && other in fields)) return fields;
-  const optionOf = (name: string): string => `--${actionInfo(action).fields[name]?.option}`;
+  const optionOf = (name: string): string => `--${callActionInfo(action).fields[name]?.option}`;
   throw usageError(`Specify ${optionOf(one)} or ${optionOf(other)}, not both`);
 }
 
@@ -104,7 +108,11 @@ function readTime(text: string, option: string): string {
   });
 }
 
-function readEdit(edit: string, _: string, { args, options }: ActionInput): ActionValueTypes["editedResult"] {
+function readEdit(
+  edit: string,
+  _: string,
+  { args, options }: ActionInput,
+): ActionFieldJsonTypes["editedResult"] {
   const [, which, text = ""] = /^([^=]+)=(.*)$/s.exec(edit) ?? [];
   if (which === undefined) {
     throw usageError(`--edit "${edit}" is not in the form N=JSON`, {
@@ -116,7 +124,7 @@ function readEdit(edit: string, _: string, { args, options }: ActionInput): Acti
     throw usageError("--edit with a command number requires exactly one invocation ID", {
       hint: `To edit several invocations, use the step name: --edit charge='{"ok":true}'.`,
     });
-  const value = parseJson(text, `result of ${isNumber ? "command" : "step"} ${which}`);
+  const value = parseJsonArgument(text, `result of ${isNumber ? "command" : "step"} ${which}`);
   if (options["from"] !== undefined)
     throw usageError("--from cannot be used with --edit N, which keeps the journal up to command N");
   return isNumber ? { command: Number(which), value } : { step: which, value };
@@ -124,15 +132,15 @@ function readEdit(edit: string, _: string, { args, options }: ActionInput): Acti
 
 /** Digits are a command number. A name that consists of digits, or starts with a double quote, is written as a JSON string. */
 function readStep(text: string, option: string, { args }: ActionInput): unknown {
-  if (!/^\d+$/.test(text)) return readStepName(text);
-  if (isOneId(args)) return readNonNegative(text, option);
+  if (!/^\d+$/.test(text)) return parseStepNameArgument(text);
+  if (isOneId(args)) return parseNonNegative(text, option);
   throw usageError(`${option} with a command number requires exactly one invocation ID`, {
     hint: `Use the name of the step. If its name is ${text}, pass ${option} '"${text}"'.`,
   });
 }
 
-export function readStepName(text: string): string {
-  return text.startsWith('"') ? (parseJson(text, "step name") as string) : text;
+export function parseStepNameArgument(text: string): string {
+  return text.startsWith('"') ? (parseJsonArgument(text, "step name") as string) : text;
 }
 
 /** Returns the value of `--keep` or `--rerun` for a step name. An argument cannot be empty or contain every character. */

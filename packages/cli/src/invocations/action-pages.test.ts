@@ -1,9 +1,14 @@
 import { test } from "node:test";
 
-import { ACTION_HELP, ACTION_NAMES, actionInfo, INVOCATION_STATUSES } from "@holdfast/protocol";
+import {
+  INVOCATION_ACTION_HELP,
+  CALL_ACTION_NAMES,
+  callActionInfo,
+  INVOCATION_STATUSES,
+} from "@holdfast/protocol";
 import { assertGenerated } from "@holdfast/testkit";
 
-import { actionArguments, actionOptions } from "./action-options.ts";
+import { positionalActionFields, actionCliFlags } from "./action-options.ts";
 
 const TYPES = {
   flag: "boolean",
@@ -31,16 +36,16 @@ function table(head, rows) {
 }
 
 function appliesTo(action) {
-  const { appliesTo: statuses, isBulk, role } = actionInfo(action);
+  const { appliesTo: statuses, isBulk, role } = callActionInfo(action);
   const others = INVOCATION_STATUSES.filter((status) => !statuses.includes(status));
   const which = others.length === 1 ? `any status except ${others[0]}` : statuses.join(", ");
   return `${which}${isBulk ? "" : " (no bulk action)"}${role === "admin" ? " (admins only)" : ""}`;
 }
 
 test("docs/reference/http-api.md lists the actions and their fields", () => {
-  const rows = ACTION_NAMES.map((action) => {
-    const { summary } = ACTION_HELP[action];
-    const { fields } = actionInfo(action);
+  const rows = CALL_ACTION_NAMES.map((action) => {
+    const { summary } = INVOCATION_ACTION_HELP[action];
+    const { fields } = callActionInfo(action);
     const body = Object.entries(fields).map(([name, { kind, help, only, isRequired }]) => {
       const notes = [TYPES[kind] ?? kind, isRequired && "required", ONLY[only]];
       return `\`${name}\` (${notes.filter(Boolean).join("; ")}): ${help}`;
@@ -55,12 +60,12 @@ test("docs/reference/http-api.md lists the actions and their fields", () => {
 });
 
 test("docs/reference/cli.md lists the action commands and their options", () => {
-  const rows = ACTION_NAMES.map((action) => {
-    const { summary, description } = ACTION_HELP[action];
-    const options = Object.entries(actionOptions(action)).map(
+  const rows = CALL_ACTION_NAMES.map((action) => {
+    const { summary, description } = INVOCATION_ACTION_HELP[action];
+    const options = Object.entries(actionCliFlags(action)).map(
       ([name, { value }]) => `\`--${name}${value === undefined ? "" : ` ${value}`}\``,
     );
-    const args = actionArguments(action).map(({ name }) => name.toUpperCase());
+    const args = positionalActionFields(action).map(({ name }) => name.toUpperCase());
     return [
       `\`${["invocations", action, ...(args.length > 0 ? ["ID", ...args] : [])].join(" ")}\``,
       `${sentence(summary)} ${description}`,

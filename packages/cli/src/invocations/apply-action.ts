@@ -1,8 +1,8 @@
 /** Applies one action to one invocation, to several, or to all that match a filter. */
 import type { Client } from "@holdfast/client";
 import {
-  actionFields,
-  actionInfo,
+  callActionFields,
+  callActionInfo,
   capitalize,
   groupRestartQuestions,
   readRestartQuestions,
@@ -15,27 +15,27 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { confirmOption, mutationOptions, type OptionSpecs, type OptionValues } from "../command.ts";
+import { yesFlag, mutationFlags, type CliOptionSpecs, type OptionValues } from "../command.ts";
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
-import { fullTime } from "../output/format-time.ts";
-import type { Output } from "../output/output.ts";
+import { formatTimeWithRelative } from "../output/format-time.ts";
+import type { CliOutput } from "../output/output.ts";
 import { readCount } from "../shared/option-parsers.ts";
-import { showBulkDetails, runBulk, showRestartSteps, type BulkReport } from "./bulk-run.ts";
-import { filterOptions } from "./filter-options.ts";
-import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
-import { selectInvocations, type InvocationSelection } from "./selection.ts";
+import { printBulkReport, runBulkActions, showRestartSteps, type BulkReport } from "./bulk-run.ts";
+import { callFilterFlags } from "./filter-options.ts";
+import { restartQuestionLines, type EnteredCliCommand } from "./restart-questions.ts";
+import { readCallSelection, type InvocationSelection } from "./selection.ts";
 import { printInvocations } from "./summary-table.ts";
 
-export const selectionOptions = {
-  ...filterOptions,
+export const bulkSelectFlags = {
+  ...callFilterFlags,
   limit: { type: "string", short: "n", value: "N", help: "apply the action to at most N invocations" },
   "dry-run": { type: "boolean", help: "show what would be done without doing it" },
-  ...confirmOption,
-  ...mutationOptions,
-} as const satisfies OptionSpecs;
+  ...yesFlag,
+  ...mutationFlags,
+} as const satisfies CliOptionSpecs;
 
-type SelectionValues = OptionValues<typeof selectionOptions>;
+type SelectionValues = OptionValues<typeof bulkSelectFlags>;
 
 /** An action as entered on the command line, with the client and output that it uses. */
 type Action = {
@@ -45,9 +45,9 @@ type Action = {
    * request.
    */
   readonly fields: Readonly<Record<string, unknown>>;
-  readonly command: CommandLine;
+  readonly command: EnteredCliCommand;
   readonly client: Client;
-  readonly out: Output;
+  readonly out: CliOutput;
 };
 
 type Job = {
@@ -65,13 +65,13 @@ const IDS_MAX = 1_000;
 /** The number of ids that are looked up concurrently. */
 const LOOKUPS = 20;
 
-export async function applyAction(
+export async function runCliCallAction(
   action: Action,
   args: readonly string[],
   options: SelectionValues,
 ): Promise<ExitCode> {
   const { client, out } = action;
-  const selection = await selectInvocations(args, options, { client, now: out.now });
+  const selection = await readCallSelection(args, options, { client, now: out.now });
   if (selection.kind === "filter")
     return runFiltered(action, filterJob(action, selection, args, options), options);
   const { ids } = selection;
@@ -135,31 +135,31 @@ async function runSingle(action: Action, id: string, options: SelectionValues): 
   }
   if (warnings.length > 0 && !(await out.confirm(`${capitalize(action.name)} the invocation?`)))
     return reportDeclined(out);
-  await applyActionToOne(action, id);
+  await runCliActionOnOne(action, id);
   return ExitCode.ok;
 }
 
-export async function applyActionToOne(action: Action, id: string): Promise<void> {
+export async function runCliActionOnOne(action: Action, id: string): Promise<void> {
   const { name, client, out } = action;
   const response = await client.admin.invocations.act(id, name, requestFields(action, "one"));
   out.result(response, () => out.print(resultText(action, response)));
 }
 
 function requestFields({ name, fields }: Action, about: "one" | "many"): InvocationActionRequest {
-  const known = actionFields(name, about).filter(([field]) => field in fields);
+  const known = callActionFields(name, about).filter(([field]) => field in fields);
   return Object.fromEntries(known.map(([field]) => [field, fields[field]]));
 }
 
 /** Returns the action in the past tense, such as "cancelled" or "rescheduled to 12:00". */
 function pastTense({ name, fields, out }: Action): string {
-  const { past, fields: known } = actionInfo(name);
+  const { past, fields: known } = callActionInfo(name);
   const [, time] = Object.entries(fields).find(([field]) => known[field]?.kind === "time") ?? [];
-  return typeof time === "string" ? `${past} to ${fullTime(time, out.now)}` : past;
+  return typeof time === "string" ? `${past} to ${formatTimeWithRelative(time, out.now)}` : past;
 }
 
 function resultText(action: Action, response: InvocationActionResponse): string {
   const { name } = action;
-  const { unchanged } = actionInfo(name);
+  const { unchanged } = callActionInfo(name);
   const { id, outcome, newInvocationId, reason, dryRun: isDryRun } = response;
   const as = newInvocationId === undefined ? "" : ` as ${newInvocationId}`;
   const done = `${pastTense(action)}${as}${reason === undefined ? "" : `: ${escapeLine(reason)}`}`;
@@ -197,7 +197,7 @@ function filterJob(
   const limit = options.limit === undefined ? undefined : readCount(options.limit, "--limit", 0);
   const request = toBulkRequest(action, {
     ...filter,
-    status: filter.status ?? actionInfo(action.name).appliesTo,
+    status: filter.status ?? callActionInfo(action.name).appliesTo,
   });
   return {
     requests: [{ ...request, ...(limit === undefined ? {} : { limit }) }],
@@ -244,7 +244,7 @@ async function runFiltered(action: Action, job: Job, options: SelectionValues): 
     if (out.isInteractive) {
       await showMatches(action, job);
       showRestartSteps(plan, out);
-      showBulkDetails(plan, out, action.command);
+      printBulkReport(plan, out, action.command);
     }
     if (!(await out.confirm(confirmationText(action, plan.done)))) return reportDeclined(out);
   }
@@ -254,7 +254,7 @@ async function runFiltered(action: Action, job: Job, options: SelectionValues): 
 async function runListed(action: Action, job: Job): Promise<ExitCode> {
   const { requests, unknown } = job;
   const { client, out } = action;
-  const report = await runBulk(client, out, requests, unknown);
+  const report = await runBulkActions(client, out, requests, unknown);
   if (report.matched === 0 && !out.isJson) return reportNoMatch(action, job);
   out.result(report, () => {
     // Print each restarted invocation only if the user specified ids.
@@ -269,14 +269,14 @@ async function runListed(action: Action, job: Job): Promise<ExitCode> {
       );
     // Other restarts would also repeat the invocations that this command has just restarted or created.
     const isRepeatable = report.done === 0 || (isFromFailure(action) && action.fields["repeat"] !== true);
-    showBulkDetails(report, out, isRepeatable ? action.command : undefined);
+    printBulkReport(report, out, isRepeatable ? action.command : undefined);
   });
   return report.failedCount > 0 || report.stopped !== undefined ? ExitCode.failed : ExitCode.ok;
 }
 
 function preview({ client, out }: Action, { requests, unknown }: Job): Promise<BulkReport> {
   const requested = requests.map((request) => ({ ...request, dryRun: true }));
-  return runBulk(client, out, requested, unknown);
+  return runBulkActions(client, out, requested, unknown);
 }
 
 async function showPlan(action: Action, job: Job, previewed?: BulkReport): Promise<ExitCode> {
@@ -287,7 +287,7 @@ async function showPlan(action: Action, job: Job, previewed?: BulkReport): Promi
   out.result(plan, () => {
     if (job.isPlanShown !== true) showRestartSteps(plan, out);
     out.print(`${plan.done} would be ${pastTense(action)}.`);
-    showBulkDetails(plan, out, action.command);
+    printBulkReport(plan, out, action.command);
   });
   return needsChoices(plan) ? ExitCode.failed : ExitCode.ok;
 }
@@ -313,7 +313,7 @@ async function showMatches({ client, out }: Action, { requests }: Job): Promise<
 function reportNoMatch(action: Action, { hasDefaultStatuses = false }: Job): ExitCode {
   const { out } = action;
   const hint = hasDefaultStatuses
-    ? ` Without --status, only these statuses match: ${actionInfo(action.name).appliesTo.join(", ")}.`
+    ? ` Without --status, only these statuses match: ${callActionInfo(action.name).appliesTo.join(", ")}.`
     : "";
   out.result({ action: action.name, matched: 0, done: 0, failedCount: 0, failed: [], finished: true }, () =>
     out.print(`No matching invocations: nothing was ${pastTense(action)}.${hint}`),
@@ -321,7 +321,7 @@ function reportNoMatch(action: Action, { hasDefaultStatuses = false }: Job): Exi
   return ExitCode.ok;
 }
 
-function reportDeclined(out: Output): ExitCode {
+function reportDeclined(out: CliOutput): ExitCode {
   out.note("No changes were made.");
   return ExitCode.failed;
 }

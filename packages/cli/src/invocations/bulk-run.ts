@@ -11,8 +11,8 @@ import {
 import { CliError } from "../cli-error.ts";
 import { toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
-import { restartQuestionLines, type CommandLine } from "./restart-questions.ts";
+import type { CliOutput } from "../output/output.ts";
+import { restartQuestionLines, type EnteredCliCommand } from "./restart-questions.ts";
 
 /** The combined result of several bulk actions or their dry runs. */
 export type BulkReport = Omit<BulkProgress, "id" | "startedAt">;
@@ -20,9 +20,9 @@ export type BulkReport = Omit<BulkProgress, "id" | "startedAt">;
 const SHOWN_MAX = 10;
 
 /** Runs the requests sequentially. The server continues a job even if the CLI is stopped. */
-export async function runBulk(
+export async function runBulkActions(
   client: Client,
-  out: Output,
+  out: CliOutput,
   requests: readonly BulkRequest[],
   known: BulkReport["failed"],
 ): Promise<BulkReport> {
@@ -59,7 +59,7 @@ export async function runBulk(
   };
 }
 
-async function untilFinished(client: Client, out: Output, started: BulkProgress): Promise<BulkProgress> {
+async function untilFinished(client: Client, out: CliOutput, started: BulkProgress): Promise<BulkProgress> {
   let last = started;
   try {
     for await (const progress of client.admin.invocations.followBulk(started)) {
@@ -82,7 +82,7 @@ async function untilFinished(client: Client, out: Output, started: BulkProgress)
 }
 
 /** Prints the steps that the restarts in a dry run would keep or repeat. */
-export function showRestartSteps({ steps = [] }: BulkReport, out: Output): void {
+export function showRestartSteps({ steps = [] }: BulkReport, out: CliOutput): void {
   if (steps.length === 0) return;
   out.print();
   out.list(steps, [
@@ -95,7 +95,7 @@ export function showRestartSteps({ steps = [] }: BulkReport, out: Output): void 
 }
 
 /** Prints where restarts begin, which invocations were skipped or failed and why, and the questions that `command` left open. */
-export function showBulkDetails(report: BulkReport, out: Output, command?: CommandLine): void {
+export function printBulkReport(report: BulkReport, out: CliOutput, command?: EnteredCliCommand): void {
   const { action, dryRun, reasons = [], leftOutCount, leftOut, failedCount, failed, stopped } = report;
   const { questions, waitingForLock, skippedCallees } = report;
   printNotes(
@@ -135,7 +135,7 @@ export function showBulkDetails(report: BulkReport, out: Output, command?: Comma
     for (const line of restartQuestionLines(questions, { command })) out.note(line);
 }
 
-function printNotes(lines: readonly string[], out: Output): void {
+function printNotes(lines: readonly string[], out: CliOutput): void {
   for (const line of lines.slice(0, SHOWN_MAX)) out.note(`  ${escapeLine(line)}`);
   if (lines.length > SHOWN_MAX) out.note(`  … use --json to list ${lines.length} of them`);
 }

@@ -5,15 +5,15 @@ import {
   INVOCATION_STATUSES,
   parseDuration,
   parseInstant,
-  type FilterInfo,
-  type FilterKind,
+  type InvocationFilterSpec,
+  type FilterType,
   type InvocationFilter,
 } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { OptionSpecs, OptionValues } from "../command.ts";
+import type { CliOptionSpecs, OptionValues } from "../command.ts";
 import { readDuration } from "../shared/option-parsers.ts";
-import { readTags } from "../shared/tags.ts";
+import { parseTagArguments } from "../shared/tags.ts";
 
 type Filters = typeof INVOCATION_FILTERS;
 type FilterOptions = {
@@ -29,26 +29,26 @@ type FilterOptions = {
   };
 };
 
-const withOption = Object.entries<FilterInfo>(INVOCATION_FILTERS).flatMap(([name, filter]) => {
+const withOption = Object.entries<InvocationFilterSpec>(INVOCATION_FILTERS).flatMap(([name, filter]) => {
   const { option, kind, value = "", help = "" } = filter;
   return option === undefined ? [] : [{ name, option, kind, value, help }];
 });
 
-export const filterOptions = Object.fromEntries(
+export const callFilterFlags = Object.fromEntries(
   withOption.map(({ option, kind, value, help }) => [
     option,
     { type: "string", value, help, multiple: ["statuses", "reasons", "tags"].includes(kind) },
   ]),
-) as unknown as FilterOptions satisfies OptionSpecs;
+) as unknown as FilterOptions satisfies CliOptionSpecs;
 
-export type FilterValues = OptionValues<FilterOptions>;
+export type CliFilterValues = OptionValues<FilterOptions>;
 
 /** Returns the option name for a filter, such as "after" for "createdAfter". */
-export function filterOptionName(filter: string): string | undefined {
+export function cliOptionForFilter(filter: string): string | undefined {
   return withOption.find(({ name }) => name === filter)?.option;
 }
 
-export function readFilter(options: FilterValues, now: number): InvocationFilter {
+export function parseFilterFlags(options: CliFilterValues, now: number): InvocationFilter {
   const values: Readonly<Record<string, string | readonly string[] | undefined>> = options;
   const filter: Record<string, unknown> = {};
   for (const { name, option, kind } of withOption) {
@@ -59,15 +59,15 @@ export function readFilter(options: FilterValues, now: number): InvocationFilter
 }
 
 const READERS: Readonly<
-  Record<FilterKind, (input: readonly string[], option: string, now: number) => unknown>
+  Record<FilterType, (input: readonly string[], option: string, now: number) => unknown>
 > = {
   text: ([text]) => text,
   texts: (texts) => texts,
-  tags: (texts) => readTags(texts, "--tag customer=ada"),
+  tags: (texts) => parseTagArguments(texts, "--tag customer=ada"),
   statuses: (texts) => parseChoices(texts, INVOCATION_STATUSES, "a status", "statuses"),
   reasons: (texts) => parseChoices(texts, WAIT_REASONS, "a reason", "reasons"),
   result: ([text = ""]) => parseResult(text),
-  time: ([text = ""], option, now) => readInstant(text, option, now),
+  time: ([text = ""], option, now) => parseTimeFlag(text, option, now),
   duration: ([text], option) => readDuration(text, option),
 };
 
@@ -92,7 +92,7 @@ function parseResult(text: string): "success" | "failure" {
 }
 
 /** Parses a date, or a duration before now. */
-export function readInstant(text: string, option: string, now: number): string {
+export function parseTimeFlag(text: string, option: string, now: number): string {
   const ago = parseDuration(text);
   // The duration may reach beyond the range of `Date`.
   const time = new Date(ago === undefined ? (parseInstant(text) ?? Number.NaN) : now - ago);

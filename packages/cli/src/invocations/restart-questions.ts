@@ -4,23 +4,23 @@ import {
   capitalize,
   countNoun,
   shellQuote,
-  redactAddresses,
+  redactUrlsInText,
   type RestartAnswer,
   type RestartQuestion,
   type RestartQuestionCount,
 } from "@holdfast/protocol";
 
 import type { ParsedCommandLine } from "../command.ts";
-import { readStepName, formatStepArgument } from "./action-options.ts";
+import { parseStepNameArgument, formatStepArgument } from "./action-options.ts";
 
 const SHOWN_MAX = 10;
 
 /** The command that the operator entered. `name` is its path, such as "invocations restart". */
-export type CommandLine = ParsedCommandLine & { readonly name: string };
+export type EnteredCliCommand = ParsedCommandLine & { readonly name: string };
 
-export type RestartQuestionsView = {
+export type RestartQuestionsPrintOptions = {
   /** If absent, only the options are shown. */
-  readonly command?: CommandLine | undefined;
+  readonly command?: EnteredCliCommand | undefined;
   /** The invocation, if only one is restarted. */
   readonly id?: string;
   /** True if the server has more questions than it listed. */
@@ -29,7 +29,7 @@ export type RestartQuestionsView = {
 
 export function restartQuestionLines(
   questions: readonly RestartQuestionCount[],
-  { command, id, hasMore = false }: RestartQuestionsView,
+  { command, id, hasMore = false }: RestartQuestionsPrintOptions,
 ): string[] {
   const visible = questions.slice(0, SHOWN_MAX);
   const lines = visible.flatMap((question) => {
@@ -65,7 +65,7 @@ function locationText({ invocationId, commandIndex, count }: RestartQuestionCoun
 }
 
 /** Returns one command with the first answer to every question, and one with the last. */
-function commandLines(command: CommandLine, questions: readonly RestartQuestion[]): string[] {
+function commandLines(command: EnteredCliCommand, questions: readonly RestartQuestion[]): string[] {
   const [first, last] = [answeredCommand(command, questions, 0), answeredCommand(command, questions, -1)];
   if (first === last) return ["If that is safe, run:", `  ${first}`];
   const each = questions.length > 1 ? " for every question" : "";
@@ -73,7 +73,7 @@ function commandLines(command: CommandLine, questions: readonly RestartQuestion[
 }
 
 function answeredCommand(
-  { name: path, args, options }: CommandLine,
+  { name: path, args, options }: EnteredCliCommand,
   questions: readonly RestartQuestion[],
   position: number,
 ): string {
@@ -88,8 +88,8 @@ function answeredCommand(
     const isChoice = option === "keep" || option === "rerun";
     return [value]
       .flat()
-      .filter((text) => !(isChoice && chosen.has(readStepName(text))))
-      .map((text) => optionText(option, option.endsWith("-url") ? redactAddresses(text) : text));
+      .filter((text) => !(isChoice && chosen.has(parseStepNameArgument(text))))
+      .map((text) => optionText(option, option.endsWith("-url") ? redactUrlsInText(text) : text));
   });
   const added = [...chosen].map(([name, answer]) => answerOption(answer, name));
   const flags = [...new Set([...provided, ...added])];

@@ -4,8 +4,8 @@ import type { InvocationFilter, ServiceInfo } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
-import { readFilter, filterOptionName, type FilterValues } from "./filter-options.ts";
+import type { CliOutput } from "../output/output.ts";
+import { parseFilterFlags, cliOptionForFilter, type CliFilterValues } from "./filter-options.ts";
 
 export type InvocationSelection =
   | { readonly kind: "ids"; readonly ids: readonly string[] }
@@ -13,21 +13,21 @@ export type InvocationSelection =
 
 const ID_PREFIX = "inv_";
 
-export const CALL_ADDRESS_HELP =
+export const CALL_SELECTOR_HELP =
   "invocation ID or ID prefix (inv_1…), or service, service/handler, service/key or service/key/handler";
 
-export async function selectInvocations(
+export async function readCallSelection(
   args: readonly string[],
-  options: FilterValues,
+  options: CliFilterValues,
   scope: { readonly client: Client; readonly now: number },
 ): Promise<InvocationSelection> {
-  const filter = readFilter(options, scope.now);
+  const filter = parseFilterFlags(options, scope.now);
   const ids = args.filter((arg) => arg.startsWith(ID_PREFIX));
   const [address, other] = args.filter((arg) => !arg.startsWith(ID_PREFIX));
   if (ids.length > 0) {
     if (address !== undefined) throw mixedArgsError(`"${address}"`);
     const [name] = Object.keys(filter);
-    if (name !== undefined) throw mixedArgsError(`--${filterOptionName(name)}`);
+    if (name !== undefined) throw mixedArgsError(`--${cliOptionForFilter(name)}`);
     return { kind: "ids", ids: [...new Set(ids)] };
   }
   if (other !== undefined) {
@@ -39,12 +39,12 @@ export async function selectInvocations(
   return { kind: "filter", filter: mergeFilters(await addressFilter(address, scope.client), filter) };
 }
 
-export const INVOCATION_HELP = `${CALL_ADDRESS_HELP}; if several match, the newest is used`;
+export const INVOCATION_ARGUMENT_HELP = `${CALL_SELECTOR_HELP}; if several match, the newest is used`;
 
 /** Returns the given id, or the id of the newest invocation at the given address. */
-export async function resolveInvocationId(
+export async function resolveInvocationArgument(
   provided: string,
-  { client, out }: { readonly client: Client; readonly out: Output },
+  { client, out }: { readonly client: Client; readonly out: CliOutput },
 ): Promise<string> {
   if (provided.startsWith(ID_PREFIX)) return provided;
   const found: string[] = [];
@@ -57,7 +57,7 @@ export async function resolveInvocationId(
   if (newest === undefined) {
     throw new CliError("invocation-not-found", `No invocation found for "${provided}"`, {
       exitCode: ExitCode.notFound,
-      hint: `Specify an ${CALL_ADDRESS_HELP}. Run holdfast invocations list to see the retained invocations.`,
+      hint: `Specify an ${CALL_SELECTOR_HELP}. Run holdfast invocations list to see the retained invocations.`,
     });
   }
   if (other !== undefined)
@@ -74,7 +74,7 @@ export async function resolveInvocationId(
 async function addressFilter(address: string, client: Client): Promise<InvocationFilter> {
   const [service = "", ...rest] = address.split("/");
   if (service === "" || rest.at(-1) === "")
-    throw usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_ADDRESS_HELP}.` });
+    throw usageError(`"${address}" is not a valid address`, { hint: `Specify an ${CALL_SELECTOR_HELP}.` });
   if (rest.length === 0) return { service };
   const info = await client.admin.services.get(service).catch((error: unknown) => {
     if (!(error instanceof HoldfastClientError) || error.code !== "service-not-found") throw error;
@@ -85,14 +85,14 @@ async function addressFilter(address: string, client: Client): Promise<Invocatio
       },
     );
   });
-  return targetFilter(info, rest);
+  return invocationFilterForTarget(info, rest);
 }
 
 /**
  * Treats the last segment as the handler if the service has a handler with that name. Everything before it is the key,
  * including slashes.
  */
-export function targetFilter(info: ServiceInfo, rest: readonly string[]): InvocationFilter {
+export function invocationFilterForTarget(info: ServiceInfo, rest: readonly string[]): InvocationFilter {
   const { name: service, kind } = info;
   const last = rest.at(-1) ?? "";
   const isHandler = info.handlers.some(({ name }) => name === last);

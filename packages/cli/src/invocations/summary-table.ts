@@ -2,22 +2,22 @@ import {
   formatDuration,
   toSingleLine,
   invocationStatusNote,
-  tagColumns,
+  pickTagColumns,
   getTag,
   type InvocationStatus,
   type InvocationSummary,
 } from "@holdfast/protocol";
 
-import type { TextStyle } from "../output/colors.ts";
+import type { AnsiStyle } from "../output/colors.ts";
 import { relativeTime } from "../output/format-time.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
-import type { Cell } from "../output/table.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
+import type { CliCell } from "../output/table.ts";
 
-export type InvocationColumn = "duration" | "reason" | "deployment";
-type Column = ItemColumn<InvocationSummary>;
+export type ExtraInvocationColumn = "duration" | "reason" | "deployment";
+type Column = CliListColumn<InvocationSummary>;
 
 /** Optional columns. Each is shown only if the list is sorted or filtered by that column. */
-const EXTRAS: Readonly<Record<InvocationColumn, Column>> = {
+const EXTRAS: Readonly<Record<ExtraInvocationColumn, Column>> = {
   duration: [
     "DURATION",
     ({ createdAt, completedAt }) =>
@@ -30,8 +30,8 @@ const EXTRAS: Readonly<Record<InvocationColumn, Column>> = {
 
 export function printInvocations(
   summaries: readonly InvocationSummary[],
-  out: Output,
-  extras: readonly InvocationColumn[] = [],
+  out: CliOutput,
+  extras: readonly ExtraInvocationColumn[] = [],
 ): void {
   const tagColumn = (name: string): Column => [
     name.toUpperCase(),
@@ -41,15 +41,15 @@ export function printInvocations(
   out.list(summaries, [
     ["ID", ({ id }) => id],
     ["TARGET", ({ target }) => target, "shrinks"],
-    ...tagColumns(summaries).map(tagColumn),
-    ["STATUS", statusCell],
+    ...pickTagColumns(summaries).map(tagColumn),
+    ["STATUS", invocationStatusCell],
     ["CREATED", ({ createdAt }) => relativeTime(createdAt, out.now)],
     ...extras.map((name) => EXTRAS[name]),
     ["NOTE", (summary) => toSingleLine(invocationStatusNote(summary)), "shrinks"],
   ]);
 }
 
-const STYLES: Readonly<Record<InvocationStatus, TextStyle>> = {
+const STYLES: Readonly<Record<InvocationStatus, AnsiStyle>> = {
   scheduled: "blue",
   queued: "blue",
   ready: "blue",
@@ -60,10 +60,10 @@ const STYLES: Readonly<Record<InvocationStatus, TextStyle>> = {
   completed: "green",
 };
 
-export function statusCell({
+export function invocationStatusCell({
   status,
   result,
-}: Pick<InvocationSummary, "status" | "result">): Extract<Cell, object> {
+}: Pick<InvocationSummary, "status" | "result">): Extract<CliCell, object> {
   if (status === "completed" && result === "failure") return { text: "failed", style: "red" };
   return { text: status, style: STYLES[status] };
 }

@@ -9,8 +9,8 @@ import { pathToFileURL } from "node:url";
 import type TypeScript from "typescript";
 
 import type { ImportResolver } from "./resolver.ts";
-import { assertValidScript, toSyntaxError } from "./source-error.ts";
-import { isCompilable, isSdk, type SourceFiles } from "./source-files.ts";
+import { assertValidJsSyntax, tsDiagnosticError } from "./source-error.ts";
+import { isTsOrJsxFile, isSdkImport, type SourceFileCache } from "./source-files.ts";
 import { getOrCompute, type TsProject, type TsconfigCache } from "./tsconfig-cache.ts";
 import { loadTypeScript } from "./typescript.ts";
 
@@ -33,13 +33,13 @@ export type ExportedNames = {
   readonly stars: readonly string[];
 };
 
-export class Compiler {
+export class TypeScriptCompiler {
   readonly #projects: TsconfigCache;
   readonly #resolver: ImportResolver;
-  readonly #sources: SourceFiles;
+  readonly #sources: SourceFileCache;
   readonly #programs = new Map<TsProject, TypeScript.Program[]>();
 
-  constructor(projects: TsconfigCache, resolver: ImportResolver, sources: SourceFiles) {
+  constructor(projects: TsconfigCache, resolver: ImportResolver, sources: SourceFileCache) {
     this.#projects = projects;
     this.#resolver = resolver;
     this.#sources = sources;
@@ -50,10 +50,10 @@ export class Compiler {
     const source = this.#sources.parsed(path);
     const program = this.#getProgram(path);
     const [error] = program.getSyntacticDiagnostics(source);
-    if (error !== undefined) throw toSyntaxError(error, path);
+    if (error !== undefined) throw tsDiagnosticError(error, path);
     let code = "";
     program.emit(source, (_name, text) => (code = text));
-    if (this.#sources.format(path) === "commonjs") assertValidScript(code, source);
+    if (this.#sources.format(path) === "commonjs") assertValidJsSyntax(code, source);
     return code;
   }
 
@@ -78,7 +78,7 @@ export class Compiler {
         if (!ts.isExportDeclaration(statement) || statement.isTypeOnly || statement.exportClause) continue;
         const specifier = (statement.moduleSpecifier as TypeScript.StringLiteral).text;
         const { file } = this.#resolver.resolve(specifier, importer, "commonjs");
-        if (file !== undefined && isCompilable(file) && !isSdk(specifier)) files.add(file);
+        if (file !== undefined && isTsOrJsxFile(file) && !isSdkImport(specifier)) files.add(file);
         else stars.push(file === undefined ? specifier : pathToFileURL(file).href);
       }
     return stars;
@@ -129,13 +129,13 @@ export class Compiler {
     const path = resolve(importer.fileName);
     const format = importer.isDeclarationFile ? "module" : this.#sources.format(path);
     const { file } = this.#resolver.resolve(literal.text, path, format);
-    if (file !== undefined && isCompilable(file) && !isSdk(literal.text)) return file;
+    if (file !== undefined && isTsOrJsxFile(file) && !isSdkImport(literal.text)) return file;
     const needsTypes =
       file === undefined ||
       importer.isDeclarationFile ||
       (format === "module" && (options.emitDecoratorMetadata === true || isReexported(literal, importer)));
     const types = needsTypes ? this.#resolver.resolve(literal.text, path, format, "types").file : undefined;
-    return types !== undefined && isCompilable(types) ? types : undefined;
+    return types !== undefined && isTsOrJsxFile(types) ? types : undefined;
   }
 }
 

@@ -2,13 +2,13 @@
 import type { ExportedNames } from "./compiler.ts";
 
 /** The name of the generated modules in stack traces. Without this name, their lines would be attributed to the real file. */
-export const FACADE_FILE_NAME = "holdfast:generated";
+export const GENERATED_MODULE_NAME = "holdfast:generated";
 
 /**
  * Generates an ES module that re-exports a file compiled to CommonJS. The module loads the file with `require`, so the file
  * is evaluated only once.
  */
-export function commonJsFacade(path: string, { names, stars }: ExportedNames): string {
+export function generateCommonJsWrapper(path: string, { names, stars }: ExportedNames): string {
   const file = JSON.stringify(path);
   return [
     'import { createRequire } from "node:module";',
@@ -16,7 +16,7 @@ export function commonJsFacade(path: string, { names, stars }: ExportedNames): s
     `const value = createRequire(${file})(${file});`,
     names.includes("default") ? "export default value.default;" : "export default value;",
     ...namedExports(names),
-    `//# sourceURL=${FACADE_FILE_NAME}`,
+    `//# sourceURL=${GENERATED_MODULE_NAME}`,
   ].join("\n");
 }
 
@@ -24,10 +24,10 @@ export function commonJsFacade(path: string, { names, stars }: ExportedNames): s
  * Generates the module for a JSON file that is imported without `with { type: "json" }`. As with bundlers, its top-level
  * fields become named exports.
  */
-export function jsonFacade(path: string, value: unknown): string {
+export function generateJsonModule(path: string, value: unknown): string {
   const isObject = typeof value === "object" && value !== null && !Array.isArray(value);
   const names = isObject ? Object.keys(value).filter((name) => name !== "default") : [];
-  return commonJsFacade(path, { names, stars: [] });
+  return generateCommonJsWrapper(path, { names, stars: [] });
 }
 
 function namedExports(names: readonly string[]): readonly string[] {

@@ -6,11 +6,11 @@ import { realpathSync } from "node:fs";
 import module, { type LoadHookSync, type ModuleHooks, type ResolveHookSync } from "node:module";
 import { fileURLToPath, pathToFileURL } from "node:url";
 
-import { Compiler } from "./compiler.ts";
-import { commonJsFacade, jsonFacade } from "./module-facades.ts";
-import { nativeImports, nativeImportsSync } from "./native-import-graph.ts";
+import { TypeScriptCompiler } from "./compiler.ts";
+import { generateCommonJsWrapper, generateJsonModule } from "./module-facades.ts";
+import { listNodeLoadableImports, listNodeImportGraphSync } from "./native-import-graph.ts";
 import { firstMissingPath, ImportResolver, type ModuleFormat } from "./resolver.ts";
-import { isCompilable, isSdk, SourceFiles } from "./source-files.ts";
+import { isTsOrJsxFile, isSdkImport, SourceFileCache } from "./source-files.ts";
 import { isInNodeModules, TsconfigCache, type FileReadListener } from "./tsconfig-cache.ts";
 import { TS_LOADER_URL } from "./typescript.ts";
 
@@ -29,7 +29,7 @@ export function findFailedImport(error: Error): FailedImport | undefined {
  */
 export async function registerModuleHooks(entry: string, onFile: FileReadListener): Promise<ModuleHooks> {
   const path = realpathSync(entry);
-  const hooks = new Hooks(path, await nativeImports(pathToFileURL(path).href), (file) => {
+  const hooks = new Hooks(path, await listNodeLoadableImports(pathToFileURL(path).href), (file) => {
     if (!isInNodeModules(file)) onFile(file);
   });
   return module.registerHooks({ resolve: hooks.resolve, load: hooks.load });
@@ -42,16 +42,16 @@ class Hooks {
   readonly #ownUrls = new Set([TS_LOADER_URL]);
   readonly #onFile: FileReadListener;
   readonly #resolver: ImportResolver;
-  readonly #sources: SourceFiles;
-  readonly #compiler: Compiler;
+  readonly #sources: SourceFileCache;
+  readonly #compiler: TypeScriptCompiler;
 
   constructor(entry: string, native: readonly string[], onFile: FileReadListener) {
     const projects = new TsconfigCache(onFile);
     this.#native = new Set(native);
     this.#onFile = onFile;
     this.#resolver = new ImportResolver(projects, entry);
-    this.#sources = new SourceFiles(projects, this.#resolver, onFile);
-    this.#compiler = new Compiler(projects, this.#resolver, this.#sources);
+    this.#sources = new SourceFileCache(projects, this.#resolver, onFile);
+    this.#compiler = new TypeScriptCompiler(projects, this.#resolver, this.#sources);
   }
 
   /**
@@ -64,7 +64,7 @@ class Hooks {
     const isFromNative = this.#native.has(context.parentURL ?? "");
     if (isFromNative && url.startsWith("file:") && this.#isCompiled(url) && !this.#probed.has(url)) {
       this.#probed.add(url);
-      for (const native of nativeImportsSync(url)) this.#native.add(native);
+      for (const native of listNodeImportGraphSync(url)) this.#native.add(native);
     }
     return resolved;
   };
@@ -75,7 +75,7 @@ class Hooks {
       return next(specifier, context);
     const importer = fileURLToPath(parentURL);
     const format = moduleFormat(context);
-    const isOwn = isSdk(specifier) || this.#ownUrls.has(parentURL);
+    const isOwn = isSdkImport(specifier) || this.#ownUrls.has(parentURL);
     if (!isOwn && this.#isCompiled(parentURL)) {
       const { file, isPackage } = this.#resolver.resolve(specifier, importer, format);
       if (file !== undefined && !isPackage) return { url: pathToFileURL(file).href, shortCircuit: true };
@@ -85,7 +85,7 @@ class Hooks {
       if (isOwn) this.#ownUrls.add(resolved.url);
       return resolved;
     } catch (error) {
-      if (isInNodeModules(importer) && !isCompilable(importer)) throw error;
+      if (isInNodeModules(importer) && !isTsOrJsxFile(importer)) throw error;
       const file = this.#findElsewhere(specifier, importer, format);
       if (file !== undefined) return { url: pathToFileURL(file).href, shortCircuit: true };
       if (error instanceof Error) failedImports.set(error, { specifier, importer });
@@ -100,7 +100,7 @@ class Hooks {
     const isImported = moduleFormat(context) === "module";
     if (isImported && path.endsWith(".json") && context.importAttributes?.type === undefined) {
       const value: unknown = module.createRequire(path)(path);
-      return { format: "module", source: jsonFacade(path, value), shortCircuit: true };
+      return { format: "module", source: generateJsonModule(path, value), shortCircuit: true };
     }
     if (!this.#isCompiled(url)) return next(url, context);
     enableSourceMaps(path);
@@ -108,14 +108,14 @@ class Hooks {
     if (isImported && format === "commonjs") {
       // No facade is needed, because Node itself detects the exported names in `module.exports = { … }`.
       if (this.#sources.assignsExports(path)) return next(url, context);
-      const source = commonJsFacade(path, this.#compiler.exportedNames(path));
+      const source = generateCommonJsWrapper(path, this.#compiler.exportedNames(path));
       return { format: "module", source, shortCircuit: true };
     }
     return { format, source: this.#compiler.compile(path), shortCircuit: true };
   };
 
   #isCompiled(url: string): boolean {
-    return isCompilable(fileURLToPath(url)) && !this.#native.has(url) && !this.#ownUrls.has(url);
+    return isTsOrJsxFile(fileURLToPath(url)) && !this.#native.has(url) && !this.#ownUrls.has(url);
   }
 
   /** Resolves an import that Node rejects. A CommonJS file may also import a package that only has an `import` condition. */

@@ -49,7 +49,7 @@ import("data:text/javascript," + encodeURIComponent(graph)).catch((error) =>
  * Returns the URLs of `url` and the ES modules that it imports statically. The result is empty unless Node can load all of
  * them.
  */
-export async function nativeImports(url: string): Promise<readonly string[]> {
+export async function listNodeLoadableImports(url: string): Promise<readonly string[]> {
   const { worker, port } = startProbe(url);
   const urls = await new Promise<readonly string[]>((resolve) => {
     port.once("message", resolve);
@@ -60,10 +60,10 @@ export async function nativeImports(url: string): Promise<readonly string[]> {
 }
 
 /**
- * A synchronous version of `nativeImports` for module hooks, which cannot await. This version cannot detect that its thread
- * failed to start, so call it only after `nativeImports` has returned at least one file.
+ * A synchronous version of `listNodeLoadableImports` for module hooks, which cannot await. This version cannot detect that its thread
+ * failed to start, so call it only after `listNodeLoadableImports` has returned at least one file.
  */
-export function nativeImportsSync(url: string): readonly string[] {
+export function listNodeImportGraphSync(url: string): readonly string[] {
   const { worker, port, done } = startProbe(url);
   Atomics.wait(done, 0, 0, BLOCKED_MS_MAX);
   const urls = (receiveMessageOnPort(port)?.message ?? []) as readonly string[];

@@ -9,7 +9,7 @@ import { loadTypeScript } from "./typescript.ts";
 type Problem = Pick<TypeScript.Diagnostic, "file" | "start" | "messageText">;
 
 /** Converts a diagnostic to a SyntaxError. `path` is shown if the diagnostic has no position. */
-export function toSyntaxError({ file, start, messageText }: Problem, path: string): SyntaxError {
+export function tsDiagnosticError({ file, start, messageText }: Problem, path: string): SyntaxError {
   const error = new SyntaxError(loadTypeScript().flattenDiagnosticMessageText(messageText, "\n"));
   let location = path;
   if (file !== undefined && start !== undefined) {
@@ -26,7 +26,7 @@ export function toSyntaxError({ file, start, messageText }: Problem, path: strin
  * Throws if `code` has a syntax error that only Node detects, such as a duplicate declaration. The error has the position in
  * the original `file`. Without this check, Node would report the position in `code`, which ends with an inline source map.
  */
-export function assertValidScript(code: string, file: TypeScript.SourceFile): void {
+export function assertValidJsSyntax(code: string, file: TypeScript.SourceFile): void {
   try {
     compileFunction(code, [], { filename: "compiled" });
   } catch (error) {
@@ -41,6 +41,6 @@ export function assertValidScript(code: string, file: TypeScript.SourceFile): vo
       "originalLine" in entry
         ? file.getPositionOfLineAndCharacter(entry.originalLine, entry.originalColumn)
         : undefined;
-    throw toSyntaxError({ file, start, messageText: message }, file.fileName);
+    throw tsDiagnosticError({ file, start, messageText: message }, file.fileName);
   }
 }

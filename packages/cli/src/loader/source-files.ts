@@ -8,11 +8,11 @@ import { getOrCompute, type FileReadListener, type TsconfigCache } from "./tscon
 import { loadTypeScript } from "./typescript.ts";
 
 /** Returns true for files that might need a compiler before Node can run them. */
-export function isCompilable(path: string): boolean {
+export function isTsOrJsxFile(path: string): boolean {
   return /\.([cm]?ts|[jt]sx)$/.test(path);
 }
 
-export class SourceFiles {
+export class SourceFileCache {
   readonly #projects: TsconfigCache;
   readonly #resolver: ImportResolver;
   readonly #onFile: FileReadListener;
@@ -71,14 +71,14 @@ export class SourceFiles {
       if (hasTopLevelAwait(source)) return true;
       return staticImports(source).some((specifier) => {
         const { file } = this.#resolver.resolve(specifier, path, "module");
-        return file !== undefined && isCompilable(file) && !isSdk(specifier) && this.#isAsync(file);
+        return file !== undefined && isTsOrJsxFile(file) && !isSdkImport(specifier) && this.#isAsync(file);
       });
     });
   }
 }
 
 /** Returns true for Holdfast's own packages, which always run natively. In a checkout they are TypeScript sources. */
-export function isSdk(specifier: string): boolean {
+export function isSdkImport(specifier: string): boolean {
   return /^(holdfast(\/|$)|@holdfast\/)/.test(specifier);
 }
 

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { toSyntaxError } from "./source-error.ts";
+import { tsDiagnosticError } from "./source-error.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 /** Called with each file that can affect the compiled output, before the file is read. The file might not exist. */
@@ -62,7 +62,7 @@ export class TsconfigCache {
         return dirname(folder) === folder ? undefined : this.packageType(dirname(folder));
       this.#onFile(path);
       const parsed = loadTypeScript().parseConfigFileTextToJson(path, readFileSync(path, "utf8"));
-      if (parsed.error !== undefined) throw toSyntaxError(parsed.error, path);
+      if (parsed.error !== undefined) throw tsDiagnosticError(parsed.error, path);
       return (parsed.config as { readonly type?: unknown }).type;
     });
   }
@@ -113,7 +113,7 @@ export class TsconfigCache {
       .getConfigFileParsingDiagnostics(parsed)
       .find(({ code }) => code < FIRST_SEMANTIC_CODE || FATAL_CODES.has(code));
     // Ignore errors in installed packages. Their tsconfig often extends a file that was not published.
-    if (fatal !== undefined && !isInNodeModules(path)) throw toSyntaxError(fatal, path);
+    if (fatal !== undefined && !isInNodeModules(path)) throw tsDiagnosticError(fatal, path);
     return parsed;
   }
 }

@@ -10,13 +10,13 @@ const CODES = {
   cyan: 36,
 } as const;
 
-export type TextStyle = keyof typeof CODES;
+export type AnsiStyle = keyof typeof CODES;
 
-export type Paint = (style: TextStyle, text: string) => string;
+export type Colorizer = (style: AnsiStyle, text: string) => string;
 
-export const noColor: Paint = (_style, text) => text;
+export const noColor: Colorizer = (_style, text) => text;
 
-export function colorize(style: TextStyle, text: string, escape = "\u001b"): string {
+export function colorize(style: AnsiStyle, text: string, escape = "\u001b"): string {
   return text === "" ? "" : `${escape}[${CODES[style]}m${text}${escape}[0m`;
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { formatBytes } from "@holdfast/protocol";
 
-import { fullTime, relativeTime } from "./format-time.ts";
+import { formatTimeWithRelative, relativeTime } from "./format-time.ts";
 
 const NOW = Date.parse("2030-01-01T00:00:00Z");
 
@@ -20,7 +20,7 @@ test("times are formatted relative to now", () => {
 });
 
 test("a full time includes the absolute timestamp", () => {
-  assert.equal(fullTime("2029-12-31T23:59:00.000Z", NOW), "2029-12-31T23:59:00.000Z (1m ago)");
+  assert.equal(formatTimeWithRelative("2029-12-31T23:59:00.000Z", NOW), "2029-12-31T23:59:00.000Z (1m ago)");
 });
 
 test("sizes have a unit", () => {

@@ -1,4 +1,4 @@
-import { formatDuration, isUnlimitedTime } from "@holdfast/protocol";
+import { formatDuration, isFarFutureTime } from "@holdfast/protocol";
 
 const SECOND = 1_000;
 
@@ -17,12 +17,12 @@ export function relativeTime(iso: string | undefined, now: number): string | und
 }
 
 /** Formats a time in both absolute and relative form, such as "2026-11-23T07:41:00.000Z (3m ago)". */
-export function fullTime(iso: string | undefined, now: number): string | undefined {
+export function formatTimeWithRelative(iso: string | undefined, now: number): string | undefined {
   const relative = relativeTime(iso, now);
   return relative === undefined ? undefined : `${iso} (${relative})`;
 }
 
 /** Formats the end of a retention period. */
 export function formatRetentionEnd(iso: string | undefined, now: number): string | undefined {
-  return isUnlimitedTime(iso) ? "no expiry" : fullTime(iso, now);
+  return isFarFutureTime(iso) ? "no expiry" : formatTimeWithRelative(iso, now);
 }

@@ -3,18 +3,18 @@ import { Readable } from "node:stream";
 import { test } from "node:test";
 
 import { errorReportLines } from "../error-report.ts";
-import { Output } from "./output.ts";
+import { CliOutput } from "./output.ts";
 
 const HOSTILE = "a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged";
 const ESCAPED = String.raw`a\u001b[2J\u001b[31m\u009b\u202e\r\nError: forged`;
 
 /** Returns everything that `use` writes to a terminal, on both streams. */
-async function written(use: (out: Output) => unknown, isTTY = true): Promise<string> {
+async function written(use: (out: CliOutput) => unknown, isTTY = true): Promise<string> {
   let text = "";
   const stream = { write: (part: string) => (text += part), isTTY, columns: 200 };
   const stdin = Object.assign(Readable.from([""]), { isTTY });
   const environment = { variables: {}, stdin, stdout: stream, stderr: stream, directory: "/", now: () => 0 };
-  await use(new Output(environment, { json: false, noColour: false }));
+  await use(new CliOutput(environment, { json: false, noColour: false }));
   return text;
 }
 
@@ -50,7 +50,7 @@ test("the output of the user's program keeps only tabs and colors", async () => 
 });
 
 test("CSV keeps line breaks in a pipe, and escapes them on a terminal", async () => {
-  const print = (out: Output): void => out.csv({ columns: ["key"], rows: [["a\nb"]] } as never);
+  const print = (out: CliOutput): void => out.csv({ columns: ["key"], rows: [["a\nb"]] } as never);
   assert.equal(await written(print, false), 'key\n"a\nb"\n');
   assert.equal(await written(print, true), 'key\n"a\\nb"\n');
 });

@@ -11,19 +11,19 @@ import { createInterface } from "node:readline";
 import { toCsv, escapeLine, escapeLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { Environment } from "../environment.ts";
-import { colorize, noColor, shouldUseColor, type Paint } from "./colors.ts";
-import { formatFields, formatTable, type Cell, type Column } from "./table.ts";
+import type { CliEnv } from "../environment.ts";
+import { colorize, noColor, shouldUseColor, type Colorizer } from "./colors.ts";
+import { formatNameValueLines, formatCliTable, type CliCell, type CliColumn } from "./table.ts";
 
-export type OutputOptions = { readonly json: boolean; readonly noColour: boolean };
+export type CliOutputOptions = { readonly json: boolean; readonly noColour: boolean };
 
-export type ItemColumn<Item> = readonly [
+export type CliListColumn<Item> = readonly [
   title: string,
-  cellOf: (item: Item) => Cell | number | undefined,
+  cellOf: (item: Item) => CliCell | number | undefined,
   look?: "right" | "shrinks",
 ];
 
-function asCell(value: Cell | number | undefined): Cell {
+function asCell(value: CliCell | number | undefined): CliCell {
   return typeof value === "number" ? String(value) : (value ?? "");
 }
 
@@ -32,7 +32,7 @@ function asCell(value: Cell | number | undefined): Cell {
  * random, so text from a caller cannot contain it.
  */
 const OWN_ESCAPE = `<${randomUUID()}>`;
-const painted: Paint = (style, text) => colorize(style, text, OWN_ESCAPE);
+const painted: Colorizer = (style, text) => colorize(style, text, OWN_ESCAPE);
 
 /**
  * Escapes a line for output. Leading line breaks are kept because they only add blank lines. Any other line break could
@@ -43,16 +43,16 @@ function safeLine(line: string): string {
   return (line.slice(0, line.length - text.length) + escapeLine(text)).replaceAll(OWN_ESCAPE, "\u001b");
 }
 
-export class Output {
+export class CliOutput {
   readonly isJson: boolean;
   /** Colors text for stdout. */
-  readonly paint: Paint;
+  readonly paint: Colorizer;
   /** Colors text for stderr. */
-  readonly paintNote: Paint;
-  readonly #environment: Environment;
+  readonly paintNote: Colorizer;
+  readonly #environment: CliEnv;
   #hasProgress = false;
 
-  constructor(environment: Environment, options: OutputOptions) {
+  constructor(environment: CliEnv, options: CliOutputOptions) {
     const { stdout, stderr, variables } = environment;
     this.#environment = environment;
     this.isJson = options.json;
@@ -142,14 +142,14 @@ export class Output {
     else show();
   }
 
-  table(columns: readonly Column[], rows: ReadonlyArray<readonly Cell[]>): void {
+  table(columns: readonly CliColumn[], rows: ReadonlyArray<readonly CliCell[]>): void {
     const { isTTY, columns: width } = this.#environment.stdout;
     const layout = { paint: this.paint, width: isTTY === true ? width : undefined };
-    for (const line of formatTable(columns, rows, layout)) this.print(line);
+    for (const line of formatCliTable(columns, rows, layout)) this.print(line);
   }
 
   /** Prints a table with one row per item. If there are no items and `whenEmpty` is given, prints that note instead. */
-  list<Item>(items: readonly Item[], columns: ReadonlyArray<ItemColumn<Item>>, whenEmpty?: string): void {
+  list<Item>(items: readonly Item[], columns: ReadonlyArray<CliListColumn<Item>>, whenEmpty?: string): void {
     if (items.length === 0 && whenEmpty !== undefined) {
       this.note(whenEmpty);
       return;
@@ -165,14 +165,14 @@ export class Output {
   /** Prints the items as one JSON document, or as `list` does. */
   listResult<Item>(
     items: readonly Item[],
-    columns: ReadonlyArray<ItemColumn<Item>>,
+    columns: ReadonlyArray<CliListColumn<Item>>,
     whenEmpty?: string,
   ): void {
     this.result(items, () => this.list(items, columns, whenEmpty));
   }
 
-  fields(fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>): void {
-    for (const line of formatFields(fields, { paint: this.paint })) this.print(line);
+  fields(fields: ReadonlyArray<readonly [name: string, value: CliCell | undefined]>): void {
+    for (const line of formatNameValueLines(fields, { paint: this.paint })) this.print(line);
   }
 
   heading(text: string): void {

@@ -1,19 +1,19 @@
 import { escapeLine } from "@holdfast/protocol";
-import { COLUMN_GAP, tableLines, displayWidth, type TableCell } from "@holdfast/ui/text";
+import { COLUMN_GAP, textTableLines, displayWidth, type TextTableCell } from "@holdfast/ui/text";
 
-import { noColor, type Paint, type TextStyle } from "./colors.ts";
+import { noColor, type Colorizer, type AnsiStyle } from "./colors.ts";
 
-export type Column = {
+export type CliColumn = {
   readonly title: string;
   readonly align?: "right";
   /** True if the column is truncated when the terminal is too narrow. */
   readonly shrinks?: boolean;
 };
 
-export type Cell = TableCell<TextStyle>;
+export type CliCell = TextTableCell<AnsiStyle>;
 
-export type TableOptions = {
-  readonly paint?: Paint;
+export type CliTableOptions = {
+  readonly paint?: Colorizer;
   /** The width of the terminal, or undefined if lines may have any length. */
   readonly width?: number | undefined;
 };
@@ -21,22 +21,25 @@ export type TableOptions = {
 const SHRUNK_MIN = 12;
 
 /** Returns the lines of an aligned table: the titles, then the rows, without trailing spaces. */
-export function formatTable(
-  columns: readonly Column[],
-  rows: ReadonlyArray<readonly Cell[]>,
-  layout: TableOptions = {},
+export function formatCliTable(
+  columns: readonly CliColumn[],
+  rows: ReadonlyArray<readonly CliCell[]>,
+  layout: CliTableOptions = {},
 ): string[] {
   const { paint = noColor, width = Infinity } = layout;
-  return tableLines<TextStyle>(columns, rows, { paint, narrow: (widths) => shrink(columns, widths, width) });
+  return textTableLines<AnsiStyle>(columns, rows, {
+    paint,
+    narrow: (widths) => shrink(columns, widths, width),
+  });
 }
 
 /** Returns "Name   value" lines with the values aligned. A value's continuation lines are indented to match its first line. */
-export function formatFields(
-  fields: ReadonlyArray<readonly [name: string, value: Cell | undefined]>,
-  layout: TableOptions = {},
+export function formatNameValueLines(
+  fields: ReadonlyArray<readonly [name: string, value: CliCell | undefined]>,
+  layout: CliTableOptions = {},
 ): string[] {
   const paint = layout.paint ?? noColor;
-  const visible = fields.filter((field): field is readonly [string, Cell] => field[1] !== undefined);
+  const visible = fields.filter((field): field is readonly [string, CliCell] => field[1] !== undefined);
   const width = Math.max(0, ...visible.map(([name]) => displayWidth(name)));
   return visible.flatMap(([name, value]) => {
     const [first = "", ...rest] = (typeof value === "string" ? value : value.text)
@@ -53,7 +56,7 @@ export function formatFields(
 }
 
 /** Shrinks the columns to fit the terminal, starting with the rightmost, because the last columns matter least. */
-function shrink(columns: readonly Column[], widths: number[], total: number): void {
+function shrink(columns: readonly CliColumn[], widths: number[], total: number): void {
   const used = widths.reduce((sum, width) => sum + width, COLUMN_GAP.length * (columns.length - 1));
   let excess = used - total;
   for (const [index, { shrinks }] of [...columns.entries()].toReversed()) {

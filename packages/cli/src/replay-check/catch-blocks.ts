@@ -21,7 +21,7 @@ type Block = "catch" | "finally";
 const blocksByFrame = new Map<string, Block | undefined>();
 
 /** Returns the kind of the innermost such block around the running call to `entry`, or around one of its callers. */
-export function findCatchOrFinally(entry: (...args: never[]) => unknown): Block | undefined {
+export function enclosingCatchOrFinally(entry: (...args: never[]) => unknown): Block | undefined {
   const trace: { stack?: unknown } = {};
   Error.captureStackTrace(trace, entry);
   const frames = String(trace.stack)

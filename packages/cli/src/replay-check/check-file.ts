@@ -3,19 +3,19 @@ import {
   VerdictAggregator,
   finalVerdict,
   EVENT_LOOKUP_ROUNDS_MAX,
-  isReplacedSchedule,
+  isScheduleNoLongerDeclared,
   MISSING_EVENTS_FINDING,
   needsReplayBaseline,
-  verdictOfManifest,
+  manifestReplayFinding,
   type CompatibilityReport,
   type EndpointManifest,
   type JournalExportLine,
   type Verdict,
 } from "@holdfast/protocol";
 
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 import { ReplayCheckerProcess } from "./checker-process.ts";
-import type { DeferredReplayCheck, JournalSource } from "./journal-source.ts";
+import type { DeferredReplayCheck, ReplayCheckJournalSource } from "./journal-source.ts";
 
 /**
  * The maximum number and total length of journals that await a verdict. The limits are high because the SDK waits briefly
@@ -26,7 +26,7 @@ const OPEN_LENGTH_MAX: number = 64 * 1024 * 1024;
 
 export class FileReplayCheck {
   readonly #file: string;
-  readonly #environment: Environment;
+  readonly #environment: CliEnv;
   readonly #tally = new VerdictAggregator();
   readonly #open = new Map<string, JournalExportLine>();
   #openLength = 0;
@@ -48,7 +48,7 @@ export class FileReplayCheck {
   #seen = 0;
   #wake: () => void = () => {};
 
-  constructor(file: string, environment: Environment) {
+  constructor(file: string, environment: CliEnv) {
     this.#file = file;
     this.#environment = environment;
     this.#process = this.#start();
@@ -59,7 +59,7 @@ export class FileReplayCheck {
    * journal is read again with that data and checked again.
    */
   async run(
-    { lines, withBaselines }: JournalSource,
+    { lines, withBaselines }: ReplayCheckJournalSource,
     onProgress: (count: number) => void,
   ): Promise<CompatibilityReport> {
     try {
@@ -83,9 +83,9 @@ export class FileReplayCheck {
     const manifest = await this.#process.manifest;
     const services = new Set(manifest.services.map(({ name }) => name));
     for await (const line of lines) {
-      const verdict = verdictOfManifest(manifest, line);
+      const verdict = manifestReplayFinding(manifest, line);
       if (!services.has(line.service)) this.#tally.addOther(line);
-      else if (isReplacedSchedule(manifest, line)) continue;
+      else if (isScheduleNoLongerDeclared(manifest, line)) continue;
       else if (verdict === undefined) this.#check(line);
       else this.#count(line, verdict);
       onProgress((this.#seen += 1));

@@ -8,7 +8,7 @@ import type { EndpointManifest, JournalExportLine, Verdict } from "@holdfast/pro
 
 import { CliError } from "../cli-error.ts";
 import type { ServicesLoadError } from "../dev/ipc-messages.ts";
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { cliSpawnCommand } from "../shared/self-command.ts";
 
@@ -27,7 +27,7 @@ const IDLE_MS_MAX = 10_000;
 /** The timeout for loading the file, in milliseconds. */
 const LOAD_MS_MAX = 60_000;
 
-export type ReplayCheckerListener = {
+export type ReplayVerdictListener = {
   readonly onVerdict: (id: string, verdict: Verdict) => void;
   /** Called when the process exits or is killed. `id` is the last invocation whose replay the process started. */
   readonly onLost: (id: string | undefined, how: string) => void;
@@ -43,7 +43,7 @@ export class ReplayCheckerProcess {
   #isStopped = false;
   #isUnresponsive = false;
 
-  constructor(file: string, environment: Environment, { onVerdict, onLost }: ReplayCheckerListener) {
+  constructor(file: string, environment: CliEnv, { onVerdict, onLost }: ReplayVerdictListener) {
     const { file: program, args } = cliSpawnCommand();
     const child = spawn(program, [...args, "check-services", file], {
       cwd: environment.directory,

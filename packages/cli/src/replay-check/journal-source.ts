@@ -16,7 +16,7 @@ import {
   type InvocationFilter,
   type JournalExportLine,
   type JournalExportOptions,
-  type Message,
+  type ProtocolMessage,
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
@@ -29,7 +29,7 @@ export type DeferredReplayCheck = Pick<JournalExportLine, "id" | "schedule"> & {
   readonly events: readonly EventWaitQuery[];
 };
 
-export type JournalSource = {
+export type ReplayCheckJournalSource = {
   /** The server that has the journals. Absent for an export. */
   readonly client?: Client;
   readonly lines: AsyncIterable<JournalExportLine>;
@@ -78,7 +78,7 @@ const NAMED_MAX = 1_000;
  * Reads the given invocations and schedules again with their baselines. Omits invocations that have completed in the
  * meantime.
  */
-export async function* fetchBaselines(
+export async function* fetchReplayBaselines(
   client: Client,
   requested: readonly DeferredReplayCheck[],
 ): AsyncGenerator<JournalExportLine, void, void> {
@@ -127,7 +127,7 @@ async function* readExport(path: string): AsyncGenerator<JournalExportLine, void
     let line: JournalExportLine;
     try {
       const { messages, ...invocation } = JSON.parse(text, reviveValue) as JournalExportLine & {
-        messages: Message[];
+        messages: ProtocolMessage[];
       };
       const writer = new FrameWriter(ANY_SIZE);
       for (const message of messages) writer.appendMessage(1, message);
@@ -141,14 +141,14 @@ async function* readExport(path: string): AsyncGenerator<JournalExportLine, void
 }
 
 /** Returns the Start message followed by the journal. */
-export function journalMessages({ frames }: JournalExportLine): Message[] {
+export function parseExportedJournal({ frames }: JournalExportLine): ProtocolMessage[] {
   const bytes = new Uint8Array(Buffer.from(frames, "base64"));
   return new FrameDecoder(ANY_SIZE).push(bytes).map(({ type, body }) => decodeMessage(type, body));
 }
 
-export function toJournalLine(
+export function formatJournalExportLine(
   { frames: _frames, ...invocation }: JournalExportLine,
-  messages: readonly Message[],
+  messages: readonly ProtocolMessage[],
 ): string {
   return JSON.stringify(
     { ...invocation, messages },

@@ -3,20 +3,20 @@
  * when the handler reads a marker.
  */
 import {
-  decodeListRange,
+  decodeListSlice,
   decodeReceivedEvent,
-  encodeListRange,
+  encodeListReadResult,
   encodeReceivedEvent,
   EVENTS_HEADER,
-  FAILURE_HEADER,
-  joinEventBatch,
+  FAILURE_INFO_HEADER,
+  encodeEventBatch,
   MessageType,
   parseExactJson,
-  splitEventBatch,
-  type EventHeader,
+  decodeEventBatch,
+  type EventMetadata,
   type InputCommand,
   type ListTail,
-  type Message,
+  type ProtocolMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -49,17 +49,17 @@ export class FieldRedactor {
     return true;
   }
 
-  from(provided: Message): Message {
+  from(provided: ProtocolMessage): ProtocolMessage {
     const message = provided.type === MessageType.Input ? this.#fromBatch(provided) : provided;
     if ("result" in message && message.result.kind === "value") {
       const value = this.#fromWrapped(message.type, message.result.value);
-      if (value !== undefined) return { ...message, result: { kind: "value", value } } as Message;
+      if (value !== undefined) return { ...message, result: { kind: "value", value } } as ProtocolMessage;
     }
     // Drop the hashes, because a short omitted value could be guessed from them.
-    const { inputHash: _hash, ...rest } = message as Message & { inputHash?: number };
+    const { inputHash: _hash, ...rest } = message as ProtocolMessage & { inputHash?: number };
     return this.#fromPart(
       message.type === MessageType.ReadList ? { ...rest, cachedHash: 0 } : rest,
-    ) as Message;
+    ) as ProtocolMessage;
   }
 
   /** Omits fields from each event of a batch, and corrects the lengths in its header. Returns other inputs unchanged. */
@@ -72,7 +72,7 @@ export class FieldRedactor {
     );
     return {
       ...input,
-      value: joinEventBatch(retained),
+      value: encodeEventBatch(retained),
       headers: input.headers.with(at, [EVENTS_HEADER, header]),
     };
   }
@@ -84,9 +84,9 @@ export class FieldRedactor {
       return encodeReceivedEvent({ ...event, value: this.#fromPart(event.value) as Uint8Array });
     }
     if (type !== MessageType.ReadListCompletion) return undefined;
-    const range = decodeListRange(bytes);
+    const range = decodeListSlice(bytes);
     const items = this.#fromPart(range.items) as Uint8Array[];
-    return encodeListRange({ ...range, items, hash: 0, cachedHash: 0 });
+    return encodeListReadResult({ ...range, items, hash: 0, cachedHash: 0 });
   }
 
   #fromPart(part: unknown, name = ""): unknown {
@@ -124,7 +124,7 @@ export class FieldRedactor {
 
   #fromHeader(key: string, text: string): string {
     // The input of a failure handler has the error's data and fields in this header.
-    if (key === FAILURE_HEADER) return JSON.stringify(this.#fromPart(JSON.parse(text)));
+    if (key === FAILURE_INFO_HEADER) return JSON.stringify(this.#fromPart(JSON.parse(text)));
     return this.#names.some((name) => name.toLowerCase() === key.toLowerCase() && this.has(name))
       ? MARK_TEXT
       : text;
@@ -157,15 +157,15 @@ export class FieldRedactor {
  */
 const listeners = new WeakMap<ArrayBufferLike, () => void>();
 
-/** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `guardOmittedFields`. */
-export function watchOmittedFields(part: object, onRead: () => void): void {
+/** Calls `onRead` when a replay of these messages reads an omitted field. The replay's codec must call `trapRedactedFieldReads`. */
+export function watchRedactedFieldReads(part: object, onRead: () => void): void {
   if (isEditedBatch(part) && countMarkers(part.value) > 0) onRead();
   for (const [name, value] of Object.entries(part) as Array<[string, unknown]>) {
     if (value instanceof Uint8Array) {
       if (countMarkers(value) > 0) listeners.set(value.buffer, onRead);
     } else if (name === "headers" || name === "metadata") {
-      if ((value as Pairs).some(([, text]) => hasOmissionMarker(text))) guard(part, name, value, onRead);
-    } else if (isRecord(value)) watchOmittedFields(value, onRead);
+      if ((value as Pairs).some(([, text]) => hasRedactionMarker(text))) guard(part, name, value, onRead);
+    } else if (isRecord(value)) watchRedactedFieldReads(value, onRead);
   }
 }
 
@@ -178,13 +178,13 @@ function isEditedBatch(part: object): part is InputCommand {
 
 function readBatch({ headers, value }: InputCommand) {
   const at = headers.findIndex(([name]) => name === EVENTS_HEADER);
-  const events = JSON.parse(headers[at]?.[1] ?? "[]") as EventHeader[];
+  const events = JSON.parse(headers[at]?.[1] ?? "[]") as EventMetadata[];
   const lengths = events.flatMap(([, , , bytes]) => bytes ?? []);
-  return { at, events, lengths, values: lengths.length === 0 ? undefined : splitEventBatch(value, lengths) };
+  return { at, events, lengths, values: lengths.length === 0 ? undefined : decodeEventBatch(value, lengths) };
 }
 
 /** Returns `value`, which was decoded from `bytes`, with each marker replaced by a getter. */
-export function guardOmittedFields(value: unknown, bytes: Uint8Array): unknown {
+export function trapRedactedFieldReads(value: unknown, bytes: Uint8Array): unknown {
   const onRead = listeners.get(bytes.buffer);
   if (onRead === undefined || countMarkers(bytes) === 0) return value;
   let guarded = 0;
@@ -207,7 +207,7 @@ export function guardOmittedFields(value: unknown, bytes: Uint8Array): unknown {
  * Returns true if the text contains a marker. For example, the diff of two payloads contains a marker if they differ in an
  * omitted field.
  */
-export function hasOmissionMarker(text: string | Buffer | undefined): boolean {
+export function hasRedactionMarker(text: string | Buffer | undefined): boolean {
   return text?.includes(MARK_NAME) === true;
 }
 

@@ -3,9 +3,9 @@ import { test } from "node:test";
 
 import type { LogLine } from "@holdfast/server";
 
-import { processEnvironment } from "../environment.ts";
-import { Output } from "../output/output.ts";
-import { logSink } from "./log-sink.ts";
+import { processCliEnvironment } from "../environment.ts";
+import { CliOutput } from "../output/output.ts";
+import { createCliLogSink } from "./log-sink.ts";
 
 const time = new Date(2030, 0, 1, 14, 5, 9).getTime();
 const role = (message: string): LogLine => ({ time, level: "info", kind: "cluster", message, fields: {} });
@@ -18,9 +18,9 @@ function printed(options: {
 }): string {
   let text = "";
   const stream = { isTTY: options.isTTY, write: (more: string | Uint8Array) => (text += String(more)) };
-  const environment = { ...processEnvironment(), variables: {}, stdout: stream, stderr: stream };
-  const out = new Output(environment, { json: options.json === true, noColour: true });
-  const sink = logSink(options.format ?? "auto", { out, environment });
+  const environment = { ...processCliEnvironment(), variables: {}, stdout: stream, stderr: stream };
+  const out = new CliOutput(environment, { json: options.json === true, noColour: true });
+  const sink = createCliLogSink(options.format ?? "auto", { out, environment });
   sink.write(role("b is now the leader, and this server is a follower"));
   text += "READY\n";
   sink.release();

@@ -2,13 +2,13 @@
 import { escapeLine } from "@holdfast/protocol";
 import { logTo, type LogLine } from "@holdfast/server";
 
-import type { Environment } from "../environment.ts";
-import type { Output } from "../output/output.ts";
+import type { CliEnv } from "../environment.ts";
+import type { CliOutput } from "../output/output.ts";
 
 /** The kinds of log lines that the command already reports in its own way, either on a terminal or as JSON events. */
 const ANNOUNCED = new Set(["started", "stopping", "stopped"]);
 
-export type LogSink = {
+export type CliLogSink = {
   readonly write: (line: LogLine) => void;
   /** Flushes the buffered lines. Call it when the server is ready or has failed to start. */
   readonly release: () => void;
@@ -18,10 +18,10 @@ export type LogSink = {
  * Creates the sink. With --json, log lines are interleaved with the events on stdout. They are buffered until `release`,
  * because scripts expect the first line to be an event. `format` is the `logging.format` setting.
  */
-export function logSink(
+export function createCliLogSink(
   format: string,
-  { out, environment: { stdout, stderr } }: { readonly out: Output; readonly environment: Environment },
-): LogSink {
+  { out, environment: { stdout, stderr } }: { readonly out: CliOutput; readonly environment: CliEnv },
+): CliLogSink {
   const print = out.isJson
     ? logTo(stdout, "json", ({ level }) => (level === "info" ? "log" : "warning"))
     : logTo(stderr, format);

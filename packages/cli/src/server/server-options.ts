@@ -2,32 +2,32 @@
 import { connect, type AdminClient } from "@holdfast/client";
 import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
-import { type OptionSpecs, type OptionValues, stringOption, listOption } from "../command.ts";
-import type { Environment } from "../environment.ts";
-import { readKeyValues, readPort } from "../shared/option-parsers.ts";
+import { type CliOptionSpecs, type OptionValues, stringFlag, listOption } from "../command.ts";
+import type { CliEnv } from "../environment.ts";
+import { parseKeyValues, readPort } from "../shared/option-parsers.ts";
 
-export const serverOptions = {
-  data: stringOption("DIR", "data directory; created if it does not exist"),
-  log: stringOption(
+export const serverOptionSpecs = {
+  data: stringFlag("DIR", "data directory; created if it does not exist"),
+  log: stringFlag(
     "URL",
     "URL of a log shared with other servers: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md)",
   ),
-  "ingress-port": stringOption(
+  "ingress-port": stringFlag(
     "PORT",
     `ingress port; default ${settings["ingress.port"].default}; 0 picks a free port`,
   ),
-  "admin-port": stringOption(
+  "admin-port": stringFlag(
     "PORT",
     `admin API port; default ${settings["admin.port"].default}; 0 picks a free port`,
   ),
-  config: stringOption("FILE", "JSON settings file; default HOLDFAST_CONFIG"),
+  config: stringFlag("FILE", "JSON settings file; default HOLDFAST_CONFIG"),
   set: listOption("KEY=VALUE", "override a setting (see docs/reference/configuration.md)"),
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
 /** Loads the configuration. Arguments override environment variables, which override the file. */
 export function loadServerConfig(
-  options: OptionValues<typeof serverOptions> & { readonly partitions?: string | undefined },
-  environment: Environment,
+  options: OptionValues<typeof serverOptionSpecs> & { readonly partitions?: string | undefined },
+  environment: CliEnv,
   defaults: { readonly data?: string } = {},
 ): LoadedConfig {
   const file = options.config ?? environment.variables["HOLDFAST_CONFIG"];
@@ -40,7 +40,7 @@ export function loadServerConfig(
       "partitions.count": options.partitions,
       "ingress.port": readPort(options["ingress-port"], "--ingress-port"),
       "admin.port": readPort(options["admin-port"], "--admin-port"),
-      ...readKeyValues(options.set, "--set"),
+      ...parseKeyValues(options.set, "--set"),
     },
   });
 }

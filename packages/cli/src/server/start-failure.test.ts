@@ -18,7 +18,7 @@ import {
 import { needsLinks, temporaryDirectory } from "@holdfast/testkit";
 
 import { toErrorReport } from "../error-report.ts";
-import { failureExitCode, toStartupError } from "./start-failure.ts";
+import { engineFailureExitCode, toStartupError } from "./start-failure.ts";
 
 const error = (message: string, fields: object): Error => Object.assign(new Error(message), fields);
 const report = { file: "1.segment", offset: 100, position: 7, witness: "a later frame" };
@@ -62,7 +62,7 @@ for (const [cause, code, exitCode, said] of [
 }
 
 test("damaged data has a different exit code than a failure that a restart can fix", () => {
-  assert.deepEqual([damagedStore, new Error("EIO")].map(failureExitCode), [12, 70]);
+  assert.deepEqual([damagedStore, new Error("EIO")].map(engineFailureExitCode), [12, 70]);
 });
 
 const file = (path) => writeFileSync(path, "the output of some other program\n");

@@ -139,7 +139,7 @@ function sharedLogFailure(cause: Error): CliError | undefined {
 }
 
 /** Returns the exit code for an engine that failed while running. A restart helps unless the data is damaged. */
-export function failureExitCode(reason: Error): ExitCode {
+export function engineFailureExitCode(reason: Error): ExitCode {
   return isDamage(reason) ? ExitCode.dataDamaged : ExitCode.engineFailed;
 }
 

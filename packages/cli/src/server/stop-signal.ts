@@ -2,13 +2,13 @@
 const SIGNALS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
 const SIGNALLED = 128;
 
-export type StopSignal = AbortSignal & Disposable;
+export type ShutdownSignal = AbortSignal & Disposable;
 
 /**
  * Returns an `AbortSignal` that aborts when the process receives its first termination signal. A second termination signal
  * exits the process immediately. Dispose of the result once the program has stopped, to remove the signal handlers.
  */
-export function stopSignal(onFirst: () => void): StopSignal {
+export function createShutdownSignal(onFirst: () => void): ShutdownSignal {
   const controller = new AbortController();
   const listener = (name: NodeJS.Signals): void => {
     if (controller.signal.aborted) process.exit(SIGNALLED + SIGNALS[name as keyof typeof SIGNALS]);
@@ -23,7 +23,7 @@ export function stopSignal(onFirst: () => void): StopSignal {
   });
 }
 
-export function untilAborted(signal: AbortSignal): Promise<void> {
+export function waitForAbort(signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal.aborted) resolve();
     else signal.addEventListener("abort", () => resolve(), { once: true });

@@ -1,6 +1,6 @@
 import type { BlockedBy, InvocationSummary } from "@holdfast/protocol";
 
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
 const COLUMNS = [
   { title: "ID" },
@@ -9,7 +9,7 @@ const COLUMNS = [
 ] as const;
 
 /** Prints a chain of invocations with their ids. Each invocation is waiting for the next one. */
-export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): void {
+export function printBlockingChain({ chain, circleFrom }: BlockedBy, out: CliOutput): void {
   out.heading(circleFrom === undefined ? "Blocking chain" : "Blocking chain (deadlock)");
   const rows = chain.map(({ invocation }) => toRow(invocation));
   const back = circleFrom === undefined ? undefined : chain[circleFrom]?.invocation;
@@ -17,7 +17,7 @@ export function showBlockers({ chain, circleFrom }: BlockedBy, out: Output): voi
   out.table(COLUMNS, rows);
 }
 
-export function showSlotHolders(holders: readonly InvocationSummary[], out: Output): void {
+export function showSlotHolders(holders: readonly InvocationSummary[], out: CliOutput): void {
   out.heading("Slot holders");
   out.table(COLUMNS, holders.map(toRow));
 }

@@ -2,12 +2,12 @@ import { connect, type Client } from "@holdfast/client";
 
 import { usageError } from "../cli-error.ts";
 import { type ConnectionOptionValues, definedFields } from "../command.ts";
-import { isConfiguredServer, type Environment } from "../environment.ts";
+import { isConfiguredAdminUrl, type CliEnv } from "../environment.ts";
 
 /** Returns a client for the server given by the options, the environment variables or the defaults. */
 export function connectClient(
   options: ConnectionOptionValues & { readonly because?: string | undefined },
-  environment: Environment,
+  environment: CliEnv,
 ): Client {
   const { HOLDFAST_ADMIN_URL, HOLDFAST_INGRESS_URL, HOLDFAST_CALLER_TOKEN } = environment.variables;
   const url = address(options["ingress-url"], HOLDFAST_INGRESS_URL, "ingress-url");
@@ -28,11 +28,13 @@ export function connectClient(
  * is set inside a server's container. The fallback applies only to the address of the server that the same variables
  * configure, so that this token is never sent to another server.
  */
-export function resolveAdminToken(adminUrl: string | undefined, variables: Environment["variables"]): string {
+export function resolveAdminToken(adminUrl: string | undefined, variables: CliEnv["variables"]): string {
   const { HOLDFAST_TOKEN, HOLDFAST_ADMIN_TOKEN } = variables;
   // A token read from a file often ends with a newline.
   return (
-    HOLDFAST_TOKEN?.trim() || (isConfiguredServer(adminUrl, variables) && HOLDFAST_ADMIN_TOKEN?.trim()) || ""
+    HOLDFAST_TOKEN?.trim() ||
+    (isConfiguredAdminUrl(adminUrl, variables) && HOLDFAST_ADMIN_TOKEN?.trim()) ||
+    ""
   );
 }
 

@@ -6,22 +6,22 @@ import { buffer } from "node:stream/consumers";
 import { decodeTextFile, errorMessage, parseExactJson } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 
 export const JSON_INPUT_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 
 /** Reads a value in its stored form. Returns undefined if the input is missing or blank. */
-export async function readJson(
+export async function readJsonArg(
   provided: string | undefined,
   what: string,
-  environment: Environment,
+  environment: CliEnv,
 ): Promise<unknown> {
   const text = await readText(provided, what, environment);
-  return text === undefined ? undefined : parseJson(text, what);
+  return text === undefined ? undefined : parseJsonArgument(text, what);
 }
 
 /** Parses JSON that will be sent to the server as JSON. If it is invalid, throws a usage error that shows how to write it. */
-export function parseJson(text: string, what: string): unknown {
+export function parseJsonArgument(text: string, what: string): unknown {
   try {
     return parseExactJson(text);
   } catch (error) {
@@ -43,19 +43,19 @@ export function parseJson(text: string, what: string): unknown {
 async function readText(
   provided: string | undefined,
   what: string,
-  environment: Environment,
+  environment: CliEnv,
 ): Promise<string | undefined> {
   if (provided === undefined) return undefined;
   const isInline = provided !== "-" && !provided.startsWith("@");
-  const text = isInline ? provided : requireText(await readInputBytes(provided, what, environment), what);
+  const text = isInline ? provided : requireText(await readArgumentBytes(provided, what, environment), what);
   return text.trim() === "" ? undefined : text;
 }
 
 /** Returns the bytes of the argument itself, of the file for "@FILE", or of stdin for "-". */
-export async function readInputBytes(
+export async function readArgumentBytes(
   provided: string | undefined,
   what: string,
-  environment: Environment,
+  environment: CliEnv,
 ): Promise<Uint8Array> {
   if (provided === "-") return await buffer(environment.stdin);
   if (provided?.startsWith("@") !== true) return Buffer.from(provided ?? "");

@@ -2,22 +2,22 @@
 import { HANDLER_RULE_PREFIX, formatLimitRule, type LimitRuleInfo } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { type ArgumentSpec, type OptionSpecs, stringOption } from "../command.ts";
+import { type ArgumentSpec, type CliOptionSpecs, stringFlag } from "../command.ts";
 
-export const rulePatternArg: ArgumentSpec = {
+export const limitRulePatternArgSpec: ArgumentSpec = {
   name: "pattern",
   help: 'a scope, optionally followed by a limit key (scope/a/b); "*" matches any segment',
   optional: true,
 };
 
-export const ruleHandlerOption = {
-  handler: stringOption(
+export const limitRuleHandlerOptionSpec = {
+  handler: stringFlag(
     "NAME",
     "limit a service (mail/*), handler (mail/send) or key (cart/ada/*) across all callers, instead of a scope",
   ),
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
-export function readRulePattern(scope: string | undefined, handler: string | undefined): string {
+export function parseLimitRulePatternArgs(scope: string | undefined, handler: string | undefined): string {
   if (handler === undefined && scope !== undefined) return scope;
   if (handler !== undefined && scope === undefined) return HANDLER_RULE_PREFIX + handler;
   throw usageError("Specify either a scope pattern or --handler", {
@@ -32,17 +32,17 @@ export const pauseTargetArg: ArgumentSpec = {
 };
 
 export const pauseScopeOption = {
-  scope: stringOption("SCOPE", "select a scope or scope/limit-key instead of a name"),
-} as const satisfies OptionSpecs;
+  scope: stringFlag("SCOPE", "select a scope or scope/limit-key instead of a name"),
+} as const satisfies CliOptionSpecs;
 
 export function readPauseTarget(name: string | undefined, scope: string | undefined): string {
-  if ((name === undefined) !== (scope === undefined)) return readRulePattern(scope, name);
+  if ((name === undefined) !== (scope === undefined)) return parseLimitRulePatternArgs(scope, name);
   throw usageError("Specify either a service, handler or key, or --scope", {
     hint: "For example: billing, billing/charge, 'cart/ada/*', or --scope acme",
   });
 }
 
-export function formatLimit(rule: LimitRuleInfo): string {
+export function formatRule(rule: LimitRuleInfo): string {
   if (rule.afterPause === undefined) return plainText(rule);
   const pause = formatLimitRule({ concurrency: 0, refuse: rule.refuse === true });
   return rule.afterPause === null ? pause : `${pause}; after resuming: ${formatLimitRule(rule.afterPause)}`;

@@ -2,7 +2,7 @@ import { usageError } from "../cli-error.ts";
 
 export type ObjectAddress = { readonly service: string; readonly key: string };
 
-export const OBJECT_HELP = "service/key; everything after the first slash is the key";
+export const OBJECT_ADDRESS_HELP = "service/key; everything after the first slash is the key";
 
 export function parseObjectAddress(text: string): ObjectAddress {
   const slash = text.indexOf("/");

@@ -6,12 +6,12 @@ import { test } from "node:test";
 import { BackupDirectory, backupName, packBackup, readBackupManifest } from "@holdfast/server/backup";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { openBackup, requireOneInstallation } from "./open-backup.ts";
+import { openBackup, requireSameInstallation } from "./open-backup.ts";
 
 test("no backup is selected from a location with several installations", async (t) => {
   const directory = temporaryDirectory(t);
   const open = async (source: string) => {
-    const { contents } = await openBackup(source, { directory }, requireOneInstallation);
+    const { contents } = await openBackup(source, { directory }, requireSameInstallation);
     return (await readBackupManifest(contents)).position;
   };
   const write = (position: number, installation?: string) =>
@@ -43,7 +43,7 @@ test("no backup is selected from a location with several installations", async (
 
 test("a backup that cannot be read prevents the selection, unless it is archived", async () => {
   const check = (code) =>
-    requireOneInstallation(
+    requireSameInstallation(
       { read: () => Promise.reject(Object.assign(new Error(code), { code })) },
       ["a.tar"],
       "",

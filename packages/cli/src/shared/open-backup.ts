@@ -12,18 +12,14 @@ import {
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
-import type { Environment } from "../environment.ts";
+import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 
 export type OpenedBackup = { readonly name: string; readonly contents: AsyncIterable<Uint8Array> };
-type Check = typeof requireOneInstallation;
+type Check = typeof requireSameInstallation;
 
 /** Opens the backup at `source`, or the newest backup if `source` is a directory or a bucket prefix. `check` can reject such a location. */
-export async function openBackup(
-  source: string,
-  environment: Environment,
-  check?: Check,
-): Promise<OpenedBackup> {
+export async function openBackup(source: string, environment: CliEnv, check?: Check): Promise<OpenedBackup> {
   if (source === "-") return { name: "stdin", contents: environment.stdin as AsyncIterable<Buffer> };
   if (isS3Address(source)) {
     const [, parent = source, name] = /^(.*)\/([^/]*\.tar)$/.exec(source) ?? [];
@@ -65,7 +61,7 @@ function isUnrestorable(error: unknown): boolean {
 const CONCURRENT_READS = 25;
 
 /** Throws if the backups record several installations, because a copy cannot be distinguished from a replacement. `names` is oldest first. */
-export async function requireOneInstallation(
+export async function requireSameInstallation(
   location: BackupLocation,
   names: readonly string[],
   prefix: string,

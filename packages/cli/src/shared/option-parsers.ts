@@ -1,5 +1,5 @@
 /** Parses the values of options: numbers, durations, headers. */
-import { durationAmbiguity, parseDuration, type Duration } from "@holdfast/protocol";
+import { explainAmbiguousDuration, parseDuration, type Duration } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
 
@@ -12,7 +12,7 @@ export function readCount(text: string | undefined, option: string, fallback: nu
 }
 
 /** Parses an integer of at least 0. */
-export function readNonNegative(text: string | undefined, option: string): number | undefined {
+export function parseNonNegative(text: string | undefined, option: string): number | undefined {
   if (text === undefined) return undefined;
   if (/^\d{1,15}$/.test(text)) return Number(text);
   throw usageError(`${option} "${text}" is not a non-negative integer`);
@@ -28,7 +28,7 @@ export function readPort(text: string | undefined, option: string): number | und
   });
 }
 
-export function readChoice<const T extends string>(choices: readonly T[], text: string, option: string): T {
+export function parseChoice<const T extends string>(choices: readonly T[], text: string, option: string): T {
   const choice = choices.find((each) => each === text);
   if (choice !== undefined) return choice;
   throw usageError(`${option} "${text}" is not one of ${choices.join(", ")}`, {
@@ -39,17 +39,17 @@ export function readChoice<const T extends string>(choices: readonly T[], text: 
 export function readDuration(text: string | undefined, option: string): Duration | undefined {
   if (text === undefined) return undefined;
   if (parseDuration(text) !== undefined) return text as Duration;
-  const hint = durationAmbiguity(text) ?? "Use a duration such as 90s, 1h30m, 3d or PT1H30M";
+  const hint = explainAmbiguousDuration(text) ?? "Use a duration such as 90s, 1h30m, 3d or PT1H30M";
   throw usageError(`${option} "${text}" is not a valid duration`, { hint: `${hint}.` });
 }
 
 /** Parses any number of headers of the form "name: value". */
-export function readHeaders(texts: readonly string[]): Readonly<Record<string, string>> {
+export function parseHeaderFlags(texts: readonly string[]): Readonly<Record<string, string>> {
   return Object.fromEntries(texts.map((text) => splitAt(text, ":", "--header", "name: value")));
 }
 
 /** Parses any number of pairs of the form "name=value". */
-export function readKeyValues(texts: readonly string[], option: string): Readonly<Record<string, string>> {
+export function parseKeyValues(texts: readonly string[], option: string): Readonly<Record<string, string>> {
   return Object.fromEntries(texts.map((text) => splitAt(text, "=", option, "name=value")));
 }
 

@@ -1,8 +1,8 @@
 /** Prints the rows of a listing that the server returns page by page. */
 import type { Page } from "@holdfast/client";
 
-import type { OptionSpecs } from "../command.ts";
-import type { ItemColumn, Output } from "../output/output.ts";
+import type { CliOptionSpecs } from "../command.ts";
+import type { CliListColumn, CliOutput } from "../output/output.ts";
 import { readCount } from "./option-parsers.ts";
 
 const LIMIT_DEFAULT = 100;
@@ -11,13 +11,13 @@ export const PAGE_MAX = 1_000;
 export const pagingOptions = {
   limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
   all: { type: "boolean", short: "a", help: "show all" },
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
-export async function showRows<Row>(
-  out: Output,
+export async function printPagedRows<Row>(
+  out: CliOutput,
   rows: AsyncIterable<Row>,
   options: { readonly limit?: string | undefined; readonly all?: boolean | undefined },
-  { columns, empty }: { readonly columns: ReadonlyArray<ItemColumn<Row>>; readonly empty: string },
+  { columns, empty }: { readonly columns: ReadonlyArray<CliListColumn<Row>>; readonly empty: string },
 ): Promise<void> {
   const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
   const table: Row[] = [];

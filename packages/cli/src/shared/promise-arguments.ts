@@ -4,7 +4,7 @@ import type { AdminClient, PromisePeek } from "@holdfast/client";
 import {
   errorCatalogue,
   isSameJson,
-  isUnlimitedTime,
+  isFarFutureTime,
   parseAwakeableId,
   escapeLine,
   type FlowControl,
@@ -12,14 +12,14 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { type ArgumentSpec, connectionOptions, type OptionSpecs, stringOption } from "../command.ts";
+import { type ArgumentSpec, connectFlags, type CliOptionSpecs, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
-import type { Cell } from "../output/table.ts";
-import { OBJECT_HELP, parseObjectAddress, type ObjectAddress } from "./object-address.ts";
+import type { CliOutput } from "../output/output.ts";
+import type { CliCell } from "../output/table.ts";
+import { OBJECT_ADDRESS_HELP, parseObjectAddress, type ObjectAddress } from "./object-address.ts";
 
-export const promiseArgs: readonly ArgumentSpec[] = [
-  { name: "workflow", help: OBJECT_HELP },
+export const promiseArgumentSpecs: readonly ArgumentSpec[] = [
+  { name: "workflow", help: OBJECT_ADDRESS_HELP },
   { name: "promise", help: "the name of the promise" },
 ];
 
@@ -27,9 +27,9 @@ export const promiseArgs: readonly ArgumentSpec[] = [
  * Returns the argument specs for commands that accept either a promise or an awakeable. For an awakeable, the arguments are
  * just its id and the value.
  */
-export function settlePromiseArgs(value: ArgumentSpec): readonly ArgumentSpec[] {
+export function settlePromiseArgumentSpecs(value: ArgumentSpec): readonly ArgumentSpec[] {
   return [
-    { name: "workflow", help: `${OBJECT_HELP}; or an awakeable ID (sign_1…)` },
+    { name: "workflow", help: `${OBJECT_ADDRESS_HELP}; or an awakeable ID (sign_1…)` },
     { name: "promise", help: "the name of the promise; omit it for an awakeable", optional: true },
     { ...value, optional: true },
   ];
@@ -45,7 +45,7 @@ export function readAwakeableArgs(
   throw usageError("An awakeable has no name: specify its ID, followed by the value");
 }
 
-export function reportAwakeable(id: string, isFirst: boolean, out: Output): ExitCode {
+export function reportAwakeableSettled(id: string, isFirst: boolean, out: CliOutput): ExitCode {
   if (!isFirst) {
     throw new CliError(
       "promise-already-completed",
@@ -60,10 +60,10 @@ export function reportAwakeable(id: string, isFirst: boolean, out: Output): Exit
   return ExitCode.ok;
 }
 
-export const promiseOptions = {
-  scope: stringOption("SCOPE", "scope that the workflow was started in"),
-  ...connectionOptions,
-} as const satisfies OptionSpecs;
+export const promiseCliOptions = {
+  scope: stringFlag("SCOPE", "scope that the workflow was started in"),
+  ...connectFlags,
+} as const satisfies CliOptionSpecs;
 
 export type PromiseAddress = ObjectAddress & { readonly name: string };
 
@@ -74,7 +74,7 @@ export function parsePromiseAddress(args: readonly string[]): PromiseAddress {
   return { ...parseObjectAddress(args[0] ?? ""), name: args[1] ?? "" };
 }
 
-export function promiseStatusCell(status: PromiseInfo["status"]): Cell {
+export function promiseStatusCell(status: PromiseInfo["status"]): CliCell {
   const style = { pending: "yellow", resolved: "green", rejected: "red" } as const;
   return { text: status, style: style[status] };
 }
@@ -88,7 +88,7 @@ export async function settlePromise(
   { service, key, name }: PromiseAddress,
   flow: FlowControl,
   requested: Exclude<Peek, { reason: "pending" }>,
-  out: Output,
+  out: CliOutput,
 ): Promise<ExitCode> {
   const promise = admin.settlePromise(service, key, name, flow);
   const { first, outcome } = await (requested.ok
@@ -114,14 +114,14 @@ export async function warnIfNoWorkflowRun(
   admin: Pick<AdminClient, "promise">,
   { service, key, name }: PromiseAddress,
   flow: FlowControl,
-  out: Output,
+  out: CliOutput,
 ): Promise<void> {
   if (out.isJson) return;
   // The promise is already settled, so a failed lookup must not fail the command.
   const promise = await admin.promise(service, key, name, flow).catch(() => undefined);
   if (promise?.unclaimedUntil === undefined) return;
   const outcome = promise.status === "rejected" ? "rejection" : "value";
-  const deadline = isUnlimitedTime(promise.unclaimedUntil) ? "" : ` before ${promise.unclaimedUntil}`;
+  const deadline = isFarFutureTime(promise.unclaimedUntil) ? "" : ` before ${promise.unclaimedUntil}`;
   out.warnings([
     escapeLine(`Workflow "${service}" has not been started for key "${key}". `) +
       `The ${outcome} applies only if the workflow starts${deadline}.`,

@@ -1,34 +1,34 @@
 /** The queueing options for calls. Limit rules accept the same options. */
-import { queueingToOptions, readQueueOptions, type QueueOptions } from "@holdfast/protocol";
+import { fromQueueConfig, parseQueueConfig, type QueueOptions } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import { type OptionSpecs, type OptionValues, stringOption } from "../command.ts";
+import { type CliOptionSpecs, type OptionValues, stringFlag } from "../command.ts";
 
-export const queueOptions = {
-  priority: stringOption("N", "from -10 to 10; a call is queued as if it had arrived N minutes earlier"),
-  "expire-after": stringOption(
+export const queueOptionSpecs = {
+  priority: stringFlag("N", "from -10 to 10; a call is queued as if it had arrived N minutes earlier"),
+  "expire-after": stringFlag(
     "DURATION",
     "fail a call that has not started this long after it was due; 0 fails it unless it can start immediately",
   ),
-  debounce: stringOption(
+  debounce: stringFlag(
     "DURATION",
     "delay a call by this duration; a newer call in the same group replaces it",
   ),
-  "debounce-max": stringOption("DURATION", "maximum total delay that debounce can add"),
-  singleton: stringOption(
+  "debounce-max": stringFlag("DURATION", "maximum total delay that debounce can add"),
+  singleton: stringFlag(
     "drop|replace",
     "allow one call per group at a time: drop the new call, or cancel and replace the existing one",
   ),
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
 export function toQueueOptions(
-  options: OptionValues<typeof queueOptions> & {
+  options: OptionValues<typeof queueOptionSpecs> & {
     readonly group?: string | undefined;
     readonly "cancel-after"?: string | undefined;
   },
 ): QueueOptions {
   const { priority, debounce, singleton, group } = options;
-  const queueing = readQueueOptions({
+  const queueing = parseQueueConfig({
     priority: priority !== undefined && /^[+-]?\d+$/.test(priority) ? Number(priority) : priority,
     expireAfter: options["expire-after"],
     timeout: options["cancel-after"],
@@ -37,7 +37,7 @@ export function toQueueOptions(
     singleton,
     group,
   });
-  if (typeof queueing !== "string") return queueingToOptions(queueing ?? {});
+  if (typeof queueing !== "string") return fromQueueConfig(queueing ?? {});
   throw usageError(
     `--${queueing.replace(/^timeout/, "cancel-after").replace(/^(expire|debounce)([A-Z])/, (_, first: string, next: string) => `${first}-${next.toLowerCase()}`)}`,
   );

@@ -2,23 +2,23 @@
 import {
   compatibilityHeadline,
   compatibilityCaveats,
-  formatFindingGroup,
+  formatIncompatibleGroup,
   countNoun,
-  formatScheduleFinding,
+  formatScheduleVerdict,
   escapeLine,
   type IncompatibleGroup,
   type CompatibilityReport,
 } from "@holdfast/protocol";
 
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
 const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;
 const IDS_SHOWN = 3;
 
-type Lines = Pick<Output, "print" | "paint">;
+type Lines = Pick<CliOutput, "print" | "paint">;
 
-export function printCheckReport(out: Output, report: CompatibilityReport): void {
+export function printCompatibilityReport(out: CliOutput, report: CompatibilityReport): void {
   // Reports from older servers do not include schedules.
   const { total, groups, otherServices, schedules, alreadyFailing } = report as Omit<
     CompatibilityReport,
@@ -49,7 +49,7 @@ export function printCheckReport(out: Output, report: CompatibilityReport): void
       "  If you removed or renamed a service, keep its old code running until it has no invocations or schedules left.",
     );
   }
-  printCheckGroups(out, groups);
+  printIncompatibleGroups(out, groups);
   printSchedules(out, findings);
   const notes = compatibilityCaveats(report).map((note) => escapeLine(note));
   if (report.stop > 0)
@@ -62,7 +62,7 @@ function printSchedules(out: Lines, findings: CompatibilityReport["schedules"]["
   for (const finding of findings.slice(0, GROUPS_SHOWN)) {
     const { kind, service, handler, detail, edit } = finding;
     out.print();
-    out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatScheduleFinding(finding))));
+    out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatScheduleVerdict(finding))));
     printFields(out, [
       ["handler", `${service}/${handler}`],
       ["detail", detail],
@@ -73,7 +73,7 @@ function printSchedules(out: Lines, findings: CompatibilityReport["schedules"]["
     out.print(`\nUse --json to see ${findings.length - GROUPS_SHOWN} more schedules.`);
 }
 
-export function printCheckGroups(out: Lines, groups: readonly IncompatibleGroup[]): void {
+export function printIncompatibleGroups(out: Lines, groups: readonly IncompatibleGroup[]): void {
   for (const group of groups.slice(0, GROUPS_SHOWN)) printGroup(out, group);
   if (groups.length > GROUPS_SHOWN)
     out.print(`\nUse --json to see ${groups.length - GROUPS_SHOWN} more causes.`);
@@ -82,7 +82,7 @@ export function printCheckGroups(out: Lines, groups: readonly IncompatibleGroup[
 function printGroup(out: Lines, group: IncompatibleGroup): void {
   const { kind, service, handler, count, invocations, tags, detail, edit } = group;
   out.print();
-  out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatFindingGroup(group))));
+  out.print(out.paint(kind === "stops" ? "red" : "yellow", escapeLine(formatIncompatibleGroup(group))));
   const ids = invocations
     .slice(0, IDS_SHOWN)
     .map(({ id, key }) => (key === undefined ? id : `${id} (${key})`));

@@ -9,21 +9,21 @@ import {
   type ScheduleInfo,
 } from "@holdfast/protocol";
 
-import { fullTime, relativeTime } from "../output/format-time.ts";
-import type { Output } from "../output/output.ts";
+import { formatTimeWithRelative, relativeTime } from "../output/format-time.ts";
+import type { CliOutput } from "../output/output.ts";
 
 const NEXT_AFTER_CHANGE = 3;
 
-function changedLine(out: Output, info: ScheduleInfo): string {
+function changedLine(out: CliOutput, info: ScheduleInfo): string {
   const state =
     info.status === "active"
-      ? `next ${fullTime(info.next[0], out.now) ?? "never"}`
+      ? `next ${formatTimeWithRelative(info.next[0], out.now) ?? "never"}`
       : scheduleStatusText(info);
   return escapeLine(`${info.name}: ${scheduleTargetText(info)}, ${scheduleTimingText(info)}, ${state}`);
 }
 
 /** Prints a one-line summary after a change. */
-export function showScheduleChange(out: Output, info: ScheduleInfo): void {
+export function showScheduleChange(out: CliOutput, info: ScheduleInfo): void {
   out.result(info, () => out.print(changedLine(out, info)));
   out.warnings(info.warnings);
 }
@@ -32,7 +32,7 @@ export function showScheduleChange(out: Output, info: ScheduleInfo): void {
  * Prints the summary and the next occurrences. Used after a schedule's timing has been set, so that the user can spot a
  * mistake immediately.
  */
-export function showSchedulePlan(out: Output, info: ScheduleInfo): void {
+export function printNextOccurrences(out: CliOutput, info: ScheduleInfo): void {
   out.result(info, () => {
     out.print(changedLine(out, info));
     if (info.meaning !== undefined) out.print(escapeLine(info.meaning));
@@ -41,7 +41,7 @@ export function showSchedulePlan(out: Output, info: ScheduleInfo): void {
   out.warnings(info.warnings);
 }
 
-export function showSchedule(out: Output, info: ScheduleInfo): void {
+export function showSchedule(out: CliOutput, info: ScheduleInfo): void {
   const { ran, skipped, missed } = info.counts;
   const overridden =
     info.overridden.length === 0 ? "" : `; overridden by an operator: ${info.overridden.join(", ")}`;
@@ -78,7 +78,7 @@ export function showSchedule(out: Output, info: ScheduleInfo): void {
   ]);
 }
 
-function showNext(out: Output, info: ScheduleInfo, count: number): void {
+function showNext(out: CliOutput, info: ScheduleInfo, count: number): void {
   if (info.next.length === 0) return;
   out.heading(info.status === "paused" ? "Next occurrences, if resumed" : "Next occurrences");
   out.list(info.next.slice(0, count), [

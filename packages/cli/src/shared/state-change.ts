@@ -1,28 +1,28 @@
 /** Helpers shared by the commands that change state. */
 import { escapeLine, type StateChangeRequest, type StateChangeResponse } from "@holdfast/protocol";
 
-import { type OptionSpecs, stringOption } from "../command.ts";
+import { type CliOptionSpecs, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 import type { ObjectAddress } from "./object-address.ts";
-import { readNonNegative } from "./option-parsers.ts";
+import { parseNonNegative } from "./option-parsers.ts";
 
 export const stateVersionOption = {
-  "expect-version": stringOption(
+  "expect-version": stringFlag(
     "N",
     "fail with exit code 4 unless the state has this version (see state get)",
   ),
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
-export function expectedVersion(text: string | undefined): Pick<StateChangeRequest, "expectedVersion"> {
-  const version = readNonNegative(text, "--expect-version");
+export function parseExpectVersion(text: string | undefined): Pick<StateChangeRequest, "expectedVersion"> {
+  const version = parseNonNegative(text, "--expect-version");
   return version === undefined ? {} : { expectedVersion: version };
 }
 
-export function reportStateChange(
+export function printStateEditResult(
   address: ObjectAddress,
   response: StateChangeResponse,
-  out: Output,
+  out: CliOutput,
 ): ExitCode {
   const { service, key } = address;
   out.result({ service, key, ...response }, () =>

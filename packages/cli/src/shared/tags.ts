@@ -1,19 +1,19 @@
 /** Reads and prints tags. */
-import { splitTag, TAG_NAME_RULE, type TagInfo, type Tags } from "@holdfast/protocol";
+import { splitTag, TAG_NAME_HELP, type TagPathInfo, type Tags } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
 export const TAG_TARGET_HELP = "service or service/handler";
 
 /** Parses arguments of the form NAME=VALUE. `example` is shown in the error hint. */
-export function readTags(argv: readonly string[], example: string): Tags {
+export function parseTagArguments(argv: readonly string[], example: string): Tags {
   const tags = new Map<string, string>();
   for (const word of argv) {
     const [name, value] = splitTag(word) ?? [];
     if (name === undefined || value === undefined || value === "")
       throw usageError(`"${word}" is not a valid tag`, {
-        hint: `Use the form ${example}. A tag name is ${TAG_NAME_RULE}.`,
+        hint: `Use the form ${example}. A tag name is ${TAG_NAME_HELP}.`,
       });
     if (tags.has(name)) throw usageError(`Tag "${name}" is specified twice, but can have only one value`);
     tags.set(name, value);
@@ -21,14 +21,17 @@ export function readTags(argv: readonly string[], example: string): Tags {
   return Object.fromEntries(tags);
 }
 
-export function parseTagTarget(address: string): { readonly service: string; readonly handler?: string } {
+export function parseServiceHandlerArg(address: string): {
+  readonly service: string;
+  readonly handler?: string;
+} {
   const [service = "", handler, more] = address.split("/");
   if (service === "" || handler === "" || more !== undefined)
     throw usageError(`"${address}" is not in the form ${TAG_TARGET_HELP}`);
   return handler === undefined ? { service } : { service, handler };
 }
 
-export function showTagInfos(infos: readonly TagInfo[], out: Output): void {
+export function printTagDefinitions(infos: readonly TagPathInfo[], out: CliOutput): void {
   out.listResult(
     infos,
     [

@@ -1,6 +1,6 @@
 import { formerTriggerName, TRIGGER_KIND_LABELS, type TriggerChange } from "@holdfast/protocol";
 
-import type { Output } from "../output/output.ts";
+import type { CliOutput } from "../output/output.ts";
 
 const STYLES = {
   added: "green",
@@ -12,7 +12,7 @@ const STYLES = {
 } as const;
 
 /** Prints what a release does to triggers, without the warnings. */
-export function showTriggerChanges(triggers: readonly TriggerChange[] = [], out: Output): void {
+export function showTriggerChanges(triggers: readonly TriggerChange[] = [], out: CliOutput): void {
   if (triggers.length === 0) return;
   out.heading("Triggers");
   out.list(triggers, [

@@ -11,7 +11,7 @@ type Recipient = {
 } & ({ readonly service: string } | { readonly invocationId: string });
 
 /** Rejects an integer that JavaScript rounds, unless the recipient is known to be written in another language. */
-export async function checkLargeIntegers(value: unknown, what: string, recipient?: Recipient): Promise<void> {
+export async function rejectUnsafeInts(value: unknown, what: string, recipient?: Recipient): Promise<void> {
   const rounded = findLossyInteger(Buffer.from(JSON.stringify(value ?? null)));
   if (rounded === undefined) return;
   const message = precisionLossMessage(`The ${what}`, rounded);

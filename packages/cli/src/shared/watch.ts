@@ -3,26 +3,26 @@ import { setTimeout as wait } from "node:timers/promises";
 
 import { HoldfastClientError, type Client } from "@holdfast/client";
 
-import type { OptionSpecs } from "../command.ts";
-import type { Output } from "../output/output.ts";
+import type { CliOptionSpecs } from "../command.ts";
+import type { CliOutput } from "../output/output.ts";
 
 export const watchOption = {
   watch: { type: "boolean", short: "w", help: "refresh the output on every change, until Ctrl-C" },
-} as const satisfies OptionSpecs;
+} as const satisfies CliOptionSpecs;
 
 const RETRY_MS = 1_000;
 
-export type WatchContext = {
+export type CliWatchContext = {
   readonly client: Client;
-  readonly out: Output;
+  readonly out: CliOutput;
   /** The id of the only invocation to watch. By default, any change triggers a refresh. */
   readonly invocation?: string;
 };
 
 /** Calls `show` after every change, or just once if `watch` is false. */
-export async function showOrWatch(
+export async function printOnceOrWatch(
   watch: boolean,
-  { client, out, invocation }: WatchContext,
+  { client, out, invocation }: CliWatchContext,
   show: () => Promise<void>,
 ): Promise<void> {
   if (!watch) return show();

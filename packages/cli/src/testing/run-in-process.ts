@@ -1,8 +1,8 @@
 /** Runs commands in the test process, in an environment that captures their output. */
 import { Readable } from "node:stream";
 
-import type { Environment } from "../environment.ts";
-import { runCommandLine } from "../run-command-line.ts";
+import type { CliEnv } from "../environment.ts";
+import { runHoldfastCli } from "../run-command-line.ts";
 
 export type CapturedOutput = { readonly code: number; readonly stdout: string; readonly stderr: string };
 
@@ -20,7 +20,7 @@ export async function runInProcess(
   let stdout = "";
   let stderr = "";
   const isTTY = options.isTerminal === true;
-  const environment: Environment = {
+  const environment: CliEnv = {
     variables: options.variables ?? {},
     stdin: Object.assign(Readable.from([options.stdin ?? ""]), { isTTY }),
     stdout: { write: (text) => (stdout += text), isTTY, columns: 120 },
@@ -28,6 +28,6 @@ export async function runInProcess(
     directory: options.directory ?? process.cwd(),
     now: options.now ?? (() => Date.parse("2030-01-01T00:00:00Z")),
   };
-  const code = await runCommandLine(argv, environment);
+  const code = await runHoldfastCli(argv, environment);
   return { code, stdout, stderr };
 }

@@ -1,5 +1,5 @@
 import {
-  type AcknowledgeRequest,
+  type AcknowledgeIncidentRequest,
   type AlertTestReport,
   type AlertTestRequest,
   type AuditEntry,
@@ -9,14 +9,14 @@ import {
   type CheckTriggersRequest,
   type CheckTriggersResponse,
   type ClusterInfo,
-  type CompletionResponse,
+  type CompleteAwakeableResponse,
   type ConfigEntryInfo,
   type DeploymentInfo,
   type Duration,
   type FlowControl,
   type HealthInfo,
   type MetricsFilter,
-  type HistoryInfo,
+  type MetricsResponse,
   type Identity,
   type Incident,
   type IncidentDetail,
@@ -43,7 +43,7 @@ import {
   type ServiceInfo,
   type SinceName,
   type VersionInfo,
-  type TagInfo,
+  type TagPathInfo,
   type QueuedDelivery,
   type WebhookQueueChange,
   type WebhookQueueFilter,
@@ -63,13 +63,13 @@ import {
   type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
-import { formatQueueOptions } from "../call-address.ts";
+import { encodeQueueParam } from "../call-address.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { sleep } from "../overload-retry.ts";
 import { PromiseHandle } from "../promise-handle.ts";
-import { jsonBody, type Transport, utf8Header } from "../transport.ts";
-import { AdminResource, listItems, allItems, toBodyStream } from "./admin-resource.ts";
-import { followChanges, type Change, type ChangeOptions } from "./change-stream.ts";
+import { encodeAdminJsonBody, type ClientTransport, toUtf8Header } from "../transport.ts";
+import { AdminResource, unwrapListResponse, eachPagedItem, toBodyStream } from "./admin-resource.ts";
+import { followChangeStream, type Change, type ChangeOptions } from "./change-stream.ts";
 import { InvocationAdmin } from "./invocation-admin.ts";
 import { LimitRuleAdmin } from "./limit-rule-admin.ts";
 import { StateAdmin } from "./state-admin.ts";
@@ -106,9 +106,9 @@ export class AdminClient {
   readonly subscriptions: SubscriptionAdmin;
   readonly kafkaClusters: KafkaClusterAdmin;
   readonly webhookQueue: WebhookQueueAdmin;
-  readonly #transport: Transport;
+  readonly #transport: ClientTransport;
 
-  constructor(transport: Transport) {
+  constructor(transport: ClientTransport) {
     this.#transport = transport;
     this.deployments = new DeploymentAdmin(transport);
     this.services = new ServiceAdmin(transport);
@@ -133,7 +133,7 @@ export class AdminClient {
    */
   because(reason: string): AdminClient {
     const line = reason.replace(/[\s\p{Cc}]+/gu, " ").trim();
-    return new AdminClient(this.#transport.with({ [AUDIT_REASON_HEADER]: utf8Header(line) }));
+    return new AdminClient(this.#transport.with({ [AUDIT_REASON_HEADER]: toUtf8Header(line) }));
   }
 
   /** Returns one page of the audit log, newest first. */
@@ -190,7 +190,7 @@ export class AdminClient {
    * @example for await (const _change of admin.changes()) console.log(await admin.invocations.count());
    */
   changes(options: ChangeOptions = {}): AsyncGenerator<Change, void, undefined> {
-    return followChanges(this.#transport, options);
+    return followChangeStream(this.#transport, options);
   }
 
   /** Returns the server's version, supported protocols and public key. */
@@ -222,7 +222,7 @@ export class AdminClient {
 
   /** Returns all of the server's limits, such as the maximum input size, and the setting that controls each one. */
   async limits(): Promise<readonly LimitInfo[]> {
-    return listItems(await this.#transport.json(["limits"]));
+    return unwrapListResponse(await this.#transport.json(["limits"]));
   }
 
   /**
@@ -245,7 +245,7 @@ export class AdminClient {
    * Acknowledges an incident to show that it is being handled. If the incident has `requiresAcknowledgement` set,
    * acknowledging also closes the incident.
    */
-  acknowledgeIncident(id: string, request: AcknowledgeRequest = {}): Promise<Incident> {
+  acknowledgeIncident(id: string, request: AcknowledgeIncidentRequest = {}): Promise<Incident> {
     return this.#transport.exchange("POST", ["incidents", id, "acknowledge"], request);
   }
 
@@ -268,7 +268,7 @@ export class AdminClient {
    *
    * @example const { series } = await admin.history({ service: "billing", last: "7d" });
    */
-  history(filter: MetricsFilter = {}): Promise<HistoryInfo> {
+  history(filter: MetricsFilter = {}): Promise<MetricsResponse> {
     const parameters = Object.entries(filter).filter(([, value]) => value !== undefined);
     // `String` joins a list with commas.
     const query = Object.fromEntries(parameters.map(([name, value]) => [name, String(value)]));
@@ -277,7 +277,7 @@ export class AdminClient {
 
   /** Returns all settings, with the value and source of each. */
   async config(): Promise<readonly ConfigEntryInfo[]> {
-    return listItems(await this.#transport.json(["config"]));
+    return unwrapListResponse(await this.#transport.json(["config"]));
   }
 
   /**
@@ -296,7 +296,7 @@ export class AdminClient {
    * @example await admin.query({ query: "SELECT id FROM sys_invocation WHERE status = ?", parameters: ["paused"] });
    */
   async query(request: QueryRequest): Promise<QueryResponse> {
-    const body = jsonBody(request);
+    const body = encodeAdminJsonBody(request);
     const response = await this.#transport.send(["query"], {
       method: "POST",
       body,
@@ -317,7 +317,7 @@ export class AdminClient {
     { scope }: Pick<FlowControl, "scope"> = {},
   ): Promise<readonly PromiseInfo[]> {
     const path = ["services", workflow, "promises", key];
-    return listItems(await this.#transport.json(path, { query: { scope } }));
+    return unwrapListResponse(await this.#transport.json(path, { query: { scope } }));
   }
 
   /** Returns one promise of a workflow run. */
@@ -347,7 +347,7 @@ export class AdminClient {
     readonly reject: (reason: string) => Promise<boolean>;
   } {
     const settle = async (verb: string, value: unknown, what: string): Promise<boolean> => {
-      const { status } = await this.#transport.json<CompletionResponse>(["awakeables", id, verb], {
+      const { status } = await this.#transport.json<CompleteAwakeableResponse>(["awakeables", id, verb], {
         method: "POST",
         headers: { "content-type": "application/json" },
         body: this.#transport.values.encode(value, what),
@@ -373,7 +373,7 @@ export class AdminClient {
 
 class DeploymentAdmin extends AdminResource {
   async list(): Promise<readonly DeploymentInfo[]> {
-    return listItems(await this.transport.json(["deployments"]));
+    return unwrapListResponse(await this.transport.json(["deployments"]));
   }
 
   get(id: string): Promise<DeploymentInfo> {
@@ -415,7 +415,7 @@ class DeploymentAdmin extends AdminResource {
    * This replays their journals.
    */
   async since(): Promise<readonly SinceName[]> {
-    return listItems(await this.transport.json(["deployments", "since"]));
+    return unwrapListResponse(await this.transport.json(["deployments", "since"]));
   }
 
   /**
@@ -464,7 +464,7 @@ function addressOf({ id, url }: DeploymentInfo): string {
 }
 
 /** Options for `admin.services.send`. */
-export interface OperatorSendRequest extends FlowControl, QueueOptions {
+export interface AdminSendRequest extends FlowControl, QueueOptions {
   /** The key of the object or workflow. */
   readonly key?: string;
   readonly input?: unknown;
@@ -475,7 +475,7 @@ export interface OperatorSendRequest extends FlowControl, QueueOptions {
 
 class ServiceAdmin extends AdminResource {
   async list(): Promise<readonly ServiceInfo[]> {
-    return listItems(await this.transport.json(["services"]));
+    return unwrapListResponse(await this.transport.json(["services"]));
   }
 
   get(name: string): Promise<ServiceInfo> {
@@ -501,9 +501,9 @@ class ServiceAdmin extends AdminResource {
    *
    * @example await admin.services.send("cleanup", "remove", { input: { app: "shop" }, delay: "3d" });
    */
-  send(service: string, handler: string, request: OperatorSendRequest = {}): Promise<SendResponse> {
+  send(service: string, handler: string, request: AdminSendRequest = {}): Promise<SendResponse> {
     const { input, key, delay, idempotencyKey, scope, limitKey } = request;
-    const query = { key, delay, idempotencyKey, scope, limitKey, queue: formatQueueOptions(request) };
+    const query = { key, delay, idempotencyKey, scope, limitKey, queue: encodeQueueParam(request) };
     return this.transport.json(["services", service, "handlers", handler, "send"], {
       method: "POST",
       query,
@@ -519,7 +519,7 @@ function keepLargeIntegers(_name: string, value: unknown, written?: { readonly s
   return isRounded && /^-?\d+$/.test(written?.source ?? "") ? written?.source : value;
 }
 
-function scheduleAdmin(transport: Transport): Schedules {
+function scheduleAdmin(transport: ClientTransport): Schedules {
   const toJson = transport.values.scheduleJson;
   return {
     create: async (name, { service, handler }, options) =>
@@ -536,13 +536,13 @@ function scheduleAdmin(transport: Transport): Schedules {
 }
 
 /** A service, or one of its handlers. */
-export type TagTarget = { readonly service: string; readonly handler?: string };
+export type TagDefinitionScope = { readonly service: string; readonly handler?: string };
 
 /** Manages tags, which are the input fields that operators can use to search for invocations. */
 class TagAdmin extends AdminResource {
   /** Returns the tags that new invocations receive, whether defined by handlers or by operators. */
-  async list(service?: string): Promise<readonly TagInfo[]> {
-    return listItems(await this.transport.json(["tags"], { query: { service } }));
+  async list(service?: string): Promise<readonly TagPathInfo[]> {
+    return unwrapListResponse(await this.transport.json(["tags"], { query: { service } }));
   }
 
   /**
@@ -551,17 +551,20 @@ class TagAdmin extends AdminResource {
    *
    * @example await admin.tags.set({ service: "billing" }, { customer: "$.customer.id" });
    */
-  async set(target: TagTarget, paths: Readonly<Record<string, string>>): Promise<readonly TagInfo[]> {
-    return listItems(await this.transport.exchange("PUT", ["tags"], { ...target, paths }));
+  async set(
+    target: TagDefinitionScope,
+    paths: Readonly<Record<string, string>>,
+  ): Promise<readonly TagPathInfo[]> {
+    return unwrapListResponse(await this.transport.exchange("PUT", ["tags"], { ...target, paths }));
   }
 
   /**
    * Removes a tag that was defined with `set`. Existing invocations keep their tags. Returns the remaining tags of the
    * service.
    */
-  async delete(target: TagTarget, name: string): Promise<readonly TagInfo[]> {
+  async delete(target: TagDefinitionScope, name: string): Promise<readonly TagPathInfo[]> {
     const query = { ...target, name };
-    return listItems(await this.transport.json(["tags"], { method: "DELETE", query }));
+    return unwrapListResponse(await this.transport.json(["tags"], { method: "DELETE", query }));
   }
 }
 
@@ -569,7 +572,9 @@ class TagAdmin extends AdminResource {
 class WebhookQueueAdmin extends AdminResource {
   /** Iterates over the matching deliveries, oldest first. */
   each(filter: WebhookQueueFilter = {}): AsyncGenerator<QueuedDelivery, void, undefined> {
-    return allItems((cursor) => this.transport.json(["webhook-queue"], { query: { ...filter, cursor } }));
+    return eachPagedItem((cursor) =>
+      this.transport.json(["webhook-queue"], { query: { ...filter, cursor } }),
+    );
   }
 
   /** Verifies the matching rejected deliveries again. */
@@ -596,7 +601,7 @@ class EventAdmin extends AdminResource {
 
   /** Iterates over the events of all pages. */
   each(filter: EventFilter = {}): AsyncGenerator<EventInfo, void, void> {
-    return allItems((cursor) => this.list(filter, { cursor }));
+    return eachPagedItem((cursor) => this.list(filter, { cursor }));
   }
 
   /**
@@ -628,7 +633,7 @@ const LEAD_MS_MAX = 60_000;
 /** The time to wait for the old leader to rejoin as a follower, in milliseconds. */
 const FOLLOW_MS_MAX = 5_000;
 
-async function handOver(transport: Transport): Promise<ClusterInfo> {
+async function handOver(transport: ClientTransport): Promise<ClusterInfo> {
   const before = await transport.exchange<ClusterInfo>("POST", ["cluster", "hand-over"], {});
   const own = before.partitions?.filter(({ servers }) => servers[0]?.name === before.servers[0]?.name) ?? [];
   const hasMoved = (now: ClusterInfo): boolean =>
@@ -647,7 +652,7 @@ async function handOver(transport: Transport): Promise<ClusterInfo> {
 
 /** Polls the cluster's state, and returns it as soon as `isDone` accepts it or `ms` has elapsed. */
 async function pollCluster(
-  transport: Transport,
+  transport: ClientTransport,
   ms: number,
   isDone: (now: ClusterInfo) => boolean,
 ): Promise<ClusterInfo> {

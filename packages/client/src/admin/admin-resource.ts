@@ -1,12 +1,12 @@
 import type { Page } from "@holdfast/protocol";
 
-import type { Transport } from "../transport.ts";
+import type { ClientTransport } from "../transport.ts";
 
 /** The base class of the admin client's groups of routes. */
 export abstract class AdminResource {
-  protected readonly transport: Transport;
+  protected readonly transport: ClientTransport;
 
-  constructor(transport: Transport) {
+  constructor(transport: ClientTransport) {
     this.transport = transport;
   }
 }
@@ -14,12 +14,12 @@ export abstract class AdminResource {
 /** A list in an API response, which is either a plain array or a page. */
 type ListResponse<Item> = readonly Item[] | Page<Item>;
 
-export function listItems<Item>(list: ListResponse<Item>): readonly Item[] {
+export function unwrapListResponse<Item>(list: ListResponse<Item>): readonly Item[] {
   return "items" in list ? list.items : list;
 }
 
 /** Yields the items of every page. */
-export async function* allItems<Item>(
+export async function* eachPagedItem<Item>(
   read: (cursor: string | undefined) => Promise<Page<Item>>,
 ): AsyncGenerator<Item, void, undefined> {
   let cursor: string | undefined;

@@ -2,7 +2,7 @@
 import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
 import { HoldfastClientError } from "../errors.ts";
-import type { Transport } from "../transport.ts";
+import type { ClientTransport } from "../transport.ts";
 
 export interface ChangeOptions {
   /** An invocation id. If set, `isOfInvocation` reports whether each change affects that invocation. */
@@ -22,8 +22,8 @@ export interface Change {
 /** If no line arrives for this long, the connection is lost or a proxy is buffering the stream. */
 const IDLE_MS_MAX = 2.5 * CHANGE_FEED_HEARTBEAT_MS;
 
-export async function* followChanges(
-  transport: Transport,
+export async function* followChangeStream(
+  transport: ClientTransport,
   { invocation, signal }: ChangeOptions,
 ): AsyncGenerator<Change, void, undefined> {
   const own = new AbortController();

@@ -25,8 +25,8 @@ import {
 } from "@holdfast/protocol";
 
 import { sleep } from "../overload-retry.ts";
-import { jsonBody, type RequestOptions } from "../transport.ts";
-import { AdminResource, allItems, listItems, toBodyStream } from "./admin-resource.ts";
+import { encodeAdminJsonBody, type RequestOptions } from "../transport.ts";
+import { AdminResource, eachPagedItem, unwrapListResponse, toBodyStream } from "./admin-resource.ts";
 
 const POLL_MS_MIN = 50;
 const POLL_MS_MAX = 1_000;
@@ -77,7 +77,7 @@ export class InvocationAdmin extends AdminResource implements ActionMethods {
    * @example for await (const { id } of admin.invocations.each({ status: ["paused"] })) console.log(id);
    */
   each(filter: Omit<ListOptions, "cursor"> = {}): AsyncGenerator<InvocationSummary, void, undefined> {
-    return allItems((cursor) => this.list(cursor === undefined ? filter : { ...filter, cursor }));
+    return eachPagedItem((cursor) => this.list(cursor === undefined ? filter : { ...filter, cursor }));
   }
 
   /**
@@ -286,7 +286,7 @@ export class InvocationAdmin extends AdminResource implements ActionMethods {
 
   /** Lists the bulk actions that have been submitted since the server started. */
   async bulkActions(): Promise<readonly BulkProgress[]> {
-    return listItems(await this.transport.json(["invocations", "bulk"]));
+    return unwrapListResponse(await this.transport.json(["invocations", "bulk"]));
   }
 
   /** Stops a bulk action. Invocations that the action has not yet processed are left unchanged. */
@@ -304,7 +304,7 @@ export class InvocationAdmin extends AdminResource implements ActionMethods {
   ): Promise<ReadableStream<Uint8Array>> {
     const request = {
       method: "POST",
-      body: jsonBody({ filter, ...options }),
+      body: encodeAdminJsonBody({ filter, ...options }),
       isRepeatable: true,
     };
     return toBodyStream(await this.transport.send(["journals"], request));

@@ -7,13 +7,13 @@ import {
   type ResumeResponse,
 } from "@holdfast/protocol";
 
-import { AdminResource, listItems } from "./admin-resource.ts";
+import { AdminResource, unwrapListResponse } from "./admin-resource.ts";
 
 /** Manages limit rules, which control how many invocations may run concurrently and how fast they start. */
 export class LimitRuleAdmin extends AdminResource {
   /** Returns all rules, with the number of running and waiting invocations for each. */
   async list(): Promise<readonly LimitRuleUse[]> {
-    return listItems(await this.transport.json(["limits", "rules"]));
+    return unwrapListResponse(await this.transport.json(["limits", "rules"]));
   }
 
   /**

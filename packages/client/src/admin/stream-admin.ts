@@ -8,10 +8,10 @@ import {
   type StateChangeResponse,
   type StreamFilter,
   type StreamInfo,
-  type StreamName,
+  type StreamRef,
 } from "@holdfast/protocol";
 
-import { AdminResource, allItems } from "./admin-resource.ts";
+import { AdminResource, eachPagedItem } from "./admin-resource.ts";
 
 type Paging = { readonly limit?: number | undefined; readonly cursor?: string | undefined };
 type ListAddress = Pick<ListInfo, "service" | "key" | "name"> & { readonly scope?: string | undefined };
@@ -25,7 +25,7 @@ export class StreamAdmin extends AdminResource {
 
   /** Yields all matching streams. */
   each(filter: StreamFilter = {}): AsyncGenerator<StreamInfo, void, undefined> {
-    return allItems((cursor) => this.list({ ...filter, cursor }));
+    return eachPagedItem((cursor) => this.list({ ...filter, cursor }));
   }
 
   /**
@@ -33,7 +33,7 @@ export class StreamAdmin extends AdminResource {
    *
    * @example await admin.streams.delete(await Array.fromAsync(admin.streams.each({ prefix: "build/" })));
    */
-  async delete(streams: readonly StreamName[]): Promise<DeleteStreamsResponse> {
+  async delete(streams: readonly StreamRef[]): Promise<DeleteStreamsResponse> {
     const total = { deleted: 0, writers: 0 };
     for (let at = 0; at < streams.length; at += STREAMS_PER_DELETE_MAX) {
       const names = streams
@@ -59,7 +59,7 @@ export class ListAdmin extends AdminResource {
 
   /** Yields all matching lists. */
   each(filter: ListFilter = {}): AsyncGenerator<ListInfo, void, undefined> {
-    return allItems((cursor) => this.list({ ...filter, cursor }));
+    return eachPagedItem((cursor) => this.list({ ...filter, cursor }));
   }
 
   /** Returns one page of a list's items, oldest first. The cursor is the index of the page's first item. */

@@ -21,7 +21,7 @@ export const defaultFetch: typeof fetch = async (input, init = {}) => {
   }
 };
 
-export const canProbeLiveness = true;
+export const canClientProbeServer = true;
 
 async function exchange(input: string | URL | Request, init: RequestInit): Promise<Response> {
   const url = new URL(input instanceof Request ? input.url : input);

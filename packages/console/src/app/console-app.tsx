@@ -12,15 +12,15 @@ import {
 import {
   AppShell,
   EmptyState,
-  linkTo,
-  type NavigationCount,
-  renderPage,
-  type Route,
+  hrefTo,
+  type NavigationBadgeCount,
+  renderRoute,
+  type UiRoute,
   SignIn,
   useRoute,
   Badge,
   errorText,
-  MessageText,
+  TextWithCode,
   formatTime,
   StatusIcon,
   type BadgeState,
@@ -28,33 +28,33 @@ import {
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 
-import { Page } from "../components/page.tsx";
+import { ConsolePage } from "../components/page.tsx";
 import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
-import { ResumeButton } from "../limits/resume-button.tsx";
-import { RemediationProvider } from "../remediation/remediation-buttons.tsx";
-import { consoleSearch } from "../search/console-search.ts";
-import { LiveUpdates } from "../session/live-updates.ts";
+import { ResumeServiceButton } from "../limits/resume-button.tsx";
+import { RemediationDialogProvider } from "../remediation/remediation-buttons.tsx";
+import { createConsoleSearchSource } from "../search/console-search.ts";
+import { LiveUpdatesClient } from "../session/live-updates.ts";
 import {
   createAdminClient,
-  IdentityProvider,
-  isUnauthorized,
-  type Session,
+  IdentityContextProvider,
+  isUnauthorizedError,
+  type ConsoleSession,
   SessionProvider,
   useSession,
   useToken,
-  isUnreachable,
+  isUnreachableError,
 } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
-import { PAGES } from "./page-routes.tsx";
+import { CONSOLE_PAGES } from "./page-routes.tsx";
 
 const HEALTH_MS = 5_000;
 const IDENTITY_MS = 60_000;
 
 export function ConsoleApp(): JSX.Element {
   const { token, isSignedOut, signIn, signOut } = useToken();
-  const session = useMemo<Session>(() => {
+  const session = useMemo<ConsoleSession>(() => {
     const admin = createAdminClient(token);
-    return { admin, live: new LiveUpdates(admin), hasToken: token !== undefined, end: signOut };
+    return { admin, live: new LiveUpdatesClient(admin), hasToken: token !== undefined, end: signOut };
   }, [token]);
   if (isSignedOut) {
     return (
@@ -63,7 +63,7 @@ export function ConsoleApp(): JSX.Element {
         heading="Sign in to Holdfast"
         label="Admin token"
         check={(input) => createAdminClient(input).whoami()}
-        isUnauthorized={isUnauthorized}
+        isUnauthorized={isUnauthorizedError}
         onToken={signIn}
       >
         Enter a token that is configured in the server's <code>admin.token</code> or <code>admin.tokens</code>{" "}
@@ -84,46 +84,46 @@ function Frame(): JSX.Element {
   const health = useFetch(() => admin.health(), [], HEALTH_MS);
   const { value: identity } = useFetch(() => admin.whoami(), [], IDENTITY_MS);
   const counts = navigationCounts(useFetch(() => admin.counts(), [], HEALTH_MS).value, health.value);
-  const pages = PAGES.map((page) => ({ ...page, count: counts[page.section] }));
+  const pages = CONSOLE_PAGES.map((page) => ({ ...page, count: counts[page.section] }));
   return (
-    <IdentityProvider value={identity}>
+    <IdentityContextProvider value={identity}>
       <AppShell
         name="Holdfast"
         route={route}
         logo="anchor"
         pages={pages}
-        search={consoleSearch(admin)}
+        search={createConsoleSearchSource(admin)}
         status={<ServerStatus health={health} />}
         user={identity}
         onSignOut={hasToken ? end : undefined}
       >
         <ServerProblems health={health} />
-        <RemediationProvider onChange={health.refetch}>
+        <RemediationDialogProvider onChange={health.refetch}>
           <IncidentsChangeContext.Provider value={health.refetch}>
             <CurrentPage route={route} key={route.path.join("/")} />
           </IncidentsChangeContext.Provider>
-        </RemediationProvider>
+        </RemediationDialogProvider>
       </AppShell>
-    </IdentityProvider>
+    </IdentityContextProvider>
   );
 }
 
-function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
-  const page = renderPage(PAGES, route);
+function CurrentPage({ route }: { readonly route: UiRoute }): JSX.Element {
+  const page = renderRoute(CONSOLE_PAGES, route);
   if (page !== undefined) return page;
   return (
-    <Page title="Page not found">
+    <ConsolePage title="Page not found">
       <EmptyState icon="search" title="The console has no page at this address">
-        Check that the URL is complete, or <a href={linkTo([])}>go to the overview</a>.
+        Check that the URL is complete, or <a href={hrefTo([])}>go to the overview</a>.
       </EmptyState>
-    </Page>
+    </ConsolePage>
   );
 }
 
 function navigationCounts(
   counts: ServerCounts | undefined,
   health: HealthInfo | undefined,
-): Readonly<Record<string, NavigationCount>> {
+): Readonly<Record<string, NavigationBadgeCount>> {
   const { urgent = 0, canWait = 0, acknowledged = 0 } = health?.incidents ?? {};
   const tone = urgent > 0 ? "stop" : canWait > 0 ? "retry" : "calm";
   return {
@@ -148,7 +148,7 @@ function ServerStatus({ health: { value, error } }: HealthProps): JSX.Element | 
   if (value === undefined) return null;
   const { section, ...state } = mainStatus(value);
   return (
-    <a href={linkTo([section])}>
+    <a href={hrefTo([section])}>
       <Badge {...state} />
     </a>
   );
@@ -175,7 +175,7 @@ function ServerProblems({ health }: HealthProps): JSX.Element {
         <p class="notice stop">
           <StatusIcon mark="off" />
           <span>
-            {isUnreachable(error) && at !== undefined
+            {isUnreachableError(error) && at !== undefined
               ? `The server has been unreachable since ${formatTime(at, Date.now())}. This page may be out of date.`
               : errorText(error)}
           </span>
@@ -186,19 +186,19 @@ function ServerProblems({ health }: HealthProps): JSX.Element {
         <p key={rule.pattern} class="notice retry">
           <StatusIcon mark="pause" />
           <span>{escapeLine(formatPause(rule))}</span>
-          <a href={linkTo(["limits"])}>View limits</a>
-          <ResumeButton rule={rule} onDone={refetch} />
+          <a href={hrefTo(["limits"])}>View limits</a>
+          <ResumeServiceButton rule={rule} onDone={refetch} />
         </p>
       ))}
       {value?.problems.map(({ code, message, deployment }) => (
         <p key={`${code} ${deployment}`} class="notice stop">
           <StatusIcon mark="fail" />
           <span class="sentence">
-            <MessageText>{`${message}.`}</MessageText>
+            <TextWithCode>{`${message}.`}</TextWithCode>
           </span>
-          {code === "version-unserved" && <a href={linkTo(["services"])}>View details</a>}
+          {code === "version-unserved" && <a href={hrefTo(["services"])}>View details</a>}
           {deployment !== undefined && (
-            <a href={linkTo(["invocations"], { deployment, status: OPEN_STATUSES.join(",") })}>
+            <a href={hrefTo(["invocations"], { deployment, status: OPEN_STATUSES.join(",") })}>
               View invocations
             </a>
           )}

@@ -1,24 +1,24 @@
 /** The pages of the console. Each page has a directory and an entry in this file. */
-import type { PageEntry } from "@holdfast/ui";
+import type { PageRoute } from "@holdfast/ui";
 
-import { AuditPage } from "../audit/audit-page.tsx";
-import { ComparePage } from "../compare/compare-page.tsx";
+import { AuditLogPage } from "../audit/audit-page.tsx";
+import { CompareInvocationsPage } from "../compare/compare-page.tsx";
 import { EventsPage } from "../data/events-page.tsx";
-import { ListsPage } from "../data/lists-page.tsx";
+import { StateListsPage } from "../data/lists-page.tsx";
 import { StreamsPage } from "../data/streams-page.tsx";
-import { DecisionsPage } from "../decisions/decisions-page.tsx";
+import { PendingPromisesPage } from "../decisions/decisions-page.tsx";
 import { FailuresPage } from "../failures/failures-page.tsx";
 import { HealthPage } from "../health/health-page.tsx";
 import { IncidentPage } from "../incidents/incident-page.tsx";
 import { IncidentsPage } from "../incidents/incidents-page.tsx";
 import { InvocationList } from "../invocations/invocation-list.tsx";
 import { InvocationPage } from "../invocations/invocation-page.tsx";
-import { JobPage } from "../jobs/job-page.tsx";
+import { BulkJobPage } from "../jobs/job-page.tsx";
 import { JobsPage } from "../jobs/jobs-page.tsx";
 import { LimitsPage } from "../limits/limits-page.tsx";
 import { ObjectPage } from "../objects/object-page.tsx";
 import { ObjectsPage } from "../objects/objects-page.tsx";
-import { Overview } from "../overview/overview.tsx";
+import { ConsoleOverviewPage } from "../overview/overview.tsx";
 import { SchedulePage } from "../schedules/schedule-page.tsx";
 import { SchedulesPage } from "../schedules/schedules-page.tsx";
 import { ServicePage } from "../services/service-page.tsx";
@@ -26,13 +26,13 @@ import { ServicesPage } from "../services/services-page.tsx";
 import { SqlPage } from "../sql/sql-page.tsx";
 
 /** All pages, in navigation order. */
-export const PAGES: readonly PageEntry[] = [
+export const CONSOLE_PAGES: readonly PageRoute[] = [
   {
     name: "Overview",
     icon: "dashboard",
     group: "Monitor",
     section: "",
-    show: (query) => <Overview query={query} />,
+    show: (query) => <ConsoleOverviewPage query={query} />,
   },
   {
     name: "Incidents",
@@ -50,7 +50,7 @@ export const PAGES: readonly PageEntry[] = [
     depth: 3,
     show: (query, id, view, other) => {
       if (id !== undefined && view === "compare")
-        return <ComparePage id={id} other={other} showsAll={query["all"] !== undefined} />;
+        return <CompareInvocationsPage id={id} other={other} showsAll={query["all"] !== undefined} />;
       if (view !== undefined) return undefined;
       return id === undefined ? <InvocationList query={query} /> : <InvocationPage id={id} query={query} />;
     },
@@ -67,7 +67,7 @@ export const PAGES: readonly PageEntry[] = [
     icon: "approval",
     group: "Monitor",
     section: "decisions",
-    show: () => <DecisionsPage />,
+    show: () => <PendingPromisesPage />,
   },
   {
     name: "Services",
@@ -126,7 +126,7 @@ export const PAGES: readonly PageEntry[] = [
     icon: "queue",
     group: "Data",
     section: "lists",
-    show: (query) => <ListsPage query={query} />,
+    show: (query) => <StateListsPage query={query} />,
   },
   {
     name: "SQL",
@@ -141,14 +141,14 @@ export const PAGES: readonly PageEntry[] = [
     group: "Server",
     section: "jobs",
     depth: 1,
-    show: (_query, id) => (id === undefined ? <JobsPage /> : <JobPage id={id} />),
+    show: (_query, id) => (id === undefined ? <JobsPage /> : <BulkJobPage id={id} />),
   },
   {
     name: "Audit log",
     icon: "audit",
     group: "Server",
     section: "audit",
-    show: (query) => <AuditPage query={query} />,
+    show: (query) => <AuditLogPage query={query} />,
   },
   {
     name: "Health",

@@ -5,20 +5,20 @@ import { auditActionText, countNoun, DAY, HOUR } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
-  fieldValue,
+  formValue,
   Form,
   formatCount,
-  goTo,
-  linkTo,
-  type Route,
-  TextLink,
+  navigate,
+  hrefTo,
+  type UiRoute,
+  LabelLink,
   toQueryString,
-  UserText,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page } from "../components/page.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage } from "../components/page.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -37,7 +37,7 @@ const AUDIT_PERIODS = [
   { value: "7d", text: "Last 7 days", ms: 7 * DAY },
 ] as const;
 
-function readAuditQuery(query: Route["query"]): AuditQuery & { readonly cursor?: string } {
+function readAuditQuery(query: UiRoute["query"]): AuditQuery & { readonly cursor?: string } {
   const { name, action, contains, cursor } = query;
   const since = AUDIT_PERIODS.find(({ value }) => value === query["since"])?.value;
   const entries = Object.entries({ name, action, contains, since, cursor });
@@ -57,7 +57,7 @@ function auditCliArgs({ name, action, contains, since }: AuditQuery): readonly s
 const PATH = ["audit"];
 const EVERY_MS = 10_000;
 
-export function AuditPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
+export function AuditLogPage({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
   const { admin } = useSession();
   const requested = readAuditQuery(query);
   const { cursor, ...chosen } = requested;
@@ -74,7 +74,7 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
     path: `/audit${toQueryString({ ...filter(at) })}`,
   };
   return (
-    <Page title="Audit log" summary={summarize(value, isFiltered, cursor)} commands={commands}>
+    <ConsolePage title="Audit log" summary={summarize(value, isFiltered, cursor)} commands={commands}>
       <Filters key={JSON.stringify(chosen)} chosen={chosen} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {value?.items.length === 0 && (
@@ -84,14 +84,14 @@ export function AuditPage({ query }: { readonly query: Readonly<Record<string, s
             : "Changes that operators make through the console, the CLI or the API appear here."}
         </EmptyState>
       )}
-      {value !== undefined && value.items.length > 0 && <AuditEntries entries={value.items} now={at} />}
+      {value !== undefined && value.items.length > 0 && <AuditEntryListView entries={value.items} now={at} />}
       <p class="pages">
-        {cursor !== undefined && <a href={linkTo(PATH, chosen)}>Newest</a>}
+        {cursor !== undefined && <a href={hrefTo(PATH, chosen)}>Newest</a>}
         {value?.nextCursor !== undefined && (
-          <a href={linkTo(PATH, { ...chosen, cursor: value.nextCursor })}>Older</a>
+          <a href={hrefTo(PATH, { ...chosen, cursor: value.nextCursor })}>Older</a>
         )}
       </p>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -115,9 +115,9 @@ function summarize(
 
 function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    const provided = (name: string): string | undefined => fieldValue(event, name) || undefined;
+    const provided = (name: string): string | undefined => formValue(event, name) || undefined;
     const since = provided("since");
-    goTo(PATH, { name: provided("name"), contains: provided("contains"), action: chosen.action, since });
+    navigate(PATH, { name: provided("name"), contains: provided("contains"), action: chosen.action, since });
   };
   return (
     <Form class="filters" onSubmit={submit}>
@@ -138,14 +138,14 @@ function Filters({ chosen }: { readonly chosen: AuditQuery }): JSX.Element {
         ))}
       </select>
       <button>Filter</button>
-      {Object.keys(chosen).length > 0 && <a href={linkTo(PATH)}>Clear filters</a>}
+      {Object.keys(chosen).length > 0 && <a href={hrefTo(PATH)}>Clear filters</a>}
     </Form>
   );
 }
 
 type EntriesProps = { readonly entries: readonly AuditEntry[]; readonly now: number };
 
-export function AuditEntries({ entries, now }: EntriesProps): JSX.Element {
+export function AuditEntryListView({ entries, now }: EntriesProps): JSX.Element {
   return (
     <ol class="lines audit">
       {entries.map((entry) => (
@@ -167,24 +167,24 @@ function Entry({ entry, now }: { readonly entry: AuditEntry; readonly now: numbe
   return (
     <li>
       <span class="time">
-        <Timestamp at={at} now={now} />
+        <TimestampLabel at={at} now={now} />
       </span>
       <span>
-        <strong>{name === undefined ? unnamedActor : <UserText>{name}</UserText>}</strong>{" "}
+        <strong>{name === undefined ? unnamedActor : <SafeText>{name}</SafeText>}</strong>{" "}
         {auditActionText(action)}{" "}
-        {link === undefined ? <UserText>{target}</UserText> : <TextLink href={linkTo(link)} text={target} />}
+        {link === undefined ? <SafeText>{target}</SafeText> : <LabelLink href={hrefTo(link)} text={target} />}
         {(detail ?? value) !== undefined && (
-          <UserText>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</UserText>
+          <SafeText>{`: ${[detail, value].filter((text) => text !== undefined).join(": ")}`}</SafeText>
         )}
         {reason !== undefined && (
           <span class="reason">
-            <UserText>{reason}</UserText>
+            <SafeText>{reason}</SafeText>
           </span>
         )}
         <span class="more">
           {role}
           {from !== undefined && ` from ${from}`}
-          {outcome !== "done" && <UserText>{`: ${outcome}`}</UserText>}
+          {outcome !== "done" && <SafeText>{`: ${outcome}`}</SafeText>}
         </span>
       </span>
     </li>

@@ -1,18 +1,18 @@
 /** Shows two runs side by side, with their steps aligned by name and order. */
 import type { InvocationDetail, InvocationSummary } from "@holdfast/client";
 import {
-  compareRuns,
-  stepDifferenceText,
+  compareInvocationSteps,
+  comparedStepDiffText,
   escapeLine,
   type ComparedStepOutcome,
   type ComparedStep,
 } from "@holdfast/protocol";
 import {
   Badge,
-  linkTo,
-  UserText,
+  hrefTo,
+  SafeText,
   toQueryString,
-  MessageText,
+  TextWithCode,
   formatCount,
   formatElapsed,
   StatusIcon,
@@ -20,13 +20,13 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { DeploymentName } from "../components/deployment-name.tsx";
-import { FailureText } from "../components/failure-text.tsx";
-import { InvocationLink, TargetLabel, Timestamp } from "../components/inline-labels.tsx";
-import { invocationBadge, statusText } from "../components/invocation-badges.ts";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { StoredValue } from "../components/stored-value.tsx";
-import { entryTypeLabel } from "../invocations/journal-rows.ts";
+import { DeploymentNameLabel } from "../components/deployment-name.tsx";
+import { FailurePanel } from "../components/failure-text.tsx";
+import { InvocationLink, TargetLabel, TimestampLabel } from "../components/inline-labels.tsx";
+import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { StoredValueView } from "../components/stored-value.tsx";
+import { journalTypeLabel } from "../invocations/journal-rows.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -38,11 +38,11 @@ type ComparePageProps = {
   readonly showsAll: boolean;
 };
 
-export function ComparePage({ id, other, showsAll }: ComparePageProps): JSX.Element {
+export function CompareInvocationsPage({ id, other, showsAll }: ComparePageProps): JSX.Element {
   return other === undefined ? <RunPicker id={id} /> : <Comparison ids={[id, other]} showsAll={showsAll} />;
 }
 
-const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
+const CRUMBS = [{ name: "Invocations", href: hrefTo(["invocations"]) }];
 const PLACEHOLDER = { title: "Compare runs", crumbs: CRUMBS, failed: "Could not load the invocation" };
 const OFFERED = 20;
 
@@ -62,10 +62,10 @@ function RunPicker({ id }: { readonly id: string }): JSX.Element {
     return { own, offered: [...related.filter((each) => each !== undefined), ...others] };
   }, [id]);
   const { value, at = 0 } = response;
-  if (value === undefined) return placeholderPage(response, PLACEHOLDER);
+  if (value === undefined) return loadingPage(response, PLACEHOLDER);
   const { own, offered } = value;
   return (
-    <Page
+    <ConsolePage
       title="Compare runs"
       crumbs={CRUMBS}
       summary={offered.length === 0 ? "No other runs to compare with" : "Select a run to compare with"}
@@ -79,17 +79,17 @@ function RunPicker({ id }: { readonly id: string }): JSX.Element {
         {offered.map((run) => (
           <li key={run.id}>
             <Badge {...invocationBadge(run)} />{" "}
-            <a href={linkTo(["invocations", own.id, "compare", run.id])}>
-              {relationText(own, run)} <Timestamp at={run.createdAt} now={at} />
+            <a href={hrefTo(["invocations", own.id, "compare", run.id])}>
+              {relationText(own, run)} <TimestampLabel at={run.createdAt} now={at} />
             </a>{" "}
             <TargetLabel of={run} /> <code class="soft">{run.id}</code>
             <span class="more">
-              <MessageText>{statusText(run)}</MessageText>
+              <TextWithCode>{waitOrFailureText(run)}</TextWithCode>
             </span>
           </li>
         ))}
       </ul>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -122,13 +122,13 @@ function Comparison({ ids, showsAll }: ComparisonProps): JSX.Element {
   );
   const { value, at = 0 } = response;
   const [first, second] = value?.toSorted((a, b) => Date.parse(a.createdAt) - Date.parse(b.createdAt)) ?? [];
-  if (first === undefined || second === undefined) return placeholderPage(response, PLACEHOLDER);
-  const steps = compareRuns(first, second);
+  if (first === undefined || second === undefined) return loadingPage(response, PLACEHOLDER);
+  const steps = compareInvocationSteps(first, second);
   const different = steps.filter(({ differences }) => differences.length > 0);
   const visible = showsAll ? steps : different;
   const all = showsAll ? ["--all"] : [];
   return (
-    <Page
+    <ConsolePage
       title="Compare runs"
       crumbs={CRUMBS}
       summary={<bdi>{summarize(different)}</bdi>}
@@ -148,7 +148,7 @@ function Comparison({ ids, showsAll }: ComparisonProps): JSX.Element {
         </span>
       </h2>
       <p class="lead">
-        <a href={linkTo(["invocations", ids[0], "compare", ids[1]], { all: showsAll ? undefined : "1" })}>
+        <a href={hrefTo(["invocations", ids[0], "compare", ids[1]], { all: showsAll ? undefined : "1" })}>
           {showsAll ? "Show only differences" : "Show all steps"}
         </a>
       </p>
@@ -169,7 +169,7 @@ function Comparison({ ids, showsAll }: ComparisonProps): JSX.Element {
             </p>
           ),
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -179,11 +179,11 @@ function summarize(different: readonly ComparedStep[]): string {
     different.find(({ differences }) => differences.some((each) => each !== "duration")) ?? different[0];
   if (step === undefined) return "No differences found";
   if (step.type === "Input") return "The runs had different inputs";
-  return `First difference: ${stepName(step)} (${stepDifferenceText(step)})`;
+  return `First difference: ${stepName(step)} (${comparedStepDiffText(step)})`;
 }
 
 function stepName({ type, name }: ComparedStep): string {
-  return escapeLine(name === "" ? entryTypeLabel(type) : `${entryTypeLabel(type)} ${name}`);
+  return escapeLine(name === "" ? journalTypeLabel(type) : `${journalTypeLabel(type)} ${name}`);
 }
 
 type RunProps = { readonly title: string; readonly run: InvocationDetail; readonly now: number };
@@ -197,18 +197,18 @@ function Run({ title, run, now }: RunProps): JSX.Element {
       </h2>
       <Title of={run} />
       <p class="more">
-        <Timestamp at={createdAt} now={now} />
+        <TimestampLabel at={createdAt} now={now} />
         {completedAt !== undefined &&
           `, took ${formatElapsed(Date.parse(completedAt) - Date.parse(createdAt))}`}
         {deployment !== undefined && (
           <>
             {" on "}
-            <DeploymentName id={deployment} release={run.release} />
+            <DeploymentNameLabel id={deployment} release={run.release} />
           </>
         )}
       </p>
       <p class="more">
-        <MessageText>{statusText(run)}</MessageText>
+        <TextWithCode>{waitOrFailureText(run)}</TextWithCode>
       </p>
     </section>
   );
@@ -220,10 +220,10 @@ function Step({ step }: { readonly step: ComparedStep }): JSX.Element {
   return (
     <details onToggle={({ currentTarget }) => setIsOpen(currentTarget.open)}>
       <summary>
-        <UserText>{stepName(step)}</UserText>
+        <SafeText>{stepName(step)}</SafeText>
         <StepSummary side={one} />
         <StepSummary side={other} />
-        <b>{stepDifferenceText(step)}</b>
+        <b>{comparedStepDiffText(step)}</b>
       </summary>
       {isOpen && (
         <div class="runs">
@@ -262,10 +262,10 @@ function StepDetails({ title, side }: SideProps & { readonly title: string }): J
     <div>
       {side === undefined && <p class="none">This run does not have this step.</p>}
       {entry?.value !== undefined && value !== entry.value && (
-        <StoredValue label={`${title}: input`} value={entry.value} />
+        <StoredValueView label={`${title}: input`} value={entry.value} />
       )}
-      {value !== undefined && <StoredValue label={`${title}: result`} value={value} />}
-      {failure !== undefined && <FailureText failure={failure} />}
+      {value !== undefined && <StoredValueView label={`${title}: result`} value={value} />}
+      {failure !== undefined && <FailurePanel failure={failure} />}
     </div>
   );
 }

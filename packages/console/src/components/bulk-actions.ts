@@ -1,5 +1,5 @@
 import type { BulkProgress, BulkRequest, InvocationFilter } from "@holdfast/client";
-import { actionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
+import { callActionInfo, type InvocationAction, type InvocationStatus } from "@holdfast/protocol";
 
 export type BulkActionSpec = {
   readonly name: string;
@@ -27,7 +27,7 @@ export const BULK_RETRY: BulkActionSpec = {
 export const BULK_START: BulkActionSpec = {
   name: "Start now",
   request: { action: "reschedule" },
-  statuses: actionInfo("reschedule").appliesTo,
+  statuses: callActionInfo("reschedule").appliesTo,
   toDo: (what) => `Start ${what} now`,
   done: "started",
   warning: "The handlers run immediately instead of at their scheduled times.",
@@ -36,7 +36,7 @@ export const BULK_RESCHEDULE: BulkActionSpec = {
   name: "Reschedule",
   // This is only the initial delay. The operator can change it.
   request: { action: "reschedule", delay: "1d" },
-  statuses: actionInfo("reschedule").appliesTo,
+  statuses: callActionInfo("reschedule").appliesTo,
   toDo: (what) => `Reschedule ${what}`,
   done: "rescheduled",
   warning: "All of these invocations will start at the same time.",
@@ -44,21 +44,21 @@ export const BULK_RESCHEDULE: BulkActionSpec = {
 export const BULK_PAUSE: BulkActionSpec = {
   name: "Pause",
   request: { action: "pause" },
-  statuses: actionInfo("pause").appliesTo,
+  statuses: callActionInfo("pause").appliesTo,
   toDo: (what) => `Pause ${what}`,
   done: "paused",
 };
 export const BULK_RESUME: BulkActionSpec = {
   name: "Resume",
   request: { action: "resume" },
-  statuses: actionInfo("resume").appliesTo,
+  statuses: callActionInfo("resume").appliesTo,
   toDo: (what) => `Resume ${what}`,
   done: "resumed",
 };
 export const BULK_CANCEL: BulkActionSpec = {
   name: "Cancel",
   request: { action: "cancel" },
-  statuses: actionInfo("cancel").appliesTo,
+  statuses: callActionInfo("cancel").appliesTo,
   toDo: (what) => `Cancel ${what}`,
   done: "cancelled",
   warning:
@@ -67,7 +67,7 @@ export const BULK_CANCEL: BulkActionSpec = {
 export const BULK_KILL: BulkActionSpec = {
   name: "Kill",
   request: { action: "kill" },
-  statuses: actionInfo("kill").appliesTo,
+  statuses: callActionInfo("kill").appliesTo,
   toDo: (what) => `Kill ${what}`,
   done: "killed",
   warning:
@@ -76,14 +76,14 @@ export const BULK_KILL: BulkActionSpec = {
 export const BULK_RESTART: BulkActionSpec = {
   name: "Restart",
   request: { action: "restart" },
-  statuses: actionInfo("restart").appliesTo,
+  statuses: callActionInfo("restart").appliesTo,
   toDo: (what) => `Restart ${what}`,
   done: "restarted",
   warning:
     "New invocations on the latest deployment repeat all steps, including those that succeeded. The original invocations are not changed.",
 };
 
-export const BULK_RESTART_FAILED: BulkActionSpec = {
+export const BULK_RESTART_ACTION_SPEC: BulkActionSpec = {
   ...BULK_RESTART,
   name: "Restart from failed step",
   request: { action: "restart", fromCommand: "failed" },
@@ -93,7 +93,7 @@ export const BULK_RESTART_FAILED: BulkActionSpec = {
 export const BULK_MOVE: BulkActionSpec = {
   name: "Move to latest deployment",
   request: { action: "move" },
-  statuses: actionInfo("move").appliesTo,
+  statuses: callActionInfo("move").appliesTo,
   toDo: (what) => `Move ${what}`,
   done: "moved",
   warning:
@@ -109,7 +109,7 @@ const BY_ACTION: Readonly<Record<InvocationAction, readonly BulkActionSpec[]>> =
   reschedule: [BULK_START, BULK_RESCHEDULE],
   pause: [BULK_PAUSE],
   move: [BULK_MOVE],
-  restart: [BULK_RESTART_FAILED, BULK_RESTART],
+  restart: [BULK_RESTART_ACTION_SPEC, BULK_RESTART],
   cancel: [BULK_CANCEL],
   kill: [BULK_KILL],
   purge: [],

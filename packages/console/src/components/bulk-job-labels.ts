@@ -1,11 +1,11 @@
 import type { BulkProgress } from "@holdfast/client";
-import { actionInfo, countNoun } from "@holdfast/protocol";
+import { callActionInfo, countNoun } from "@holdfast/protocol";
 import { formatCount, type BadgeState } from "@holdfast/ui";
 
 import type { BarSegment } from "./stacked-bar.tsx";
 
 export function jobHeading({ action, matched }: BulkProgress): string {
-  return `${actionInfo(action).title} ${countNoun(matched, "invocation")}`;
+  return `${callActionInfo(action).title} ${countNoun(matched, "invocation")}`;
 }
 
 export function jobProgressText({ finished, stopped, failedCount, done, matched }: BulkProgress): string {
@@ -20,7 +20,7 @@ export function jobBadge({ finished, stopped, failedCount }: BulkProgress): Badg
   return failedCount === 0 ? { word: "Completed", mark: "done" } : { word: "Incomplete", mark: "warn" };
 }
 
-export function jobRequester({ by }: BulkProgress): string {
+export function bulkJobRequesterName({ by }: BulkProgress): string {
   return by?.name ?? by?.role ?? "an anonymous user";
 }
 
@@ -50,7 +50,7 @@ export function jobBarSegments({
 }
 
 /** Describes what can still go wrong after a bulk restart. Each sentence ends with a space. */
-export function restartWarnings({ waitingForLock, skippedCallees }: BulkProgress): string {
+export function bulkRestartWarningText({ waitingForLock, skippedCallees }: BulkProgress): string {
   return (
     (waitingForLock === undefined
       ? ""

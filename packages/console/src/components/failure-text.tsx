@@ -3,7 +3,7 @@ import { escapeLines } from "@holdfast/protocol";
 import { StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-export function FailureText({ failure }: { readonly failure: FailureInfo }): JSX.Element {
+export function FailurePanel({ failure }: { readonly failure: FailureInfo }): JSX.Element {
   const { message, errorCode, code, hint, stacktrace, cancelReason, abandonedSteps } = failure;
   return (
     <div class="failure">

@@ -1,6 +1,6 @@
 /** Renders names, ids and times. A name is untrusted text that may contain markup, bidirectional text and control characters. */
 import type { InvocationSummary } from "@holdfast/client";
-import { formatTime, linkTo, UserText } from "@holdfast/ui";
+import { formatTime, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const PREFIX = "inv_";
@@ -18,7 +18,7 @@ export function TargetLabel({
       {parts.map((part, index) => (
         <>
           {index > 0 && <i>/</i>}
-          <UserText>{part}</UserText>
+          <SafeText>{part}</SafeText>
         </>
       ))}
     </span>
@@ -26,7 +26,7 @@ export function TargetLabel({
 }
 
 /** Shortens ids to prefixes that are unique within the list. The CLI also accepts these prefixes. */
-export function shortIds(ids: readonly string[]): readonly string[] {
+export function shortenToUniquePrefixes(ids: readonly string[]): readonly string[] {
   const sorted = ids.toSorted();
   const positions = new Map(sorted.map((id, index) => [id, index]));
   return ids.map((id) => {
@@ -42,7 +42,7 @@ function sharedLength(id: string, other = ""): number {
   return length;
 }
 
-export function Timestamp({ at, now }: { readonly at: string; readonly now: number }): JSX.Element {
+export function TimestampLabel({ at, now }: { readonly at: string; readonly now: number }): JSX.Element {
   return (
     <time dateTime={at} title={at}>
       {formatTime(Date.parse(at), now)}
@@ -51,7 +51,7 @@ export function Timestamp({ at, now }: { readonly at: string; readonly now: numb
 }
 
 /** Shows an id on one line. CSS truncates it, so selecting the text still copies the whole id. */
-export function ShortId({ id }: { readonly id: string }): JSX.Element {
+export function ShortIdLabel({ id }: { readonly id: string }): JSX.Element {
   return (
     <code class="short-id" title={id}>
       {id}
@@ -63,14 +63,14 @@ export function ScopeLabel({ scope }: { readonly scope: string | undefined }): J
   return scope === undefined ? null : (
     <>
       {" "}
-      in <UserText>{scope}</UserText>
+      in <SafeText>{scope}</SafeText>
     </>
   );
 }
 
 export function InvocationLink({ id }: { readonly id: string }): JSX.Element {
   return (
-    <a href={linkTo(["invocations", id])}>
+    <a href={hrefTo(["invocations", id])}>
       <code>{id}</code>
     </a>
   );
@@ -85,7 +85,7 @@ export function BulkRejectionList({ items }: { readonly items: readonly Rejectio
         <li key={id}>
           <InvocationLink id={id} />
           <span class="more">
-            <UserText>{message}</UserText>
+            <SafeText>{message}</SafeText>
           </span>
         </li>
       ))}

@@ -43,10 +43,10 @@ export function invocationBadge({
   const wait = waitingFor?.find(({ kind }) => kind === "event" || kind === "promise" || kind === "awakeable");
   if (reason?.kind === "decision")
     return { word: wait?.kind === "event" ? "Awaiting event" : "Awaiting promise", mark: "ask" };
-  return reason === undefined ? RUNNING_BADGE : waitBadge(reason.kind);
+  return reason === undefined ? RUNNING_BADGE : waitReasonBadge(reason.kind);
 }
 
-export function waitBadge(reason: WaitReason): BadgeState {
+export function waitReasonBadge(reason: WaitReason): BadgeState {
   return BY_REASON[reason];
 }
 
@@ -57,7 +57,7 @@ export function waitBadge(reason: WaitReason): BadgeState {
 const LENGTH_MAX = 500;
 
 /** Returns why the invocation is waiting, or the failure that it completed with. Returns an empty string if there is neither. */
-export function statusText(summary: InvocationSummary): string {
+export function waitOrFailureText(summary: InvocationSummary): string {
   const note = toSingleLine(truncateText(invocationStatusNote(summary), LENGTH_MAX));
   // A failure message keeps its original capitalization.
   return summary.status === "completed" ? note : capitalize(note);

@@ -5,10 +5,10 @@ import type { JSX } from "preact";
 
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { JournalValue } from "./journal-value.tsx";
-import { StoredValue } from "./stored-value.tsx";
+import { JournalValueView } from "./journal-value.tsx";
+import { StoredValueView } from "./stored-value.tsx";
 
-export function InvocationValues({ detail }: { readonly detail: InvocationDetail }): JSX.Element {
+export function InvocationInputOutputView({ detail }: { readonly detail: InvocationDetail }): JSX.Element {
   const { id, value, journal, journalEntries, journalKept } = detail;
   const input = journal[0]?.value;
   const index = journal.findLast(({ type }) => type === "Output")?.index ?? journalEntries - 1;
@@ -16,15 +16,15 @@ export function InvocationValues({ detail }: { readonly detail: InvocationDetail
     <div class="invocation-values">
       {input !== undefined && (
         <div>
-          <JournalValue label="Input" value={input} entry={{ id, index: 0 }} />
+          <JournalValueView label="Input" value={input} entry={{ id, index: 0 }} />
         </div>
       )}
       {value !== undefined && (
         <div>
           {journalKept ? (
-            <JournalValue label="Result" value={value} entry={{ id, index }} />
+            <JournalValueView label="Result" value={value} entry={{ id, index }} />
           ) : (
-            <StoredValue label="Result" value={value} />
+            <StoredValueView label="Result" value={value} />
           )}
         </div>
       )}
@@ -33,7 +33,7 @@ export function InvocationValues({ detail }: { readonly detail: InvocationDetail
 }
 
 /** Loads and shows the input, for a decision that is made away from the top of the invocation's page. */
-export function InvocationInput({ id }: { readonly id: string }): JSX.Element {
+export function InvocationInputView({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const { value: page, error } = useFetch(() => admin.invocations.journal(id, { from: 0, limit: 1 }), [id]);
   const input = page?.items[0]?.value;
@@ -42,7 +42,7 @@ export function InvocationInput({ id }: { readonly id: string }): JSX.Element {
   return (
     <div class="invocation-values">
       <div>
-        <JournalValue label="Input" value={input} entry={{ id, index: 0 }} />
+        <JournalValueView label="Input" value={input} entry={{ id, index: 0 }} />
       </div>
     </div>
   );

@@ -4,8 +4,8 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { useSession } from "../session/session.ts";
-import { StoredValue } from "./stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
+import { StoredValueView } from "./stored-value.tsx";
+import { ErrorAlert, useAsyncAction } from "./use-async-action.tsx";
 
 /** The maximum size of a value that is shown in full. A browser takes seconds to lay out a larger value. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
@@ -16,7 +16,7 @@ type JournalValueProps = {
   readonly entry: { readonly id: string; readonly index: number };
 };
 
-export function JournalValue({ label, value, entry: { id, index } }: JournalValueProps): JSX.Element {
+export function JournalValueView({ label, value, entry: { id, index } }: JournalValueProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, perform } = useAsyncAction();
   const [full, setFull] = useState<ValuePreview>();
@@ -36,7 +36,7 @@ export function JournalValue({ label, value, entry: { id, index } }: JournalValu
   };
   return (
     <>
-      <StoredValue label={label} value={full ?? value} />
+      <StoredValueView label={label} value={full ?? value} />
       {value.truncated === true && (
         <div class="actions">
           {full === undefined && isText && value.bytes <= READ_BYTES_MAX && (
@@ -47,7 +47,7 @@ export function JournalValue({ label, value, entry: { id, index } }: JournalValu
           <button disabled={isBusy} onClick={() => void perform(save)}>
             Download
           </button>
-          <ErrorMessage text={problem} />
+          <ErrorAlert text={problem} />
         </div>
       )}
     </>

@@ -1,7 +1,7 @@
 /** The parts of a `table.list`. Its elements need explicit ARIA roles, because overriding `display` removes the implicit ones. */
 import type { ComponentChildren, JSX } from "preact";
 
-export function TableHead({ children }: { readonly children: ComponentChildren }): JSX.Element {
+export function TableHeaderRow({ children }: { readonly children: ComponentChildren }): JSX.Element {
   return (
     <thead role="rowgroup">
       <tr role="row">{children}</tr>

@@ -1,12 +1,12 @@
 /** A page of the console, with the CLI command and the API request that return the same data. */
 import { shellQuote } from "@holdfast/protocol";
 import {
-  BASE_URL,
+  UI_BASE_URL,
   errorText,
-  linkTo,
-  MessageText,
+  hrefTo,
+  TextWithCode,
   PageLayout,
-  type EquivalentCommand,
+  type CliEquivalentSpec,
   type PageLayoutProps,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
@@ -16,7 +16,7 @@ import type { FetchState } from "../session/use-fetch.ts";
 
 const CLI_ADDRESS = "http://localhost:9070";
 
-export type EquivalentCommands = {
+export type CliAndApiEquivalentSpec = {
   /** The arguments of the equivalent `holdfast` command. Undefined if there is none. */
   readonly cli: readonly string[] | undefined;
   readonly path: string;
@@ -28,10 +28,10 @@ export type EquivalentCommands = {
 type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
   /** Defaults to the title. */
   readonly heading?: PageLayoutProps["heading"];
-  readonly commands?: EquivalentCommands;
+  readonly commands?: CliAndApiEquivalentSpec;
 };
 
-export function Page({ title, heading = title, commands, ...rest }: PageProps): JSX.Element {
+export function ConsolePage({ title, heading = title, commands, ...rest }: PageProps): JSX.Element {
   const { hasToken } = useSession();
   const lines = commands === undefined ? [] : toCommands(commands, hasToken);
   return <PageLayout title={`${title} · Holdfast`} heading={heading} commands={lines} {...rest} />;
@@ -45,24 +45,24 @@ type PlaceholderText = Pick<PageProps, "title" | "heading" | "crumbs"> & {
  * Renders a page that has no data yet. This is deliberately not a component, because the focused heading must remain the
  * same DOM element when the data arrives.
  */
-export function placeholderPage({ error, isSlow }: FetchState<unknown>, words: PlaceholderText): JSX.Element {
+export function loadingPage({ error, isSlow }: FetchState<unknown>, words: PlaceholderText): JSX.Element {
   const { failed, ...page } = words;
   return (
-    <Page {...page} summary={error === undefined ? isSlow && "Loading…" : `${failed}.`}>
+    <ConsolePage {...page} summary={error === undefined ? isSlow && "Loading…" : `${failed}.`}>
       {error !== undefined && (
         <p class="notice stop sentence">
-          <MessageText>{errorText(error)}</MessageText>
+          <TextWithCode>{errorText(error)}</TextWithCode>
         </p>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
 function toCommands(
-  { cli, path, body, sql }: EquivalentCommands,
+  { cli, path, body, sql }: CliAndApiEquivalentSpec,
   hasToken: boolean,
-): readonly EquivalentCommand[] {
-  const address = BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", BASE_URL];
+): readonly CliEquivalentSpec[] {
+  const address = UI_BASE_URL === CLI_ADDRESS ? [] : ["--admin-url", UI_BASE_URL];
   const holdfast = (words: readonly string[]): string =>
     ["holdfast", ...words, ...address].map(shellQuote).join(" ");
   const token = hasToken ? ' --header "authorization: Bearer $HOLDFAST_TOKEN"' : "";
@@ -71,7 +71,7 @@ function toCommands(
     ...(cli === undefined ? [] : [{ name: "CLI", command: holdfast(cli) }]),
     ...(sql === undefined
       ? []
-      : [{ name: "SQL", command: holdfast(["sql", sql]), href: linkTo(["sql"], { q: sql }) }]),
-    { name: "curl", command: `curl${token} ${shellQuote(`${BASE_URL}${path}`)}${posted}` },
+      : [{ name: "SQL", command: holdfast(["sql", sql]), href: hrefTo(["sql"], { q: sql }) }]),
+    { name: "curl", command: `curl${token} ${shellQuote(`${UI_BASE_URL}${path}`)}${posted}` },
   ];
 }

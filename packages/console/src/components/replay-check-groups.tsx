@@ -1,18 +1,18 @@
 /** Lists the invocations and schedules that a replay check did not find compatible. */
 import {
-  formatFindingGroup,
-  formatScheduleFinding,
+  formatIncompatibleGroup,
+  formatScheduleVerdict,
   type IncompatibleGroup,
   type CompatibilityReport,
 } from "@holdfast/protocol";
-import { formatCount, linkTo, MessageText, StatusIcon, TextLink, UserText } from "@holdfast/ui";
+import { formatCount, hrefTo, TextWithCode, StatusIcon, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const GROUPS_SHOWN = 20;
 const VALUES_SHOWN = 10;
 const IDS_SHOWN = 5;
 
-export function ReplayCheckGroups({
+export function IncompatibleGroupList({
   groups,
 }: {
   readonly groups: readonly IncompatibleGroup[];
@@ -27,7 +27,7 @@ export function ReplayCheckGroups({
   );
 }
 
-export function ScheduleCheckResults({
+export function ScheduleCompatibilityList({
   findings,
 }: Pick<CompatibilityReport["schedules"], "findings">): JSX.Element | null {
   if (findings.length === 0) return null;
@@ -37,10 +37,10 @@ export function ScheduleCheckResults({
         <li key={finding.name}>
           <span>
             {finding.kind === "stops" && <StatusIcon mark="fail" />}{" "}
-            <MessageText>{formatScheduleFinding(finding)}</MessageText>
+            <TextWithCode>{formatScheduleVerdict(finding)}</TextWithCode>
           </span>
           <span class="more">
-            <MessageText>{finding.edit ?? ""}</MessageText>
+            <TextWithCode>{finding.edit ?? ""}</TextWithCode>
           </span>
         </li>
       ))}
@@ -57,33 +57,33 @@ function Group({ group }: { readonly group: IncompatibleGroup }): JSX.Element {
     <li>
       <span>
         {kind === "stops" && <StatusIcon mark="fail" />}{" "}
-        <MessageText>{formatFindingGroup(group)}</MessageText>
+        <TextWithCode>{formatIncompatibleGroup(group)}</TextWithCode>
       </span>
       <span class="more">
-        <UserText>{`${service}/${handler}`}</UserText>:{" "}
+        <SafeText>{`${service}/${handler}`}</SafeText>:{" "}
         {invocations.slice(0, IDS_SHOWN).map(({ id, key }, index) => (
           <span key={id}>
             {index > 0 && ", "}
-            <TextLink href={linkTo(["invocations", id])} text={key ?? id} />
+            <LabelLink href={hrefTo(["invocations", id])} text={key ?? id} />
           </span>
         ))}
         {others(count, IDS_SHOWN)}
       </span>
       {tags.map(({ name, distinct, values }) => (
         <span class="more" key={name}>
-          <UserText>{name}</UserText>:{" "}
-          <UserText>
+          <SafeText>{name}</SafeText>:{" "}
+          <SafeText>
             {values
               .slice(0, VALUES_SHOWN)
               .map(({ value }) => value)
               .join(", ")}
-          </UserText>
+          </SafeText>
           {others(distinct, VALUES_SHOWN)}
         </span>
       ))}
       {edit !== undefined && (
         <span class="more">
-          <MessageText>{edit}</MessageText>
+          <TextWithCode>{edit}</TextWithCode>
         </span>
       )}
     </li>

@@ -1,27 +1,27 @@
 /** The form for editing the input or a step result in a bulk restart, and the table of steps that would be kept or repeated. */
 import type { BulkRequest } from "@holdfast/client";
 import type { RestartStepCount } from "@holdfast/protocol";
-import { errorText, fieldValue, Form, formatCount, TextInput, UserText } from "@holdfast/ui";
+import { errorText, formValue, Form, formatCount, TextInput, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { RerunStepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
-import { ErrorMessage } from "./use-async-action.tsx";
+import { ErrorAlert } from "./use-async-action.tsx";
 import { parseJsonInput } from "./value-text.ts";
 
-export type RestartEdit = Pick<BulkRequest, "patch" | "result">;
+export type RestartInputOrResultEdit = Pick<BulkRequest, "patch" | "result">;
 
 type EditFormProps = {
   /** Called when the operator types something that the plan does not yet reflect. */
   readonly onTyped: () => void;
-  readonly onEdit: (edit: RestartEdit) => void;
+  readonly onEdit: (edit: RestartInputOrResultEdit) => void;
 };
 
 export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element {
   const [problem, setProblem] = useState<string>();
   const submit = (event: SubmitEvent): void => {
     const [patch = "", step = "", result = ""] = ["patch", "step", "result"].map((name) =>
-      fieldValue(event, name),
+      formValue(event, name),
     );
     if ((step === "") !== (result === ""))
       return setProblem("To replace a step result, enter both the step name and the new result.");
@@ -51,7 +51,7 @@ export function RestartEditForm({ onTyped, onEdit }: EditFormProps): JSX.Element
           New step result <span>as JSON</span>
           <textarea name="result" rows={2} spellcheck={false} />
         </label>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
         <button>Preview</button>
       </Form>
     </details>
@@ -87,7 +87,7 @@ export function RestartStepTable({ steps, choice }: StepCountsProps): JSX.Elemen
                   {...choice}
                 />
               )}
-              <UserText>{name}</UserText>
+              <SafeText>{name}</SafeText>
             </td>
             <td>{formatCount(kept)}</td>
             <td>{formatCount(again)}</td>

@@ -1,7 +1,7 @@
-import { formatCount, type BarFill } from "@holdfast/ui";
+import { formatCount, type TimelineBarFill } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-export type BarSegment = { readonly title: string; readonly fill: BarFill; readonly amount: number };
+export type BarSegment = { readonly title: string; readonly fill: TimelineBarFill; readonly amount: number };
 
 export function StackedBar({ parts }: { readonly parts: readonly BarSegment[] }): JSX.Element {
   return (

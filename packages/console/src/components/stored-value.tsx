@@ -5,7 +5,7 @@ import type { JSX } from "preact";
 
 type StoredValueProps = { readonly label: string; readonly value: ValuePreview };
 
-export function StoredValue({ label, value }: StoredValueProps): JSX.Element {
+export function StoredValueView({ label, value }: StoredValueProps): JSX.Element {
   const { bytes, json, text, base64, truncated, hidden } = value;
   const content = textOfBytes(json);
   const formatted = content ?? text ?? base64 ?? (json === undefined ? "" : JSON.stringify(json, null, 2));

@@ -1,6 +1,6 @@
 /** Shows invocation tags, each as a link to the list of all invocations with that tag. */
-import { formatTagFilter, type Tags, type TagValues } from "@holdfast/protocol";
-import { formatCount, linkTo, TextLink } from "@holdfast/ui";
+import { formatTagFilter, type Tags, type TagValueDistribution } from "@holdfast/protocol";
+import { formatCount, hrefTo, LabelLink } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 type TagLinkProps = {
@@ -13,20 +13,20 @@ type TagLinkProps = {
 
 export function TagLink({ name, value, query, others }: TagLinkProps): JSX.Element {
   return (
-    <TextLink
-      href={linkTo(["invocations"], { ...query, tags: formatTagFilter({ ...others, [name]: value }) })}
+    <LabelLink
+      href={hrefTo(["invocations"], { ...query, tags: formatTagFilter({ ...others, [name]: value }) })}
       text={value}
     />
   );
 }
 
 /** Shows a tag's most frequent values, such as "customer: ada (12), bob (3), and 18 more". */
-export function TagCounts({
+export function TopTagValuesList({
   name,
   values: { distinct, top },
   query,
   others,
-}: Omit<TagLinkProps, "value"> & { readonly values: TagValues }): JSX.Element {
+}: Omit<TagLinkProps, "value"> & { readonly values: TagValueDistribution }): JSX.Element {
   return (
     <span>
       {name}:{" "}

@@ -2,7 +2,7 @@
  * Tracks the progress and the error of an async action that a button starts. Callers use the result to disable their buttons
  * and to show the error.
  */
-import { errorText, MessageText, StatusIcon } from "@holdfast/ui";
+import { errorText, TextWithCode, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
@@ -38,12 +38,12 @@ export function useAsyncAction(): AsyncAction {
   return { isBusy, problem, setProblem, perform, submitting };
 }
 
-export function ErrorMessage({ text }: { readonly text: string | undefined }): JSX.Element {
+export function ErrorAlert({ text }: { readonly text: string | undefined }): JSX.Element {
   return (
     <p class="problem" role="alert">
       {text !== undefined && (
         <>
-          <StatusIcon mark="fail" /> <MessageText>{text}</MessageText>
+          <StatusIcon mark="fail" /> <TextWithCode>{text}</TextWithCode>
         </>
       )}
     </p>

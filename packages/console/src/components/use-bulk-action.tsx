@@ -8,23 +8,23 @@ import {
   Dialog,
   DismissButton,
   errorText,
-  fieldValue,
+  formValue,
   Form,
   formatCount,
-  linkTo,
-  REASON_FIELD,
+  hrefTo,
+  REASON_KEY,
   ReasonField,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import { type BulkActionSpec, limitToDryRunMatches, toBulkRequest } from "./bulk-actions.ts";
-import { restartWarnings } from "./bulk-job-labels.ts";
+import { bulkRestartWarningText } from "./bulk-job-labels.ts";
 import { BulkRejectionList } from "./inline-labels.tsx";
 import { RestartQuestions, type RestartChoiceProps } from "./restart-choices.tsx";
-import { RestartEditForm, RestartStepTable, type RestartEdit } from "./restart-edit-form.tsx";
-import { ErrorMessage, useAsyncAction } from "./use-async-action.tsx";
+import { RestartEditForm, RestartStepTable, type RestartInputOrResultEdit } from "./restart-edit-form.tsx";
+import { ErrorAlert, useAsyncAction } from "./use-async-action.tsx";
 
 const REJECTIONS_SHOWN = 10;
 
@@ -39,7 +39,7 @@ type Job = {
 
 type ProgressListener = (progress: BulkProgress) => void;
 
-export type BulkRunner = {
+export type BulkActionState = {
   /** Starts an action. If `confirms` is true, first shows the count and waits for confirmation. */
   readonly begin: (offer: BulkActionSpec, filter: InvocationFilter, confirms: boolean) => void;
   readonly isBusy: boolean;
@@ -50,12 +50,12 @@ export type BulkRunner = {
 };
 
 /** `defaultReason` is recorded if the operator enters no reason. */
-export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunner {
+export function useBulkAction(onDone: () => void, defaultReason = ""): BulkActionState {
   const { admin } = useSession();
   const [job, setJob] = useState<Job>();
   const [isBusy, setIsBusy] = useState(false);
   const [isOpen, setIsOpen] = useState(false);
-  const isAllowed = useHasRole("operator");
+  const isAllowed = useHasMinRole("operator");
   const follow = async (request: BulkRequest, see: ProgressListener, reason = ""): Promise<void> => {
     try {
       const started = await withAuditReason(admin, reason || defaultReason).invocations.bulk(request);
@@ -79,7 +79,7 @@ export function useBulkAction(onDone: () => void, defaultReason = ""): BulkRunne
       setJob((last) => (last?.request === request ? { ...last, plan } : last)),
     );
   };
-  const begin: BulkRunner["begin"] = (offer, filter, confirms) => {
+  const begin: BulkActionState["begin"] = (offer, filter, confirms) => {
     const request = toBulkRequest(offer, filter);
     setJob({ offer, request });
     if (!confirms) return void run({ offer, request });
@@ -126,13 +126,13 @@ const withDelay = (job: Job, delay: string | undefined): Job =>
  * Applies an edit to the request. If the edit replaces a step's result, the invocations resume after that step, regardless
  * of the offer's `fromCommand`.
  */
-function withEdit({ offer, request: { filter } }: Job, edit: RestartEdit): BulkRequest {
+function withEdit({ offer, request: { filter } }: Job, edit: RestartInputOrResultEdit): BulkRequest {
   const { fromCommand: _, ...rest } = offer.request;
   return { ...(edit.result === undefined ? offer.request : rest), ...edit, filter };
 }
 
 type ConfirmationProps = {
-  readonly onPreview: (edit: RestartEdit, choices: RestartChoices) => void;
+  readonly onPreview: (edit: RestartInputOrResultEdit, choices: RestartChoices) => void;
   readonly job: Job;
   readonly plan: BulkProgress | undefined;
   /** Called on confirmation. `delay` is the new start delay for invocations that have not started. */
@@ -147,11 +147,11 @@ function Confirmation({
 }: ConfirmationProps): JSX.Element {
   const [delay, setDelay] = useState(offer.request.delay);
   const [isTyped, setIsTyped] = useState(false);
-  const [edit, setEdit] = useState<RestartEdit>({});
+  const [edit, setEdit] = useState<RestartInputOrResultEdit>({});
   const [choices, setChoices] = useState<RestartChoices>({});
   const [previewed, setPreviewed] = useState(choices);
   const choice: RestartChoiceProps = { choices, onChange: setChoices };
-  const preview = (applied: RestartEdit): void => {
+  const preview = (applied: RestartInputOrResultEdit): void => {
     setEdit(applied);
     setPreviewed(choices);
     onPreview(applied, choices);
@@ -167,7 +167,7 @@ function Confirmation({
       {count === undefined && problem === undefined && (
         <p role="status">Counting… {plan !== undefined && plan.matched > 0 && formatCount(plan.matched)}</p>
       )}
-      <ErrorMessage text={problem ?? plan?.stopped} />
+      <ErrorAlert text={problem ?? plan?.stopped} />
       {count !== 0 && offer.warning !== undefined && <p>{warningText(offer, request)}</p>}
       {count !== 0 && delay !== undefined && <DelayField delay={delay} onChange={setDelay} />}
       {offer.request.action === "restart" && (
@@ -185,7 +185,7 @@ function Confirmation({
         <RestartStepTable steps={plan.steps} choice={isFromFailure ? choice : undefined} />
       )}
       {plan?.finished === true && <UnchangedList progress={plan} />}
-      <Form onSubmit={(event) => onYes(fieldValue(event, REASON_FIELD), delay)}>
+      <Form onSubmit={(event) => onYes(formValue(event, REASON_KEY), delay)}>
         {count !== undefined && count > 0 && <ReasonField />}
         <div class="actions">
           {choices !== previewed && (
@@ -272,12 +272,12 @@ function Progress({ offer, progress, hasProblem }: ProgressProps): JSX.Element {
           {formatCount(done)} of {formatCount(matched)} <button onClick={onStop}>Stop</button>
         </p>
       )}
-      {!finished && problem !== undefined && <ErrorMessage text={problem} />}
+      {!finished && problem !== undefined && <ErrorAlert text={problem} />}
       <p role="status">
         {finished && `${formatCount(done)} ${offer.done}. `}
         {stopped !== undefined && `Ended early: ${stopped}. `}
-        {restartWarnings(progress)}
-        <a href={linkTo(["jobs", progress.id])}>View job</a>
+        {bulkRestartWarningText(progress)}
+        <a href={hrefTo(["jobs", progress.id])}>View job</a>
       </p>
       {finished && <UnchangedList progress={progress} />}
     </div>

@@ -1,7 +1,7 @@
 import { stringifyExactJson, type ValuePreview, parseExactJson } from "@holdfast/protocol";
 
 /** Longer values are truncated and cannot be edited in the console. */
-export const VALUE_LENGTH_MAX = 100_000;
+export const DISPLAYED_VALUE_LENGTH_MAX = 100_000;
 
 /** Returns the value as JSON, or "" if there is no value. */
 export function formatJson(value: unknown): string {
@@ -9,10 +9,10 @@ export function formatJson(value: unknown): string {
 }
 
 export function toValuePreview(text: string): ValuePreview {
-  const isLong = text.length > VALUE_LENGTH_MAX;
+  const isLong = text.length > DISPLAYED_VALUE_LENGTH_MAX;
   return {
     bytes: text.length,
-    text: text.slice(0, VALUE_LENGTH_MAX),
+    text: text.slice(0, DISPLAYED_VALUE_LENGTH_MAX),
     ...(isLong ? { truncated: true } : {}),
   };
 }

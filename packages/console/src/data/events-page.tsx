@@ -1,16 +1,16 @@
 /** Lists the retained events, delivers them to subscribers that have not received them, and deletes them. */
 import type { EventInfo, ServiceInfo } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
-import { UserText, type Route } from "@holdfast/ui";
+import { SafeText, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
-import { StoredValue } from "../components/stored-value.tsx";
+import { ScopeLabel, TimestampLabel } from "../components/inline-labels.tsx";
+import { StoredValueView } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import {
-  ResourcePage,
-  toCliOptions,
+  ResourceListPage,
+  queryToFlags,
   type ResourceAction,
   type ResourcePageSpec,
 } from "./resource-list-page.tsx";
@@ -26,7 +26,7 @@ const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
   cliArgs: ({ name, missed, ...rest }) => [
     ...(name === undefined ? [] : [name]),
     ...(missed === "true" ? ["--missed"] : []),
-    ...toCliOptions(rest),
+    ...queryToFlags(rest),
   ],
   read: (admin, { cursor, missed, ...filter }) =>
     admin.events.list({ ...filter, missed: missed === "true" || undefined }, { cursor }),
@@ -34,35 +34,35 @@ const EVENTS: Omit<ResourcePageSpec<EventInfo>, "changesOf"> = {
   show: (event, now) => (
     <>
       <strong>
-        <UserText>{event.name}</UserText>
+        <SafeText>{event.name}</SafeText>
       </strong>
       {event.key !== "" && (
         <>
           {" "}
-          for <UserText>{event.key}</UserText>
+          for <SafeText>{event.key}</SafeText>
         </>
       )}
       <ScopeLabel scope={event.scope} />
       <span class="more">
-        <Timestamp at={event.acceptedAt} now={now} />, ID <UserText>{event.id}</UserText>,{" "}
-        <UserText>{deliveryText(event)}</UserText>
+        <TimestampLabel at={event.acceptedAt} now={now} />, ID <SafeText>{event.id}</SafeText>,{" "}
+        <SafeText>{deliveryText(event)}</SafeText>
       </span>
       <details>
         <summary>Payload</summary>
-        <StoredValue label="Payload" value={event.value} />
+        <StoredValueView label="Payload" value={event.value} />
       </details>
     </>
   ),
 };
 
-export function EventsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function EventsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const { value: services = [] } = useFetch(() => admin.services.list(), []);
   const changesOf = (event: EventInfo): readonly ResourceAction[] => [
     ...deliveriesOf(event, services),
     deletionChange(event),
   ];
-  return <ResourcePage kind={{ ...EVENTS, changesOf }} query={query} />;
+  return <ResourceListPage kind={{ ...EVENTS, changesOf }} query={query} />;
 }
 
 function deliveryText({ deliveredTo, missed }: EventInfo): string {

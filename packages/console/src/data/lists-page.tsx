@@ -1,15 +1,15 @@
 /** Lists the lists of objects and workflows, shows their newest items, and deletes them. */
 import type { ListInfo } from "@holdfast/client";
 import { countNoun, formatBytes } from "@holdfast/protocol";
-import { errorText, linkTo, type Route, TextLink, UserText } from "@holdfast/ui";
+import { errorText, hrefTo, type UiRoute, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { ScopeLabel } from "../components/inline-labels.tsx";
-import { StoredValue } from "../components/stored-value.tsx";
+import { StoredValueView } from "../components/stored-value.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { ResourcePage, toCliOptions, type ResourcePageSpec } from "./resource-list-page.tsx";
+import { ResourceListPage, queryToFlags, type ResourcePageSpec } from "./resource-list-page.tsx";
 
 const ITEMS_SHOWN = 10;
 
@@ -20,7 +20,7 @@ const LISTS: ResourcePageSpec<ListInfo> = {
   icon: "queue",
   origin: "A list appears here when a handler of an object or a workflow appends to it.",
   filters: { service: "Service", prefix: "Key prefix", scope: "Scope" },
-  cliArgs: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...toCliOptions(rest)],
+  cliArgs: ({ service, ...rest }) => [...(service === undefined ? [] : [service]), ...queryToFlags(rest)],
   read: (admin, filter) => admin.lists.list(filter),
   keyOf: ({ service, key, name, scope }) => JSON.stringify([scope, service, key, name]),
   show: (list) => <List list={list} />,
@@ -34,8 +34,8 @@ const LISTS: ResourcePageSpec<ListInfo> = {
   ],
 };
 
-export function ListsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
-  return <ResourcePage kind={LISTS} query={query} />;
+export function StateListsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
+  return <ResourceListPage kind={LISTS} query={query} />;
 }
 
 function List({ list }: { readonly list: ListInfo }): JSX.Element {
@@ -44,9 +44,9 @@ function List({ list }: { readonly list: ListInfo }): JSX.Element {
   return (
     <>
       <strong>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </strong>{" "}
-      of <TextLink href={linkTo(["objects", service, key], { scope })} text={`${service}/${key}`} />
+      of <LabelLink href={hrefTo(["objects", service, key], { scope })} text={`${service}/${key}`} />
       <ScopeLabel scope={scope} />
       <span class="more">
         {countNoun(length, "item")}, {formatBytes(bytes)}
@@ -67,7 +67,7 @@ function NewestItems({ list }: { readonly list: ListInfo }): JSX.Element {
     <>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {value?.items.map((item) => (
-        <StoredValue key={item.index} label={`Item ${item.index}`} value={item.value} />
+        <StoredValueView key={item.index} label={`Item ${item.index}`} value={item.value} />
       ))}
     </>
   );

@@ -4,21 +4,21 @@ import { countNoun } from "@holdfast/protocol";
 import {
   EmptyState,
   errorText,
-  fieldValue,
+  formValue,
   Form,
-  goTo,
-  linkTo,
-  UserText,
+  navigate,
+  hrefTo,
+  SafeText,
   toQueryString,
   ConfirmDialog,
-  type Route,
+  type UiRoute,
 } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page } from "../components/page.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { ConsolePage } from "../components/page.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 10_000;
@@ -43,16 +43,16 @@ export type ResourcePageSpec<Item> = {
   readonly filters: Readonly<Record<string, string>>;
   /** The same for the filters that are either "true" or absent. */
   readonly switches?: Readonly<Record<string, string>>;
-  readonly cliArgs: (filter: Route["query"]) => readonly string[];
-  readonly read: (admin: AdminClient, filter: Route["query"]) => Promise<ListPage<Item>>;
+  readonly cliArgs: (filter: UiRoute["query"]) => readonly string[];
+  readonly read: (admin: AdminClient, filter: UiRoute["query"]) => Promise<ListPage<Item>>;
   readonly keyOf: (item: Item) => string;
   readonly show: (item: Item, now: number) => ComponentChildren;
   readonly changesOf: (item: Item) => readonly ResourceAction[];
 };
 
-type DataPageProps<Item> = { readonly kind: ResourcePageSpec<Item>; readonly query: Route["query"] };
+type DataPageProps<Item> = { readonly kind: ResourcePageSpec<Item>; readonly query: UiRoute["query"] };
 
-export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.Element {
+export function ResourceListPage<Item>({ kind, query }: DataPageProps<Item>): JSX.Element {
   const { admin } = useSession();
   const { title, noun, section, filters, switches = {} } = kind;
   const { cursor } = query;
@@ -68,7 +68,7 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
   const { problem, perform } = useAsyncAction();
   const [change, setChange] = useState<ResourceAction>();
   const [result, setResult] = useState("");
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const cli = [section, "list", ...kind.cliArgs(filter)];
   const isComplete = cursor === undefined && value?.nextCursor === undefined;
   const confirm = (reason = ""): void =>
@@ -78,7 +78,7 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
       refetch();
     });
   return (
-    <Page
+    <ConsolePage
       title={title}
       summary={
         value === undefined
@@ -89,7 +89,7 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
     >
       <Filters key={toQueryString(filter)} kind={kind} filter={filter} />
       <p role="status">{result}</p>
-      <ErrorMessage text={problem ?? (error === undefined ? undefined : errorText(error))} />
+      <ErrorAlert text={problem ?? (error === undefined ? undefined : errorText(error))} />
       {isComplete && value?.items.length === 0 && (
         <EmptyState icon={kind.icon} title={`No ${noun}s`}>
           {Object.keys(filter).length > 0 ? "Change or clear the filters." : kind.origin}
@@ -114,17 +114,17 @@ export function ResourcePage<Item>({ kind, query }: DataPageProps<Item>): JSX.El
           onEnd={() => setChange(undefined)}
         >
           <p>
-            <UserText>{change.text}</UserText>
+            <SafeText>{change.text}</SafeText>
           </p>
         </ConfirmDialog>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
 type LinksProps = {
   readonly section: string;
-  readonly filter: Route["query"];
+  readonly filter: UiRoute["query"];
   readonly cursor: string | undefined;
   readonly nextCursor: string | undefined;
 };
@@ -132,9 +132,9 @@ type LinksProps = {
 function PageLinks({ section, filter, cursor, nextCursor }: LinksProps): JSX.Element {
   return (
     <p class="pages">
-      {cursor !== undefined && <a href={linkTo([section], filter)}>First page</a>}
+      {cursor !== undefined && <a href={hrefTo([section], filter)}>First page</a>}
       {nextCursor !== undefined && (
-        <a href={linkTo([section], { ...filter, cursor: nextCursor })}>Next page</a>
+        <a href={hrefTo([section], { ...filter, cursor: nextCursor })}>Next page</a>
       )}
     </p>
   );
@@ -159,15 +159,15 @@ function ChangeButtons({ changes, onChoose }: ButtonsProps): JSX.Element {
 
 type FiltersProps = {
   readonly kind: Pick<ResourcePageSpec<never>, "section" | "filters" | "switches">;
-  readonly filter: Route["query"];
+  readonly filter: UiRoute["query"];
 };
 
 function Filters({ kind: { section, filters: labels, switches = {} }, filter }: FiltersProps): JSX.Element {
   const submit = (event: SubmitEvent): void =>
-    goTo(
+    navigate(
       [section],
       Object.fromEntries(
-        Object.keys({ ...labels, ...switches }).map((name) => [name, fieldValue(event, name) || undefined]),
+        Object.keys({ ...labels, ...switches }).map((name) => [name, formValue(event, name) || undefined]),
       ),
     );
   return (
@@ -188,12 +188,12 @@ function Filters({ kind: { section, filters: labels, switches = {} }, filter }: 
         </label>
       ))}
       <button>Filter</button>
-      {Object.keys(filter).length > 0 && <a href={linkTo([section])}>Clear filters</a>}
+      {Object.keys(filter).length > 0 && <a href={hrefTo([section])}>Clear filters</a>}
     </Form>
   );
 }
 
 /** Converts filters to CLI options with the same names. */
-export function toCliOptions(filter: Route["query"]): readonly string[] {
+export function queryToFlags(filter: UiRoute["query"]): readonly string[] {
   return Object.entries(filter).map(([name, value]) => `--${name}=${value}`);
 }

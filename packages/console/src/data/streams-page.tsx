@@ -1,11 +1,11 @@
 /** Lists the streams, and deletes their items. */
 import type { StreamInfo } from "@holdfast/client";
 import { countNoun, formatBytes } from "@holdfast/protocol";
-import { UserText, formatElapsed, type Route } from "@holdfast/ui";
+import { SafeText, formatElapsed, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ScopeLabel, Timestamp } from "../components/inline-labels.tsx";
-import { ResourcePage, toCliOptions, type ResourcePageSpec } from "./resource-list-page.tsx";
+import { ScopeLabel, TimestampLabel } from "../components/inline-labels.tsx";
+import { ResourceListPage, queryToFlags, type ResourcePageSpec } from "./resource-list-page.tsx";
 
 const STREAMS: ResourcePageSpec<StreamInfo> = {
   title: "Streams",
@@ -14,13 +14,13 @@ const STREAMS: ResourcePageSpec<StreamInfo> = {
   icon: "logs",
   origin: "A stream appears here when a handler writes to it.",
   filters: { prefix: "Name prefix", scope: "Scope" },
-  cliArgs: toCliOptions,
+  cliArgs: queryToFlags,
   read: (admin, filter) => admin.streams.list(filter),
   keyOf: ({ name, scope }) => JSON.stringify([scope, name]),
   show: ({ name, scope, entries, bytes, writers, writtenAt, retentionMs }, now) => (
     <>
       <strong>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </strong>
       <ScopeLabel scope={scope} />
       <span class="more">
@@ -29,7 +29,7 @@ const STREAMS: ResourcePageSpec<StreamInfo> = {
         {retentionMs !== undefined && `, kept for ${formatElapsed(retentionMs)}`}
         {writtenAt !== undefined && (
           <>
-            , last written <Timestamp at={writtenAt} now={now} />
+            , last written <TimestampLabel at={writtenAt} now={now} />
           </>
         )}
       </span>
@@ -48,6 +48,6 @@ const STREAMS: ResourcePageSpec<StreamInfo> = {
   ],
 };
 
-export function StreamsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
-  return <ResourcePage kind={STREAMS} query={query} />;
+export function StreamsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
+  return <ResourceListPage kind={STREAMS} query={query} />;
 }

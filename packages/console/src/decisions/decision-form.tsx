@@ -5,11 +5,11 @@ import { errorText, Form, ConfirmDialog, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { StoredValue } from "../components/stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { StoredValueView } from "../components/stored-value.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { toValuePreview } from "../components/value-text.ts";
-import { requireSafeNumbers, useValueForm } from "../forms/value-form.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { requireSafeNumbers, useSchemaForm } from "../forms/value-form.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 
 type DecisionFormProps = {
   readonly decision: Pick<DecisionInfo, "promise" | "awakeable" | "schema">;
@@ -18,15 +18,15 @@ type DecisionFormProps = {
   readonly onDone: (message: string) => void;
 };
 
-export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps): JSX.Element {
+export function SettlePromiseForm({ decision, workflow, onDone }: DecisionFormProps): JSX.Element {
   const { admin } = useSession();
   const { promise, awakeable = "", schema } = decision;
   // Without a schema, the server cannot reject a missing value that the handler needs, and the outcome is final.
-  const value = useValueForm(schema === true ? undefined : schema, "Value", "Resolve without data");
+  const value = useSchemaForm(schema === true ? undefined : schema, "Value", "Resolve without data");
   const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
   const [isRejecting, setIsRejecting] = useState(false);
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const name = escapeLine(promise ?? awakeable);
   const subject = promise === undefined ? "this awakeable" : name;
 
@@ -50,7 +50,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
     ask({
       title: `Resolve ${subject}?`,
       text: `The handler continues ${entered.text === "" ? "without a value" : "with this value"}. You cannot change the outcome afterwards.`,
-      details: entered.text !== "" && <StoredValue label="Value" value={toValuePreview(entered.text)} />,
+      details: entered.text !== "" && <StoredValueView label="Value" value={toValuePreview(entered.text)} />,
       yes: "Resolve",
       onYes: () => settle("Resolved", ({ resolve }) => resolve(entered.value)),
     });
@@ -73,7 +73,7 @@ export function DecisionForm({ decision, workflow, onDone }: DecisionFormProps):
             Reject…
           </button>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
       {isRejecting && (

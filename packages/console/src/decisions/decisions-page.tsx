@@ -1,24 +1,24 @@
 /** Lists the promises and awakeables that invocations are waiting for, oldest first. */
 import type { DecisionInfo, InvocationSummary, OpenDecision } from "@holdfast/client";
-import { EmptyState, Icon, linkTo, UserText, formatCount, formatElapsed, StatusIcon } from "@holdfast/ui";
+import { EmptyState, Icon, hrefTo, SafeText, formatCount, formatElapsed, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp, TargetLabel } from "../components/inline-labels.tsx";
-import { waitBadge } from "../components/invocation-badges.ts";
-import { InvocationInput } from "../components/invocation-values.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { TimestampLabel, TargetLabel } from "../components/inline-labels.tsx";
+import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { InvocationInputView } from "../components/invocation-values.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DecisionForm } from "./decision-form.tsx";
+import { SettlePromiseForm } from "./decision-form.tsx";
 
 const EVERY_MS = 5_000;
 const STEP = 50;
 /** The number of characters of an awakeable's ID that are shown. */
 const AWAKEABLE_SHOWN = 16;
 
-export function DecisionsPage(): JSX.Element {
+export function PendingPromisesPage(): JSX.Element {
   const { admin } = useSession();
   const [limit, setLimit] = useState(STEP);
   const response = useFetch(() => admin.decisions({ limit }), [limit], EVERY_MS);
@@ -30,13 +30,13 @@ export function DecisionsPage(): JSX.Element {
    */
   const [opened, setOpened] = useState<readonly OpenDecision[]>([]);
   if (value === undefined)
-    return placeholderPage(response, { title: "Promises", failed: "Could not load the promises" });
+    return loadingPage(response, { title: "Promises", failed: "Could not load the promises" });
   const { items, nextCursor } = value;
   const ids = new Set(items.map(decisionId));
   const gone = opened.filter((each) => !ids.has(decisionId(each)));
   const visible = [...items, ...gone].toSorted((a, b) => Date.parse(a.since) - Date.parse(b.since));
   return (
-    <Page
+    <ConsolePage
       title="Promises"
       summary={summarize(items, nextCursor !== undefined, at)}
       commands={{
@@ -80,7 +80,7 @@ export function DecisionsPage(): JSX.Element {
           <button onClick={() => setLimit(limit + STEP)}>Show more</button>
         </p>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -120,7 +120,7 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
         }}
       >
         <summary>
-          <StatusIcon {...waitBadge("decision")} />
+          <StatusIcon {...waitReasonBadge("decision")} />
           <span class="asked">
             <DecisionTitle decision={decision} />
           </span>
@@ -134,19 +134,19 @@ function Decision({ decision, isGone, now, onToggle, onDone }: DecisionProps): J
         {isOpen && (
           <div class="inside">
             {isGone && (
-              <ErrorMessage text="This promise is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
+              <ErrorAlert text="This promise is no longer pending. It was resolved or rejected, or the invocation stopped waiting for it." />
             )}
             <p class="more">
-              Pending since <Timestamp at={since} now={now} />
+              Pending since <TimestampLabel at={since} now={now} />
               {until !== undefined && (
                 <>
-                  , times out at <Timestamp at={until} now={now} />
+                  , times out at <TimestampLabel at={until} now={now} />
                 </>
               )}
-              . <a href={linkTo(["invocations", invocation.id])}>View invocation</a>
+              . <a href={hrefTo(["invocations", invocation.id])}>View invocation</a>
             </p>
-            <InvocationInput id={invocation.id} />
-            <DecisionForm decision={decision} workflow={invocation} onDone={onDone} />
+            <InvocationInputView id={invocation.id} />
+            <SettlePromiseForm decision={decision} workflow={invocation} onDone={onDone} />
           </div>
         )}
       </details>
@@ -169,11 +169,11 @@ function DecisionTitle({
     <>
       {typeof question === "string" && (
         <>
-          <UserText>{question}</UserText>{" "}
+          <SafeText>{question}</SafeText>{" "}
         </>
       )}
       <code title={promise ?? awakeable}>
-        <UserText>{promise ?? `${awakeable.slice(0, AWAKEABLE_SHOWN)}…`}</UserText>
+        <SafeText>{promise ?? `${awakeable.slice(0, AWAKEABLE_SHOWN)}…`}</SafeText>
       </code>
     </>
   );
@@ -185,7 +185,7 @@ type InvocationDecisionsProps = {
   readonly onDone: () => void;
 };
 
-export function InvocationDecisions({
+export function InvocationPromisesPanel({
   decisions,
   invocation,
   onDone,
@@ -198,7 +198,7 @@ export function InvocationDecisions({
           <h2>
             Promise: <DecisionTitle decision={decision} />
           </h2>
-          <DecisionForm
+          <SettlePromiseForm
             decision={decision}
             workflow={invocation}
             onDone={(text) => {

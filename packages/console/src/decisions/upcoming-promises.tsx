@@ -3,20 +3,20 @@
  * immediately when it reaches that promise.
  */
 import type { InvocationDetail } from "@holdfast/client";
-import { errorText, UserText } from "@holdfast/ui";
+import { errorText, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { InvocationInput } from "../components/invocation-values.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { InvocationInputView } from "../components/invocation-values.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DecisionForm } from "./decision-form.tsx";
+import { SettlePromiseForm } from "./decision-form.tsx";
 
 type UpcomingProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 
-export function UpcomingPromises({ detail, onDone }: UpcomingProps): JSX.Element | null {
+export function UpcomingPromisesPanel({ detail, onDone }: UpcomingProps): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
   return (
     <details class="ahead" onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
       <summary>Resolve or reject a promise in advance</summary>
@@ -47,13 +47,13 @@ function UpcomingList({ detail, onDone }: UpcomingProps): JSX.Element {
       <div class="actions">
         {open.map(({ name }) => (
           <button key={name} aria-pressed={name === chosen} onClick={() => setChosen(name)}>
-            <UserText>{name}</UserText>
+            <SafeText>{name}</SafeText>
           </button>
         ))}
       </div>
-      {chosen !== undefined && <InvocationInput id={detail.id} />}
+      {chosen !== undefined && <InvocationInputView id={detail.id} />}
       {chosen !== undefined && (
-        <DecisionForm
+        <SettlePromiseForm
           key={chosen}
           decision={{ promise: chosen, schema: value.schemas[chosen] }}
           workflow={detail}

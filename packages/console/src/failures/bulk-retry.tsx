@@ -6,7 +6,7 @@ import type { AdminClient, BulkProgress, RestartChoices } from "@holdfast/client
 import {
   countNoun,
   escapeLine,
-  bulkRetryActions,
+  bulkRetryRequests,
   type BulkRequest,
   type InvocationFilter,
 } from "@holdfast/protocol";
@@ -15,10 +15,10 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { limitToDryRunMatches } from "../components/bulk-actions.ts";
-import { restartWarnings } from "../components/bulk-job-labels.ts";
+import { bulkRestartWarningText } from "../components/bulk-job-labels.ts";
 import { RestartQuestions } from "../components/restart-choices.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { ErrorAlert } from "../components/use-async-action.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 
 const POLL_MS = 300;
 
@@ -29,9 +29,9 @@ type BulkRetryProps = {
   readonly onDone: () => void;
 };
 
-export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Element {
+export function BulkRetryButton({ filter, count, onDone }: BulkRetryProps): JSX.Element {
   const { admin } = useSession();
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const [isOpen, setIsOpen] = useState(false);
   const [plan, setPlan] = useState<readonly BulkProgress[]>();
   const [message, setMessage] = useState("");
@@ -48,7 +48,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
     setMessage("");
     setIsOpen(true);
     try {
-      setPlan(await runEach(admin, bulkRetryActions(filter, chosen), { dryRun: true }));
+      setPlan(await runEach(admin, bulkRetryRequests(filter, chosen), { dryRun: true }));
     } catch (error) {
       setIsOpen(false);
       setMessage(errorText(error));
@@ -59,7 +59,7 @@ export function BulkRetry({ filter, count, onDone }: BulkRetryProps): JSX.Elemen
     setIsBusy(true);
     try {
       const onProgress = (done: number): void => setMessage(`${formatCount(done)} of ${formatCount(total)}…`);
-      const requests = bulkRetryActions(limitToDryRunMatches(filter, plan?.[0]), previewed);
+      const requests = bulkRetryRequests(limitToDryRunMatches(filter, plan?.[0]), previewed);
       setMessage(outcomeText(await runEach(admin, requests, { onProgress })));
     } catch (error) {
       setMessage(errorText(error));
@@ -113,7 +113,7 @@ function Summary({ plan }: { readonly plan: readonly BulkProgress[] | undefined 
         </p>
       )}
       {plan !== undefined && <Reasons plan={plan} />}
-      {plan?.[0]?.stopped !== undefined && <ErrorMessage text={plan[0].stopped} />}
+      {plan?.[0]?.stopped !== undefined && <ErrorAlert text={plan[0].stopped} />}
       {plan !== undefined && <Rest plan={plan} />}
     </>
   );
@@ -174,7 +174,7 @@ function outcomeText(plan: readonly BulkProgress[]): string {
     `Retrying ${countNoun(done, "invocation")}.`,
     ...(first === undefined ? [] : [`${formatCount(rejected)} rejected: ${first.message}.`]),
     ...(stopped === undefined ? [] : [`Ended early: ${stopped}.`]),
-    ...plan.map(restartWarnings),
+    ...plan.map(bulkRestartWarningText),
   ].join(" ");
 }
 

@@ -1,12 +1,12 @@
 import type { FailureGroupInfo, FailureReport } from "@holdfast/protocol";
 import { toSingleLine } from "@holdfast/protocol";
-import { Badge, linkTo, UserText, formatCount, formatTime, Sparkline, type BadgeState } from "@holdfast/ui";
+import { Badge, hrefTo, SafeText, formatCount, formatTime, Sparkline, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
 import { CANCELLED_BADGE, FAILED_BADGE } from "../components/invocation-badges.ts";
-import { TagCounts } from "../components/tags.tsx";
-import { BulkRetry } from "./bulk-retry.tsx";
+import { TopTagValuesList } from "../components/tags.tsx";
+import { BulkRetryButton } from "./bulk-retry.tsx";
 
 /** The length of a shortened deployment id. The CLI also accepts id prefixes. */
 const ID_LENGTH = "dp_".length + 6;
@@ -20,22 +20,22 @@ type FailureRowProps = {
   readonly onDone: () => void;
 };
 
-export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX.Element {
+export function FailureGroupRowView({ group, report, now, onDone }: FailureRowProps): JSX.Element {
   const { id, service, handler, where, message, count, open, repeated, since, newest, newWith } = group;
   const left = count - repeated;
   return (
     <li>
       <Badge {...(open === count ? IN_FLIGHT : group.byRequest === true ? CANCELLED_BADGE : FAILED_BADGE)} />
       <div class="cause">
-        <a class="name" href={linkTo(["invocations"], { failureGroup: id })} title={toSingleLine(message)}>
+        <a class="name" href={hrefTo(["invocations"], { failureGroup: id })} title={toSingleLine(message)}>
           <bdi>{message === "" ? "(no message)" : toSingleLine(message)}</bdi>
         </a>
         <p>
-          <UserText>{service}</UserText>/<UserText>{handler}</UserText>
+          <SafeText>{service}</SafeText>/<SafeText>{handler}</SafeText>
           {where !== undefined && (
             <>
               {", "}
-              <UserText>{where}</UserText>
+              <SafeText>{where}</SafeText>
             </>
           )}
         </p>
@@ -52,17 +52,17 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
               "Last seen "
             ) : (
               <>
-                First seen <Timestamp at={since} now={now} />, last seen{" "}
+                First seen <TimestampLabel at={since} now={now} />, last seen{" "}
               </>
             )}
-            <Timestamp at={newest} now={now} />
+            <TimestampLabel at={newest} now={now} />
           </span>
           {open > 0 && open < count && <span>{formatCount(open)} retrying or paused</span>}
           {repeated > 0 && <span>{formatCount(repeated)} restarted</span>}
         </p>
         {Object.entries(group.tags ?? {}).map(([name, values]) => (
           <p key={name}>
-            <TagCounts name={name} values={values} query={{ failureGroup: id }} />
+            <TopTagValuesList name={name} values={values} query={{ failureGroup: id }} />
           </p>
         ))}
       </div>
@@ -75,7 +75,7 @@ export function FailureRow({ group, report, now, onDone }: FailureRowProps): JSX
           <Sparkline counts={group.parts} failures={group.parts} marker={deploymentShare(group, report)} />
         )}
       </div>
-      <BulkRetry filter={{ failureGroup: id }} count={left} onDone={onDone} />
+      <BulkRetryButton filter={{ failureGroup: id }} count={left} onDone={onDone} />
     </li>
   );
 }

@@ -3,9 +3,9 @@ import { countNoun, type FailureGroupInfo, type FailureReport } from "@holdfast/
 import {
   EmptyState,
   rangeLengthMs,
-  linkTo,
-  UserText,
-  rangeToQuery,
+  hrefTo,
+  SafeText,
+  timeRangeToQuery,
   toQueryString,
   refreshIntervalMs,
   formatCount,
@@ -18,12 +18,12 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
 import { sqlLiteral } from "../components/value-text.ts";
-import type { ChartSubject } from "../history/traffic-charts.tsx";
+import type { ChartMetricsTarget } from "../history/traffic-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { FailureRow } from "./failure-row.tsx";
+import { FailureGroupRowView } from "./failure-row.tsx";
 
 const EVERY_MS = 3_000;
 
@@ -40,7 +40,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   );
   const { value, at = 0, refetch } = response;
   if (value === undefined)
-    return placeholderPage(response, { title: "Failures", failed: "Could not load failures" });
+    return loadingPage(response, { title: "Failures", failed: "Could not load failures" });
   const { items } = value;
   // Include groups introduced by any deployment, not only the latest, because other services may have been deployed since.
   const started = items
@@ -50,7 +50,7 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
   const until = "to" in range ? value.until : undefined;
   const address = service === undefined ? [] : [Object.values(subject).join("/")];
   return (
-    <Page
+    <ConsolePage
       title="Failures"
       summary={summarize(value, started, at)}
       actions={<TimeRangePicker range={range} />}
@@ -64,8 +64,8 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
       <ZoomBar range={range} />
       {service !== undefined && (
         <p class="lead">
-          Only failures of <UserText>{Object.values(subject).join("/")}</UserText> are shown.{" "}
-          <a href={linkTo(["failures"], rangeToQuery(range))}>Show all services</a>
+          Only failures of <SafeText>{Object.values(subject).join("/")}</SafeText> are shown.{" "}
+          <a href={hrefTo(["failures"], timeRangeToQuery(range))}>Show all services</a>
         </p>
       )}
       <CountCaveats report={value} now={at} />
@@ -81,10 +81,10 @@ export function FailuresPage({ query }: { readonly query: Readonly<Record<string
         <EmptyState icon="check" title="No invocation had its latest failure in this time range">
           An invocation that failed again later, has since succeeded, or is no longer retained is not listed.
           Select a longer range, or{" "}
-          <a href={linkTo(["invocations"], { result: "failure" })}>view all failed invocations</a>.
+          <a href={hrefTo(["invocations"], { result: "failure" })}>view all failed invocations</a>.
         </EmptyState>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -93,7 +93,7 @@ function timeBounds(range: TimeRange): { readonly after: Date; readonly until?: 
   return { after: new Date(range.from), until: new Date(range.to) };
 }
 
-function toSql({ after, until }: FailureReport, subject: ChartSubject): string {
+function toSql({ after, until }: FailureReport, subject: ChartMetricsTarget): string {
   const only = Object.entries(subject).map(
     ([name, value]) => ` AND target_${name}_name = ${sqlLiteral(value)}`,
   );
@@ -161,7 +161,7 @@ function Groups({ title, groups, report, now, onDone }: GroupsProps): JSX.Elemen
       <h2>{title}</h2>
       <ul class="lines failures">
         {groups.map((group) => (
-          <FailureRow key={group.id} group={group} report={report} now={now} onDone={onDone} />
+          <FailureGroupRowView key={group.id} group={group} report={report} now={now} onDone={onDone} />
         ))}
       </ul>
     </>

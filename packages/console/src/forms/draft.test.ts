@@ -4,8 +4,8 @@ import { test } from "node:test";
 
 import { z } from "zod";
 
-import { initialDraft, EMPTY_DRAFT, parseDraft, type FormDraft } from "./draft.ts";
-import { schemaToField, type FormField } from "./schema-fields.ts";
+import { newFormDraft, EMPTY_FORM_DRAFT, parseFormDraft, type FormDraft } from "./draft.ts";
+import { schemaToField, type FieldSpec } from "./schema-fields.ts";
 
 const order = z.object({
   ok: z.boolean().describe("Ship it?"),
@@ -29,7 +29,7 @@ function entered(texts: Readonly<Record<string, string | FormDraft>>): FormDraft
       typeof text === "string" ? { text, parts: {} } : text,
     ]),
   );
-  return { text: "", parts: { ...initialDraft(field).parts, ...parts } };
+  return { text: "", parts: { ...newFormDraft(field).parts, ...parts } };
 }
 
 test("each property gets a field of the matching kind", () => {
@@ -54,7 +54,7 @@ test("the entered input becomes a valid value, without the omitted fields", () =
     parts: { 1: { text: "", parts: { kind: { text: "0", parts: {} }, hours: { text: "2.5", parts: {} } } } },
   };
   const mail = { text: "0", parts: { 0: { text: "a@b", parts: {} } } };
-  const { value, problems } = parseDraft(
+  const { value, problems } = parseFormDraft(
     field,
     entered({ ok: "0", percent: " 50 ", how: later, tags: '["x"]', mail }),
   );
@@ -71,7 +71,7 @@ test("the entered input becomes a valid value, without the omitted fields", () =
 
 test("each field reports its own validation problem", () => {
   const to = { text: "", parts: { "a/b": { text: "x", parts: {} } } };
-  const { problems } = parseDraft(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
+  const { problems } = parseFormDraft(field, entered({ percent: "250", note: "too long", to, tags: "x" }));
   assert.deepEqual(Object.fromEntries(problems), {
     "/ok": "Select a value.",
     "/percent": "The value must be at most 100.",
@@ -86,7 +86,7 @@ test("each field reports its own validation problem", () => {
     ["2.5", "2.5 is not an integer."],
     ["0", "The value must be at least 1."],
   ] as const)
-    assert.equal(parseDraft(field, entered({ percent: text })).problems.get("/percent"), expected);
+    assert.equal(parseFormDraft(field, entered({ percent: text })).problems.get("/percent"), expected);
 });
 
 test("anything that a schema does not describe is entered as JSON, and no schema causes an error", () => {
@@ -95,7 +95,7 @@ test("anything that a schema does not describe is entered as JSON, and no schema
     $ref: "#/$defs/t",
   };
   const deep = schemaToField(tree);
-  let inner: FormField | undefined = deep;
+  let inner: FieldSpec | undefined = deep;
   for (let depth = 0; inner?.kind === "group"; depth++) {
     assert.ok(depth < 5);
     inner = inner.fields[0]?.field;
@@ -118,7 +118,7 @@ test("anything that a schema does not describe is entered as JSON, and no schema
     const { kind } = schemaToField(schema);
     assert.ok(kind === "json" || kind === "choice", JSON.stringify(schema));
   }
-  assert.equal(parseDraft(schemaToField(undefined), EMPTY_DRAFT, false).value, undefined);
+  assert.equal(parseFormDraft(schemaToField(undefined), EMPTY_FORM_DRAFT, false).value, undefined);
 });
 
 test("a field keeps every digit of a number", () => {
@@ -132,7 +132,7 @@ test("a field keeps every digit of a number", () => {
     ["array", "[9007199254740993]", "[9007199254740993]"],
   ])
     assert.equal(
-      JSON.stringify(parseDraft(schemaToField({ type }), { ...EMPTY_DRAFT, text }).value),
+      JSON.stringify(parseFormDraft(schemaToField({ type }), { ...EMPTY_FORM_DRAFT, text }).value),
       expected,
     );
 });

@@ -2,7 +2,7 @@
 import { isSameJson } from "@holdfast/protocol";
 
 import { parseJsonInput } from "../components/value-text.ts";
-import type { FormField, NamedFormField } from "./schema-fields.ts";
+import type { FieldSpec, NamedFormField } from "./schema-fields.ts";
 
 export type FormDraft = {
   /** The entered text for strings, numbers and JSON, or the selected index for choices. "" if nothing was entered. */
@@ -14,17 +14,17 @@ export type FormDraft = {
 /** Validation messages by JSON pointer, as in the server's errors: "" for the whole value, "/to/name" for a field. */
 export type FieldErrors = ReadonlyMap<string, string>;
 
-export const EMPTY_DRAFT: FormDraft = { text: "", parts: {} };
+export const EMPTY_FORM_DRAFT: FormDraft = { text: "", parts: {} };
 
 /** The longest input that is quoted in a validation message. */
 const SHOWN_MAX = 60;
 
-export function fieldPointer(at: string, name: string): string {
+export function fieldJsonPointer(at: string, name: string): string {
   return `${at}/${name.replaceAll("~", "~0").replaceAll("/", "~1")}`;
 }
 
 /** Returns the initial draft, filled with the schema's defaults and with examples for required JSON fields. */
-export function initialDraft(field: FormField, isRequired = true, preset?: unknown): FormDraft {
+export function newFormDraft(field: FieldSpec, isRequired = true, preset?: unknown): FormDraft {
   switch (field.kind) {
     case "group":
       return {
@@ -32,7 +32,7 @@ export function initialDraft(field: FormField, isRequired = true, preset?: unkno
         parts: Object.fromEntries(
           field.fields.map((each) => [
             each.name,
-            initialDraft(each.field, isRequired && each.isRequired, fieldPreset(preset, each) ?? each.preset),
+            newFormDraft(each.field, isRequired && each.isRequired, fieldPreset(preset, each) ?? each.preset),
           ]),
         ),
       };
@@ -47,7 +47,7 @@ export function initialDraft(field: FormField, isRequired = true, preset?: unkno
         // Preselect the non-null variant, because a nullable value is rarely null.
         text: isRequired && isNullable(field.variants) ? "0" : "",
         parts: Object.fromEntries(
-          field.variants.map((each, position) => [position, initialDraft(each.field)]),
+          field.variants.map((each, position) => [position, newFormDraft(each.field)]),
         ),
       };
     case "json": {
@@ -60,7 +60,7 @@ export function initialDraft(field: FormField, isRequired = true, preset?: unkno
   }
 }
 
-function isNullable(variants: ReadonlyArray<{ readonly field: FormField }>): boolean {
+function isNullable(variants: ReadonlyArray<{ readonly field: FieldSpec }>): boolean {
   const last = variants[1]?.field;
   return (
     variants.length === 2 && last?.kind === "choice" && last.choices.every(({ value }) => value === null)
@@ -74,8 +74,8 @@ function fieldPreset(preset: unknown, { name }: NamedFormField): unknown {
 }
 
 /** Returns the draft's value and its validation problems. The value is `undefined` if nothing was entered. */
-export function parseDraft(
-  field: FormField,
+export function parseFormDraft(
+  field: FieldSpec,
   draft: FormDraft,
   isRequired = true,
 ): { readonly value: unknown; readonly problems: FieldErrors } {
@@ -85,7 +85,7 @@ export function parseDraft(
 }
 
 function read(
-  field: FormField,
+  field: FieldSpec,
   draft: FormDraft,
   isRequired: boolean,
   at: string,
@@ -110,7 +110,7 @@ function read(
       return field.choices[Number(text)]?.value;
     case "variants": {
       const chosen = field.variants[Number(text)];
-      return chosen && read(chosen.field, draft.parts[text] ?? EMPTY_DRAFT, true, at, problems);
+      return chosen && read(chosen.field, draft.parts[text] ?? EMPTY_FORM_DRAFT, true, at, problems);
     }
     case "json":
       return readJson(text, problem);
@@ -136,8 +136,8 @@ function readGroup(
 ): unknown {
   const found = new Map<string, string>();
   const entries = fields.flatMap(({ name, field, isRequired: isNeeded }) => {
-    const position = fieldPointer(at, name);
-    const value = read(field, parts[name] ?? EMPTY_DRAFT, isNeeded, position, found);
+    const position = fieldJsonPointer(at, name);
+    const value = read(field, parts[name] ?? EMPTY_FORM_DRAFT, isNeeded, position, found);
     return value === undefined ? [] : [[name, value] as const];
   });
   // An optional group is omitted if nothing was entered in it. A field with only one possible value does not count as
@@ -152,7 +152,7 @@ function readGroup(
 }
 
 function readNumber(
-  { limits, isInteger }: Extract<FormField, { readonly kind: "number" }>,
+  { limits, isInteger }: Extract<FieldSpec, { readonly kind: "number" }>,
   text: string,
   problem: (message: string) => undefined,
 ): unknown {

@@ -5,14 +5,14 @@
 
 export type FieldChoice = { readonly label: string; readonly value: unknown };
 
-export type FormField = { readonly hint: string } & (
-  | { readonly kind: "text"; readonly limits: TextLimits; readonly isLong: boolean }
-  | { readonly kind: "number"; readonly limits: NumberLimits; readonly isInteger: boolean }
+export type FieldSpec = { readonly hint: string } & (
+  | { readonly kind: "text"; readonly limits: TextFieldConstraints; readonly isLong: boolean }
+  | { readonly kind: "number"; readonly limits: NumberFieldConstraints; readonly isInteger: boolean }
   | { readonly kind: "choice"; readonly choices: readonly FieldChoice[] }
   | { readonly kind: "group"; readonly fields: readonly NamedFormField[] }
   | {
       readonly kind: "variants";
-      readonly variants: ReadonlyArray<{ readonly label: string; readonly field: FormField }>;
+      readonly variants: ReadonlyArray<{ readonly label: string; readonly field: FieldSpec }>;
     }
   | { readonly kind: "json"; readonly example: string }
 );
@@ -20,25 +20,25 @@ export type FormField = { readonly hint: string } & (
 export type NamedFormField = {
   readonly name: string;
   readonly isRequired: boolean;
-  readonly field: FormField;
+  readonly field: FieldSpec;
   readonly preset: unknown;
 };
 
-export type TextLimits = {
+export type TextFieldConstraints = {
   readonly minLength?: number;
   readonly maxLength?: number;
   readonly pattern?: string;
   readonly format?: string;
 };
-export type NumberLimits = {
+export type NumberFieldConstraints = {
   readonly minimum?: number;
   readonly maximum?: number;
   readonly exclusiveMinimum?: number;
   readonly exclusiveMaximum?: number;
 };
 
-type Schema = TextLimits &
-  NumberLimits & {
+type Schema = TextFieldConstraints &
+  NumberFieldConstraints & {
     readonly $ref?: unknown;
     readonly type?: unknown;
     readonly title?: unknown;
@@ -60,15 +60,15 @@ const FIELDS_MAX = 40;
 const LINE_LENGTH = 200;
 const REFERENCES_MAX = 10;
 
-export function schemaToField(schema: unknown): FormField {
+export function schemaToField(schema: unknown): FieldSpec {
   return read(schema, schema, 0);
 }
 
-function read(provided: unknown, root: unknown, depth: number): FormField {
+function read(provided: unknown, root: unknown, depth: number): FieldSpec {
   const schema = resolveRef(provided, root);
   const { description, title } = schema;
   const hint = typeof description === "string" ? description : typeof title === "string" ? title : "";
-  const json: FormField = { kind: "json", hint, example: schemaExample(schema) };
+  const json: FieldSpec = { kind: "json", hint, example: schemaExample(schema) };
   if ("const" in schema) return { kind: "choice", hint, choices: [toChoice(schema.const)] };
   if (Array.isArray(schema.enum)) return { kind: "choice", hint, choices: schema.enum.map(toChoice) };
   const branches = schema.anyOf ?? schema.oneOf ?? splitTypes(schema);
@@ -90,14 +90,14 @@ function read(provided: unknown, root: unknown, depth: number): FormField {
   }
 }
 
-function textField(limits: TextLimits, hint: string): FormField {
+function textField(limits: TextFieldConstraints, hint: string): FieldSpec {
   const { maxLength, pattern, format } = limits;
   const isLong =
     format === undefined && pattern === undefined && (maxLength ?? LINE_LENGTH + 1) > LINE_LENGTH;
   return { kind: "text", hint, limits, isLong };
 }
 
-function groupField(schema: Schema, hint: string, root: unknown, depth: number): FormField | undefined {
+function groupField(schema: Schema, hint: string, root: unknown, depth: number): FieldSpec | undefined {
   const properties = Object.entries(schema.properties ?? {});
   // An object without declared properties may have arbitrary keys.
   const isOpen = properties.length === 0 && schema.additionalProperties !== false;
@@ -121,7 +121,7 @@ function variantsField(
   hint: string,
   root: unknown,
   depth: number,
-): FormField | undefined {
+): FieldSpec | undefined {
   if (depth >= DEPTH_MAX) return undefined;
   const variants = branches.map((branch, index) => {
     const field = read(branch, root, depth + 1);
@@ -135,7 +135,7 @@ function variantsField(
 }
 
 /** Returns a variant's label: its title, or the value that distinguishes it from the other variants. */
-function variantLabel(schema: Schema, field: FormField, index: number): string {
+function variantLabel(schema: Schema, field: FieldSpec, index: number): string {
   if (typeof schema.title === "string") return schema.title;
   if (field.kind === "choice") return field.choices.map(({ label }) => label).join(" or ");
   for (const property of Object.values(schema.properties ?? {})) {

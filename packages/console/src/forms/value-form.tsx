@@ -1,20 +1,20 @@
 /** A form for entering a value, either through the named fields of its schema or as JSON. */
 import { HoldfastClientError, type AdminClient } from "@holdfast/client";
-import { escapeLine, oversizedNumbers, precisionLossMessage } from "@holdfast/protocol";
-import { VERBATIM_TEXT_PROPS } from "@holdfast/ui";
+import { escapeLine, unsafeJsonNumbers, precisionLossMessage } from "@holdfast/protocol";
+import { VERBATIM_TEXTAREA_PROPS } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useId, useMemo, useState } from "preact/hooks";
 
 import { formatJson } from "../components/value-text.ts";
 import {
-  initialDraft,
-  EMPTY_DRAFT,
-  fieldPointer,
-  parseDraft,
+  newFormDraft,
+  EMPTY_FORM_DRAFT,
+  fieldJsonPointer,
+  parseFormDraft,
   type FormDraft,
   type FieldErrors,
 } from "./draft.ts";
-import { schemaExample, schemaToField, type FormField, type NamedFormField } from "./schema-fields.ts";
+import { schemaExample, schemaToField, type FieldSpec, type NamedFormField } from "./schema-fields.ts";
 
 /** The maximum number of choices that are shown as radio buttons. Longer lists use a dropdown. */
 const RADIOS_MAX = 4;
@@ -22,7 +22,7 @@ const NO_PROBLEMS: FieldErrors = new Map();
 
 type EnteredValue = { readonly value: unknown; readonly text: string };
 
-export type ValueForm = {
+export type SchemaFormHandle = {
   readonly fields: JSX.Element;
   /**
    * Returns the value in its stored JSON form. If the value is invalid, shows the errors next to the fields and returns
@@ -37,23 +37,23 @@ export type ValueForm = {
  * Creates the form. `label` is used for a value that has no name of its own. If `schema` is undefined, any value is accepted.
  * A JSON value is optional, unless `omitLabel` is set: the user must then enter a value or select the checkbox with that label.
  */
-export function useValueForm(schema: unknown, label: string, omitLabel?: string): ValueForm {
+export function useSchemaForm(schema: unknown, label: string, omitLabel?: string): SchemaFormHandle {
   const field = useMemo(() => schemaToField(schema), [JSON.stringify(schema)]);
-  const [draft, setDraft] = useState(() => initialDraft(field));
+  const [draft, setDraft] = useState(() => newFormDraft(field));
   const [json, setJson] = useState<string>();
   const [problems, setProblems] = useState(NO_PROBLEMS);
   const [isOmitted, setIsOmitted] = useState(false);
   const canOmit = field.kind === "json" && omitLabel !== undefined;
   const isRequired = field.kind !== "json" || canOmit;
   const hasValue = !(canOmit && isOmitted);
-  const asJson: FormField = { kind: "json", hint: field.hint, example: "" };
+  const asJson: FieldSpec = { kind: "json", hint: field.hint, example: "" };
   const shownField = json === undefined ? field : asJson;
   const shownDraft = json === undefined ? draft : { text: json, parts: {} };
 
   const read = (): EnteredValue | undefined => {
-    const found = parseDraft(
+    const found = parseFormDraft(
       shownField,
-      hasValue ? shownDraft : EMPTY_DRAFT,
+      hasValue ? shownDraft : EMPTY_FORM_DRAFT,
       hasValue && isRequired && json === undefined,
     );
     setProblems(found.problems);
@@ -75,7 +75,7 @@ export function useValueForm(schema: unknown, label: string, omitLabel?: string)
       setJson(undefined);
       return;
     }
-    const { value, problems: open } = parseDraft(field, draft);
+    const { value, problems: open } = parseFormDraft(field, draft);
     setJson(value === undefined || open.size > 0 ? schemaExample(schema) : formatJson(value));
   };
   return {
@@ -131,7 +131,7 @@ function Checkbox({ label, isChecked, onChange }: CheckboxProps): JSX.Element {
 }
 
 type InputProps = {
-  readonly field: FormField;
+  readonly field: FieldSpec;
   /** The field's label. Undefined for the top-level value if it consists of named fields. */
   readonly name: string | undefined;
   readonly isRequired: boolean;
@@ -161,7 +161,7 @@ function FieldInput(props: InputProps): JSX.Element {
               field={chosen.field}
               name={chosen.field.kind === "group" ? undefined : chosen.label}
               isRequired
-              draft={draft.parts[draft.text] ?? EMPTY_DRAFT}
+              draft={draft.parts[draft.text] ?? EMPTY_FORM_DRAFT}
               onChange={(part) => onChange({ ...draft, parts: { ...draft.parts, [draft.text]: part } })}
             />
           )}
@@ -187,8 +187,8 @@ function Group(props: InputProps & { readonly fields: readonly NamedFormField[] 
           field={each.field}
           name={each.name}
           isRequired={each.isRequired}
-          draft={draft.parts[each.name] ?? EMPTY_DRAFT}
-          at={fieldPointer(at, each.name)}
+          draft={draft.parts[each.name] ?? EMPTY_FORM_DRAFT}
+          at={fieldJsonPointer(at, each.name)}
           problems={problems}
           onChange={(part) => onChange({ ...draft, parts: { ...draft.parts, [each.name]: part } })}
         />
@@ -265,7 +265,7 @@ function LineInput(props: InputProps): JSX.Element {
       {isLong ? (
         <textarea
           {...common}
-          {...(field.kind === "text" && VERBATIM_TEXT_PROPS)}
+          {...(field.kind === "text" && VERBATIM_TEXTAREA_PROPS)}
           class={field.kind}
           rows={field.kind === "json" ? 4 : 2}
         />
@@ -333,7 +333,7 @@ function ariaProps({ field, at, problems }: InputProps, id: string): AriaProps {
   };
 }
 
-function limitsText(field: FormField): string {
+function limitsText(field: FieldSpec): string {
   if (field.kind === "number") {
     const { minimum, maximum } = field.limits;
     const [least, most] = [minimum, maximum].map((limit) =>
@@ -349,7 +349,7 @@ function limitsText(field: FormField): string {
   return maxLength === undefined ? "" : `Up to ${maxLength} characters`;
 }
 
-type OtherErrorsProps = { readonly problems: FieldErrors; readonly field: FormField | undefined };
+type OtherErrorsProps = { readonly problems: FieldErrors; readonly field: FieldSpec | undefined };
 
 function OtherErrors({ problems, field }: OtherErrorsProps): JSX.Element | null {
   const pointers = new Set(field && fieldPointers(field, ""));
@@ -366,15 +366,15 @@ function OtherErrors({ problems, field }: OtherErrorsProps): JSX.Element | null 
   );
 }
 
-function fieldPointers(field: FormField, at: string): readonly string[] {
+function fieldPointers(field: FieldSpec, at: string): readonly string[] {
   if (field.kind === "variants") return field.variants.flatMap((each) => fieldPointers(each.field, at));
   if (field.kind !== "group") return [at];
-  return field.fields.flatMap(({ name, field: part }) => fieldPointers(part, fieldPointer(at, name)));
+  return field.fields.flatMap(({ name, field: part }) => fieldPointers(part, fieldJsonPointer(at, name)));
 }
 
 /** Throws if a JavaScript handler of the service would round a number in `json`, which the server stores without reading it. */
 export async function requireSafeNumbers(admin: AdminClient, service: string, json: string): Promise<void> {
-  const [number] = oversizedNumbers(json);
+  const [number] = unsafeJsonNumbers(json);
   if (number !== undefined && (await admin.services.get(service)).acceptsLargeNumbers !== true)
     throw new Error(precisionLossMessage("This value", number));
 }

@@ -1,12 +1,12 @@
 /** Lists the servers that share a log, with the leader, each follower's lag, and a handover button. */
 import type { ClusterInfo, ClusterPartitionInfo, ClusterServerInfo } from "@holdfast/client";
-import { UserText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
+import { SafeText, ConfirmDialog, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 
 type ServersProps = {
   readonly cluster: ClusterInfo;
@@ -14,7 +14,7 @@ type ServersProps = {
   readonly onDone: () => void;
 };
 
-export function ClusterServers({ cluster, now, onDone }: ServersProps): JSX.Element {
+export function ClusterServersPanel({ cluster, now, onDone }: ServersProps): JSX.Element {
   const { servers, partitions } = cluster;
   const all = [servers, ...(partitions ?? []).map((each) => each.servers)].flat();
   const distinct = [...new Map(all.map((server) => [server.name, server])).values()];
@@ -72,7 +72,7 @@ function PartitionedServer({
   return (
     <>
       <strong>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </strong>
       <span>
         {led.length > 0 && <StatusIcon mark="run" />} Leads {partitionsText(led)}
@@ -98,11 +98,11 @@ function Server({ server: { name, role, since, behind, version, address }, now }
   return (
     <>
       <strong>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </strong>
       <span>
         {isLeading && <StatusIcon mark="run" />} {isLeading ? "Leader" : "Follower"} since{" "}
-        <Timestamp at={since} now={now} />
+        <TimestampLabel at={since} now={now} />
       </span>
       <span>{!isLeading && (behind === 0 ? "Up to date" : `${formatCount(behind)} entries behind`)}</span>
       <span class="more">
@@ -125,7 +125,7 @@ function HandOver({
   const [isConfirming, setIsConfirming] = useState(false);
   const [message, setMessage] = useState("");
   const { isBusy, problem, perform } = useAsyncAction();
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
   const role = hasPartitions ? "the leader of partition 0" : "the leader";
   const takeOver = hasPartitions
     ? "the other servers take over all of its partitions"
@@ -149,7 +149,7 @@ function HandOver({
         </button>
         <span role="status">{isBusy ? "Handing over…" : message}</span>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
       {isConfirming && (
         <ConfirmDialog
           title="Hand over leadership?"

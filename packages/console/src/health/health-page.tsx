@@ -3,25 +3,25 @@ import type { AdminClient, ClusterInfo, ConfigEntryInfo, HealthInfo, VersionInfo
 import { incidentCountsText, formatBytes, escapeLine, formatSetting } from "@holdfast/protocol";
 import {
   DetailList,
-  linkTo,
-  UserText,
+  hrefTo,
+  SafeText,
   Section,
   formatCount,
   parseTimeRange,
   TimeRangePicker,
   ZoomBar,
   type DetailRow,
-  type Route,
+  type UiRoute,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
 import { BarWithLegend, type BarSegment } from "../components/stacked-bar.tsx";
 import { DiskChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { ClusterServers } from "./cluster-servers.tsx";
+import { ClusterServersPanel } from "./cluster-servers.tsx";
 
 const EVERY_MS = 2_000;
 
@@ -47,19 +47,19 @@ async function fetchHealthData(admin: AdminClient): Promise<HealthData> {
   return { health, version, changed, cluster: isShared ? await admin.cluster() : undefined };
 }
 
-export function HealthPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function HealthPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => fetchHealthData(admin), [], EVERY_MS);
   const { value, at = 0, refetch } = response;
   if (value === undefined)
-    return placeholderPage(response, { title: "Health", failed: "Could not load server health" });
+    return loadingPage(response, { title: "Health", failed: "Could not load server health" });
   const { health, version, changed, cluster } = value;
   // With several partitions, the server list shows the leader of each.
   const leader = cluster?.partitions === undefined ? cluster?.servers[0]?.name : undefined;
   return (
-    <Page title="Health" summary={summarize(health)} commands={{ cli: ["health"], path: "/health" }}>
+    <ConsolePage title="Health" summary={summarize(health)} commands={{ cli: ["health"], path: "/health" }}>
       <DetailList rows={healthDetails(health, leader, at)} />
-      {cluster !== undefined && <ClusterServers cluster={cluster} now={at} onDone={refetch} />}
+      {cluster !== undefined && <ClusterServersPanel cluster={cluster} now={at} onDone={refetch} />}
       {health.disk !== undefined && <Disk disk={health.disk} query={query} />}
       <h2>Versions</h2>
       <DetailList rows={versionDetails(version)} />
@@ -71,7 +71,7 @@ export function HealthPage({ query }: { readonly query: Route["query"] }): JSX.E
       ) : (
         <Settings changed={changed} />
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -106,16 +106,16 @@ function healthDetails(health: HealthInfo, leader: string | undefined, now: numb
   // Each partition has its own log positions.
   const log = partitions.length === 1 ? partitions[0] : undefined;
   const active = partitions.filter(({ status }) => status === "active").length;
-  const running = linkTo(["invocations"], { status: "running" });
+  const running = hrefTo(["invocations"], { status: "running" });
   const deployed = (
     <>
-      <a href={linkTo(["services"])}>{formatCount(deployments.total)}</a>
+      <a href={hrefTo(["services"])}>{formatCount(deployments.total)}</a>
       {deployments.unreachable > 0 && `, ${formatCount(deployments.unreachable)} unreachable`}
     </>
   );
   return [
-    ["Leader", leader === undefined ? undefined : <UserText>{leader}</UserText>],
-    ["Started", <Timestamp at={startedAt} now={now} />],
+    ["Leader", leader === undefined ? undefined : <SafeText>{leader}</SafeText>],
+    ["Started", <TimestampLabel at={startedAt} now={now} />],
     ["Memory", formatBytes(memory.residentBytes)],
     ["Partitions", log === undefined ? `${active} of ${partitions.length} active` : undefined],
     ["Durable log position", log && formatCount(log.durablePosition)],
@@ -126,7 +126,7 @@ function healthDetails(health: HealthInfo, leader: string | undefined, now: numb
   ];
 }
 
-type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: Route["query"] };
+type DiskProps = { readonly disk: NonNullable<HealthInfo["disk"]>; readonly query: UiRoute["query"] };
 
 function Disk({ disk: { usedBytes, logBytes, freeBytes }, query }: DiskProps): JSX.Element {
   const range = parseTimeRange(query, "7d");

@@ -1,11 +1,11 @@
 import { errorText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 
 /** Shows the error of a request for the history, if there is one. */
 export function MetricsErrorMessage({ error }: { readonly error: unknown }): JSX.Element | null {
   return error === undefined ? null : (
-    <ErrorMessage text={`Could not load the latest metrics. ${errorText(error)}`} />
+    <ErrorAlert text={`Could not load the latest metrics. ${errorText(error)}`} />
   );
 }

@@ -1,4 +1,4 @@
-import { HOUR, formatBytes, type HistoryInfo, type MetricSeries } from "@holdfast/protocol";
+import { HOUR, formatBytes, type MetricsResponse, type MetricSeries } from "@holdfast/protocol";
 import {
   ChartGroup,
   ChartPlaceholders,
@@ -78,7 +78,7 @@ export function DiskChart({ range, freeBytes, markers = [] }: DiskProps): JSX.El
   );
 }
 
-function forecastText({ to, now }: HistoryInfo, series: MetricSeries | undefined): string {
+function forecastText({ to, now }: MetricsResponse, series: MetricSeries | undefined): string {
   if (to < now) return "at the end of the range";
   if (series?.emptyAt !== undefined)
     return `At this rate, the disk will be full in ${formatElapsed(series.emptyAt - now)}.`;

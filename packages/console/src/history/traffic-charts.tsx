@@ -1,19 +1,19 @@
 /** The charts of throughput, failure rate, latency and backlog. Each chart links to the invocations of its time range. */
-import type { HistoryInfo } from "@holdfast/protocol";
+import type { MetricsResponse } from "@holdfast/protocol";
 import {
   ChartGroup,
   ChartPlaceholders,
   compactNumber,
   compactPercent,
   failureRateColor,
-  linkTo,
-  rangeToQuery,
+  hrefTo,
+  timeRangeToQuery,
   toRates,
   chooseRateUnit,
   toRatios,
   formatCount,
   formatElapsed,
-  sumValues,
+  seriesTotal,
   bucketPoints,
   ZoomBar,
   type ChartLine,
@@ -24,11 +24,11 @@ import {
 import type { JSX } from "preact";
 
 import { MetricsErrorMessage } from "./metrics-error.tsx";
-import { intervalMeans, TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "./traffic.ts";
+import { intervalMeans, TRAFFIC_SERIES, computeCallRates, type CallTrafficSeries } from "./traffic.ts";
 import { releaseMarkers, useMetrics } from "./use-metrics.ts";
 
 /** The whole server, a service or a handler. */
-export type ChartSubject = { readonly service?: string; readonly handler?: string };
+export type ChartMetricsTarget = { readonly service?: string; readonly handler?: string };
 
 const CHARTS = {
   throughput: throughputChart,
@@ -39,17 +39,17 @@ const CHARTS = {
 export type TrafficChartName = keyof typeof CHARTS;
 
 type TrafficChartsProps = {
-  readonly subject: ChartSubject;
+  readonly subject: ChartMetricsTarget;
   readonly range: TimeRange;
   readonly charts?: readonly TrafficChartName[];
   /** Markers in addition to the releases. */
   readonly markers?: readonly ChartMarker[];
 };
 
-export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
+export function CallTrafficCharts(props: TrafficChartsProps): JSX.Element {
   const { subject, range, charts = Object.keys(CHARTS) as TrafficChartName[], markers = [] } = props;
   const by = subject.handler !== undefined ? "handler" : subject.service !== undefined ? "service" : "server";
-  const { value: history, error } = useMetrics(range, { ...subject, by, kinds: TRAFFIC_KINDS });
+  const { value: history, error } = useMetrics(range, { ...subject, by, kinds: TRAFFIC_SERIES });
   if (history === undefined)
     return error === undefined ? (
       <ChartPlaceholders count={charts.length} />
@@ -58,7 +58,7 @@ export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
     );
   const context = {
     history,
-    traffic: computeTraffic(history, history.series),
+    traffic: computeCallRates(history, history.series),
     subject,
     links: chartLinks(subject, range),
   };
@@ -80,7 +80,7 @@ export function TrafficCharts(props: TrafficChartsProps): JSX.Element {
 }
 
 /** Names the range that the user has zoomed in to, and links to its invocations. */
-export function ZoomedRangeBar({
+export function ChartZoomRangeBar({
   subject,
   range,
 }: Pick<TrafficChartsProps, "subject" | "range">): JSX.Element {
@@ -99,32 +99,32 @@ export function ZoomedRangeBar({
 
 type Links = Readonly<Record<"invocations" | "failures" | "waiting", string>>;
 
-function chartLinks(subject: ChartSubject, range: TimeRange): Links {
+function chartLinks(subject: ChartMetricsTarget, range: TimeRange): Links {
   const created =
     "last" in range
       ? { createdAfter: range.last }
       : { createdAfter: new Date(range.from).toISOString(), createdBefore: new Date(range.to).toISOString() };
   return {
-    invocations: linkTo(["invocations"], { ...subject, ...created }),
-    failures: linkTo(["failures"], { ...subject, ...rangeToQuery(range) }),
-    waiting: linkTo(["invocations"], { ...subject, status: "queued,ready,backing-off" }),
+    invocations: hrefTo(["invocations"], { ...subject, ...created }),
+    failures: hrefTo(["failures"], { ...subject, ...timeRangeToQuery(range) }),
+    waiting: hrefTo(["invocations"], { ...subject, status: "queued,ready,backing-off" }),
   };
 }
 
 type Context = {
-  readonly history: HistoryInfo;
-  readonly traffic: TrafficMetrics;
-  readonly subject: ChartSubject;
+  readonly history: MetricsResponse;
+  readonly traffic: CallTrafficSeries;
+  readonly subject: ChartMetricsTarget;
   readonly links: Links;
 };
 
 function throughputChart({ history, traffic: { received, completed }, links }: Context): ChartSpec {
-  const unit = chooseRateUnit(history, Math.max(sumValues(received), sumValues(completed)));
+  const unit = chooseRateUnit(history, Math.max(seriesTotal(received), seriesTotal(completed)));
   return {
     title: "Throughput",
     quantity: "rate",
     unit: `/${unit.symbol}`,
-    figure: compactNumber((sumValues(completed) * unit.ms) / Math.max(1, history.to - history.from)),
+    figure: compactNumber((seriesTotal(completed) * unit.ms) / Math.max(1, history.to - history.from)),
     caption: `completed per ${unit.name}`,
     lines: [
       { name: "Completed", color: "blue", values: toRates(history, completed, unit), isFilled: true },
@@ -139,7 +139,7 @@ function failureChart({ traffic: { failed, retried, outcomes, failureRate }, lin
     title: "Failure rate",
     quantity: "share",
     figure: failureRate === undefined ? "–" : compactPercent(failureRate),
-    caption: `of attempts: ${formatCount(sumValues(retried))} retried, ${formatCount(sumValues(failed))} permanent`,
+    caption: `of attempts: ${formatCount(seriesTotal(retried))} retried, ${formatCount(seriesTotal(failed))} permanent`,
     tone: failureRateColor(failureRate),
     lines: [
       { name: "Permanent", color: "red", values: toRatios(failed, outcomes), isFilled: true },
@@ -181,7 +181,7 @@ function latencyChart({ history, traffic: { duration }, subject }: Context): Cha
     figure: overall === undefined ? "–" : `p50 ${formatElapsed(overall.p50)}`,
     caption: overall === undefined ? "" : `p99 ${formatElapsed(overall.p99)}`,
     lines,
-    link: { name: "Slowest", href: linkTo(["invocations"], { ...subject, ...created, sort: "duration" }) },
+    link: { name: "Slowest", href: hrefTo(["invocations"], { ...subject, ...created, sort: "duration" }) },
   };
 }
 

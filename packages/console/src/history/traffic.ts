@@ -1,8 +1,8 @@
 /** Derives throughput, failures, latency and backlog from the history of the server, a service or a handler. */
 import type { MetricSeries, MetricSeriesKind } from "@holdfast/protocol";
-import { sumValues, bucketPoints, type Intervals, type IntervalValues } from "@holdfast/ui";
+import { seriesTotal, bucketPoints, type TimeBuckets, type IntervalValues } from "@holdfast/ui";
 
-export const TRAFFIC_KINDS = [
+export const TRAFFIC_SERIES = [
   "calls",
   "failed",
   "retries",
@@ -10,7 +10,7 @@ export const TRAFFIC_KINDS = [
   "backlog",
 ] as const satisfies MetricSeriesKind[];
 
-export type TrafficMetrics = {
+export type CallTrafficSeries = {
   readonly received: IntervalValues;
   readonly completed: IntervalValues;
   /** The invocations that completed with a failure. */
@@ -29,7 +29,7 @@ export type TrafficMetrics = {
 };
 
 /** `series` must have at most one series of each kind. */
-export function computeTraffic(intervals: Intervals, series: readonly MetricSeries[]): TrafficMetrics {
+export function computeCallRates(intervals: TimeBuckets, series: readonly MetricSeries[]): CallTrafficSeries {
   const find = (kind: MetricSeriesKind): MetricSeries | undefined =>
     series.find((each) => each.kind === kind);
   const counts = (...kinds: MetricSeriesKind[]): IntervalValues =>
@@ -46,13 +46,13 @@ export function computeTraffic(intervals: Intervals, series: readonly MetricSeri
     retried: counts("retries"),
     outcomes,
     failures,
-    failureRate: sumValues(outcomes) === 0 ? undefined : sumValues(failures) / sumValues(outcomes),
+    failureRate: seriesTotal(outcomes) === 0 ? undefined : seriesTotal(failures) / seriesTotal(outcomes),
     backlog,
     lastBacklog: find("backlog")?.current ?? Math.round(backlog.at(-1) ?? 0),
     duration: find("duration"),
   };
 }
 
-export function intervalMeans(intervals: Intervals, series: MetricSeries | undefined): IntervalValues {
+export function intervalMeans(intervals: TimeBuckets, series: MetricSeries | undefined): IntervalValues {
   return bucketPoints(intervals, series?.points.map(([at, count, sum]) => [at, sum / count]) ?? []);
 }

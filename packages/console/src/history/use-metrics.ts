@@ -1,4 +1,4 @@
-import type { MetricsFilter, HistoryInfo } from "@holdfast/protocol";
+import type { MetricsFilter, MetricsResponse } from "@holdfast/protocol";
 import { refreshIntervalMs, type ChartMarker, type TimeRange } from "@holdfast/ui";
 
 import { useSession } from "../session/session.ts";
@@ -8,7 +8,7 @@ import { useFetch, type FetchState } from "../session/use-fetch.ts";
 const CHART_POINTS = 100;
 
 /** Fetches the history of a time range, and keeps it up to date until the range has ended. */
-export function useMetrics(range: TimeRange, filter: MetricsFilter): FetchState<HistoryInfo> {
+export function useMetrics(range: TimeRange, filter: MetricsFilter): FetchState<MetricsResponse> {
   const { admin } = useSession();
   const request = { points: CHART_POINTS, ...range, ...filter };
   const key = JSON.stringify(request);
@@ -23,7 +23,7 @@ export function useMetrics(range: TimeRange, filter: MetricsFilter): FetchState<
 }
 
 /** Returns one marker for each release. A release that changed several services at the same time has one marker. */
-export function releaseMarkers({ releases }: HistoryInfo, namesService: boolean): readonly ChartMarker[] {
+export function releaseMarkers({ releases }: MetricsResponse, namesService: boolean): readonly ChartMarker[] {
   const groups = Map.groupBy(releases, ({ at, deployment }) => `${at} ${deployment}`);
   return [...groups.values()].flatMap(([first, ...others]) => {
     if (first === undefined) return [];

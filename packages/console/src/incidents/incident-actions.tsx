@@ -1,12 +1,12 @@
 /** The suggested actions of an incident. Each action has a button, its risks, and the equivalent command. */
 import type { Incident, IncidentAction } from "@holdfast/protocol";
-import { CopyableCommand, Icon, UserText, Section } from "@holdfast/ui";
+import { CopyableCommand, Icon, SafeText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { BULK_CANCEL, BULK_RESUME, BULK_MOVE, BULK_RETRY } from "../components/bulk-actions.ts";
-import { useBulkAction, type BulkRunner } from "../components/use-bulk-action.tsx";
-import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { useBulkAction, type BulkActionState } from "../components/use-bulk-action.tsx";
+import { PauseServiceButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 
 const OFFERS = { retry: BULK_RETRY, resume: BULK_RESUME, move: BULK_MOVE, cancel: BULK_CANCEL };
 
@@ -31,7 +31,7 @@ export function IncidentActions({ incident: { actions }, onChange }: IncidentAct
   );
 }
 
-type ActionProps = { readonly action: IncidentAction; readonly bulk: BulkRunner };
+type ActionProps = { readonly action: IncidentAction; readonly bulk: BulkActionState };
 
 function Action({ action, bulk }: ActionProps): JSX.Element {
   const [showsCommand, setShowsCommand] = useState(false);
@@ -48,7 +48,7 @@ function Action({ action, bulk }: ActionProps): JSX.Element {
       </button>
       {action.caution !== undefined && (
         <span class="more">
-          <UserText>{action.caution}</UserText>
+          <SafeText>{action.caution}</SafeText>
         </span>
       )}
       {showsCommand && <CopyableCommand command={action.dryRunCommand ?? action.command} />}
@@ -65,9 +65,9 @@ function ActionButton({ action, bulk }: ActionProps): JSX.Element {
     );
   if (action.kind === "pause" && bulk.isAllowed)
     return (
-      <PauseButton handler={[action.service, action.handler].filter(Boolean).join("/")}>
+      <PauseServiceButton handler={[action.service, action.handler].filter(Boolean).join("/")}>
         {action.label}…
-      </PauseButton>
+      </PauseServiceButton>
     );
   if ("page" in action)
     return (

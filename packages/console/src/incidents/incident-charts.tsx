@@ -6,13 +6,13 @@ import {
   Section,
   parseTimeRange,
   TimeRangePicker,
-  type Route,
+  type UiRoute,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { DiskChart } from "../history/queue-disk-charts.tsx";
-import { ZoomedRangeBar, TrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
+import { ChartZoomRangeBar, CallTrafficCharts, type TrafficChartName } from "../history/traffic-charts.tsx";
 
 const FAILING = ["failures", "throughput"] as const;
 const WAITING = ["backlog", "throughput"] as const;
@@ -38,7 +38,7 @@ const CHARTS: Readonly<Record<Exclude<IncidentKind, "disk">, readonly TrafficCha
   slowdown: SLOW,
 };
 
-type IncidentChartsProps = { readonly incident: Incident; readonly query: Route["query"] };
+type IncidentChartsProps = { readonly incident: Incident; readonly query: UiRoute["query"] };
 
 export function IncidentCharts({ incident, query }: IncidentChartsProps): JSX.Element {
   const { kind, service, handler, since, healedAt } = incident;
@@ -57,11 +57,11 @@ export function IncidentCharts({ incident, query }: IncidentChartsProps): JSX.El
       note={Object.values(subject).join("/") || "whole server"}
       actions={<TimeRangePicker range={range} />}
     >
-      {isChosen && <ZoomedRangeBar subject={subject} range={range} />}
+      {isChosen && <ChartZoomRangeBar subject={subject} range={range} />}
       {kind === "disk" ? (
         <DiskChart range={range} markers={markers} />
       ) : (
-        <TrafficCharts subject={subject} range={range} charts={CHARTS[kind]} markers={markers} />
+        <CallTrafficCharts subject={subject} range={range} charts={CHARTS[kind]} markers={markers} />
       )}
     </Section>
   );

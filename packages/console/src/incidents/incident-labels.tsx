@@ -6,7 +6,7 @@ import {
   type IncidentSeverity,
   localizeTimes,
 } from "@holdfast/protocol";
-import { MessageText, type BadgeState } from "@holdfast/ui";
+import { TextWithCode, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 const STATES: Readonly<Record<IncidentSeverity, BadgeState>> = {
@@ -22,8 +22,8 @@ export function incidentBadge(incident: Incident): BadgeState {
     : { word: "Closed", mark: "cancelled" };
 }
 
-export function LocalTimeText({ children }: { readonly children: string }): JSX.Element {
-  return <MessageText>{localizeTimes(children, Date.now())}</MessageText>;
+export function MessageWithLocalTimes({ children }: { readonly children: string }): JSX.Element {
+  return <TextWithCode>{localizeTimes(children, Date.now())}</TextWithCode>;
 }
 
 const PAST: Readonly<Partial<Record<Incident["kind"], (target: string) => string>>> = {

@@ -3,7 +3,7 @@ import {
   incidentClosureReason,
   formatIncidentPeriod,
   type Incident,
-  pluralize,
+  pluralNoun,
   type IncidentTagValues,
   type IncidentEvent,
   acknowledgementText,
@@ -13,12 +13,12 @@ import {
   DetailList,
   EmptyState,
   errorText,
-  linkTo,
-  type Route,
+  hrefTo,
+  type UiRoute,
   Section,
-  UserText,
+  SafeText,
   formatCount,
-  TextLink,
+  LabelLink,
   Icon,
   StatusIcon,
   ConfirmDialog,
@@ -26,19 +26,19 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useSession, useHasRole } from "../session/session.ts";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { useSession, useHasMinRole } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { IncidentActions } from "./incident-actions.tsx";
 import { IncidentCharts } from "./incident-charts.tsx";
-import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.tsx";
+import { incidentBadge, incidentTitle, MessageWithLocalTimes } from "./incident-labels.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
-const CRUMBS = [{ name: "Incidents", href: linkTo(["incidents"]) }];
+const CRUMBS = [{ name: "Incidents", href: hrefTo(["incidents"]) }];
 
-type IncidentPageProps = { readonly id: string; readonly query: Route["query"] };
+type IncidentPageProps = { readonly id: string; readonly query: UiRoute["query"] };
 
 export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
   const response = useIncidents();
@@ -46,31 +46,31 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
   const incident = value && [...value.open, ...value.healed].find((one) => one.id === id);
   const acknowledgement = useAcknowledgement(incident, refetch);
   if (value === undefined)
-    return placeholderPage(response, {
+    return loadingPage(response, {
       title: "Incident",
       crumbs: CRUMBS,
       failed: "Could not load the incident",
     });
   if (incident === undefined)
     return (
-      <Page title="Incident" crumbs={CRUMBS}>
+      <ConsolePage title="Incident" crumbs={CRUMBS}>
         <EmptyState icon="siren" title="This incident is no longer retained">
           It has ended, or a more severe incident has replaced it.{" "}
-          <a href={linkTo(["incidents"])}>View the current incidents</a>
+          <a href={hrefTo(["incidents"])}>View the current incidents</a>
         </EmptyState>
-      </Page>
+      </ConsolePage>
     );
   return (
-    <Page
+    <ConsolePage
       title="Incident"
       crumbs={CRUMBS}
-      heading={<LocalTimeText>{incidentTitle(incident)}</LocalTimeText>}
+      heading={<MessageWithLocalTimes>{incidentTitle(incident)}</MessageWithLocalTimes>}
       state={incidentBadge(incident)}
       summary={<Summary incident={incident} />}
       actions={acknowledgement.button}
       commands={{ cli: ["incidents", "describe", id], path: `/incidents/${encodeURIComponent(id)}` }}
     >
-      {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
+      {error !== undefined && <ErrorAlert text={`${errorText(error)} This page may be out of date.`} />}
       {acknowledgement.notice}
       <IncidentCharts incident={incident} query={query} />
       <div class="columns">
@@ -83,23 +83,23 @@ export function IncidentPage({ id, query }: IncidentPageProps): JSX.Element {
           <IncidentImpact incident={incident} />
         </div>
       </div>
-    </Page>
+    </ConsolePage>
   );
 }
 
 function Summary({ incident }: { readonly incident: Incident }): JSX.Element {
   const { impact, page, healedAt, continuedIn } = incident;
-  const impactText = impact !== undefined && <LocalTimeText>{impact}</LocalTimeText>;
+  const impactText = impact !== undefined && <MessageWithLocalTimes>{impact}</MessageWithLocalTimes>;
   return (
     <>
-      <LocalTimeText>{`${healedAt === undefined ? "Ongoing" : "Lasted"} ${formatIncidentPeriod(incident)}. `}</LocalTimeText>
+      <MessageWithLocalTimes>{`${healedAt === undefined ? "Ongoing" : "Lasted"} ${formatIncidentPeriod(incident)}. `}</MessageWithLocalTimes>
       {impactText && <>{page === undefined ? impactText : <a href={`#${page}`}>{impactText}</a>}. </>}
       {continuedIn === undefined ? (
         incident.wasCancelled && `${incidentClosureReason(incident)}.`
       ) : (
         <>
           Some of its calls are still affected by{" "}
-          <a href={linkTo(["incidents", continuedIn])}>another incident</a>.
+          <a href={hrefTo(["incidents", continuedIn])}>another incident</a>.
         </>
       )}
     </>
@@ -112,9 +112,9 @@ function Diagnosis({
   readonly incident: Incident;
 }): JSX.Element | null {
   const rows = Object.entries({
-    "Reported as": healedAt !== undefined && <LocalTimeText>{title}</LocalTimeText>,
-    Cause: cause !== undefined && <UserText>{cause}</UserText>,
-    "If you do nothing": outlook !== undefined && <LocalTimeText>{outlook}</LocalTimeText>,
+    "Reported as": healedAt !== undefined && <MessageWithLocalTimes>{title}</MessageWithLocalTimes>,
+    Cause: cause !== undefined && <SafeText>{cause}</SafeText>,
+    "If you do nothing": outlook !== undefined && <MessageWithLocalTimes>{outlook}</MessageWithLocalTimes>,
   }).filter(([, value]) => value !== false);
   if (rows.length === 0) return null;
   return (
@@ -140,12 +140,12 @@ function IncidentImpact({ incident }: { readonly incident: Incident }): JSX.Elem
 
 function TagValues({ name, distinct, values }: IncidentTagValues): JSX.Element {
   return (
-    <Section title={`Affected ${pluralize(name)}`} note={formatCount(distinct)}>
+    <Section title={`Affected ${pluralNoun(name)}`} note={formatCount(distinct)}>
       <ul class="card affected">
         {values.map(({ value, count, page }) => (
           <li key={value}>
             <a href={`#${page}`}>
-              <UserText>{value}</UserText> <small>{formatCount(count)}</small>
+              <SafeText>{value}</SafeText> <small>{formatCount(count)}</small>
             </a>
           </li>
         ))}
@@ -170,7 +170,7 @@ function Names({ title, section, names, listedMax }: NamesProps): JSX.Element | 
       <ul class="card affected">
         {names.map((name) => (
           <li key={name}>
-            <TextLink href={linkTo([section, name])} text={name} />
+            <LabelLink href={hrefTo([section, name])} text={name} />
           </li>
         ))}
       </ul>
@@ -201,15 +201,15 @@ function IncidentTimeline({ id, checkedAt }: IncidentTimelineProps): JSX.Element
   const { value, error, at = 0 } = useFetch(() => admin.incident(id), [id, checkedAt]);
   return (
     <Section title="Timeline">
-      {error !== undefined && <ErrorMessage text={errorText(error)} />}
+      {error !== undefined && <ErrorAlert text={errorText(error)} />}
       <ol class="card events">
         {value?.timeline.map((event, index) => (
           <li key={index}>
             {ICONS[event.kind]}
-            <LocalTimeText>{event.text}</LocalTimeText>
+            <MessageWithLocalTimes>{event.text}</MessageWithLocalTimes>
             <small>
-              <Timestamp at={event.at} now={at} />
-              {event.by !== undefined && <UserText>{` · ${event.by}`}</UserText>}
+              <TimestampLabel at={event.at} now={at} />
+              {event.by !== undefined && <SafeText>{` · ${event.by}`}</SafeText>}
             </small>
           </li>
         ))}
@@ -227,7 +227,7 @@ type Acknowledgement = {
 
 function useAcknowledgement(incident: Incident | undefined, onChange: () => void): Acknowledgement {
   const { admin } = useSession();
-  const isAllowed = useHasRole("operator");
+  const isAllowed = useHasMinRole("operator");
   const { isBusy, problem, perform } = useAsyncAction();
   /** The incident's call count when the dialog was opened. The page keeps updating the count while the operator types. */
   const [seenCalls, setSeenCalls] = useState<number>();
@@ -237,10 +237,11 @@ function useAcknowledgement(incident: Incident | undefined, onChange: () => void
   const send = (request: Promise<unknown>): void => void perform(() => request.then(onChange));
   const notice = (
     <>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
       {acknowledged !== undefined && (
         <p class="notice">
-          <Icon name="approval" /> <LocalTimeText>{acknowledgementText(acknowledged)}</LocalTimeText>
+          <Icon name="approval" />{" "}
+          <MessageWithLocalTimes>{acknowledgementText(acknowledged)}</MessageWithLocalTimes>
         </p>
       )}
     </>

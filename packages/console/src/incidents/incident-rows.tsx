@@ -1,8 +1,8 @@
 import { formatIncidentPeriod, type Incident } from "@holdfast/protocol";
-import { Badge, linkTo, formatAge } from "@holdfast/ui";
+import { Badge, hrefTo, formatAge } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { incidentBadge, incidentTitle, LocalTimeText } from "./incident-labels.tsx";
+import { incidentBadge, incidentTitle, MessageWithLocalTimes } from "./incident-labels.tsx";
 
 type IncidentRowsProps = { readonly incidents: readonly Incident[]; readonly label: string };
 
@@ -26,11 +26,11 @@ function Row({ incident }: { readonly incident: Incident }): JSX.Element {
   return (
     <li>
       <Badge {...incidentBadge(incident)} />
-      <a class="name" href={linkTo(["incidents", id])}>
-        <LocalTimeText>{incidentTitle(incident)}</LocalTimeText>
+      <a class="name" href={hrefTo(["incidents", id])}>
+        <MessageWithLocalTimes>{incidentTitle(incident)}</MessageWithLocalTimes>
       </a>
       <span class="more">
-        <LocalTimeText>{detail.filter(Boolean).join(" · ")}</LocalTimeText>
+        <MessageWithLocalTimes>{detail.filter(Boolean).join(" · ")}</MessageWithLocalTimes>
       </span>
       <small>
         {acknowledged !== undefined && "Acknowledged · "}

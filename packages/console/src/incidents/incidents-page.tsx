@@ -2,9 +2,9 @@
 import { EmptyState, errorText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page, placeholderPage } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
-import { LocalTimeText } from "./incident-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
+import { MessageWithLocalTimes } from "./incident-labels.tsx";
 import { IncidentRows } from "./incident-rows.tsx";
 import { useIncidents } from "./use-incidents.ts";
 
@@ -12,15 +12,15 @@ export function IncidentsPage(): JSX.Element {
   const response = useIncidents();
   const { value, error } = response;
   if (value === undefined)
-    return placeholderPage(response, { title: "Incidents", failed: "Could not load incidents" });
+    return loadingPage(response, { title: "Incidents", failed: "Could not load incidents" });
   const { headline, open, healed } = value;
   return (
-    <Page
+    <ConsolePage
       title="Incidents"
-      summary={<LocalTimeText>{headline}</LocalTimeText>}
+      summary={<MessageWithLocalTimes>{headline}</MessageWithLocalTimes>}
       commands={{ cli: ["incidents", "--all"], path: "/incidents" }}
     >
-      {error !== undefined && <ErrorMessage text={`${errorText(error)} This page may be out of date.`} />}
+      {error !== undefined && <ErrorAlert text={`${errorText(error)} This page may be out of date.`} />}
       {open.length > 0 ? (
         <IncidentRows label="Open incidents" incidents={open} />
       ) : (
@@ -34,6 +34,6 @@ export function IncidentsPage(): JSX.Element {
           <IncidentRows label="Resolved incidents" incidents={healed} />
         </Section>
       )}
-    </Page>
+    </ConsolePage>
   );
 }

@@ -1,18 +1,18 @@
 /** The actions that an operator can take on an invocation. Irreversible actions ask for confirmation. */
 import type { InvocationAction, InvocationActionResponse, InvocationDetail } from "@holdfast/client";
-import { ACTION_NAMES, actionInfo, type ActionButtonSpec } from "@holdfast/protocol";
+import { CALL_ACTION_NAMES, callActionInfo, type ActionButtonSpec } from "@holdfast/protocol";
 import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { parseJsonInput, formatJson } from "../components/value-text.ts";
-import { useIdentity, useHasRole, useSession, withAuditReason } from "../session/session.ts";
-import type { RestartRequest } from "./restart-dialog.tsx";
+import { useAdminIdentity, useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
+import type { RestartDialogInput } from "./restart-dialog.tsx";
 
 type ActionSpec = ActionButtonSpec & { readonly action: InvocationAction };
 
-const OFFERS: readonly ActionSpec[] = ACTION_NAMES.flatMap((action) =>
-  actionInfo(action).offers.map((offer) => ({ ...offer, action })),
+const OFFERS: readonly ActionSpec[] = CALL_ACTION_NAMES.flatMap((action) =>
+  callActionInfo(action).offers.map((offer) => ({ ...offer, action })),
 ).toSorted((a, b) => sortRank(a) - sortRank(b));
 
 /** Returns an action's sort position, from the most likely action to the last resort. */
@@ -34,7 +34,7 @@ function requestFields(
 ): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   for (const [name, text] of Object.entries(typed)) {
-    const kind = actionInfo(action).fields[name]?.kind;
+    const kind = callActionInfo(action).fields[name]?.kind;
     if (text !== "")
       fields[name] = kind === "value" || kind === "count" || kind === "flag" ? parseJsonField(text) : text;
   }
@@ -50,24 +50,27 @@ export function parseJsonField(text: string): unknown {
   return parseJsonInput(text);
 }
 
-const FROM_FAILED: RestartRequest = { title: "Restart from the failed step?", fromCommand: "failed" };
-const FROM_STOP: RestartRequest = { title: "Restart where the invocation stopped?", fromCommand: "failed" };
-const REREADING: RestartRequest = {
+const FROM_FAILED: RestartDialogInput = { title: "Restart from the failed step?", fromCommand: "failed" };
+const FROM_STOP: RestartDialogInput = {
+  title: "Restart where the invocation stopped?",
+  fromCommand: "failed",
+};
+const REREADING: RestartDialogInput = {
   title: "Restart with the current state?",
   fromCommand: "failed",
   choices: { rereadState: true },
 };
-const FROM_INPUT: RestartRequest = { title: "Restart from the beginning?", fromCommand: 0 };
+const FROM_INPUT: RestartDialogInput = { title: "Restart from the beginning?", fromCommand: 0 };
 
 type ActionsProps = {
   readonly detail: InvocationDetail;
   readonly onDone: () => void;
-  readonly onRestart: (restart: RestartRequest) => void;
+  readonly onRestart: (restart: RestartDialogInput) => void;
 };
 
 export function InvocationActions(props: ActionsProps): JSX.Element {
-  const identity = useIdentity();
-  if (useHasRole("operator")) return <ActionButtons {...props} />;
+  const identity = useAdminIdentity();
+  if (useHasMinRole("operator")) return <ActionButtons {...props} />;
   return <p class="lead">{identity !== undefined && `The ${identity.role} role has read-only access.`}</p>;
 }
 
@@ -77,12 +80,12 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
   const [requested, setRequested] = useState<ActionSpec>();
   const [isBusy, setIsBusy] = useState(false);
   const [typed, setTyped] = useState<Readonly<Record<string, string>>>({});
-  const isAdmin = useHasRole("admin");
+  const isAdmin = useHasMinRole("admin");
   const offers = OFFERS.filter(
     ({ action, statuses, when }) =>
       statuses.includes(detail.status) &&
       when?.(detail) !== false &&
-      (isAdmin || actionInfo(action).role !== "admin"),
+      (isAdmin || callActionInfo(action).role !== "admin"),
   );
 
   const perform = async (offer: ActionSpec, reason = ""): Promise<void> => {
@@ -129,7 +132,7 @@ function ActionButtons({ detail, onDone, onRestart }: ActionsProps): JSX.Element
               {label}
               <TextInput
                 name={name}
-                required={actionInfo(requested.action).fields[name]?.isRequired === true}
+                required={callActionInfo(requested.action).fields[name]?.isRequired === true}
                 onInput={({ currentTarget }) => setTyped({ ...typed, [name]: currentTarget.value })}
               />
             </label>
@@ -146,7 +149,7 @@ function Restarts({
 }: Omit<ActionsProps, "onDone">): JSX.Element | null {
   if (status !== "completed" || !journalKept) return null;
   const json = journal[0]?.value?.json;
-  const editing: RestartRequest = {
+  const editing: RestartDialogInput = {
     title: "Restart with a different input?",
     fromCommand: result === "failure" ? "failed" : 0,
     input: formatJson(json),

@@ -4,13 +4,13 @@ import {
   Badge,
   errorText,
   Icon,
-  linkTo,
-  UserText,
+  hrefTo,
+  SafeText,
   formatCount,
   formatElapsed,
   Timeline,
   TimelineTrack,
-  type BarFill,
+  type TimelineBarFill,
   type StatusIconName,
   type TimeScale,
   type TimelineSpan,
@@ -20,7 +20,7 @@ import { useEffect, useState } from "preact/hooks";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
 import { invocationBadge } from "../components/invocation-badges.ts";
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -30,7 +30,7 @@ const COMPLETE_EVERY_MS = 60_000;
 /** Deeper nodes have the same indentation, so that their names stay visible. */
 const INDENT_MAX = 8;
 
-const FILLS: Readonly<Partial<Record<StatusIconName, BarFill>>> = {
+const FILLS: Readonly<Partial<Record<StatusIconName, TimelineBarFill>>> = {
   done: "done",
   run: "run",
   fail: "stop",
@@ -42,7 +42,7 @@ const FILLS: Readonly<Partial<Record<StatusIconName, BarFill>>> = {
   call: "call",
 };
 
-export function CallTree({ id }: { readonly id: string }): JSX.Element {
+export function CallTreeView({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const [isComplete, setIsComplete] = useState(false);
   const response = useFetch(
@@ -53,7 +53,7 @@ export function CallTree({ id }: { readonly id: string }): JSX.Element {
   const { value: tree, error, at: now = 0 } = response;
   useEffect(() => setIsComplete(tree?.nodes.every(({ status }) => status === "completed") ?? false), [tree]);
   const [collapsed, setCollapsed] = useState<ReadonlySet<string>>(new Set());
-  const problem = <ErrorMessage text={error === undefined ? undefined : errorText(error)} />;
+  const problem = <ErrorAlert text={error === undefined ? undefined : errorText(error)} />;
   if (tree === undefined) return problem;
   const { nodes } = tree;
   const from = Math.min(...nodes.map(({ createdAt }) => Date.parse(createdAt)));
@@ -112,7 +112,7 @@ function Counts({ tree: { nodes, isTruncated, caller } }: { readonly tree: Tree 
           ),
       )}
       {caller?.isRetained === true && (
-        <a href={linkTo(["invocations", caller.id], { view: "tree" })}>View earlier callers</a>
+        <a href={hrefTo(["invocations", caller.id], { view: "tree" })}>View earlier callers</a>
       )}
       {caller?.isRetained === false && <span>The caller of the first invocation is no longer retained.</span>}
     </p>
@@ -164,13 +164,13 @@ function Node({ node, scale, now, isExpanded, onToggle }: NodeProps): JSX.Elemen
           </button>
         )}
         <span class="what">
-          <a class="name" href={linkTo(["invocations", id])}>
+          <a class="name" href={hrefTo(["invocations", id])}>
             <TargetLabel of={node} />
           </a>
           {via === "send" && <em class="soft">send</em>}
           {failure !== undefined && (
             <small title={failure}>
-              <UserText>{failure}</UserText>
+              <SafeText>{failure}</SafeText>
             </small>
           )}
         </span>
@@ -210,7 +210,7 @@ function Omitted({ node }: { readonly node: CallTreeNode }): JSX.Element | null 
     <li class="omitted">
       <span class="node" style={{ "--depth": Math.min(depth + 1, INDENT_MAX) }}>
         {hasMore && (
-          <a href={linkTo(["invocations"], { caller: id })}>
+          <a href={hrefTo(["invocations"], { caller: id })}>
             {hasUncountedChildren ? "More calls" : countNoun(moreChildren, "more call")}
           </a>
         )}

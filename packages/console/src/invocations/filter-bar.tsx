@@ -7,19 +7,19 @@ import {
   parseTagFilter,
   splitTag,
   formatTags,
-  type FilterKind,
-  type FilterName,
+  type FilterType,
+  type CallFilterName,
 } from "@holdfast/protocol";
-import { fieldValue, Form, TextInput, UserText } from "@holdfast/ui";
+import { formValue, Form, TextInput, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { waitBadge } from "../components/invocation-badges.ts";
-import { validateFilter, type ListFilters } from "./list-query.ts";
+import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { validateCallFilter, type CallListFilters } from "./list-query.ts";
 import { searchFieldProps } from "./list-shortcuts.tsx";
 
 /** The label of each chip, as in "Service payments". */
-const LABELS: Readonly<Record<FilterName, string>> = {
+const LABELS: Readonly<Record<CallFilterName, string>> = {
   ids: "ID is one of",
   idPrefix: "ID prefix",
   service: "Service",
@@ -40,28 +40,28 @@ const LABELS: Readonly<Record<FilterName, string>> = {
   failureGroup: "Failure group",
   caller: "Called by",
 };
-const OFFERED = (Object.keys(LABELS) as FilterName[]).filter((name) => name !== "ids");
-const CHOICES: Readonly<Partial<Record<FilterKind, readonly string[]>>> = {
+const OFFERED = (Object.keys(LABELS) as CallFilterName[]).filter((name) => name !== "ids");
+const CHOICES: Readonly<Partial<Record<FilterType, readonly string[]>>> = {
   statuses: INVOCATION_STATUSES,
   reasons: WAIT_REASONS,
   result: ["success", "failure"],
 };
 
-const EXAMPLES: Readonly<Partial<Record<FilterKind, string>>> = {
+const EXAMPLES: Readonly<Partial<Record<FilterType, string>>> = {
   time: "2h, or 2026-01-31T12:00Z",
   duration: "5s",
   tags: "customer=ada",
 };
 
 type FilterBarProps = {
-  readonly filters: ListFilters;
+  readonly filters: CallListFilters;
   readonly services: readonly string[];
-  readonly onChange: (filters: ListFilters) => void;
+  readonly onChange: (filters: CallListFilters) => void;
 };
 
 export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.Element {
-  const chosen = Object.entries(filters) as Array<[FilterName, string]>;
-  const without = (name: FilterName): ListFilters =>
+  const chosen = Object.entries(filters) as Array<[CallFilterName, string]>;
+  const without = (name: CallFilterName): CallListFilters =>
     Object.fromEntries(chosen.filter(([each]) => each !== name));
   return (
     <div class="filters">
@@ -72,7 +72,7 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
               <span>
                 {LABELS[name]}{" "}
                 <b>
-                  <UserText>{filterLabels(name, value).join(", ")}</UserText>
+                  <SafeText>{filterLabels(name, value).join(", ")}</SafeText>
                 </b>
               </span>
               <button aria-label={`Remove filter: ${LABELS[name]}`} onClick={() => onChange(without(name))}>
@@ -89,25 +89,25 @@ export function FilterBar({ filters, services, onChange }: FilterBarProps): JSX.
 }
 
 /** Adds a filter, replacing its previous value. A tag filter replaces only the tag with the same name. */
-function withFilter(filters: ListFilters, name: FilterName, value: string): ListFilters {
+function withFilter(filters: CallListFilters, name: CallFilterName, value: string): CallListFilters {
   const tag = name === "tags" ? splitTag(value) : undefined;
   if (tag === undefined) return { ...filters, [name]: value };
   return { ...filters, tags: formatTagFilter({ ...parseTagFilter(filters.tags ?? ""), [tag[0]]: tag[1] }) };
 }
 
-function filterLabels(name: FilterName, value: string): readonly string[] {
+function filterLabels(name: CallFilterName, value: string): readonly string[] {
   const tags = name === "tags" ? parseTagFilter(value) : undefined;
   return tags === undefined ? value.split(",").map((each) => valueLabel(name, each)) : formatTags(tags);
 }
 
-function valueLabel(name: FilterName, value: string): string {
+function valueLabel(name: CallFilterName, value: string): string {
   const reason = name === "reason" ? WAIT_REASONS.find((each) => each === value) : undefined;
-  return reason === undefined ? value : waitBadge(reason).word;
+  return reason === undefined ? value : waitReasonBadge(reason).word;
 }
 
-function SearchField({ onFind }: { readonly onFind: (found: ListFilters) => void }): JSX.Element {
+function SearchField({ onFind }: { readonly onFind: (found: CallListFilters) => void }): JSX.Element {
   const submit = (event: SubmitEvent): void => {
-    const text = fieldValue(event, "text");
+    const text = formValue(event, "text");
     if (text !== "") onFind(text.startsWith("inv_") ? { idPrefix: text } : { key: text });
     (event.target as HTMLFormElement).reset();
   };
@@ -127,18 +127,18 @@ function SearchField({ onFind }: { readonly onFind: (found: ListFilters) => void
 
 type AddFilterProps = {
   readonly services: readonly string[];
-  readonly onAdd: (name: FilterName, value: string) => void;
+  readonly onAdd: (name: CallFilterName, value: string) => void;
 };
 
 function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
-  const [name, setName] = useState<FilterName>("service");
+  const [name, setName] = useState<CallFilterName>("service");
   const [problem, setProblem] = useState<string>();
   const { kind } = INVOCATION_FILTERS[name];
   const choices = CHOICES[kind];
 
   const submit = (event: SubmitEvent): void => {
-    const value = fieldValue(event, "value");
-    const wrong = validateFilter(name, value, Date.now());
+    const value = formValue(event, "value");
+    const wrong = validateCallFilter(name, value, Date.now());
     setProblem(wrong);
     if (wrong !== undefined) return;
     onAdd(name, value);
@@ -151,7 +151,7 @@ function AddFilter({ services, onAdd }: AddFilterProps): JSX.Element {
         aria-label="Filter by"
         value={name}
         onChange={({ currentTarget }) => {
-          setName(currentTarget.value as FilterName);
+          setName(currentTarget.value as CallFilterName);
           setProblem(undefined);
         }}
       >

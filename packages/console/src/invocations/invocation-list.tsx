@@ -7,49 +7,49 @@ import {
   parseTagFilter,
   truncateText,
   escapeLine,
-  tagColumns,
+  pickTagColumns,
   getTag,
   defaultSortDirection,
   type InvocationSort,
-  TAG_GROUP_PREFIX,
+  GROUP_BY_TAG_PREFIX,
 } from "@holdfast/protocol";
 import {
   Badge,
   EmptyState,
   errorText,
-  goTo,
-  linkTo,
-  MessageText,
+  navigate,
+  hrefTo,
+  TextWithCode,
   formatElapsed,
   formatTime,
 } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { Timestamp, shortIds, TargetLabel } from "../components/inline-labels.tsx";
-import { invocationBadge, statusText } from "../components/invocation-badges.ts";
-import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
-import { Page } from "../components/page.tsx";
-import { TagLink, TagCounts } from "../components/tags.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { TimestampLabel, shortenToUniquePrefixes, TargetLabel } from "../components/inline-labels.tsx";
+import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
+import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
+import { ConsolePage } from "../components/page.tsx";
+import { TagLink, TopTagValuesList } from "../components/tags.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { FilterBar } from "./filter-bar.tsx";
 import {
-  toListApiPath,
-  toListCliArgs,
-  toApiFilter,
-  toListOptions,
-  readListQuery,
-  writeListQuery,
-  type ListFilters,
-  type ListQuery,
+  toInvocationListApiPath,
+  callListCliArgs,
+  toApiCallFilter,
+  toCallListOptions,
+  readInvocationListQuery,
+  callListUrlQuery,
+  type CallListFilters,
+  type CallListQuery,
 } from "./list-query.ts";
-import { ListShortcuts } from "./list-shortcuts.tsx";
-import { listQueryToSql } from "./list-sql.ts";
-import { SavedViews } from "./saved-views.tsx";
-import { SelectionBar, type RowSelection } from "./selection-bar.tsx";
+import { ListKeyboardShortcuts } from "./list-shortcuts.tsx";
+import { toInvocationListSql } from "./list-sql.ts";
+import { SavedFiltersBar } from "./saved-views.tsx";
+import { BulkSelectionBar, type RowSelection } from "./selection-bar.tsx";
 
 const PATH = ["invocations"];
 const NONE: RowSelection = new Set();
@@ -74,18 +74,18 @@ const DIRECTION_NAMES = {
   text: { desc: "Z to A", asc: "A to Z" },
 } as const;
 
-function useInvocations(list: ListQuery) {
+function useInvocations(list: CallListQuery) {
   const { admin } = useSession();
   const { filters, sort } = list;
   const requested = JSON.stringify(list);
   const page = useFetch(
-    async () => ({ ...(await admin.invocations.list(toListOptions(list, Date.now()))), requested }),
+    async () => ({ ...(await admin.invocations.list(toCallListOptions(list, Date.now()))), requested }),
     [requested],
   );
   // The previous request's rows stay visible until new ones arrive, but their cursor is not valid for the new query.
   const nextCursor = page.value?.requested === requested ? page.value.nextCursor : undefined;
   const byStatus = useFetch(
-    () => admin.invocations.count("status", toApiFilter(filters, Date.now())),
+    () => admin.invocations.count("status", toApiCallFilter(filters, Date.now())),
     [JSON.stringify(filters)],
   );
   const services = useFetch(() => admin.services.list(), []);
@@ -102,11 +102,11 @@ function useInvocations(list: ListQuery) {
 }
 
 export function InvocationList({ query }: { readonly query: Readonly<Record<string, string>> }): JSX.Element {
-  const list = readListQuery(query);
+  const list = readInvocationListQuery(query);
   const { filters, sort, cursor } = list;
   const { requested, page, nextCursor, total, isCounting, services, refresh } = useInvocations(list);
-  const show = (change: Partial<ListQuery>): void =>
-    goTo(PATH, writeListQuery({ ...list, cursor: undefined, ...change }));
+  const show = (change: Partial<CallListQuery>): void =>
+    navigate(PATH, callListUrlQuery({ ...list, cursor: undefined, ...change }));
   const [selection, setSelection] = useState(NONE);
   // Clear the selection when the query changes, because a selection refers either to the visible rows or to all matches of
   // the query.
@@ -117,20 +117,21 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
     if (bulk.jobId !== undefined) setSelection(NONE);
   }, [bulk.jobId]);
   const status = ONLY_STATUS[sort];
-  const pageLink = (at: string | undefined): string => linkTo(PATH, writeListQuery({ ...list, cursor: at }));
+  const pageLink = (at: string | undefined): string =>
+    hrefTo(PATH, callListUrlQuery({ ...list, cursor: at }));
 
   return (
-    <Page
+    <ConsolePage
       title="Invocations"
       summary={summarize(total, isCounting)}
       actions={<Refresh page={page} onRefresh={refresh} />}
       commands={{
-        cli: toListCliArgs(list),
-        path: toListApiPath(list, Date.now()),
-        sql: listQueryToSql(list),
+        cli: callListCliArgs(list),
+        path: toInvocationListApiPath(list, Date.now()),
+        sql: toInvocationListSql(list),
       }}
     >
-      <SavedViews list={list} />
+      <SavedFiltersBar list={list} />
       <Tools>
         <FilterBar
           filters={filters}
@@ -138,9 +139,9 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
           onChange={(changed) => show({ filters: changed })}
         />
         <SortBy list={list} onSort={show} />
-        <CountsByTag names={tagColumns(page.value?.items ?? [])} filters={filters} />
+        <CountsByTag names={pickTagColumns(page.value?.items ?? [])} filters={filters} />
       </Tools>
-      {page.error !== undefined && <ErrorMessage text={errorText(page.error)} />}
+      {page.error !== undefined && <ErrorAlert text={errorText(page.error)} />}
       {page.value !== undefined && page.value.items.length > 0 && (
         <Table
           page={page.value}
@@ -152,12 +153,12 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         />
       )}
       {page.value?.items.length === 0 && <Empty filters={filters} isLater={cursor !== undefined} />}
-      <SelectionBar
+      <BulkSelectionBar
         selection={selection}
         onChange={setSelection}
         items={page.value?.items ?? []}
         total={total}
-        filter={toApiFilter(status === undefined ? filters : { ...filters, status }, Date.now())}
+        filter={toApiCallFilter(status === undefined ? filters : { ...filters, status }, Date.now())}
         bulk={bulk}
       />
       {bulk.view}
@@ -165,8 +166,8 @@ export function InvocationList({ query }: { readonly query: Readonly<Record<stri
         first={cursor === undefined ? undefined : pageLink(undefined)}
         next={nextCursor === undefined ? undefined : pageLink(nextCursor)}
       />
-      <ListShortcuts />
-    </Page>
+      <ListKeyboardShortcuts />
+    </ConsolePage>
   );
 }
 
@@ -220,7 +221,7 @@ function summarize(total: number | undefined, isSlow: boolean): string {
   return countNoun(total, "invocation");
 }
 
-type EmptyProps = { readonly filters: ListFilters; readonly isLater: boolean };
+type EmptyProps = { readonly filters: CallListFilters; readonly isLater: boolean };
 
 function Empty({ filters, isLater }: EmptyProps): JSX.Element {
   if (isLater || Object.keys(filters).length > 0) {
@@ -230,29 +231,29 @@ function Empty({ filters, isLater }: EmptyProps): JSX.Element {
         title={isLater ? "This page no longer has any invocations" : "No invocations match these filters"}
       >
         Completed invocations are listed only while they are retained.{" "}
-        <a href={linkTo(PATH)}>Clear filters</a>
+        <a href={hrefTo(PATH)}>Clear filters</a>
       </EmptyState>
     );
   }
   return (
     <EmptyState icon="activity" title="No invocations yet" command="holdfast call SERVICE/HANDLER">
-      Call a handler from the <a href={linkTo(["services"])}>page of its service</a>, or from a terminal.
+      Call a handler from the <a href={hrefTo(["services"])}>page of its service</a>, or from a terminal.
     </EmptyState>
   );
 }
 
 type TableProps = {
   readonly page: ListPage<InvocationSummary>;
-  readonly list: ListQuery;
+  readonly list: CallListQuery;
   readonly now: number;
-  readonly onSort: (change: Pick<ListQuery, "sort" | "order">) => void;
+  readonly onSort: (change: Pick<CallListQuery, "sort" | "order">) => void;
   readonly selection: RowSelection;
   readonly onSelect: (selection: RowSelection) => void;
 };
 
 function Table({ page: { items }, list, now, onSort, selection, onSelect }: TableProps): JSX.Element {
-  const ids = shortIds(items.map(({ id }) => id));
-  const tags = tagColumns(items);
+  const ids = shortenToUniquePrefixes(items.map(({ id }) => id));
+  const tags = pickTagColumns(items);
   const isSelected = (id: string): boolean => selection === "all" || selection.has(id);
   const isAll = items.every(({ id }) => isSelected(id));
   const select = (some: readonly string[], isChecked: boolean): void => {
@@ -265,7 +266,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
   );
   return (
     <table class="list invocation-table" role="table" aria-label="Invocations">
-      <TableHead>
+      <TableHeaderRow>
         <ColumnHeader class="choice">
           <input
             type="checkbox"
@@ -288,7 +289,7 @@ function Table({ page: { items }, list, now, onSort, selection, onSelect }: Tabl
         {heading("duration", "Duration")}
         {heading("created", "Created")}
         <ColumnHeader class="optional">ID</ColumnHeader>
-      </TableHead>
+      </TableHeaderRow>
       <tbody role="rowgroup">
         {items.map((summary, index) => (
           <Row
@@ -366,7 +367,7 @@ function SortedHeading({ sort, text, list, onSort }: SortedHeadingProps): JSX.El
 type RowProps = {
   readonly summary: InvocationSummary;
   readonly tags: readonly string[];
-  readonly filters: ListFilters;
+  readonly filters: CallListFilters;
   readonly shortId: string;
   readonly now: number;
   readonly isSelected: boolean;
@@ -376,7 +377,7 @@ type RowProps = {
 function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: RowProps): JSX.Element {
   const { id, target, createdAt, completedAt } = summary;
   const state = invocationBadge(summary);
-  const note = statusText(summary);
+  const note = waitOrFailureText(summary);
   const ended = completedAt === undefined ? now : Date.parse(completedAt);
   return (
     <tr role="row">
@@ -392,7 +393,7 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
         <Badge {...state} />
       </TableCell>
       <TableCell class="of">
-        <a class="name" href={linkTo([...PATH, id])}>
+        <a class="name" href={hrefTo([...PATH, id])}>
           <TargetLabel of={summary} />
         </a>
       </TableCell>
@@ -413,15 +414,15 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
       })}
       <TableCell class="why wide" title={note}>
         {/* The column is narrow, and the error matters more than the number of attempts. */}
-        <MessageText>
+        <TextWithCode>
           {summary.reason?.kind === "retry" && summary.lastFailure !== undefined
             ? toSingleLine(truncateText(summary.lastFailure.message, 500))
             : note}
-        </MessageText>
+        </TextWithCode>
       </TableCell>
       <TableCell class="number long">{formatElapsed(ended - Date.parse(createdAt))}</TableCell>
       <TableCell class="number created">
-        <Timestamp at={createdAt} now={now} />
+        <TimestampLabel at={createdAt} now={now} />
       </TableCell>
       <TableCell class="id optional">
         <code>{shortId}</code>
@@ -432,7 +433,7 @@ function Row({ summary, tags, filters, shortId, now, isSelected, onSelect }: Row
 
 const VALUES_SHOWN = 20;
 
-type CountsByTagProps = { readonly names: readonly string[]; readonly filters: ListFilters };
+type CountsByTagProps = { readonly names: readonly string[]; readonly filters: CallListFilters };
 
 /**
  * Counts the listed invocations by tag. The count runs only when the user asks for it, because the server has to read every
@@ -448,12 +449,12 @@ function CountsByTag({ names, filters }: CountsByTagProps): JSX.Element | null {
     const counting = { requested, what: "Counting…" };
     setResult(counting);
     const what = await admin.invocations
-      .count(`${TAG_GROUP_PREFIX}${name}`, toApiFilter(filters, Date.now()))
+      .count(`${GROUP_BY_TAG_PREFIX}${name}`, toApiCallFilter(filters, Date.now()))
       .then(({ distinct = 0, items }) => {
         const top = items.flatMap(({ value, count }) => (value === undefined ? [] : { value, count }));
         const values = { distinct, top: top.slice(0, VALUES_SHOWN) };
         return (
-          <TagCounts
+          <TopTagValuesList
             name={name}
             values={values}
             query={filters}

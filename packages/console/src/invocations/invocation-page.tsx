@@ -3,12 +3,12 @@
 import type { InvocationDetail } from "@holdfast/client";
 import {
   countNoun,
-  isUnlimitedTime,
-  TIME_SPENT_LABELS,
-  BREAKDOWN_ENTRIES_MAX,
+  isFarFutureTime,
+  TIME_BREAKDOWN_LABELS,
+  TIME_BREAKDOWN_ENTRIES_MAX,
   capitalize,
-  timeSpent,
-  type TimeSpentKind,
+  callTimeSpent,
+  type TimeBreakdownCategory,
   parseDuration,
   parseInstant,
   type Duration,
@@ -19,14 +19,14 @@ import {
   type DetailRow,
   formatCount,
   formatElapsed,
-  linkTo,
-  MessageText,
-  type Route,
+  hrefTo,
+  TextWithCode,
+  type UiRoute,
   Tabs,
-  TextLink,
-  UserText,
-  type BarFill,
-  fieldValue,
+  LabelLink,
+  SafeText,
+  type TimelineBarFill,
+  formValue,
   Form,
   formatTime,
   TextInput,
@@ -35,43 +35,43 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { AuditEntries } from "../audit/audit-page.tsx";
-import { DeploymentName } from "../components/deployment-name.tsx";
-import { FailureText } from "../components/failure-text.tsx";
-import { Timestamp, ShortId, TargetLabel } from "../components/inline-labels.tsx";
-import { invocationBadge, statusText } from "../components/invocation-badges.ts";
-import { InvocationValues } from "../components/invocation-values.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
+import { AuditEntryListView } from "../audit/audit-page.tsx";
+import { DeploymentNameLabel } from "../components/deployment-name.tsx";
+import { FailurePanel } from "../components/failure-text.tsx";
+import { TimestampLabel, ShortIdLabel, TargetLabel } from "../components/inline-labels.tsx";
+import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
+import { InvocationInputOutputView } from "../components/invocation-values.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
 import { BarWithLegend } from "../components/stacked-bar.tsx";
 import { TagLink } from "../components/tags.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { InvocationDecisions } from "../decisions/decisions-page.tsx";
-import { UpcomingPromises } from "../decisions/upcoming-promises.tsx";
-import { BlockerChain, SlotHolders } from "../objects/blockers.tsx";
-import { useSession, useHasRole } from "../session/session.ts";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { InvocationPromisesPanel } from "../decisions/decisions-page.tsx";
+import { UpcomingPromisesPanel } from "../decisions/upcoming-promises.tsx";
+import { BlockingChainView, SlotHoldersPanel } from "../objects/blockers.tsx";
+import { useSession, useHasMinRole } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { InvocationActions } from "./actions.tsx";
-import { CallTree } from "./call-tree.tsx";
+import { CallTreeView } from "./call-tree.tsx";
 import { isFailingStep } from "./journal-rows.ts";
-import { StepExecutions, Journal } from "./journal.tsx";
-import { RestartDialog, type RestartRequest } from "./restart-dialog.tsx";
+import { StepExecutionsNote, JournalPanel } from "./journal.tsx";
+import { RestartDialog, type RestartDialogInput } from "./restart-dialog.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 /** The refresh interval. It is short so that the user can watch the invocation make progress. */
 const EVERY_MS = 400;
 const AUDIT_ENTRIES_SHOWN = 10;
 
-const CRUMBS = [{ name: "Invocations", href: linkTo(["invocations"]) }];
+const CRUMBS = [{ name: "Invocations", href: hrefTo(["invocations"]) }];
 
-type InvocationPageProps = { readonly id: string; readonly query: Route["query"] };
+type InvocationPageProps = { readonly id: string; readonly query: UiRoute["query"] };
 
 export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element {
   const { admin } = useSession();
-  const [restart, setRestart] = useState<RestartRequest>();
+  const [restart, setRestart] = useState<RestartDialogInput>();
   const response = useFetch(() => admin.invocations.get(id), [id], EVERY_MS, id);
   const { value, at = 0, refetch } = response;
   if (value === undefined)
-    return placeholderPage(response, {
+    return loadingPage(response, {
       title: id,
       heading: "Invocation",
       crumbs: CRUMBS,
@@ -79,12 +79,12 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
     });
   const path = `/invocations/${value.id}`;
   return (
-    <Page
+    <ConsolePage
       title={value.target}
-      crumbs={[...CRUMBS, { name: value.service, href: linkTo(["invocations"], { service: value.service }) }]}
+      crumbs={[...CRUMBS, { name: value.service, href: hrefTo(["invocations"], { service: value.service }) }]}
       heading={<TargetLabel of={value} />}
       state={invocationBadge(value)}
-      summary={<MessageText>{summarize(value)}</MessageText>}
+      summary={<TextWithCode>{summarize(value)}</TextWithCode>}
       commands={{
         cli: ["invocations", "describe", value.id],
         path,
@@ -97,15 +97,15 @@ export function InvocationPage({ id, query }: InvocationPageProps): JSX.Element 
       )}
       {value.status === "scheduled" && <RescheduleForm detail={value} onDone={refetch} />}
       <Failure detail={value} />
-      <InvocationValues key={value.id} detail={value} />
-      <InvocationDecisions decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
-      {value.blockedBy !== undefined && <BlockerChain by={value.blockedBy} />}
-      {value.slotHolders !== undefined && <SlotHolders holders={value.slotHolders} />}
+      <InvocationInputOutputView key={value.id} detail={value} />
+      <InvocationPromisesPanel decisions={value.decisions ?? []} invocation={value} onDone={refetch} />
+      {value.blockedBy !== undefined && <BlockingChainView by={value.blockedBy} />}
+      {value.slotHolders !== undefined && <SlotHoldersPanel holders={value.slotHolders} />}
       <DetailList rows={detailRows(value, at)} />
       <History detail={value} now={at} showsTree={query["view"] === "tree"} onRestart={setRestart} />
-      {value.hasPromises === true && <UpcomingPromises detail={value} onDone={refetch} />}
+      {value.hasPromises === true && <UpcomingPromisesPanel detail={value} onDone={refetch} />}
       <AuditLog detail={value} now={at} />
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -113,29 +113,29 @@ type HistoryProps = {
   readonly detail: InvocationDetail;
   readonly now: number;
   readonly showsTree: boolean;
-  readonly onRestart: (restart: RestartRequest) => void;
+  readonly onRestart: (restart: RestartDialogInput) => void;
 };
 
 /** Shows the invocation's own journal, or the call tree that it belongs to. */
 function History({ detail, now, showsTree, onRestart }: HistoryProps): JSX.Element {
   const path = ["invocations", detail.id];
   const tabs = [
-    { name: "Journal", href: linkTo(path), isCurrent: !showsTree },
-    { name: "Call tree", href: linkTo(path, { view: "tree" }), isCurrent: showsTree },
+    { name: "Journal", href: hrefTo(path), isCurrent: !showsTree },
+    { name: "Call tree", href: hrefTo(path, { view: "tree" }), isCurrent: showsTree },
   ];
   return (
     <>
       <Tabs label="Views" tabs={tabs}>
-        <a class="soft" href={linkTo([...path, "compare"])}>
+        <a class="soft" href={hrefTo([...path, "compare"])}>
           Compare…
         </a>
       </Tabs>
       {showsTree ? (
-        <CallTree id={detail.id} />
+        <CallTreeView id={detail.id} />
       ) : (
         <>
           <TimeBreakdown detail={detail} now={now} />
-          <Journal detail={detail} now={now} onRestart={onRestart} />
+          <JournalPanel detail={detail} now={now} onRestart={onRestart} />
         </>
       )}
     </>
@@ -144,7 +144,7 @@ function History({ detail, now, showsTree, onRestart }: HistoryProps): JSX.Eleme
 
 function summarize(detail: InvocationDetail): string {
   const { status, result, createdAt, completedAt } = detail;
-  const sentence = statusText(detail);
+  const sentence = waitOrFailureText(detail);
   if (status === "completed") {
     const took = formatElapsed(Date.parse(completedAt ?? createdAt) - Date.parse(createdAt));
     if (detail.endedBy !== undefined)
@@ -164,15 +164,15 @@ function Failure({ detail }: { readonly detail: InvocationDetail }): JSX.Element
     return (
       <section class={failure?.hint === undefined ? "notice" : "notice retry"}>
         <h2>Returned to callers</h2>
-        {failure && <FailureText failure={failure} />}
+        {failure && <FailurePanel failure={failure} />}
       </section>
     );
   const step = journal.findLast((entry) => isFailingStep(entry, detail));
   return (
     <section class={failure === undefined ? "notice retry" : "notice stop"}>
       <h2>{failure === undefined ? "Last failure" : "Failure"}</h2>
-      <FailureText failure={displayed} />
-      {step?.executions !== undefined && <StepExecutions step={step} />}
+      <FailurePanel failure={displayed} />
+      {step?.executions !== undefined && <StepExecutionsNote step={step} />}
     </section>
   );
 }
@@ -190,7 +190,7 @@ function AuditLog({ detail, now }: DetailProps): JSX.Element | null {
   return (
     <>
       <h2>Audit log</h2>
-      <AuditEntries entries={value.items} now={now} />
+      <AuditEntryListView entries={value.items} now={now} />
     </>
   );
 }
@@ -198,14 +198,14 @@ function AuditLog({ detail, now }: DetailProps): JSX.Element | null {
 function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[] {
   const { createdAt, startedAt, completedAt, scheduledAt, attempt, deployment } = detail;
   const { id, invokedBy, restartedFrom, callees, calleeCount = callees.length, service, key, scope } = detail;
-  const calls = <a href={linkTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>;
+  const calls = <a href={hrefTo(["invocations"], { caller: id })}>{countNoun(calleeCount, "invocation")}</a>;
   const time = (at: string | undefined): JSX.Element | undefined =>
-    at === undefined ? undefined : <Timestamp at={at} now={now} />;
+    at === undefined ? undefined : <TimestampLabel at={at} now={now} />;
   return [
     [
       "ID",
       <span class="copied">
-        <ShortId id={detail.id} /> <CopyButton text={detail.id} />
+        <ShortIdLabel id={detail.id} /> <CopyButton text={detail.id} />
       </span>,
     ],
     ...Object.entries(detail.tags ?? {}).map(([name, value]): DetailRow => [
@@ -222,7 +222,7 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
     [
       "Schedule",
       invokedBy?.kind === "schedule" ? (
-        <a href={linkTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
+        <a href={hrefTo(["schedules", invokedBy.name])}>{invokedBy.name}</a>
       ) : undefined,
     ],
     [
@@ -242,12 +242,12 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
     [
       "Key",
       key === undefined ? undefined : (
-        <TextLink href={linkTo(["objects", service, key], { scope })} text={key} />
+        <LabelLink href={hrefTo(["objects", service, key], { scope })} text={key} />
       ),
     ],
     [
       "Deployment",
-      deployment === undefined ? undefined : <DeploymentName id={deployment} release={detail.release} />,
+      deployment === undefined ? undefined : <DeploymentNameLabel id={deployment} release={detail.release} />,
     ],
     ["Scope", named(detail.scope)],
     ["Limit key", named(detail.limitKey)],
@@ -261,23 +261,23 @@ function detailRows(detail: InvocationDetail, now: number): readonly DetailRow[]
       ),
     ],
     ["Idempotency key", named(detail.idempotencyKey)],
-    ["Retained until", isUnlimitedTime(detail.retentionUntil) ? "no expiry" : time(detail.retentionUntil)],
+    ["Retained until", isFarFutureTime(detail.retentionUntil) ? "no expiry" : time(detail.retentionUntil)],
   ];
 }
 
 function named(text: string | undefined): JSX.Element | undefined {
-  return text === undefined ? undefined : <UserText>{text}</UserText>;
+  return text === undefined ? undefined : <SafeText>{text}</SafeText>;
 }
 
 function Link({ id }: { readonly id: string }): JSX.Element {
   return (
-    <a href={linkTo(["invocations", id])}>
-      <ShortId id={id} />
+    <a href={hrefTo(["invocations", id])}>
+      <ShortIdLabel id={id} />
     </a>
   );
 }
 
-const FILLS: Readonly<Record<TimeSpentKind, BarFill>> = {
+const FILLS: Readonly<Record<TimeBreakdownCategory, TimelineBarFill>> = {
   steps: "run",
   retry: "retry",
   queue: "queue",
@@ -291,12 +291,12 @@ const FILLS: Readonly<Record<TimeSpentKind, BarFill>> = {
 
 function TimeBreakdown({ detail, now }: DetailProps): JSX.Element | null {
   // If the journal cannot be fetched, the bar shows the unaccounted time as "unread".
-  const { entries } = useJournalEntries(detail, BREAKDOWN_ENTRIES_MAX);
+  const { entries } = useJournalEntries(detail, TIME_BREAKDOWN_ENTRIES_MAX);
   if (detail.breaks === undefined || !detail.journalKept) return null;
-  const { totalMs, parts } = timeSpent(detail, entries, now);
+  const { totalMs, parts } = callTimeSpent(detail, entries, now);
   if (parts.length === 0) return null;
   const bar = parts.map(({ kind, ms }) => ({
-    title: capitalize(TIME_SPENT_LABELS[kind]),
+    title: capitalize(TIME_BREAKDOWN_LABELS[kind]),
     fill: FILLS[kind],
     amount: ms,
   }));
@@ -317,10 +317,10 @@ function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Elemen
   const [message, setMessage] = useState("");
   const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
 
   const move = (event: SubmitEvent): void => {
-    const text = fieldValue(event, "start");
+    const text = formValue(event, "start");
     const at = parseInstant(text);
     setProblem(undefined);
     if (at === undefined && parseDuration(text) === undefined) {
@@ -358,7 +358,7 @@ function RescheduleForm({ detail: { id }, onDone }: RescheduleProps): JSX.Elemen
           <button disabled={isBusy}>Reschedule</button>
           <span role="status">{message}</span>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
     </>

@@ -3,17 +3,17 @@
  * command.
  */
 import type { InvocationDetail, JournalEntryInfo } from "@holdfast/client";
-import type { InvocationEvent, WaitInfo } from "@holdfast/protocol";
-import type { BarFill } from "@holdfast/ui";
+import type { InvocationEventInfo, CallWaitInfo } from "@holdfast/protocol";
+import type { TimelineBarFill } from "@holdfast/ui";
 
-export type JournalRow = {
+export type JournalViewRow = {
   readonly key: string;
   /** The entry's index in the journal. Absent if the row is not a journal entry. */
   readonly index?: number;
   /** The kind of row, such as "step". */
   readonly what: string;
   readonly name?: string;
-  readonly fill: BarFill;
+  readonly fill: TimelineBarFill;
   /** True if the outcome is a failure. The handler may have caught it. */
   readonly hasFailed?: boolean;
   /** Set instead of `hasFailed` if the invocation or the callee was cancelled or killed. */
@@ -28,10 +28,10 @@ export type JournalRow = {
   readonly command?: JournalEntryInfo;
   /** The notification that contains the command's result. */
   readonly outcome?: JournalEntryInfo;
-  readonly event?: InvocationEvent;
+  readonly event?: InvocationEventInfo;
 };
 
-const LABELS: Readonly<Record<string, readonly [what: string, fill: BarFill]>> = {
+const LABELS: Readonly<Record<string, readonly [what: string, fill: TimelineBarFill]>> = {
   Input: ["input", "done"],
   Output: ["result", "done"],
   Run: ["step", "done"],
@@ -49,7 +49,7 @@ const LABELS: Readonly<Record<string, readonly [what: string, fill: BarFill]>> =
   ReadList: ["read list", "done"],
 };
 
-const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], BarFill>>> = {
+const WAIT_FILLS: Readonly<Partial<Record<CallWaitInfo["kind"], TimelineBarFill>>> = {
   awakeable: "ask",
   signal: "ask",
   lock: "queue",
@@ -59,7 +59,7 @@ const WAIT_FILLS: Readonly<Partial<Record<WaitInfo["kind"], BarFill>>> = {
   deployment: "stop",
   operator: "stop",
 };
-const WAIT_WORDS: Readonly<Partial<Record<WaitInfo["kind"], string>>> = {
+const WAIT_WORDS: Readonly<Partial<Record<CallWaitInfo["kind"], string>>> = {
   retry: "retry delay",
   operator: "paused",
 };
@@ -68,10 +68,10 @@ const WAIT_WORDS: Readonly<Partial<Record<WaitInfo["kind"], string>>> = {
 export function journalRows(
   detail: InvocationDetail,
   entries: readonly JournalEntryInfo[],
-): readonly JournalRow[] {
+): readonly JournalViewRow[] {
   const completions = new Set(entries.flatMap(({ completedBy }) => completedBy ?? []));
   const byIndex = new Map(entries.map((entry) => [entry.index, entry]));
-  const rows: JournalRow[] = [];
+  const rows: JournalViewRow[] = [];
   let attempt = 1;
   let position = 0;
   const events = detail.events.toSorted((a, b) => Date.parse(a.at) - Date.parse(b.at));
@@ -114,14 +114,14 @@ export function journalRows(
 function failureFields(
   entry: JournalEntryInfo,
   detail: InvocationDetail,
-): Pick<JournalRow, "hasFailed" | "endedBy" | "fill"> {
+): Pick<JournalViewRow, "hasFailed" | "endedBy" | "fill"> {
   const { endedBy } = entry.type === "Output" ? detail : entry;
   return endedBy === undefined ? { hasFailed: true, fill: "stop" } : { endedBy, fill: "rest" };
 }
 
-function entryRow(entry: JournalEntryInfo): JournalRow {
+function entryRow(entry: JournalEntryInfo): JournalViewRow {
   const { index, type, name, detail, at, completed, completedAt } = entry;
-  const [what, fill] = LABELS[type] ?? [entryTypeLabel(type), "done"];
+  const [what, fill] = LABELS[type] ?? [journalTypeLabel(type), "done"];
   const from = Date.parse(at);
   const label = name ?? (LABELS[type] === undefined ? detail : undefined);
   return {
@@ -144,7 +144,7 @@ export function isFailingStep(entry: JournalEntryInfo, { lastFailure }: Invocati
 }
 
 /** Only a step that succeeded on its first execution has the color of success. */
-function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): BarFill {
+function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): TimelineBarFill {
   const { completed, stepFailures = 0, executions = 0, executionsUnknown = 0 } = entry;
   if (completed !== false)
     return stepFailures > 0 || executions + executionsUnknown > 1 ? "recovered" : "done";
@@ -153,7 +153,7 @@ function stepFill(entry: JournalEntryInfo, detail: InvocationDetail): BarFill {
   return isFailing ? "retry" : "run";
 }
 
-function eventRow(event: InvocationEvent, position: number): JournalRow {
+function eventRow(event: InvocationEventInfo, position: number): JournalViewRow {
   const at = Date.parse(event.at);
   const times = event.count === undefined ? "" : ` ${event.count} times`;
   const fill = event.kind.endsWith("failed") ? "retry" : "stop";
@@ -168,7 +168,7 @@ function eventRow(event: InvocationEvent, position: number): JournalRow {
 }
 
 /** Returns a row for each thing that the invocation is currently waiting for, unless a command's row already shows it. */
-function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] {
+function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalViewRow[] {
   return waitingFor.flatMap(({ kind, detail, since, entryIndex }, position) => {
     const fill = WAIT_FILLS[kind];
     if (fill === undefined || entryIndex !== undefined) return [];
@@ -180,6 +180,6 @@ function waitRows({ waitingFor = [] }: InvocationDetail): readonly JournalRow[] 
 }
 
 /** Converts an entry type to its label, such as "Run" to "step" and "SetState" to "set state". */
-export function entryTypeLabel(type: string): string {
+export function journalTypeLabel(type: string): string {
   return LABELS[type]?.[0] ?? type.replace(/(?<=[a-z])(?=[A-Z])/g, " ").toLowerCase();
 }

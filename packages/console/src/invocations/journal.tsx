@@ -12,8 +12,8 @@ import {
   CopyButton,
   EmptyState,
   errorText,
-  linkTo,
-  UserText,
+  hrefTo,
+  SafeText,
   formatCount,
   formatElapsed,
   Timeline,
@@ -23,15 +23,15 @@ import {
 import type { JSX } from "preact";
 import { useState, useLayoutEffect, useRef } from "preact/hooks";
 
-import { FailureText } from "../components/failure-text.tsx";
-import { Timestamp } from "../components/inline-labels.tsx";
-import { JournalValue } from "../components/journal-value.tsx";
+import { FailurePanel } from "../components/failure-text.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { JournalValueView } from "../components/journal-value.tsx";
 import { formatJson } from "../components/value-text.ts";
-import { useHasRole, useSession } from "../session/session.ts";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { journalRows, type JournalRow } from "./journal-rows.ts";
+import { journalRows, type JournalViewRow } from "./journal-rows.ts";
 import { StepOutcomeForm } from "./record-outcome.tsx";
-import type { RestartRequest } from "./restart-dialog.tsx";
+import type { RestartDialogInput } from "./restart-dialog.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 type JournalProps = {
@@ -40,13 +40,13 @@ type JournalProps = {
   readonly onRestart: OnRestart;
 };
 
-type OnRestart = (restart: RestartRequest) => void;
+type OnRestart = (restart: RestartDialogInput) => void;
 
-export function Journal({ detail, now, onRestart }: JournalProps): JSX.Element {
+export function JournalPanel({ detail, now, onRestart }: JournalProps): JSX.Element {
   const [requested, setRequested] = useState(0);
   const [edits, setEdits] = useState(0);
   const { entries, error } = useJournalEntries(detail, requested, edits);
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const { journalEntries, journalKept, completedAt, createdAt } = detail;
   const from = Date.parse(createdAt);
   const scale = { from, to: Math.max(from + 1, completedAt === undefined ? now : Date.parse(completedAt)) };
@@ -135,7 +135,7 @@ function Rows({ detail, entries, scale, now, ...rest }: RowsProps): JSX.Element 
 
 type RowProps = Omit<RowsProps, "detail" | "entries"> & {
   readonly id: string;
-  readonly row: JournalRow;
+  readonly row: JournalViewRow;
 };
 
 function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
@@ -152,7 +152,7 @@ function Row({ row, scale, now, ...rest }: RowProps): JSX.Element {
         {what}{" "}
         {name !== undefined && (
           <code title={escapeLine(name)}>
-            <UserText>{name}</UserText>
+            <SafeText>{name}</SafeText>
           </code>
         )}
         {failures !== undefined && failures > 0 && (
@@ -194,30 +194,30 @@ function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): J
   return (
     <div class="inside">
       <p class="facts">
-        <Timestamp at={new Date(from).toISOString()} now={now} />
+        <TimestampLabel at={new Date(from).toISOString()} now={now} />
         {command !== undefined && command.attempt > 0 && <span>attempt {command.attempt}</span>}
         {command?.callSite !== undefined && <code>{escapeLine(command.callSite)}</code>}
-        {command?.detail !== undefined && <UserText>{command.detail}</UserText>}
+        {command?.detail !== undefined && <SafeText>{command.detail}</SafeText>}
         {(command?.type === "ReadList" || command?.type === "RequestEvent") && (
-          <UserText>{outcome?.detail ?? ""}</UserText>
+          <SafeText>{outcome?.detail ?? ""}</SafeText>
         )}
         {command?.cause !== undefined && <span>by {escapeLine(command.cause)}</span>}
       </p>
-      {command?.executions !== undefined && <StepExecutions step={command} />}
+      {command?.executions !== undefined && <StepExecutionsNote step={command} />}
       {failure === undefined ? (
         event !== undefined && <p>{escapeLine(event.detail)}</p>
       ) : (
-        <FailureText failure={failure} />
+        <FailurePanel failure={failure} />
       )}
       {command?.value !== undefined && (
-        <JournalValue
+        <JournalValueView
           label={isInput ? "Input" : "Result"}
           value={command.value}
           entry={{ id, index: command.index }}
         />
       )}
       {outcome?.value !== undefined && (
-        <JournalValue label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
+        <JournalValueView label="Result" value={outcome.value} entry={{ id, index: outcome.index }} />
       )}
       {onRestart !== undefined && <Restarts row={row} onRestart={onRestart} />}
       {onRecorded !== undefined && command !== undefined && (
@@ -228,7 +228,7 @@ function RowDetails({ id, row, scale, now, onRestart, onRecorded }: RowProps): J
   );
 }
 
-export function StepExecutions({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
+export function StepExecutionsNote({ step }: { readonly step: JournalEntryInfo }): JSX.Element {
   const { idempotencyKey, executionsUnknown } = step;
   return (
     <p class="executions">
@@ -248,7 +248,7 @@ export function StepExecutions({ step }: { readonly step: JournalEntryInfo }): J
 /** Commands whose result an operator can replace. */
 const EDITABLE: ReadonlySet<string> = new Set(["Run", "Call", "GetPromise", "AttachInvocation"]);
 
-type RestartsProps = { readonly row: JournalRow; readonly onRestart: OnRestart };
+type RestartsProps = { readonly row: JournalViewRow; readonly onRestart: OnRestart };
 
 function Restarts({
   row: { what, name = "", command, outcome },
@@ -288,7 +288,7 @@ function Callee({ id, scale, now }: CalleeProps): JSX.Element {
   const { value, error } = useFetch(() => admin.invocations.get(id), [id]);
   return (
     <div class="callee">
-      <a href={linkTo(["invocations", id])}>View invocation</a>
+      <a href={hrefTo(["invocations", id])}>View invocation</a>
       {error !== undefined && <p>{errorText(error)}</p>}
       {value !== undefined && <Rows detail={value} entries={value.journal} scale={scale} now={now} />}
     </div>
@@ -300,7 +300,7 @@ const OUTPUT_EVERY_MS = 250;
 /** Sends requests only while an invocation that has written to a stream is running. */
 function useStepOutput({ id, status, streams }: InvocationDetail): readonly StepOutput[] {
   const { admin } = useSession();
-  const isLive = useHasRole("operator") && status === "running" && streams !== undefined;
+  const isLive = useHasMinRole("operator") && status === "running" && streams !== undefined;
   const { value } = useFetch(
     async () => (isLive ? await admin.invocations.stepOutput(id) : []),
     [id, String(isLive)],

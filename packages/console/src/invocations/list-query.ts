@@ -9,31 +9,31 @@ import {
   splitTag,
   formatTags,
   SORT_DIRECTIONS,
-  type FilterInfo,
-  type FilterKind,
-  type FilterName,
+  type InvocationFilterSpec,
+  type FilterType,
+  type CallFilterName,
   type InvocationSort,
   type SortDirection,
   defaultSortDirection,
 } from "@holdfast/protocol";
 
 /** Filter values as the user typed them. Times may be relative, as in the CLI, so that a saved link stays current. */
-export type ListFilters = Readonly<Partial<Record<FilterName, string>>>;
+export type CallListFilters = Readonly<Partial<Record<CallFilterName, string>>>;
 
-export type ListQuery = {
-  readonly filters: ListFilters;
+export type CallListQuery = {
+  readonly filters: CallListFilters;
   readonly sort: InvocationSort;
   readonly order: SortDirection;
   readonly cursor: string | undefined;
 };
 
 /** The filter kinds that take comma-separated values. */
-const LISTS: ReadonlySet<FilterKind> = new Set(["texts", "statuses", "reasons"]);
+const LISTS: ReadonlySet<FilterType> = new Set(["texts", "statuses", "reasons"]);
 
 /** Parses the URL query. Ignores unknown parameters, which an older link may contain. */
-export function readListQuery(query: Readonly<Record<string, string>>): ListQuery {
-  const names = Object.keys(INVOCATION_FILTERS) as FilterName[];
-  const filters: Partial<Record<FilterName, string>> = {};
+export function readInvocationListQuery(query: Readonly<Record<string, string>>): CallListQuery {
+  const names = Object.keys(INVOCATION_FILTERS) as CallFilterName[];
+  const filters: Partial<Record<CallFilterName, string>> = {};
   for (const name of names) if (query[name] !== undefined) filters[name] = query[name];
   const sort = INVOCATION_SORTS.find((each) => each === query["sort"]) ?? "created";
   return {
@@ -45,12 +45,12 @@ export function readListQuery(query: Readonly<Record<string, string>>): ListQuer
 }
 
 /** Builds the URL query. Omits default values, so that links stay short. */
-export function writeListQuery({
+export function callListUrlQuery({
   filters,
   sort,
   order,
   cursor,
-}: ListQuery): Record<string, string | undefined> {
+}: CallListQuery): Record<string, string | undefined> {
   return {
     ...filters,
     sort: sort === "created" ? undefined : sort,
@@ -59,8 +59,8 @@ export function writeListQuery({
   };
 }
 
-export function toApiFilter(filters: ListFilters, now: number): InvocationFilter {
-  const entries = Object.entries(filters) as Array<[FilterName, string]>;
+export function toApiCallFilter(filters: CallListFilters, now: number): InvocationFilter {
+  const entries = Object.entries(filters) as Array<[CallFilterName, string]>;
   return Object.fromEntries(
     entries.map(([name, value]) => {
       const { kind } = INVOCATION_FILTERS[name];
@@ -72,12 +72,12 @@ export function toApiFilter(filters: ListFilters, now: number): InvocationFilter
   ) as InvocationFilter;
 }
 
-export function toListOptions({ filters, sort, order, cursor }: ListQuery, now: number): ListOptions {
-  return { ...toApiFilter(filters, now), sort, order, ...(cursor === undefined ? {} : { cursor }) };
+export function toCallListOptions({ filters, sort, order, cursor }: CallListQuery, now: number): ListOptions {
+  return { ...toApiCallFilter(filters, now), sort, order, ...(cursor === undefined ? {} : { cursor }) };
 }
 
 /** Returns the validation message for a filter value, or undefined if the value is valid. */
-export function validateFilter(name: FilterName, value: string, now: number): string | undefined {
+export function validateCallFilter(name: CallFilterName, value: string, now: number): string | undefined {
   const { kind } = INVOCATION_FILTERS[name];
   if (value === "") return "Enter a value.";
   if (kind === "time" && parseTime(value, now) === undefined)
@@ -93,8 +93,8 @@ export function validateFilter(name: FilterName, value: string, now: number): st
  * Returns the arguments of the equivalent `holdfast invocations list` command. Returns undefined if the query combines ids
  * with other filters, which the command does not support.
  */
-export function toListCliArgs({ filters, sort, order }: ListQuery): readonly string[] | undefined {
-  const entries = Object.entries(filters) as Array<[FilterName, string]>;
+export function callListCliArgs({ filters, sort, order }: CallListQuery): readonly string[] | undefined {
+  const entries = Object.entries(filters) as Array<[CallFilterName, string]>;
   const ids = entries.filter(([name]) => optionName(name) === undefined);
   if (ids.length > 0 && entries.length > 1) return undefined;
   return [
@@ -111,17 +111,17 @@ export function toListCliArgs({ filters, sort, order }: ListQuery): readonly str
   ];
 }
 
-function optionName(name: FilterName): string | undefined {
-  const info: FilterInfo = INVOCATION_FILTERS[name];
+function optionName(name: CallFilterName): string | undefined {
+  const info: InvocationFilterSpec = INVOCATION_FILTERS[name];
   return info.option;
 }
 
-export function toListApiPath(query: ListQuery, now: number): string {
+export function toInvocationListApiPath(query: CallListQuery, now: number): string {
   const { filters, sort, order } = query;
-  const filter = Object.entries({ ...toApiFilter(filters, now), tags: filters.tags })
+  const filter = Object.entries({ ...toApiCallFilter(filters, now), tags: filters.tags })
     .filter(([, value]) => value !== undefined)
     .map(([name, value]) => [name, String(value)]);
-  const provided = Object.entries(writeListQuery({ filters: {}, sort, order, cursor: undefined })).filter(
+  const provided = Object.entries(callListUrlQuery({ filters: {}, sort, order, cursor: undefined })).filter(
     ([, value]) => value !== undefined,
   );
   const text = new URLSearchParams([...filter, ...provided] as string[][]).toString();

@@ -14,7 +14,7 @@ export const searchFieldProps = { id: FIND_FIELD } as const;
  * Enables the shortcuts and shows a legend for them. Users can turn the shortcuts off, because speech input can trigger them
  * by accident.
  */
-export function ListShortcuts(): JSX.Element {
+export function ListKeyboardShortcuts(): JSX.Element {
   const [isOn, setIsOn] = useState(() => localStorage.getItem(STORED_AS) !== "off");
   // A regular effect runs after the page is painted, and would miss a key pressed before then.
   useLayoutEffect(() => {

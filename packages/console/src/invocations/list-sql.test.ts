@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { readListQuery } from "./list-query.ts";
-import { listQueryToSql } from "./list-sql.ts";
+import { readInvocationListQuery } from "./list-query.ts";
+import { toInvocationListSql } from "./list-sql.ts";
 
 /** Returns the WHERE condition of the statement for a query. */
 function where(query: Readonly<Record<string, string>>): string | undefined {
-  return /WHERE (.*) ORDER/.exec(listQueryToSql(readListQuery(query)) ?? "")?.[1];
+  return /WHERE (.*) ORDER/.exec(toInvocationListSql(readInvocationListQuery(query)) ?? "")?.[1];
 }
 
 test("a list has an equivalent statement, with names quoted as string literals", () => {
   assert.equal(
-    listQueryToSql(readListQuery({})),
+    toInvocationListSql(readInvocationListQuery({})),
     "SELECT id, target, status, waiting_for, created_at FROM sys_invocation ORDER BY created_at DESC LIMIT 50",
   );
   assert.equal(
@@ -23,5 +23,5 @@ test("a list has an equivalent statement, with names quoted as string literals",
 
 test("a list that the columns cannot express has no statement", () => {
   for (const query of [{ status: "queued" }, { longerThan: "5s" }, { sort: "duration" }] as const)
-    assert.equal(listQueryToSql(readListQuery(query)), undefined, JSON.stringify(query));
+    assert.equal(toInvocationListSql(readInvocationListQuery(query)), undefined, JSON.stringify(query));
 });

@@ -1,7 +1,7 @@
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
 import { sqlLiteral } from "../components/value-text.ts";
-import type { ListQuery } from "./list-query.ts";
+import type { CallListQuery } from "./list-query.ts";
 
 type Condition = (value: string) => string | undefined;
 
@@ -31,7 +31,7 @@ const CONDITIONS: Readonly<Record<string, Condition>> = {
 };
 
 /** Returns the statement, or undefined if these filters or this sort order have no SQL equivalent. */
-export function listQueryToSql({ filters, sort, order }: ListQuery): string | undefined {
+export function toInvocationListSql({ filters, sort, order }: CallListQuery): string | undefined {
   if (sort !== "created") return undefined;
   const conditions = Object.entries(filters).map(([name, value]) => CONDITIONS[name]?.(value));
   if (conditions.includes(undefined)) return undefined;

@@ -20,10 +20,10 @@ import {
 import {
   Dialog,
   DismissButton,
-  fieldValue,
+  formValue,
   Form,
-  goTo,
-  REASON_FIELD,
+  navigate,
+  REASON_KEY,
   ReasonField,
   formatCount,
 } from "@holdfast/ui";
@@ -35,11 +35,11 @@ import {
   RerunStepToggle,
   type RestartChoiceProps,
 } from "../components/restart-choices.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { parseJsonInput } from "../components/value-text.ts";
 import { useSession, withAuditReason } from "../session/session.ts";
 
-export type RestartRequest = {
+export type RestartDialogInput = {
   readonly title: string;
   readonly fromCommand: number | "failed";
   /** The result of the command `fromCommand` as JSON, for the operator to edit. */
@@ -53,7 +53,7 @@ type RestartOptions = Pick<InvocationActionRequest, "fromCommand" | "result" | "
 
 type RestartDialogProps = {
   readonly detail: InvocationDetail;
-  readonly requested: RestartRequest;
+  readonly requested: RestartDialogInput;
   readonly onClose: () => void;
 };
 
@@ -87,7 +87,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
         return setPreviewedEdits(edits);
       }
       onClose();
-      goTo(["invocations", response.newInvocationId ?? id]);
+      navigate(["invocations", response.newInvocationId ?? id]);
     } catch (error) {
       // A confirmed restart can also have questions, if state has changed since the preview.
       const open = readRestartQuestions(error);
@@ -99,8 +99,8 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
   useLayoutEffect(() => void perform(() => restart({ fromCommand }, true)), []);
 
   const submit = submitting((event) => {
-    const options = restartOptions(requested, fieldValue(event, "edited"));
-    return restart(options, needsPreview, fieldValue(event, REASON_FIELD));
+    const options = restartOptions(requested, formValue(event, "edited"));
+    return restart(options, needsPreview, formValue(event, REASON_KEY));
   });
 
   return (
@@ -114,7 +114,7 @@ export function RestartDialog({ detail, requested, onClose }: RestartDialogProps
         <RestartQuestions questions={questions} canReread={isFromFailure && key !== undefined} {...choice} />
         <Plan plan={plan?.plan} choice={isFromFailure ? choice : undefined} />
         <ReasonField />
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
         <div class="actions">
           <button class="main" disabled={isBusy}>
             {needsPreview ? "Preview" : "Restart"}
@@ -143,7 +143,7 @@ function Consequences({ endedBy, cancelRequested }: InvocationDetail): JSX.Eleme
 }
 
 /** Builds the restart options. Throws if the entered text is invalid. */
-function restartOptions({ fromCommand, result, input }: RestartRequest, typed: string): RestartOptions {
+function restartOptions({ fromCommand, result, input }: RestartDialogInput, typed: string): RestartOptions {
   if (result !== undefined && typeof fromCommand === "number")
     return { result: { command: fromCommand, value: parseJsonInput(typed) } };
   return input === undefined || input === typed

@@ -1,10 +1,10 @@
 /** Saved views of the list: the built-in ones, and named views that are stored in this browser. */
 import { OPEN_STATUSES } from "@holdfast/protocol";
-import { fieldValue, Form, linkTo, UserText, useConfirmation } from "@holdfast/ui";
+import { formValue, Form, hrefTo, SafeText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { writeListQuery, type ListQuery } from "./list-query.ts";
+import { callListUrlQuery, type CallListQuery } from "./list-query.ts";
 
 type View = { readonly name: string; readonly query: Readonly<Record<string, string>> };
 
@@ -17,7 +17,7 @@ const BUILT_IN_VIEWS: readonly View[] = [
   { name: "Delayed", query: { reason: "scheduled", sort: "start" } },
 ];
 
-export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element {
+export function SavedFiltersBar({ list }: { readonly list: CallListQuery }): JSX.Element {
   const [own, setOwn] = useState(storedViews);
   const [isNaming, setIsNaming] = useState(false);
   const { ask, dialog } = useConfirmation();
@@ -32,10 +32,10 @@ export function SavedViews({ list }: { readonly list: ListQuery }): JSX.Element 
       yes: "Delete view",
       onYes: () => keep(own.filter((each) => each !== view)),
     });
-  const current = serializeQuery(writeListQuery({ ...list, cursor: undefined }));
+  const current = serializeQuery(callListUrlQuery({ ...list, cursor: undefined }));
   const isSaved = [...BUILT_IN_VIEWS, ...own].some(({ query }) => serializeQuery(query) === current);
   const save = (event: SubmitEvent): void => {
-    const name = fieldValue(event, "name");
+    const name = formValue(event, "name");
     if (name === "") return;
     const query = JSON.parse(current) as View["query"];
     keep([...own.filter((view) => view.name !== name), { name, query }]);
@@ -79,10 +79,10 @@ type ViewLinkProps = { readonly view: View; readonly current: string };
 function ViewLink({ view: { name, query }, current }: ViewLinkProps): JSX.Element {
   return (
     <a
-      href={linkTo(["invocations"], query)}
+      href={hrefTo(["invocations"], query)}
       aria-current={serializeQuery(query) === current ? "true" : undefined}
     >
-      <UserText>{name}</UserText>
+      <SafeText>{name}</SafeText>
     </a>
   );
 }

@@ -4,7 +4,7 @@ import { formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { BULK_ACTIONS } from "../components/bulk-actions.ts";
-import type { BulkRunner } from "../components/use-bulk-action.tsx";
+import type { BulkActionState } from "../components/use-bulk-action.tsx";
 
 /** The selected ids, or "all" for every invocation that matches the list's filters. */
 export type RowSelection = ReadonlySet<string> | "all";
@@ -16,10 +16,10 @@ type SelectionBarProps = {
   readonly items: readonly InvocationSummary[];
   readonly total: number | undefined;
   readonly filter: InvocationFilter;
-  readonly bulk: BulkRunner;
+  readonly bulk: BulkActionState;
 };
 
-export function SelectionBar(props: SelectionBarProps): JSX.Element | null {
+export function BulkSelectionBar(props: SelectionBarProps): JSX.Element | null {
   const { selection, onChange, items, total, filter, bulk } = props;
   const isAll = selection === "all";
   if ((!isAll && selection.size === 0) || !bulk.isAllowed) return null;

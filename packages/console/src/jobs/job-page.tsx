@@ -1,7 +1,7 @@
 /** The job details page. Shows the job's progress, who started it, and each rejected invocation. */
 import type { BulkProgress } from "@holdfast/client";
 import { formatTags } from "@holdfast/protocol";
-import { errorText, DetailList, linkTo, UserText, formatCount, type DetailRow } from "@holdfast/ui";
+import { errorText, DetailList, hrefTo, SafeText, formatCount, type DetailRow } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -10,31 +10,31 @@ import {
   jobBarSegments,
   jobProgressText,
   jobBadge,
-  restartWarnings,
-  jobRequester,
+  bulkRestartWarningText,
+  bulkJobRequesterName,
 } from "../components/bulk-job-labels.ts";
-import { InvocationLink, BulkRejectionList, Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
+import { InvocationLink, BulkRejectionList, TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
 import { BarWithLegend } from "../components/stacked-bar.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
-const CRUMBS = [{ name: "Bulk actions", href: linkTo(["jobs"]) }];
+const CRUMBS = [{ name: "Bulk actions", href: hrefTo(["jobs"]) }];
 
-export function JobPage({ id }: { readonly id: string }): JSX.Element {
+export function BulkJobPage({ id }: { readonly id: string }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.invocations.bulkProgress(id), [id], EVERY_MS);
   const { value: job, at = 0, refetch } = response;
   if (job === undefined)
-    return placeholderPage(response, {
+    return loadingPage(response, {
       title: "Bulk action",
       crumbs: CRUMBS,
       failed: "Could not load the bulk action",
     });
-  const remarks = restartWarnings(job);
+  const remarks = bulkRestartWarningText(job);
   return (
-    <Page
+    <ConsolePage
       title={jobHeading(job)}
       crumbs={CRUMBS}
       state={jobBadge(job)}
@@ -49,7 +49,7 @@ export function JobPage({ id }: { readonly id: string }): JSX.Element {
       <DetailList rows={detailRows(job, at)} />
       <Rejections job={job} />
       <Restarted job={job} />
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -58,7 +58,7 @@ type StopButtonProps = { readonly job: BulkProgress; readonly onDone: () => void
 function StopButton({ job, onDone }: StopButtonProps): JSX.Element | null {
   const { admin } = useSession();
   const [problem, setProblem] = useState("");
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
   const stop = async (): Promise<void> => {
     try {
       await admin.invocations.stopBulk(job.id);
@@ -81,13 +81,13 @@ function StopButton({ job, onDone }: StopButtonProps): JSX.Element | null {
 function detailRows(job: BulkProgress, now: number): readonly DetailRow[] {
   const { startedAt, finishedAt, reason, filter = {} } = job;
   return [
-    ["Started by", <UserText>{jobRequester(job)}</UserText>],
-    ["Reason", reason === undefined ? undefined : <UserText>{reason}</UserText>],
-    ["Started", <Timestamp at={startedAt} now={now} />],
-    ["Finished", finishedAt === undefined ? undefined : <Timestamp at={finishedAt} now={now} />],
+    ["Started by", <SafeText>{bulkJobRequesterName(job)}</SafeText>],
+    ["Reason", reason === undefined ? undefined : <SafeText>{reason}</SafeText>],
+    ["Started", <TimestampLabel at={startedAt} now={now} />],
+    ["Finished", finishedAt === undefined ? undefined : <TimestampLabel at={finishedAt} now={now} />],
     ...Object.entries({ ...filter, tags: filter.tags && formatTags(filter.tags) })
       .filter(([, value]) => value !== undefined)
-      .map(([name, value]): DetailRow => [name, <UserText>{[value].flat().join(", ")}</UserText>]),
+      .map(([name, value]): DetailRow => [name, <SafeText>{[value].flat().join(", ")}</SafeText>]),
   ];
 }
 

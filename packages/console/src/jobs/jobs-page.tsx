@@ -2,7 +2,7 @@
 
 import type { BulkProgress } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
-import { Badge, EmptyState, errorText, linkTo, UserText } from "@holdfast/ui";
+import { Badge, EmptyState, errorText, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import {
@@ -10,10 +10,10 @@ import {
   jobBarSegments,
   jobProgressText,
   jobBadge,
-  jobRequester,
+  bulkJobRequesterName,
 } from "../components/bulk-job-labels.ts";
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page } from "../components/page.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage } from "../components/page.tsx";
 import { StackedBar } from "../components/stacked-bar.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -25,7 +25,7 @@ export function JobsPage(): JSX.Element {
   const { value, error, at = 0, isSlow } = useFetch(() => admin.invocations.bulkActions(), [], EVERY_MS);
   const jobs = value?.filter(({ dryRun }) => !dryRun);
   return (
-    <Page
+    <ConsolePage
       title="Bulk actions"
       summary={summarize(jobs)}
       commands={{ cli: ["jobs", "list"], path: "/invocations/bulk" }}
@@ -35,7 +35,7 @@ export function JobsPage(): JSX.Element {
       {jobs?.length === 0 && (
         <EmptyState icon="checklist" title="No bulk actions yet">
           To retry, cancel or move many invocations together, select them in the{" "}
-          <a href={linkTo(["invocations"])}>list of invocations</a>.
+          <a href={hrefTo(["invocations"])}>list of invocations</a>.
         </EmptyState>
       )}
       {jobs !== undefined && jobs.length > 0 && (
@@ -45,7 +45,7 @@ export function JobsPage(): JSX.Element {
           ))}
         </ul>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -62,16 +62,16 @@ function Job({ job, now }: { readonly job: BulkProgress; readonly now: number })
   return (
     <li>
       <Badge {...jobBadge(job)} />{" "}
-      <a class="name" href={linkTo(["jobs", id])}>
+      <a class="name" href={hrefTo(["jobs", id])}>
         {jobHeading(job)}
       </a>
       <StackedBar parts={jobBarSegments(job)} />
       <span class="more">
-        {jobProgressText(job)} · <UserText>{jobRequester(job)}</UserText>,{" "}
-        <Timestamp at={startedAt} now={now} />
+        {jobProgressText(job)} · <SafeText>{bulkJobRequesterName(job)}</SafeText>,{" "}
+        <TimestampLabel at={startedAt} now={now} />
         {reason !== undefined && (
           <>
-            : <UserText>{reason}</UserText>
+            : <SafeText>{reason}</SafeText>
           </>
         )}
       </span>

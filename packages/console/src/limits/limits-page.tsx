@@ -1,17 +1,17 @@
 /** Lists the concurrency and rate limit rules, with the number of running and waiting invocations under each. */
 import type { LimitRuleUse } from "@holdfast/client";
 import { countNoun, formatLimitRule } from "@holdfast/protocol";
-import { EmptyState, Form, linkTo, formatCount, StatusIcon } from "@holdfast/ui";
+import { EmptyState, Form, hrefTo, formatCount, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { waitBadge } from "../components/invocation-badges.ts";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { PauseForm } from "./pause-form.tsx";
-import { RuleForm } from "./rule-form.tsx";
+import { PauseServiceForm } from "./pause-form.tsx";
+import { LimitRuleForm } from "./rule-form.tsx";
 
 const EVERY_MS = 5_000;
 /** Sentinel values of `edited` for a new rule and a new pause. Neither is a valid pattern. */
@@ -25,16 +25,15 @@ export function LimitsPage(): JSX.Element {
   /** The pattern of the rule that is being edited. */
   const [edited, setEdited] = useState<string>();
   const [message, setMessage] = useState("");
-  const mayAct = useHasRole("operator");
-  if (value === undefined)
-    return placeholderPage(response, { title: "Limits", failed: "Could not load limits" });
+  const mayAct = useHasMinRole("operator");
+  if (value === undefined) return loadingPage(response, { title: "Limits", failed: "Could not load limits" });
   const done = (text: string): void => {
     setEdited(undefined);
     setMessage(text);
     refetch();
   };
   return (
-    <Page
+    <ConsolePage
       title="Limits"
       summary={summarize(value)}
       actions={
@@ -53,8 +52,8 @@ export function LimitsPage(): JSX.Element {
         sql: "SELECT pattern, limits, description, disabled FROM sys_rules",
       }}
     >
-      {edited === NEW_RULE && <RuleForm onDone={done} onCancel={() => setEdited(undefined)} />}
-      {edited === NEW_PAUSE && <PauseForm onDone={done} onCancel={() => setEdited(undefined)} />}
+      {edited === NEW_RULE && <LimitRuleForm onDone={done} onCancel={() => setEdited(undefined)} />}
+      {edited === NEW_PAUSE && <PauseServiceForm onDone={done} onCancel={() => setEdited(undefined)} />}
       <p class="lead" role="status">
         {message}
       </p>
@@ -67,7 +66,7 @@ export function LimitsPage(): JSX.Element {
         {value.map((rule) => (
           <li key={rule.pattern}>
             {edited === rule.pattern ? (
-              <RuleForm rule={rule} onDone={done} onCancel={() => setEdited(undefined)} />
+              <LimitRuleForm rule={rule} onDone={done} onCancel={() => setEdited(undefined)} />
             ) : (
               <Rule rule={rule} onEdit={mayAct ? () => setEdited(rule.pattern) : undefined} onDone={done} />
             )}
@@ -75,7 +74,7 @@ export function LimitsPage(): JSX.Element {
         ))}
       </ul>
       <Intro isWaiting={value.some(({ waiting }) => waiting > 0)} />
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -94,7 +93,7 @@ function Intro({ isWaiting }: { readonly isWaiting: boolean }): JSX.Element {
     <p class="lead">
       A scope rule limits each matching scope, such as a tenant. A handler rule limits all callers of a
       handler together, and serves their scopes round-robin.{" "}
-      {isWaiting && <a href={linkTo(["invocations"], { status: "ready" })}>View waiting invocations</a>}
+      {isWaiting && <a href={hrefTo(["invocations"], { status: "ready" })}>View waiting invocations</a>}
     </p>
   );
 }
@@ -135,7 +134,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
             "disabled"
           ) : (
             <>
-              {waiting > 0 && <StatusIcon {...waitBadge("limit")} />} {formatCount(running)} running,{" "}
+              {waiting > 0 && <StatusIcon {...waitReasonBadge("limit")} />} {formatCount(running)} running,{" "}
               {formatCount(waiting)} waiting
               {lanes > 1 && `, across ${formatCount(lanes)} scopes or keys`}
             </>
@@ -164,7 +163,7 @@ function Rule({ rule, onEdit, onDone }: RuleProps): JSX.Element {
           <strong>Warning:</strong> <bdi>{rule.warning}</bdi>
         </span>
       )}
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
     </>
   );
 }

@@ -1,11 +1,11 @@
 /** A form that pauses a service, handler, key or scope. The reason is shown on every invocation that the pause blocks. */
 import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
-import { fieldValue, Form } from "@holdfast/ui";
+import { formValue, Form } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession, withAuditReason } from "../session/session.ts";
-import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
+import { readLimitRulePatternField, LimitRuleTargetFields } from "./rule-target-fields.tsx";
 
 type PauseFormProps = {
   /** The service, handler or key to pause. If absent, the form asks what to pause. */
@@ -14,19 +14,19 @@ type PauseFormProps = {
   readonly onCancel: () => void;
 };
 
-export function PauseForm({ service, onDone, onCancel }: PauseFormProps): JSX.Element {
+export function PauseServiceForm({ service, onDone, onCancel }: PauseFormProps): JSX.Element {
   const { admin } = useSession();
   const { isBusy, problem, submitting } = useAsyncAction();
   const submit = submitting(async (event) => {
-    const pattern = service === undefined ? readRulePattern(event) : HANDLER_RULE_PREFIX + service;
-    const [because, refuse] = [fieldValue(event, "because"), fieldValue(event, "refuse") !== ""];
+    const pattern = service === undefined ? readLimitRulePatternField(event) : HANDLER_RULE_PREFIX + service;
+    const [because, refuse] = [formValue(event, "because"), formValue(event, "refuse") !== ""];
     const rule = await withAuditReason(admin, because).limitRules.pause({ pattern, because, refuse });
     onDone(`${rule.handler ?? rule.pattern} is paused.`);
   });
   return (
     <Form class="panel" aria-label="Pause calls" onSubmit={submit}>
       <p>No new attempts start. Running handlers finish their current steps, and no work is lost.</p>
-      {service === undefined && <RuleTargetFields />}
+      {service === undefined && <LimitRuleTargetFields />}
       <label>
         Reason <span>shown on every waiting invocation</span>
         <input name="because" required maxLength={500} autocomplete="off" />
@@ -43,7 +43,7 @@ export function PauseForm({ service, onDone, onCancel }: PauseFormProps): JSX.El
           Cancel
         </button>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
     </Form>
   );
 }

@@ -1,18 +1,18 @@
 /** A button that ends a pause. It appears wherever the pause is shown. */
 import type { LimitRuleInfo } from "@holdfast/client";
-import { escapeLine, formatPattern } from "@holdfast/protocol";
-import { UserText } from "@holdfast/ui";
+import { escapeLine, formatLimitPattern } from "@holdfast/protocol";
+import { SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { useHasMinRole, useSession } from "../session/session.ts";
 
 type ResumeProps = { readonly rule: LimitRuleInfo; readonly onDone: () => void };
 
-export function ResumeButton({ rule: { pattern }, onDone }: ResumeProps): JSX.Element | null {
+export function ResumeServiceButton({ rule: { pattern }, onDone }: ResumeProps): JSX.Element | null {
   const { admin } = useSession();
   const { isBusy, problem, perform } = useAsyncAction();
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
   const resume = async (): Promise<void> => {
     await admin.limitRules.resume(pattern);
     onDone();
@@ -20,7 +20,7 @@ export function ResumeButton({ rule: { pattern }, onDone }: ResumeProps): JSX.El
   return (
     <>
       <button disabled={isBusy} onClick={() => void perform(resume)}>
-        Resume <UserText>{formatPattern(pattern).replace(/\/\*$/, "")}</UserText>
+        Resume <SafeText>{formatLimitPattern(pattern).replace(/\/\*$/, "")}</SafeText>
       </button>
       {problem !== undefined && <span role="alert">{escapeLine(problem)}</span>}
     </>

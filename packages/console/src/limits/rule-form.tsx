@@ -3,14 +3,14 @@
  * concurrent change.
  */
 import { HoldfastClientError, type LimitRuleInfo, type LimitRuleOptions } from "@holdfast/client";
-import { formatLimitRule, formatPattern } from "@holdfast/protocol";
-import { fieldValue, Form, TextInput, useConfirmation } from "@holdfast/ui";
+import { formatLimitRule, formatLimitPattern } from "@holdfast/protocol";
+import { formValue, Form, TextInput, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
-import { readRulePattern, RuleTargetFields } from "./rule-target-fields.tsx";
+import { readLimitRulePatternField, LimitRuleTargetFields } from "./rule-target-fields.tsx";
 
 type RuleFormProps = {
   /** The rule to edit. Undefined for a new rule. */
@@ -19,7 +19,7 @@ type RuleFormProps = {
   readonly onCancel: () => void;
 };
 
-export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.Element {
+export function LimitRuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.Element {
   const { admin } = useSession();
   /** The rule as last read from the server. */
   const [rule, setRule] = useState(first);
@@ -33,7 +33,7 @@ export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.
     try {
       if (isRemoved) await admin.limitRules.delete(pattern, { expectedVersion });
       else await admin.limitRules.set({ ...options, pattern, expectedVersion });
-      onDone(`${isRemoved ? "Removed" : "Saved"} rule ${formatPattern(pattern)}.`);
+      onDone(`${isRemoved ? "Removed" : "Saved"} rule ${formatLimitPattern(pattern)}.`);
     } catch (error) {
       const isConflict = error instanceof HoldfastClientError && error.code === "limit-rule-conflict";
       if (!isConflict || first === undefined) throw error;
@@ -43,11 +43,11 @@ export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.
     }
   };
   const submit = submitting((event) =>
-    apply(first?.pattern ?? readRulePattern(event), readRule(event, rule)),
+    apply(first?.pattern ?? readLimitRulePatternField(event), readRule(event, rule)),
   );
   const remove = ({ pattern }: LimitRuleInfo): void =>
     ask({
-      title: `Remove the rule ${formatPattern(pattern)}?`,
+      title: `Remove the rule ${formatLimitPattern(pattern)}?`,
       text: "Calls that are waiting only for this rule start immediately.",
       yes: "Remove rule",
       onYes: () => void perform(() => apply(pattern)),
@@ -56,7 +56,7 @@ export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.
     <>
       <Form
         class="panel"
-        aria-label={first === undefined ? "Add a rule" : `Edit rule ${formatPattern(first.pattern)}`}
+        aria-label={first === undefined ? "Add a rule" : `Edit rule ${formatLimitPattern(first.pattern)}`}
         onSubmit={submit}
       >
         {first === undefined && <h2>Add a rule</h2>}
@@ -74,7 +74,7 @@ export function RuleForm({ rule: first, onDone, onCancel }: RuleFormProps): JSX.
             Cancel
           </button>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
     </>
@@ -108,10 +108,10 @@ function Fields({ rule }: { readonly rule: LimitRuleInfo | undefined }): JSX.Ele
   return (
     <>
       {rule === undefined ? (
-        <RuleTargetFields />
+        <LimitRuleTargetFields />
       ) : (
         <h3>
-          <code>{formatPattern(rule.pattern)}</code> {isPaused && "(applies when resumed)"}
+          <code>{formatLimitPattern(rule.pattern)}</code> {isPaused && "(applies when resumed)"}
         </h3>
       )}
       <div class="rule-fields">
@@ -165,7 +165,7 @@ function readRule(
   before: LimitRuleInfo | undefined,
 ): LimitRuleOptions & { readonly disabled: boolean } {
   const provided = [...FIELDS.map(([name]) => name), "singleton", "description"].flatMap((name) => {
-    const text = fieldValue(event, name);
+    const text = formValue(event, name);
     if (text === "") return [];
     if (!NUMBERS.includes(name)) return [[name, text] as const];
     if (!/^-?\d{1,10}$/.test(text))
@@ -175,9 +175,9 @@ function readRule(
   const limits: LimitRuleOptions = Object.fromEntries(provided);
   return {
     ...limits,
-    unlimited: fieldValue(event, "unlimited") !== "",
+    unlimited: formValue(event, "unlimited") !== "",
     refuse: before?.refuse === true && limits.concurrency === 0,
-    disabled: fieldValue(event, "disabled") !== "",
+    disabled: formValue(event, "disabled") !== "",
   };
 }
 

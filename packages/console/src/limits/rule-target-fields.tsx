@@ -1,8 +1,8 @@
 import { HANDLER_RULE_PREFIX } from "@holdfast/protocol";
-import { fieldValue, TextInput } from "@holdfast/ui";
+import { formValue, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-export function RuleTargetFields(): JSX.Element {
+export function LimitRuleTargetFields(): JSX.Element {
   return (
     <div class="rule-fields rule-names">
       <label>
@@ -17,8 +17,8 @@ export function RuleTargetFields(): JSX.Element {
   );
 }
 
-export function readRulePattern(event: SubmitEvent): string {
-  const [scope, handler] = [fieldValue(event, "pattern"), fieldValue(event, "handler")];
+export function readLimitRulePatternField(event: SubmitEvent): string {
+  const [scope, handler] = [formValue(event, "pattern"), formValue(event, "handler")];
   if ((scope === "") === (handler === "")) throw new Error("Enter either a scope or a handler.");
   return scope === "" ? HANDLER_RULE_PREFIX + handler : scope;
 }

@@ -3,13 +3,13 @@
  * is shown as a cycle.
  */
 import type { BlockedBy, InvocationSummary } from "@holdfast/client";
-import { Badge, linkTo, MessageText } from "@holdfast/ui";
+import { Badge, hrefTo, TextWithCode } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { TargetLabel } from "../components/inline-labels.tsx";
-import { invocationBadge, statusText } from "../components/invocation-badges.ts";
+import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
 
-export function BlockerChain({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
+export function BlockingChainView({ by: { chain, circleFrom } }: { readonly by: BlockedBy }): JSX.Element {
   const isDeadlock = circleFrom !== undefined;
   return (
     <>
@@ -28,7 +28,11 @@ export function BlockerChain({ by: { chain, circleFrom } }: { readonly by: Block
   );
 }
 
-export function SlotHolders({ holders }: { readonly holders: readonly InvocationSummary[] }): JSX.Element {
+export function SlotHoldersPanel({
+  holders,
+}: {
+  readonly holders: readonly InvocationSummary[];
+}): JSX.Element {
   return (
     <>
       <h2>Concurrency slot holders</h2>
@@ -47,11 +51,11 @@ function Blocker({ invocation }: { readonly invocation: InvocationSummary }): JS
   return (
     <>
       <Badge {...invocationBadge(invocation)} />
-      <a class="name" href={linkTo(["invocations", invocation.id])}>
+      <a class="name" href={hrefTo(["invocations", invocation.id])}>
         <TargetLabel of={invocation} />
       </a>
       <span class="more sentence">
-        <MessageText>{statusText(invocation)}</MessageText>
+        <TextWithCode>{waitOrFailureText(invocation)}</TextWithCode>
       </span>
     </>
   );

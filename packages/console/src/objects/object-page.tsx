@@ -7,26 +7,26 @@ import { countNoun } from "@holdfast/protocol";
 import {
   formatCount,
   formatElapsed,
-  linkTo,
-  MessageText,
+  hrefTo,
+  TextWithCode,
   parseTimeRange,
-  type Route,
+  type UiRoute,
   Section,
-  TextLink,
+  LabelLink,
   TimeRangePicker,
-  UserText,
+  SafeText,
   ZoomBar,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { InvocationLink, Timestamp } from "../components/inline-labels.tsx";
-import { type EquivalentCommands, Page, placeholderPage } from "../components/page.tsx";
+import { InvocationLink, TimestampLabel } from "../components/inline-labels.tsx";
+import { type CliAndApiEquivalentSpec, ConsolePage, loadingPage } from "../components/page.tsx";
 import { sqlLiteral } from "../components/value-text.ts";
 import { QueueChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { BlockerChain } from "./blockers.tsx";
-import { ObjectState, type ObjectAddress } from "./object-state.tsx";
+import { BlockingChainView } from "./blockers.tsx";
+import { ObjectStatePanel, type ObjectIdentityProps } from "./object-state.tsx";
 
 const EVERY_MS = 2_000;
 const QUEUE_SHOWN = 10;
@@ -34,7 +34,7 @@ const QUEUE_SHOWN = 10;
 export function ObjectPage({
   query,
   ...address
-}: ObjectAddress & { readonly query: Route["query"] }): JSX.Element {
+}: ObjectIdentityProps & { readonly query: UiRoute["query"] }): JSX.Element {
   const { service, name, scope } = address;
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
@@ -47,23 +47,23 @@ export function ObjectPage({
   const title = `${service}/${name}`;
   const page = {
     title,
-    heading: <UserText>{title}</UserText>,
+    heading: <SafeText>{title}</SafeText>,
     crumbs: [
-      { name: "Objects", href: linkTo(["objects"]) },
-      { name: service, href: linkTo(["objects"], { service }) },
+      { name: "Objects", href: hrefTo(["objects"]) },
+      { name: service, href: hrefTo(["objects"], { service }) },
     ],
   };
   const range = parseTimeRange(query, "7d");
-  if (value === undefined) return placeholderPage(response, { ...page, failed: "Could not load the key" });
+  if (value === undefined) return loadingPage(response, { ...page, failed: "Could not load the key" });
   return (
-    <Page
+    <ConsolePage
       {...page}
       state={
         value.blockedBy === undefined ? { word: "Unlocked", mark: "idle" } : { word: "Locked", mark: "queue" }
       }
       summary={summarize(value, at)}
       actions={
-        <a class="button" href={linkTo(["invocations"], { service, key: name, scope })}>
+        <a class="button" href={hrefTo(["invocations"], { service, key: name, scope })}>
           View invocations
         </a>
       }
@@ -71,18 +71,18 @@ export function ObjectPage({
     >
       {scope !== undefined && (
         <p class="lead">
-          This key belongs to the scope <UserText>{scope}</UserText>.
+          This key belongs to the scope <SafeText>{scope}</SafeText>.
         </p>
       )}
       {value.blockedBy !== undefined && (
         <>
           <p class="notice sentence">
-            <MessageText>{value.blockedBy.text}</MessageText>
+            <TextWithCode>{value.blockedBy.text}</TextWithCode>
           </p>
-          <BlockerChain by={value.blockedBy} />
+          <BlockingChainView by={value.blockedBy} />
         </>
       )}
-      <ObjectState {...address} newest={value.version} />
+      <ObjectStatePanel {...address} newest={value.version} />
       <Section
         title="Queue history"
         actions={<TimeRangePicker range={range} presets={["1h", "6h", "24h", "7d", "30d"]} />}
@@ -93,9 +93,9 @@ export function ObjectPage({
       <Queue
         value={value}
         now={at}
-        all={linkTo(["invocations"], { service, key: name, scope, status: "queued", order: "asc" })}
+        all={hrefTo(["invocations"], { service, key: name, scope, status: "queued", order: "asc" })}
       />
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -105,7 +105,7 @@ function summarize({ blockedBy, queued }: KeyQueue, now: number): JSX.Element {
   const waits = queued === 0 ? "" : `, with ${countNoun(queued, "invocation")} waiting`;
   return (
     <>
-      Locked by <UserText>{holder.handler}</UserText> for{" "}
+      Locked by <SafeText>{holder.handler}</SafeText> for{" "}
       {formatElapsed(now - Date.parse(holder.startedAt ?? holder.modifiedAt))}
       {waits}
     </>
@@ -129,9 +129,9 @@ function Queue({ value: { queue, queued }, now, all }: QueueProps): JSX.Element 
       <ol class="lines queue">
         {queue.slice(0, QUEUE_SHOWN).map((waiting) => (
           <li key={waiting.id}>
-            <TextLink class="name" href={linkTo(["invocations", waiting.id])} text={waiting.handler} />{" "}
+            <LabelLink class="name" href={hrefTo(["invocations", waiting.id])} text={waiting.handler} />{" "}
             <span class="more">
-              <Caller of={waiting} /> at <Timestamp at={waiting.createdAt} now={now} />
+              <Caller of={waiting} /> at <TimestampLabel at={waiting.createdAt} now={now} />
             </span>
           </li>
         ))}
@@ -159,7 +159,7 @@ function Caller({ of: { invokedBy } }: { readonly of: InvocationSummary }): JSX.
   );
 }
 
-function queueCommands({ service, name, scope }: ObjectAddress): EquivalentCommands {
+function queueCommands({ service, name, scope }: ObjectIdentityProps): CliAndApiEquivalentSpec {
   const path = `/services/${encodeURIComponent(service)}/queue/${encodeURIComponent(name)}`;
   return {
     cli: ["state", "queue", `${service}/${name}`, ...(scope === undefined ? [] : ["--scope", scope])],

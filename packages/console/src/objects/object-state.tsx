@@ -4,25 +4,25 @@ import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { StoredValue } from "../components/stored-value.tsx";
-import { VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/value-text.ts";
-import { useHasRole, useSession } from "../session/session.ts";
+import { StoredValueView } from "../components/stored-value.tsx";
+import { DISPLAYED_VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/value-text.ts";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { StateEntryEditor } from "./state-entry-editor.tsx";
 
-export type ObjectAddress = {
+export type ObjectIdentityProps = {
   readonly service: string;
   /** The object's key. Preact reserves the prop name `key`. */
   readonly name: string;
   readonly scope: string | undefined;
 };
 
-type StateProps = ObjectAddress & {
+type StateProps = ObjectIdentityProps & {
   /** The current version on the server. */
   readonly newest: number;
 };
 
-export function ObjectState({ service, name, scope, newest }: StateProps): JSX.Element {
+export function ObjectStatePanel({ service, name, scope, newest }: StateProps): JSX.Element {
   const { admin } = useSession();
   const inScope = scope === undefined ? {} : { scope };
   const { value, error, refetch } = useFetch(
@@ -30,7 +30,7 @@ export function ObjectState({ service, name, scope, newest }: StateProps): JSX.E
     [service, name, scope],
   );
   const [edited, setEdited] = useState<string>();
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   if (value === undefined) return <p class="lead">{error !== undefined && errorText(error)}</p>;
   const { entries, version, lists } = value;
   const names = Object.keys(entries);
@@ -113,15 +113,15 @@ function Entry({ name, value, onEdit }: EntryProps): JSX.Element {
   const hidden = (value as { readonly $hidden?: unknown } | null)?.$hidden;
   if (onEdit === undefined)
     return (
-      <StoredValue
+      <StoredValueView
         label={name}
         value={typeof hidden === "number" ? { bytes: hidden, hidden: true } : toValuePreview(text)}
       />
     );
   return (
     <>
-      <StoredValue label={name} value={toValuePreview(text)} />
-      {text.length > VALUE_LENGTH_MAX ? (
+      <StoredValueView label={name} value={toValuePreview(text)} />
+      {text.length > DISPLAYED_VALUE_LENGTH_MAX ? (
         <p class="more">This value is too large to edit in the console. Use the CLI instead.</p>
       ) : (
         <button onClick={onEdit} aria-label={`Edit ${name}`}>

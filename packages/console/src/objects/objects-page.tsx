@@ -8,22 +8,22 @@ import {
   Form,
   formatCount,
   formatElapsed,
-  linkTo,
-  type Route,
+  hrefTo,
+  type UiRoute,
   StatusIcon,
   TextInput,
-  TextLink,
+  LabelLink,
   toQueryString,
-  UserText,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { ScopeLabel } from "../components/inline-labels.tsx";
-import { waitBadge } from "../components/invocation-badges.ts";
-import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
-import { Page } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
+import { ConsolePage } from "../components/page.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -31,7 +31,7 @@ const PATH = ["objects"];
 const EVERY_MS = 5_000;
 const TYPING_MS = 250;
 
-export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function ObjectsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const { service, prefix } = query;
   const requested = {
@@ -46,7 +46,7 @@ export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.
     ...(prefix === undefined ? [] : [`--prefix=${prefix}`]),
   ];
   return (
-    <Page
+    <ConsolePage
       title="Objects"
       summary={value === undefined ? "Loading…" : summarize(value.items)}
       commands={{
@@ -59,7 +59,7 @@ export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.
         query={query}
         services={(services.value ?? []).flatMap(({ name, kind }) => (kind === "service" ? [] : [name]))}
       />
-      {error !== undefined && <ErrorMessage text={errorText(error)} />}
+      {error !== undefined && <ErrorAlert text={errorText(error)} />}
       {value !== undefined && value.items.length > 0 && <Keys items={value.items} now={at} />}
       {value?.items.length === 0 && (
         <EmptyState
@@ -74,7 +74,7 @@ export function ObjectsPage({ query }: { readonly query: Route["query"] }): JSX.
       <p class="pages">
         {value?.hasMore === true && "Not all keys are shown. Enter a key prefix to narrow the list."}
       </p>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -88,7 +88,7 @@ function summarize(items: readonly ObjectInfo[]): string {
     : `${formatCount(waited.length)} keys have a queue; ${count} waiting in the longest`;
 }
 
-type SearchFormProps = { readonly query: Route["query"]; readonly services: readonly string[] };
+type SearchFormProps = { readonly query: UiRoute["query"]; readonly services: readonly string[] };
 
 /** The search form. It stores the input in the URL without adding a history entry for each keystroke. */
 function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFormProps): JSX.Element {
@@ -96,7 +96,7 @@ function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFo
   const show = (change: Readonly<Record<string, string>>): void => {
     const next = { service, prefix: typed, ...change };
     const provided = Object.entries(next).filter(([, text]) => text !== "");
-    location.replace(linkTo(PATH, Object.fromEntries(provided)));
+    location.replace(hrefTo(PATH, Object.fromEntries(provided)));
   };
   useEffect(() => setTyped(prefix), [prefix]);
   useEffect(() => {
@@ -130,12 +130,12 @@ function SearchForm({ query: { service = "", prefix = "" }, services }: SearchFo
 function Keys({ items, now }: { readonly items: readonly ObjectInfo[]; readonly now: number }): JSX.Element {
   return (
     <table class="list key-table" role="table" aria-label="Keys">
-      <TableHead>
+      <TableHeaderRow>
         <ColumnHeader>Key</ColumnHeader>
         <ColumnHeader>Locked by</ColumnHeader>
         <ColumnHeader class="number">Waiting</ColumnHeader>
         <ColumnHeader class="number optional">State entries</ColumnHeader>
-      </TableHead>
+      </TableHeaderRow>
       <tbody role="rowgroup">
         {items.map((item) => (
           <Key key={`${item.service} ${item.scope} ${item.key}`} item={item} now={now} />
@@ -150,11 +150,11 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
   return (
     <tr role="row">
       <TableCell class="of">
-        <a class="name" href={linkTo([...PATH, service, key], { scope })}>
+        <a class="name" href={hrefTo([...PATH, service, key], { scope })}>
           <span class="target" dir="ltr">
-            <UserText>{service}</UserText>
+            <SafeText>{service}</SafeText>
             <i>/</i>
-            <UserText>{key}</UserText>
+            <SafeText>{key}</SafeText>
           </span>
         </a>
         <ScopeLabel scope={scope} />
@@ -164,8 +164,8 @@ function Key({ item, now }: { readonly item: ObjectInfo; readonly now: number })
           <span class="soft">Not locked</span>
         ) : (
           <>
-            <StatusIcon {...waitBadge("key")} />{" "}
-            <TextLink href={linkTo(["invocations", lockedBy])} text={heldBy} /> for{" "}
+            <StatusIcon {...waitReasonBadge("key")} />{" "}
+            <LabelLink href={hrefTo(["invocations", lockedBy])} text={heldBy} /> for{" "}
             {formatElapsed(now - Date.parse(heldSince))}
           </>
         )}

@@ -3,12 +3,12 @@
  * edited value.
  */
 import { HoldfastClientError, type StateInfo } from "@holdfast/client";
-import { fieldValue, Form, TextInput, useConfirmation, UserText } from "@holdfast/ui";
+import { formValue, Form, TextInput, useConfirmation, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { StoredValue } from "../components/stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { StoredValueView } from "../components/stored-value.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { parseJsonInput, toValuePreview, formatJson } from "../components/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
@@ -57,7 +57,7 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
         )}
         {theirs !== undefined && <ServerValue state={theirs} entry={entry} />}
         <label>
-          {entry === undefined ? "Value" : <UserText>{entry}</UserText>}{" "}
+          {entry === undefined ? "Value" : <SafeText>{entry}</SafeText>}{" "}
           <span>as JSON{theirs && ", your version"}</span>
           <textarea
             name="value"
@@ -80,7 +80,7 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
             {theirs === undefined ? "Cancel" : "Discard my changes"}
           </button>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
     </>
@@ -88,11 +88,11 @@ export function StateEntryEditor({ state, entry, save, read, onDone }: EntryEdit
 }
 
 function readChange(event: SubmitEvent, entry: string | undefined, { entries }: StateInfo): Change {
-  const name = entry ?? fieldValue(event, "name");
+  const name = entry ?? formValue(event, "name");
   if (name === "") throw new Error("Enter a name for the entry.");
   if (entry === undefined && Object.hasOwn(entries, name))
     throw new Error(`Entry ${name} already exists. Edit that entry instead.`);
-  return { entries: { [name]: parseJsonInput(fieldValue(event, "value")) } };
+  return { entries: { [name]: parseJsonInput(formValue(event, "value")) } };
 }
 
 type ServerValueProps = { readonly state: StateInfo; readonly entry: string | undefined };
@@ -100,8 +100,8 @@ type ServerValueProps = { readonly state: StateInfo; readonly entry: string | un
 function ServerValue({ state: { entries, version }, entry }: ServerValueProps): JSX.Element {
   return (
     <>
-      <ErrorMessage text="The state was changed after you opened it. Your changes have not been saved." />
-      <StoredValue
+      <ErrorAlert text="The state was changed after you opened it. Your changes have not been saved." />
+      <StoredValueView
         label={`Current value (version ${version})`}
         value={toValuePreview(entry === undefined ? "" : formatJson(entries[entry]))}
       />

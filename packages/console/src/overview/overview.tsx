@@ -2,25 +2,25 @@
 import { type IncidentReport, OPEN_STATUSES, type WaitReason } from "@holdfast/protocol";
 import {
   errorText,
-  linkTo,
+  hrefTo,
   Section,
   StatusIcon,
   parseTimeRange,
   TimeRangePicker,
-  type Route,
+  type UiRoute,
   Badge,
   formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { waitBadge } from "../components/invocation-badges.ts";
-import { Page } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
-import { ZoomedRangeBar, TrafficCharts } from "../history/traffic-charts.tsx";
-import { LocalTimeText } from "../incidents/incident-labels.tsx";
+import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { ConsolePage } from "../components/page.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
+import { ChartZoomRangeBar, CallTrafficCharts } from "../history/traffic-charts.tsx";
+import { MessageWithLocalTimes } from "../incidents/incident-labels.tsx";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
-import { NoServices, ServiceTable } from "../services/service-table.tsx";
+import { ServicesEmptyState, ServiceListPanel } from "../services/service-table.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -28,27 +28,27 @@ const SERVICES_EVERY_MS = 5_000;
 const INCIDENTS_SHOWN = 6;
 const SERVICES_SHOWN = 8;
 
-export function Overview({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function ConsoleOverviewPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const { value: report, error } = useIncidents();
   const { value: services } = useFetch(() => admin.services.list(), [], SERVICES_EVERY_MS);
   const range = parseTimeRange(query, "1h");
   return (
-    <Page
+    <ConsolePage
       title="Overview"
       summary={
         error !== undefined ? (
           `Could not load incidents. ${errorText(error)}`
         ) : (
-          <LocalTimeText>{report?.headline ?? "Loading…"}</LocalTimeText>
+          <MessageWithLocalTimes>{report?.headline ?? "Loading…"}</MessageWithLocalTimes>
         )
       }
       actions={<TimeRangePicker range={range} />}
       commands={{ cli: ["incidents"], path: "/incidents" }}
     >
-      {services?.length === 0 && <NoServices />}
-      <ZoomedRangeBar subject={{}} range={range} />
-      <TrafficCharts subject={{}} range={range} />
+      {services?.length === 0 && <ServicesEmptyState />}
+      <ChartZoomRangeBar subject={{}} range={range} />
+      <CallTrafficCharts subject={{}} range={range} />
       {report !== undefined && (
         <div class="columns">
           <Incidents report={report} />
@@ -59,12 +59,17 @@ export function Overview({ query }: { readonly query: Route["query"] }): JSX.Ele
         <Section
           title="Services"
           note={services.length}
-          actions={<a href={linkTo(["services"])}>View all services</a>}
+          actions={<a href={hrefTo(["services"])}>View all services</a>}
         >
-          <ServiceTable services={services} incidents={report.open} range={range} limit={SERVICES_SHOWN} />
+          <ServiceListPanel
+            services={services}
+            incidents={report.open}
+            range={range}
+            limit={SERVICES_SHOWN}
+          />
         </Section>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -75,7 +80,7 @@ function Incidents({ report: { open, healed } }: { readonly report: IncidentRepo
     <Section
       title="Incidents"
       note={`${open.length - minor} open${minor === 0 ? "" : `, ${minor} low priority`}`}
-      actions={<a href={linkTo(["incidents"])}>View all incidents</a>}
+      actions={<a href={hrefTo(["incidents"])}>View all incidents</a>}
     >
       {visible.length > 0 ? (
         <IncidentRows label="Incidents" incidents={visible} />
@@ -113,11 +118,11 @@ function InFlightCounts({ incidents }: { readonly incidents: string }): JSX.Elem
   );
   return (
     <Section title="In flight" note={value && formatCount(value.total)}>
-      {error !== undefined && <ErrorMessage text={errorText(error)} />}
+      {error !== undefined && <ErrorAlert text={errorText(error)} />}
       {value?.total === 0 && (
         <p class="card all-clear">
           <span>
-            No invocations are in flight. <a href={linkTo(["invocations"])}>View completed invocations</a>
+            No invocations are in flight. <a href={hrefTo(["invocations"])}>View completed invocations</a>
           </span>
         </p>
       )}
@@ -126,10 +131,10 @@ function InFlightCounts({ incidents }: { readonly incidents: string }): JSX.Elem
           const [section, link] = DETAILS[reason] ?? [];
           return (
             <li key={reason}>
-              <a class="name" href={linkTo(["invocations"], { reason })}>
-                <b class="number">{formatCount(count)}</b> <Badge {...waitBadge(reason)} />
+              <a class="name" href={hrefTo(["invocations"], { reason })}>
+                <b class="number">{formatCount(count)}</b> <Badge {...waitReasonBadge(reason)} />
               </a>
-              {section !== undefined && <a href={linkTo([section])}>{link}</a>}
+              {section !== undefined && <a href={hrefTo([section])}>{link}</a>}
             </li>
           );
         })}

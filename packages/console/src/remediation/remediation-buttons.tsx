@@ -2,12 +2,12 @@
  * The rollback and pause buttons, for use on any page. Their dialog belongs to the app frame instead of the button. A button
  * disappears once the problem is resolved, but the dialog must stay open to show the result.
  */
-import { Dialog, UserText } from "@holdfast/ui";
+import { Dialog, SafeText } from "@holdfast/ui";
 import { createContext, type ComponentChildren, type JSX } from "preact";
 import { useContext, useEffect, useState } from "preact/hooks";
 
-import { PauseForm } from "../limits/pause-form.tsx";
-import { useHasRole } from "../session/session.ts";
+import { PauseServiceForm } from "../limits/pause-form.tsx";
+import { useHasMinRole } from "../session/session.ts";
 import { RollbackDialog, type RollbackTarget } from "./rollback-dialog.tsx";
 
 /** The target to pause, such as "billing", "billing/charge" or "cart/ada/*". */
@@ -18,7 +18,7 @@ const DialogContext = createContext<(requested: DialogRequest) => void>(() => {}
 
 type ProviderProps = { readonly onChange: () => void; readonly children: ComponentChildren };
 
-export function RemediationProvider({ onChange, children }: ProviderProps): JSX.Element {
+export function RemediationDialogProvider({ onChange, children }: ProviderProps): JSX.Element {
   const [requested, setRequested] = useState<DialogRequest>();
   const onEnd = (): void => setRequested(undefined);
   useEffect(() => {
@@ -35,9 +35,9 @@ export function RemediationProvider({ onChange, children }: ProviderProps): JSX.
           {"pause" in requested ? (
             <>
               <h2 id="way-out">
-                Pause <UserText>{requested.pause.handler}</UserText>?
+                Pause <SafeText>{requested.pause.handler}</SafeText>?
               </h2>
-              <PauseForm
+              <PauseServiceForm
                 service={requested.pause.handler}
                 onCancel={onEnd}
                 onDone={() => {
@@ -66,7 +66,7 @@ export function RollbackButton({ children, ...rollBack }: RollbackTarget & Butto
   return <DialogButton requested={{ rollBack }}>{children}</DialogButton>;
 }
 
-export function PauseButton({ children, ...pause }: PauseTarget & ButtonProps): JSX.Element {
+export function PauseServiceButton({ children, ...pause }: PauseTarget & ButtonProps): JSX.Element {
   return <DialogButton requested={{ pause }}>{children}</DialogButton>;
 }
 
@@ -75,5 +75,5 @@ function DialogButton({
   children,
 }: { readonly requested: DialogRequest } & ButtonProps): JSX.Element | null {
   const openDialog = useContext(DialogContext);
-  return useHasRole("operator") ? <button onClick={() => openDialog(requested)}>{children}</button> : null;
+  return useHasMinRole("operator") ? <button onClick={() => openDialog(requested)}>{children}</button> : null;
 }

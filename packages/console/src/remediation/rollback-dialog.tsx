@@ -6,32 +6,32 @@ import { HoldfastClientError, type RollBack } from "@holdfast/client";
 import {
   rollbackSourceRelease,
   countNoun,
-  rollbackWarnings,
+  rollbackPlanWarnings,
   describeRollbackFailures,
   describeRollback,
   escapeLine,
-  countUncheckable,
+  countUnknownVerdicts,
 } from "@holdfast/protocol";
 import {
   Badge,
   errorText,
-  fieldValue,
+  formValue,
   Form,
   Icon,
-  UserText,
-  REASON_FIELD,
+  SafeText,
+  REASON_KEY,
   ReasonField,
-  MessageText,
+  TextWithCode,
   formatCount,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { BULK_RESTART_FAILED } from "../components/bulk-actions.ts";
-import { ReplayCheckGroups } from "../components/replay-check-groups.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { BULK_RESTART_ACTION_SPEC } from "../components/bulk-actions.ts";
+import { IncompatibleGroupList } from "../components/replay-check-groups.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
-import { ResumeButton } from "../limits/resume-button.tsx";
+import { ResumeServiceButton } from "../limits/resume-button.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
@@ -59,7 +59,7 @@ export function RollbackDialog({
   const isBreaking = plan !== undefined && plan.breaks.length > 0;
   const rollBack = submitting(async (event) => {
     if (plan === undefined) return;
-    const because = fieldValue(event, REASON_FIELD);
+    const because = formValue(event, REASON_KEY);
     const confirmed = {
       to: plan.releases?.to.id ?? plan.to.id,
       from: rollbackSourceRelease(plan),
@@ -91,7 +91,7 @@ export function RollbackDialog({
           </p>
         )}
       </div>
-      {plan !== undefined && (unchecked || countUncheckable(plan) > 0) && (
+      {plan !== undefined && (unchecked || countUnknownVerdicts(plan) > 0) && (
         <label class="choice">
           <input type="checkbox" checked={unchecked} onChange={() => setUnchecked(!unchecked)} /> Also move
           invocations whose compatibility is unknown. They may fail, repeat a step, or continue with different
@@ -99,7 +99,7 @@ export function RollbackDialog({
         </label>
       )}
       <ReasonField isRequired />
-      <ErrorMessage text={error === undefined ? problem : errorText(error)} />
+      <ErrorAlert text={error === undefined ? problem : errorText(error)} />
       <div class="actions">
         <button
           class={isBreaking ? "main final" : "main"}
@@ -141,18 +141,18 @@ function usePlan({ service, to }: RollbackTarget, unchecked: boolean): PlanState
 function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Element {
   const { releases, services, to, going, staying } = rollBack;
   const stay = staying.reduce((sum, { count }) => sum + count, 0);
-  const warnings = rollbackWarnings(rollBack);
+  const warnings = rollbackPlanWarnings(rollBack);
   return (
     <>
       <p class="switch">
         {services[0]?.wasBack !== true && (
           <>
-            <UserText>{releases?.from.name ?? services[0]?.from ?? ""}</UserText> <Icon name="arrow" />{" "}
+            <SafeText>{releases?.from.name ?? services[0]?.from ?? ""}</SafeText> <Icon name="arrow" />{" "}
             <span class="unseen">to</span>
           </>
         )}
         <b>
-          <UserText>{releases?.to.name ?? to.id}</UserText>
+          <SafeText>{releases?.to.name ?? to.id}</SafeText>
         </b>
         {going.count > 0 && (
           <Badge mark="done" word={countNoun(going.count, "invocation moves", "invocations move")} />
@@ -162,16 +162,16 @@ function RollbackSummary({ rollBack }: { readonly rollBack: RollBack }): JSX.Ele
       <ul class="effects sentence">
         {describeRollback(rollBack, Date.now()).map((sentence) => (
           <li key={sentence}>
-            <MessageText>{sentence}</MessageText>
+            <TextWithCode>{sentence}</TextWithCode>
           </li>
         ))}
       </ul>
-      {staying.length > 0 && <ReplayCheckGroups groups={staying} />}
+      {staying.length > 0 && <IncompatibleGroupList groups={staying} />}
       {warnings.length > 0 && (
         <div class="notice retry">
           {warnings.map((warning) => (
             <p key={warning}>
-              <MessageText>{warning}</MessageText>
+              <TextWithCode>{warning}</TextWithCode>
             </p>
           ))}
         </div>
@@ -195,7 +195,7 @@ function Done({ rollBack, because, onRequest, onChange, onEnd }: DoneProps): JSX
       {failed.count > 0 && <Failed rollBack={rollBack} because={because} />}
       <div class="actions">
         {pauses.map((rule) => (
-          <ResumeButton
+          <ResumeServiceButton
             key={rule.pattern}
             rule={rule}
             onDone={() => {
@@ -228,11 +228,11 @@ function Failed({ rollBack, because }: Pick<DoneProps, "rollBack" | "because">):
   return (
     <>
       <p>
-        <UserText>{describeRollbackFailures(rollBack) ?? ""}</UserText>
+        <SafeText>{describeRollbackFailures(rollBack) ?? ""}</SafeText>
         {count > ids.length && " After these have been restarted, repeat the rollback to restart the rest."}
       </p>
       <div class="actions">
-        <button disabled={bulk.isBusy} onClick={() => bulk.begin(BULK_RESTART_FAILED, { ids }, true)}>
+        <button disabled={bulk.isBusy} onClick={() => bulk.begin(BULK_RESTART_ACTION_SPEC, { ids }, true)}>
           Restart {formatCount(ids.length)} from failed step…
         </button>
       </div>

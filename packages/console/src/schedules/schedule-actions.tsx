@@ -1,10 +1,10 @@
 import type { ScheduleInfo } from "@holdfast/client";
 import { countNoun, scheduleOutcomeText } from "@holdfast/protocol";
-import { fieldValue, Form, goTo, ConfirmDialog, formatCount, useConfirmation } from "@holdfast/ui";
+import { formValue, Form, navigate, ConfirmDialog, formatCount, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession, withAuditReason } from "../session/session.ts";
 
 type ActionsProps = { readonly info: ScheduleInfo; readonly onDone: () => void };
@@ -35,7 +35,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
     void perform(() =>
       withAuditReason(admin, reason)
         .schedules.delete(name)
-        .then(() => goTo(["schedules"])),
+        .then(() => navigate(["schedules"])),
     );
   return (
     <>
@@ -57,7 +57,7 @@ export function ScheduleActions({ info: { name, status, declared }, onDone }: Ac
         )}
         <span role="status">{message}</span>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
       {open === "run" && (
         <ConfirmDialog
           title="Run this schedule now?"
@@ -114,13 +114,13 @@ function BackfillForm({ name, onCancel }: BackfillFormProps): JSX.Element {
   const { ask, dialog } = useConfirmation();
   const [message, setMessage] = useState("");
   const submit = submitting(async (event) => {
-    const [from, to] = [new Date(fieldValue(event, "from")), new Date(fieldValue(event, "to") || Date.now())];
+    const [from, to] = [new Date(formValue(event, "from")), new Date(formValue(event, "to") || Date.now())];
     setMessage("");
     const options = {
       from,
       to,
-      again: fieldValue(event, "again") !== "",
-      includeUnknown: fieldValue(event, "includeUnknown") !== "",
+      again: formValue(event, "again") !== "",
+      includeUnknown: formValue(event, "includeUnknown") !== "",
     };
     const plan = await admin.schedules.backfill(name, { ...options, dryRun: true });
     const text = backfillText(plan, "would run");
@@ -164,7 +164,7 @@ function BackfillForm({ name, onCancel }: BackfillFormProps): JSX.Element {
           </button>
           <span role="status">{message}</span>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
     </>

@@ -1,14 +1,14 @@
 /** A form that creates a schedule or previews when it would run. */
 import type { ScheduleInfo, ScheduleOptions } from "@holdfast/client";
 import { OVERLAP_POLICIES, parseExactJson } from "@holdfast/protocol";
-import { fieldValue, Form, goTo, TextInput } from "@holdfast/ui";
+import { formValue, Form, navigate, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { NextOccurrences, ScheduleWarnings } from "./schedule-status.tsx";
+import { NextOccurrenceList, ScheduleWarnings } from "./schedule-status.tsx";
 
 type Field = readonly [name: string, label: string, placeholder: string];
 
@@ -33,15 +33,15 @@ export function ScheduleForm({ onCancel }: { readonly onCancel: () => void }): J
   const { isBusy, problem, perform, submitting } = useAsyncAction();
   const [preview, setPreview] = useState<ScheduleInfo>();
   const create = async (event: Event, dryRun: boolean): Promise<void> => {
-    const [service = "", handler = ""] = fieldValue(event, "handler").split("/");
+    const [service = "", handler = ""] = formValue(event, "handler").split("/");
     setPreview(undefined);
     const info = await admin.schedules.create(
-      fieldValue(event, "name"),
+      formValue(event, "name"),
       { service, handler },
       { ...readOptions(event), dryRun },
     );
     if (dryRun) setPreview(info);
-    else goTo(["schedules", info.name]);
+    else navigate(["schedules", info.name]);
   };
   const showPreview = (event: MouseEvent): void => {
     if ((event.currentTarget as HTMLButtonElement).form?.reportValidity() === true)
@@ -62,14 +62,14 @@ export function ScheduleForm({ onCancel }: { readonly onCancel: () => void }): J
           Cancel
         </button>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
       {preview?.meaning !== undefined && (
         <p>
           <bdi>{preview.meaning}</bdi>
         </p>
       )}
       <ScheduleWarnings warnings={preview?.warnings} />
-      <NextOccurrences times={preview?.next ?? []} now={Date.now()} />
+      <NextOccurrenceList times={preview?.next ?? []} now={Date.now()} />
     </Form>
   );
 }
@@ -133,12 +133,12 @@ function renderField([name, label, placeholder]: Field): JSX.Element {
 /** Reads the options from the form. The server validates them. */
 function readOptions(event: Event): ScheduleOptions {
   const texts = [...[...TIMING, ...ADVANCED].map(([name]) => name), "overlap"].map(
-    (name) => [name, fieldValue(event, name)] as const,
+    (name) => [name, formValue(event, name)] as const,
   );
   return {
     ...Object.fromEntries(texts.filter(([, text]) => text !== "")),
-    ...(fieldValue(event, "pauseOnFailure") === "" ? {} : { pauseOnFailure: true }),
-    input: parseInput(fieldValue(event, "input")),
+    ...(formValue(event, "pauseOnFailure") === "" ? {} : { pauseOnFailure: true }),
+    input: parseInput(formValue(event, "input")),
   };
 }
 

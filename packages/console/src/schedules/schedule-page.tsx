@@ -1,50 +1,55 @@
 /** The schedule details page. Shows the settings, the next occurrences, and the outcomes of past occurrences. */
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { scheduleTargetText, scheduleTimingText } from "@holdfast/protocol";
-import { DetailList, linkTo, UserText, formatCount, type DetailRow } from "@holdfast/ui";
+import { DetailList, hrefTo, SafeText, formatCount, type DetailRow } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleActions } from "./schedule-actions.tsx";
-import { NextOccurrences, OccurrenceOutcome, SCHEDULE_BADGES, ScheduleWarnings } from "./schedule-status.tsx";
+import {
+  NextOccurrenceList,
+  OccurrenceBadge,
+  SCHEDULE_BADGES,
+  ScheduleWarnings,
+} from "./schedule-status.tsx";
 
 const EVERY_MS = 1_000;
 const INPUT_SHOWN = 300;
-const CRUMBS = [{ name: "Schedules", href: linkTo(["schedules"]) }];
+const CRUMBS = [{ name: "Schedules", href: hrefTo(["schedules"]) }];
 
 export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => admin.schedules.get(name), [name], EVERY_MS);
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const { value: info, at = 0, refetch } = response;
   if (info === undefined)
-    return placeholderPage(response, {
+    return loadingPage(response, {
       title: "Schedule",
       crumbs: CRUMBS,
       failed: "Could not load the schedule",
     });
   const { ran, skipped, missed } = info.counts;
   return (
-    <Page
+    <ConsolePage
       title={name}
       crumbs={CRUMBS}
-      heading={<UserText>{name}</UserText>}
+      heading={<SafeText>{name}</SafeText>}
       state={SCHEDULE_BADGES[info.status]}
       summary={<Summary info={info} now={at} />}
       commands={{ cli: ["schedules", "describe", name], path: `/schedules/${encodeURIComponent(name)}` }}
     >
       {info.reason !== undefined && (
         <p class="notice retry">
-          Reason: <UserText>{info.reason}</UserText>
+          Reason: <SafeText>{info.reason}</SafeText>
         </p>
       )}
       <ScheduleWarnings warnings={info.warnings} />
       {mayAct && <ScheduleActions info={info} onDone={refetch} />}
       <DetailList rows={detailRows(info, mayAct)} />
-      <NextOccurrences times={info.status === "active" ? info.next : []} now={at} />
+      <NextOccurrenceList times={info.status === "active" ? info.next : []} now={at} />
       <h2>
         Outcomes{" "}
         <span>{`${formatCount(ran)} ran, ${formatCount(skipped)} skipped, ${formatCount(missed)} missed`}</span>
@@ -55,7 +60,7 @@ export function SchedulePage({ name }: { readonly name: string }): JSX.Element {
           <OccurrenceRow key={index} time={time} now={at} />
         ))}
       </ul>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -68,11 +73,11 @@ function Summary({ info, now }: { readonly info: ScheduleInfo; readonly now: num
   } = info;
   return (
     <>
-      <UserText>{every === undefined ? meaning : `Every ${every}`}</UserText>.
+      <SafeText>{every === undefined ? meaning : `Every ${every}`}</SafeText>.
       {status === "active" && next !== undefined && (
         <>
           {" "}
-          Next run: <Timestamp at={next} now={now} />.
+          Next run: <TimestampLabel at={next} now={now} />.
         </>
       )}
     </>
@@ -99,7 +104,7 @@ function detailRows(info: ScheduleInfo, seesInput: boolean): readonly DetailRow[
     ["Declared", info.declared ? `in code${overridden}` : undefined],
     ["Waiting", info.waiting === 0 ? undefined : formatCount(info.waiting)],
   ] as const;
-  return texts.map(([name, text]) => [name, text === undefined ? undefined : <UserText>{text}</UserText>]);
+  return texts.map(([name, text]) => [name, text === undefined ? undefined : <SafeText>{text}</SafeText>]);
 }
 
 function OccurrenceRow({ time, now }: { readonly time: ScheduleTime; readonly now: number }): JSX.Element {
@@ -107,17 +112,17 @@ function OccurrenceRow({ time, now }: { readonly time: ScheduleTime; readonly no
   return (
     <li class="due-time">
       <span>
-        <Timestamp at={due} now={now} />
+        <TimestampLabel at={due} now={now} />
         {lastDue !== undefined && (
           <>
             {" to "}
-            <Timestamp at={lastDue} now={now} />
+            <TimestampLabel at={lastDue} now={now} />
           </>
         )}
         {by !== undefined && (by === "run" ? ", manual" : ", backfill")}
       </span>
-      <OccurrenceOutcome time={time} />
-      {invocationId !== undefined && <a href={linkTo(["invocations", invocationId])}>Invocation</a>}
+      <OccurrenceBadge time={time} />
+      {invocationId !== undefined && <a href={hrefTo(["invocations", invocationId])}>Invocation</a>}
     </li>
   );
 }

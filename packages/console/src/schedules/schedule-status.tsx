@@ -1,9 +1,9 @@
 import type { ScheduleInfo, ScheduleTime } from "@holdfast/client";
 import { countNoun } from "@holdfast/protocol";
-import { Badge, type BadgeState, StatusIcon, UserText } from "@holdfast/ui";
+import { Badge, type BadgeState, StatusIcon, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Timestamp } from "../components/inline-labels.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
 import {
   CANCELLED_BADGE,
   SUCCEEDED_BADGE,
@@ -35,7 +35,7 @@ export function ScheduleWarnings({
 
 type NextOccurrencesProps = { readonly times: readonly string[]; readonly now: number };
 
-export function NextOccurrences({ times, now }: NextOccurrencesProps): JSX.Element | null {
+export function NextOccurrenceList({ times, now }: NextOccurrencesProps): JSX.Element | null {
   if (times.length === 0) return null;
   return (
     <>
@@ -45,7 +45,7 @@ export function NextOccurrences({ times, now }: NextOccurrencesProps): JSX.Eleme
       <ol class="next-times">
         {times.map((at) => (
           <li key={at}>
-            <Timestamp at={at} now={now} />
+            <TimestampLabel at={at} now={now} />
           </li>
         ))}
       </ol>
@@ -54,12 +54,12 @@ export function NextOccurrences({ times, now }: NextOccurrencesProps): JSX.Eleme
 }
 
 /** Shows the outcome of an occurrence as a badge, with the reason if it did not run. */
-export function OccurrenceOutcome({ time }: { readonly time: ScheduleTime }): JSX.Element {
+export function OccurrenceBadge({ time }: { readonly time: ScheduleTime }): JSX.Element {
   const { count, countIsMinimum, reason } = time;
   return (
     <span>
       <Badge {...outcomeState(time)} />{" "}
-      <UserText>
+      <SafeText>
         {[
           count === undefined
             ? undefined
@@ -68,7 +68,7 @@ export function OccurrenceOutcome({ time }: { readonly time: ScheduleTime }): JS
         ]
           .filter(Boolean)
           .join(": ")}
-      </UserText>
+      </SafeText>
     </span>
   );
 }

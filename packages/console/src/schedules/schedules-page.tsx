@@ -4,29 +4,29 @@ import { scheduleStatusText, scheduleTargetText, scheduleTimingText } from "@hol
 import {
   Badge,
   EmptyState,
-  fieldValue,
+  formValue,
   Form,
   formatCount,
-  goTo,
-  linkTo,
-  type Route,
-  TextLink,
+  navigate,
+  hrefTo,
+  type UiRoute,
+  LabelLink,
   toQueryString,
-  UserText,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleForm } from "./schedule-form.tsx";
-import { OccurrenceOutcome, SCHEDULE_BADGES } from "./schedule-status.tsx";
+import { OccurrenceBadge, SCHEDULE_BADGES } from "./schedule-status.tsx";
 
 const EVERY_MS = 2_000;
 
-export function SchedulesPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function SchedulesPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const { prefix, missed, cursor } = query;
   const filter = {
@@ -36,13 +36,13 @@ export function SchedulesPage({ query }: { readonly query: Route["query"] }): JS
   };
   const response = useFetch(() => admin.schedules.list(filter), [prefix, missed, cursor], EVERY_MS);
   const [isAdding, setIsAdding] = useState(false);
-  const mayAct = useHasRole("operator");
+  const mayAct = useHasMinRole("operator");
   const { value: page, at = 0 } = response;
   if (page === undefined)
-    return placeholderPage(response, { title: "Schedules", failed: "Could not load schedules" });
+    return loadingPage(response, { title: "Schedules", failed: "Could not load schedules" });
   const isPart = [prefix, missed, cursor].some((provided) => provided !== undefined);
   return (
-    <Page
+    <ConsolePage
       title="Schedules"
       summary={summarize(page.items, isPart, page.nextCursor !== undefined)}
       actions={
@@ -67,7 +67,7 @@ export function SchedulesPage({ query }: { readonly query: Route["query"] }): JS
       {page.items.length === 0 && !isAdding && (
         <EmptyState icon="calendar" title={isPart ? "No schedules match this search" : "No schedules yet"}>
           {isPart ? (
-            <a href={linkTo(["schedules"])}>Clear the search</a>
+            <a href={hrefTo(["schedules"])}>Clear the search</a>
           ) : (
             "A schedule calls a handler at regular times. Add one here, or declare it in your code."
           )}
@@ -80,10 +80,10 @@ export function SchedulesPage({ query }: { readonly query: Route["query"] }): JS
       </ul>
       {page.nextCursor !== undefined && (
         <p class="actions">
-          <a href={linkTo(["schedules"], { prefix, missed, cursor: page.nextCursor })}>Next page</a>
+          <a href={hrefTo(["schedules"], { prefix, missed, cursor: page.nextCursor })}>Next page</a>
         </p>
       )}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -98,11 +98,11 @@ function summarize(items: readonly ScheduleInfo[], isPart: boolean, hasMore: boo
   ].join(", ");
 }
 
-function Search({ query }: { readonly query: Route["query"] }): JSX.Element {
+function Search({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const search = (event: SubmitEvent): void => {
-    goTo(["schedules"], {
-      prefix: fieldValue(event, "prefix") || undefined,
-      missed: fieldValue(event, "missed") || undefined,
+    navigate(["schedules"], {
+      prefix: formValue(event, "prefix") || undefined,
+      missed: formValue(event, "missed") || undefined,
     });
   };
   return (
@@ -134,27 +134,27 @@ function Line({ info, now }: { readonly info: ScheduleInfo; readonly now: number
     <li>
       <div class="schedule">
         <Badge {...SCHEDULE_BADGES[status]} />
-        <TextLink class="name" href={linkTo(["schedules", name])} text={name} />
+        <LabelLink class="name" href={hrefTo(["schedules", name])} text={name} />
         <code>
-          <UserText>{scheduleTimingText(info)}</UserText>
+          <SafeText>{scheduleTimingText(info)}</SafeText>
         </code>
         {status === "active" && next !== undefined ? (
           <span>
-            next run <Timestamp at={next} now={now} />
+            next run <TimestampLabel at={next} now={now} />
           </span>
         ) : (
           <span>
-            <UserText>{scheduleStatusText(info)}</UserText>
+            <SafeText>{scheduleStatusText(info)}</SafeText>
           </span>
         )}
       </div>
       <span class="more">
-        <UserText>{scheduleTargetText(info)}</UserText>
+        <SafeText>{scheduleTargetText(info)}</SafeText>
         {info.warnings !== undefined && <b> · has a warning</b>}
         {last !== undefined && (
           <>
             {" · "}
-            <Timestamp at={last.lastDue ?? last.due} now={now} /> <OccurrenceOutcome time={last} />
+            <TimestampLabel at={last.lastDue ?? last.due} now={now} /> <OccurrenceBadge time={last} />
           </>
         )}
       </span>

@@ -1,10 +1,10 @@
 import type { AdminClient } from "@holdfast/client";
 import { formatTagFilter, type SearchResult } from "@holdfast/protocol";
-import { linkTo, type SearchSource, type SearchItem } from "@holdfast/ui";
+import { hrefTo, type SearchBoxSource, type SearchBoxItem } from "@holdfast/ui";
 
 import { invocationBadge } from "../components/invocation-badges.ts";
 
-export function consoleSearch(admin: AdminClient): SearchSource {
+export function createConsoleSearchSource(admin: AdminClient): SearchBoxSource {
   return {
     subjects: "IDs, keys, tags, services, errors",
     find: async (text) => [...(await admin.search(text)).items.map(toSearchItem), errorSearch(text)],
@@ -12,17 +12,17 @@ export function consoleSearch(admin: AdminClient): SearchSource {
 }
 
 /** Error messages have no index, so they are searched only if the user selects this item. */
-function errorSearch(text: string): SearchItem {
+function errorSearch(text: string): SearchBoxItem {
   return {
     title: `Errors that contain "${text}"`,
     detail: "Filter invocations",
     icon: "search",
-    href: linkTo(["invocations"], { failureContains: text }),
+    href: hrefTo(["invocations"], { failureContains: text }),
     isFallback: true,
   };
 }
 
-function toSearchItem(result: SearchResult): SearchItem {
+function toSearchItem(result: SearchResult): SearchBoxItem {
   switch (result.kind) {
     case "invocation": {
       const { invocation, matchedBy } = result;
@@ -33,7 +33,7 @@ function toSearchItem(result: SearchResult): SearchItem {
         detail,
         icon: "activity",
         state: invocationBadge(invocation),
-        href: linkTo(["invocations", id]),
+        href: hrefTo(["invocations", id]),
       };
     }
     case "key": {
@@ -45,13 +45,13 @@ function toSearchItem(result: SearchResult): SearchItem {
         icon: "key",
         href:
           result.runId === undefined
-            ? linkTo(["objects", service, key], { scope })
-            : linkTo(["invocations", result.runId]),
+            ? hrefTo(["objects", service, key], { scope })
+            : hrefTo(["invocations", result.runId]),
       };
     }
     case "tag": {
       const { name, value } = result;
-      const href = linkTo(["invocations"], { tags: formatTagFilter({ [name]: value }) });
+      const href = hrefTo(["invocations"], { tags: formatTagFilter({ [name]: value }) });
       return {
         title: `${name}=${value}`,
         detail: result.isUnconfirmed ? "Filter by this tag" : "Tag",
@@ -61,7 +61,7 @@ function toSearchItem(result: SearchResult): SearchItem {
     }
     case "service": {
       const { service, handler } = result;
-      const href = linkTo(["services", service], { handler });
+      const href = hrefTo(["services", service], { handler });
       return handler === undefined
         ? { title: service, detail: "Service", icon: "boxes", href }
         : { title: `${service}/${handler}`, detail: "Handler", icon: "boxes", href };
@@ -71,11 +71,11 @@ function toSearchItem(result: SearchResult): SearchItem {
         title: result.name,
         detail: "Schedule",
         icon: "calendar",
-        href: linkTo(["schedules", result.name]),
+        href: hrefTo(["schedules", result.name]),
       };
     case "deployment": {
       const { id, release } = result;
-      const href = linkTo(["invocations"], { deployment: id });
+      const href = hrefTo(["invocations"], { deployment: id });
       return {
         title: release ?? id,
         detail: release === undefined ? "Deployment" : `Deployment ${id}`,

@@ -5,16 +5,16 @@ import {
   type HandlerInfo,
   type ServiceInfo,
 } from "@holdfast/protocol";
-import { errorText, fieldValue, Form, linkTo, StatusIcon, TextInput, useConfirmation } from "@holdfast/ui";
+import { errorText, formValue, Form, hrefTo, StatusIcon, TextInput, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
-import { FailureText } from "../components/failure-text.tsx";
-import { invocationBadge, statusText } from "../components/invocation-badges.ts";
-import { StoredValue } from "../components/stored-value.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { requireSafeNumbers, useValueForm } from "../forms/value-form.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
+import { FailurePanel } from "../components/failure-text.tsx";
+import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
+import { StoredValueView } from "../components/stored-value.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { requireSafeNumbers, useSchemaForm } from "../forms/value-form.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 
 const EVERY_MS = 1_000;
@@ -27,18 +27,18 @@ const REPEAT = {
 type Sent = { readonly id: string; readonly isKnown: boolean; readonly fields: string };
 type CallFormProps = { readonly service: ServiceInfo; readonly handler: HandlerInfo };
 
-export function CallForm({ service, handler }: CallFormProps): JSX.Element {
+export function CallHandlerForm({ service, handler }: CallFormProps): JSX.Element {
   const { admin } = useSession();
-  const input = useValueForm(handler.inputSchema, "Input");
+  const input = useSchemaForm(handler.inputSchema, "Input");
   const { isBusy, problem, setProblem, perform } = useAsyncAction();
   const [sent, setSent] = useState<Sent>();
   const { ask, dialog } = useConfirmation();
   const isKeyed = service.kind !== "service";
-  const mayCall = useHasRole("operator");
+  const mayCall = useHasMinRole("operator");
 
   const submit = (event: SubmitEvent): void => {
     const [key, delay, idempotencyKey] = ["key", "delay", "idempotencyKey"].map((name) =>
-      fieldValue(event, name),
+      formValue(event, name),
     );
     setProblem(undefined);
     if (delay && parseDuration(delay) === undefined) {
@@ -81,7 +81,7 @@ export function CallForm({ service, handler }: CallFormProps): JSX.Element {
             Call
           </button>
         </div>
-        <ErrorMessage text={problem} />
+        <ErrorAlert text={problem} />
       </Form>
       {dialog}
       {sent !== undefined && <Outcome key={sent.id} sent={sent} />}
@@ -132,11 +132,13 @@ function Outcome({ sent: { id, isKnown } }: { readonly sent: Sent }): JSX.Elemen
           ? error !== undefined && errorText(error)
           : isDone
             ? `${invocationBadge(value).word}.`
-            : statusText(value) || "Running."}{" "}
-        <a href={linkTo(["invocations", id])}>View invocation</a>
+            : waitOrFailureText(value) || "Running."}{" "}
+        <a href={hrefTo(["invocations", id])}>View invocation</a>
       </p>
-      {value?.failure !== undefined && value.endedBy === undefined && <FailureText failure={value.failure} />}
-      {isDone && output !== undefined && <StoredValue label="Result" value={output} />}
+      {value?.failure !== undefined && value.endedBy === undefined && (
+        <FailurePanel failure={value.failure} />
+      )}
+      {isDone && output !== undefined && <StoredValueView label="Result" value={output} />}
     </div>
   );
 }

@@ -1,13 +1,13 @@
 /** The actions on a deployment. A destructive action explains its consequences and asks for confirmation. */
 
 import { type AdminClient, type DeploymentInfo, HoldfastClientError } from "@holdfast/client";
-import { fieldValue, Form, REASON_FIELD, ReasonField, TextInput, useConfirmation } from "@holdfast/ui";
+import { formValue, Form, REASON_KEY, ReasonField, TextInput, useConfirmation } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { RollbackButton } from "../remediation/remediation-buttons.tsx";
-import { useHasRole, useSession, withAuditReason } from "../session/session.ts";
+import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 
 type DeploymentActionsProps = {
   readonly deployment: DeploymentInfo;
@@ -16,7 +16,7 @@ type DeploymentActionsProps = {
   readonly onDone: (message: string) => void;
 };
 
-export function DeploymentActions({
+export function EndpointActionButtons({
   deployment,
   replaced,
   onDone,
@@ -26,7 +26,7 @@ export function DeploymentActions({
   const [prompt, setPrompt] = useState<DeploymentPrompt>();
   const { isBusy, problem, perform } = useAsyncAction();
   const { ask, dialog } = useConfirmation();
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
 
   /** Runs an action. The action returns either a result message or a confirmation prompt to show first. */
   const go = (work: () => Promise<string | DeploymentPrompt>): Promise<void> =>
@@ -68,7 +68,7 @@ export function DeploymentActions({
           onConfirm={(work) => void go(work)}
         />
       )}
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
       {dialog}
     </>
   );
@@ -109,7 +109,7 @@ function Removal({ losses, deployment, ...rest }: ConfirmProps & { readonly loss
   };
   return (
     <Panel title={`Remove ${id}?`} work={remove} more={<p>{losses}.</p>} {...rest}>
-      {useHasRole("admin") ? (
+      {useHasMinRole("admin") ? (
         <button class="main final" disabled={rest.isBusy}>
           Remove anyway
         </button>
@@ -122,7 +122,7 @@ function Removal({ losses, deployment, ...rest }: ConfirmProps & { readonly loss
 
 function Move({ deployment: { id, url }, ...rest }: ConfirmProps): JSX.Element {
   const move: Action = async ({ deployments }, event) => {
-    const moved = await deployments.move(id, fieldValue(event, "url"));
+    const moved = await deployments.move(id, formValue(event, "url"));
     return `Changed the address of ${id} to ${moved.url}.`;
   };
   return (
@@ -157,7 +157,7 @@ type PanelProps = Pick<ConfirmProps, "onCancel" | "onConfirm"> & {
 function Panel({ title, work, more, children, onCancel, onConfirm }: PanelProps): JSX.Element {
   const { admin } = useSession();
   const submit = (event: SubmitEvent): void => {
-    onConfirm(() => work(withAuditReason(admin, fieldValue(event, REASON_FIELD)), event));
+    onConfirm(() => work(withAuditReason(admin, formValue(event, REASON_KEY)), event));
   };
   return (
     <Form onSubmit={submit}>

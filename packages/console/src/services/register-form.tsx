@@ -1,17 +1,17 @@
 /** A form that registers the services at an address, after showing what would change. */
-import { fieldValue, Form, TextInput } from "@holdfast/ui";
+import { formValue, Form, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
-import { useHasRole, useSession } from "../session/session.ts";
-import { RegistrationChanges } from "./registration-changes.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
+import { useHasMinRole, useSession } from "../session/session.ts";
+import { RegistrationChangesView } from "./registration-changes.tsx";
 import { previewRegistration, type RegistrationPreview } from "./registration-preview.ts";
 
 export function RegisterDeploymentForm({ onDone }: { readonly onDone: () => void }): JSX.Element | null {
   const [isOpen, setIsOpen] = useState(false);
   const [message, setMessage] = useState("");
-  if (!useHasRole("operator")) return null;
+  if (!useHasMinRole("operator")) return null;
   if (isOpen) {
     const close = (text: string): void => {
       setMessage(text);
@@ -38,10 +38,10 @@ function Registration({ onDone, onCancel }: RegistrationProps): JSX.Element {
 
   const submit = submitting(async (event) => {
     if (preview === undefined) {
-      const release = fieldValue(event, "release").trim();
+      const release = formValue(event, "release").trim();
       setPreview(
         await previewRegistration(admin, {
-          url: fieldValue(event, "url"),
+          url: formValue(event, "url"),
           ...(release !== "" && { release }),
         }),
       );
@@ -70,7 +70,7 @@ function Registration({ onDone, onCancel }: RegistrationProps): JSX.Element {
         Release name (optional)
         <TextInput name="release" placeholder="v43" onInput={() => setPreview(undefined)} />
       </label>
-      {preview !== undefined && <RegistrationChanges preview={preview} />}
+      {preview !== undefined && <RegistrationChangesView preview={preview} />}
       <div class="actions">
         <button class={isRisky ? "main final" : "main"} disabled={isBusy}>
           {preview === undefined ? "Preview changes" : isRisky ? "Register anyway" : "Register"}
@@ -80,7 +80,7 @@ function Registration({ onDone, onCancel }: RegistrationProps): JSX.Element {
         </button>
         <span role="status">{isBusy && "Contacting the deployment…"}</span>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
     </Form>
   );
 }

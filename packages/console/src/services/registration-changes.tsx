@@ -6,10 +6,10 @@ import {
   triggerWarnings,
   type TriggerChange,
 } from "@holdfast/protocol";
-import { UserText, StatusIcon } from "@holdfast/ui";
+import { SafeText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ReplayCheckGroups, ScheduleCheckResults } from "../components/replay-check-groups.tsx";
+import { IncompatibleGroupList, ScheduleCompatibilityList } from "../components/replay-check-groups.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-status.tsx";
 import type { RegistrationPreview } from "./registration-preview.ts";
 
@@ -29,7 +29,7 @@ const TRIGGER_CHANGES = {
   doubled: "will be doubled",
 } as const;
 
-export function RegistrationChanges({ preview }: { readonly preview: RegistrationPreview }): JSX.Element {
+export function RegistrationChangesView({ preview }: { readonly preview: RegistrationPreview }): JSX.Element {
   const { triggers, blockers, open } = preview;
   // The response repeats the warnings of triggers among those of services.
   const repeated = new Set(triggerWarnings(triggers));
@@ -42,7 +42,7 @@ export function RegistrationChanges({ preview }: { readonly preview: Registratio
       <ul class="lines">
         {changes.map(({ service, change, handlersAdded, handlersRemoved, warnings }) => (
           <li key={service}>
-            <UserText>{service}</UserText> {WORDS[change]}
+            <SafeText>{service}</SafeText> {WORDS[change]}
             {warnings.length > 0 && (
               <span class="more">
                 <b>{warnings.join("; ")}</b>
@@ -50,13 +50,13 @@ export function RegistrationChanges({ preview }: { readonly preview: Registratio
             )}
             {change !== "added" && handlersAdded.length > 0 && (
               <span class="more">
-                added handlers: <UserText>{handlersAdded.join(", ")}</UserText>
+                added handlers: <SafeText>{handlersAdded.join(", ")}</SafeText>
               </span>
             )}
             {handlersRemoved.length > 0 && (
               <span class="more">
                 <b>
-                  removed handlers: <UserText>{handlersRemoved.join(", ")}</UserText>
+                  removed handlers: <SafeText>{handlersRemoved.join(", ")}</SafeText>
                 </b>
               </span>
             )}
@@ -79,8 +79,8 @@ export function RegistrationChanges({ preview }: { readonly preview: Registratio
           <p>
             Compatibility check: <b>{compatibilityHeadline(open.check)}</b>
           </p>
-          <ReplayCheckGroups groups={open.check.groups} />
-          <ScheduleCheckResults findings={open.check.schedules.findings} />
+          <IncompatibleGroupList groups={open.check.groups} />
+          <ScheduleCompatibilityList findings={open.check.schedules.findings} />
           <p>
             <bdi>{[...compatibilityCaveats(open.check), ...open.sentences].join(" ")}</bdi>
           </p>
@@ -101,13 +101,13 @@ function Trigger({ trigger }: { readonly trigger: TriggerChange }): JSX.Element 
   return (
     <li>
       <span>
-        The {TRIGGER_KIND_LABELS[kind]} <UserText>{name}</UserText> {TRIGGER_CHANGES[change]}
+        The {TRIGGER_KIND_LABELS[kind]} <SafeText>{name}</SafeText> {TRIGGER_CHANGES[change]}
       </span>
       <span class="more">
-        handler: <UserText>{`${service}/${handler}`}</UserText>
+        handler: <SafeText>{`${service}/${handler}`}</SafeText>
         {former !== undefined && (
           <>
-            , former name: <UserText>{former}</UserText>
+            , former name: <SafeText>{former}</SafeText>
           </>
         )}
       </span>

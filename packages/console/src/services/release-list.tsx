@@ -2,8 +2,13 @@
  * Shows the release history of a service, with the health of each release and a rollback button for those that are still
  * registered.
  */
-import { capitalize, type ReleaseCause, type ReleaseHealth, type ReleaseInfo } from "@holdfast/protocol";
-import { Badge, UserText, Section, formatTime, type BadgeState } from "@holdfast/ui";
+import {
+  capitalize,
+  type ReleaseSwitchCause,
+  type ReleaseHealth,
+  type ReleaseInfo,
+} from "@holdfast/protocol";
+import { Badge, SafeText, Section, formatTime, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { RollbackButton } from "../remediation/remediation-buttons.tsx";
@@ -21,7 +26,7 @@ const STATES: Readonly<Record<ReleaseHealth, BadgeState>> = {
   unproven: { word: "Unproven", mark: "note" },
 };
 
-const CAUSES: Readonly<Record<ReleaseCause, string>> = {
+const CAUSES: Readonly<Record<ReleaseSwitchCause, string>> = {
   registration: "Registered",
   replacement: "Replaced the code at the same address",
   activation: "Activated",
@@ -67,7 +72,7 @@ function ReleaseLine({ service, release, events }: LineProps): JSX.Element {
       <Badge {...STATES[health]} />
       <span>
         <b>
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
         </b>{" "}
         <span class="soft">{status}</span>
       </span>

@@ -7,19 +7,19 @@ import {
   UNLIMITED,
   type HandlerInfo,
   type ServiceInfo,
-  type HistoryInfo,
+  type MetricsResponse,
   type MetricSeries,
 } from "@holdfast/protocol";
 import {
   DetailList,
-  goTo,
-  linkTo,
-  UserText,
+  navigate,
+  hrefTo,
+  SafeText,
   Section,
   parseTimeRange,
   TimeRangePicker,
   type DetailRow,
-  type Route,
+  type UiRoute,
   ChartGroup,
   formatElapsed,
   formatTime,
@@ -29,25 +29,25 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Page, placeholderPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
 import { MetricsErrorMessage } from "../history/metrics-error.tsx";
-import { ZoomedRangeBar, TrafficCharts, type ChartSubject } from "../history/traffic-charts.tsx";
+import { ChartZoomRangeBar, CallTrafficCharts, type ChartMetricsTarget } from "../history/traffic-charts.tsx";
 import { intervalMeans } from "../history/traffic.ts";
 import { releaseMarkers, useMetrics } from "../history/use-metrics.ts";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
-import { PauseButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
+import { PauseServiceButton, RollbackButton } from "../remediation/remediation-buttons.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { CallForm } from "./call-form.tsx";
+import { CallHandlerForm } from "./call-form.tsx";
 import { ReleaseList } from "./release-list.tsx";
 import { useServiceStatuses } from "./service-status.ts";
 
 const EVERY_MS = 5_000;
 
-const CRUMBS = [{ name: "Services", href: linkTo(["services"]) }];
+const CRUMBS = [{ name: "Services", href: hrefTo(["services"]) }];
 
-type ServicePageProps = { readonly name: string; readonly query: Route["query"] };
+type ServicePageProps = { readonly name: string; readonly query: UiRoute["query"] };
 
 export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   const { admin } = useSession();
@@ -56,32 +56,32 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
   const stateOf = useServiceStatuses(report?.open, name);
   const { value } = response;
   if (value === undefined)
-    return placeholderPage(response, {
+    return loadingPage(response, {
       title: name,
-      heading: <UserText>{name}</UserText>,
+      heading: <SafeText>{name}</SafeText>,
       crumbs: CRUMBS,
       failed: "Could not load the service",
     });
   const { kind, handlers, documentation } = value;
   const incidents = report?.open.filter(({ service }) => service === name) ?? [];
   return (
-    <Page
+    <ConsolePage
       title={name}
       crumbs={CRUMBS}
-      heading={<UserText>{name}</UserText>}
+      heading={<SafeText>{name}</SafeText>}
       state={stateOf(value)}
       summary={describeService(value)}
       actions={
         <>
-          <a class="button" href={linkTo(["invocations"], { service: name })}>
+          <a class="button" href={hrefTo(["invocations"], { service: name })}>
             View invocations
           </a>
           {kind !== "service" && (
-            <a class="button" href={linkTo(["objects"], { service: name })}>
+            <a class="button" href={hrefTo(["objects"], { service: name })}>
               View keys
             </a>
           )}
-          <PauseButton handler={name}>Pause service…</PauseButton>
+          <PauseServiceButton handler={name}>Pause service…</PauseServiceButton>
           {value.deployments.length > 1 && <RollbackButton service={name}>Roll back…</RollbackButton>}
         </>
       }
@@ -102,7 +102,7 @@ export function ServicePage({ name, query }: ServicePageProps): JSX.Element {
           ))}
         </ul>
       </Section>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -110,7 +110,7 @@ function describeService({ kind, revision, handlers, public: isPublic }: Service
   return `${isPublic ? "Public" : "Private"} ${kind} with ${countNoun(handlers.length, "handler")}, revision ${revision}`;
 }
 
-type MetricsProps = { readonly service: ServiceInfo; readonly query: Route["query"] };
+type MetricsProps = { readonly service: ServiceInfo; readonly query: UiRoute["query"] };
 
 /** Shows the charts of the service, or of the handler that the URL names. */
 function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Element {
@@ -122,7 +122,7 @@ function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Elem
       aria-label="Handler in the charts"
       value={handler ?? ""}
       onChange={({ currentTarget }) =>
-        goTo(["services", name], { ...query, handler: currentTarget.value || undefined })
+        navigate(["services", name], { ...query, handler: currentTarget.value || undefined })
       }
     >
       <option value="">All handlers</option>
@@ -142,8 +142,8 @@ function Metrics({ service: { name, handlers }, query }: MetricsProps): JSX.Elem
           </>
         }
       >
-        <ZoomedRangeBar subject={subject} range={range} />
-        <TrafficCharts subject={subject} range={range} />
+        <ChartZoomRangeBar subject={subject} range={range} />
+        <CallTrafficCharts subject={subject} range={range} />
       </Section>
       <StepCharts
         subject={subject}
@@ -173,7 +173,7 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
     <li>
       <details open={isOpen} onToggle={({ currentTarget: { open } }) => setIsOpen(open)}>
         <summary>
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
           {notes !== "" && <span>{escapeLine(notes)}</span>}
         </summary>
         {isOpen && (
@@ -181,10 +181,10 @@ function Handler({ service, handler }: HandlerProps): JSX.Element {
             <DetailList rows={optionRows(handler)} />
             {service.handlers.length > 1 && (
               <div class="actions">
-                <PauseButton handler={`${service.name}/${name}`}>Pause handler…</PauseButton>
+                <PauseServiceButton handler={`${service.name}/${name}`}>Pause handler…</PauseServiceButton>
               </div>
             )}
-            <CallForm service={service} handler={handler} />
+            <CallHandlerForm service={service} handler={handler} />
           </div>
         )}
       </details>
@@ -215,7 +215,7 @@ function optionRows(handler: HandlerInfo): readonly DetailRow[] {
 const STEP_CHARTS_PER_PAGE = 4;
 
 type StepChartsProps = {
-  readonly subject: ChartSubject;
+  readonly subject: ChartMetricsTarget;
   readonly range: TimeRange;
   readonly namesHandler: boolean;
 };
@@ -247,7 +247,7 @@ function StepCharts({ subject, range, namesHandler }: StepChartsProps): JSX.Elem
   );
 }
 
-function stepChart(history: HistoryInfo, series: MetricSeries, namesHandler: boolean): ChartSpec {
+function stepChart(history: MetricsResponse, series: MetricSeries, namesHandler: boolean): ChartSpec {
   const { handler, step, slower } = series;
   return {
     title: namesHandler ? `${handler}: ${step}` : `${step}`,

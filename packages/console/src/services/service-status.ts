@@ -1,9 +1,9 @@
 /** The current status of a service, from its open incidents, its deployment and its traffic in the last 15 minutes. */
 import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
-import { sumValues, type BadgeState } from "@holdfast/ui";
+import { seriesTotal, type BadgeState } from "@holdfast/ui";
 
-import { TRAFFIC_KINDS, computeTraffic } from "../history/traffic.ts";
+import { TRAFFIC_SERIES, computeCallRates } from "../history/traffic.ts";
 import { useMetrics } from "../history/use-metrics.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
@@ -21,7 +21,7 @@ const IDLE: BadgeState = { word: "No traffic", mark: "idle" };
 /** The statuses that need attention, most severe first. */
 const PROBLEM_STATES: readonly BadgeState[] = [FAILING, UNAVAILABLE, PAUSED, DEGRADED];
 /** All statuses, in the order in which they are listed. */
-export const SERVICE_STATUSES: readonly BadgeState[] = [...PROBLEM_STATES, UNKNOWN, WAITING, HEALTHY, IDLE];
+export const SERVICE_BADGES: readonly BadgeState[] = [...PROBLEM_STATES, UNKNOWN, WAITING, HEALTHY, IDLE];
 
 /** The failure rate from which a service is degraded, even if the server has not opened an incident. */
 const DEGRADED_FROM = 0.1;
@@ -41,7 +41,7 @@ export function useServiceStatuses(
   const { value: deployments, error } = useFetch(() => admin.deployments.list(), [], DEPLOYMENTS_EVERY_MS);
   const { value: history } = useMetrics(
     { last: "15m" },
-    { by: "service", kinds: TRAFFIC_KINDS, points: 15, ...(only === undefined ? {} : { service: only }) },
+    { by: "service", kinds: TRAFFIC_SERIES, points: 15, ...(only === undefined ? {} : { service: only }) },
   );
   const series = Map.groupBy(history?.series ?? [], ({ service }) => service);
   return ({ name, deployment }) => {
@@ -51,9 +51,9 @@ export function useServiceStatuses(
     // An incident names only one of an unreachable deployment's services.
     if (deployments?.find(({ id }) => id === deployment)?.reachability.status === "unreachable")
       problems.push(UNAVAILABLE);
-    const { failureRate = 0, completed } = computeTraffic(history, series.get(name) ?? []);
+    const { failureRate = 0, completed } = computeCallRates(history, series.get(name) ?? []);
     if (failureRate >= DEGRADED_FROM) problems.push(DEGRADED);
-    const otherwise = sumValues(completed) > 0 ? HEALTHY : series.has(name) ? WAITING : IDLE;
+    const otherwise = seriesTotal(completed) > 0 ? HEALTHY : series.has(name) ? WAITING : IDLE;
     return (
       PROBLEM_STATES.find((state) => problems.includes(state)) ??
       (deployments === undefined ? UNKNOWN : otherwise)

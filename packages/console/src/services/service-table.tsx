@@ -7,24 +7,24 @@ import {
   compactNumber,
   compactPercent,
   EmptyState,
-  estimatedCounts,
+  projectedCounts,
   failureRateColor,
   formatElapsed,
-  type Intervals,
-  linkTo,
-  rangeToQuery,
+  type TimeBuckets,
+  hrefTo,
+  timeRangeToQuery,
   Sparkline,
-  sumValues,
-  TextLink,
+  seriesTotal,
+  LabelLink,
   type TimeRange,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ColumnHeader, TableCell, TableHead } from "../components/list-table.tsx";
+import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
 import { MetricsErrorMessage } from "../history/metrics-error.tsx";
-import { TRAFFIC_KINDS, computeTraffic, type TrafficMetrics } from "../history/traffic.ts";
+import { TRAFFIC_SERIES, computeCallRates, type CallTrafficSeries } from "../history/traffic.ts";
 import { useMetrics } from "../history/use-metrics.ts";
-import { SERVICE_STATUSES, useServiceStatuses } from "./service-status.ts";
+import { SERVICE_BADGES, useServiceStatuses } from "./service-status.ts";
 
 const SPARKLINE_POINTS = 32;
 
@@ -39,13 +39,13 @@ type ServiceTableProps = {
 type Row = {
   readonly service: ServiceInfo;
   readonly state: BadgeState | undefined;
-  readonly traffic: TrafficMetrics | undefined;
+  readonly traffic: CallTrafficSeries | undefined;
 };
 
-export function ServiceTable({ services, incidents, range, limit }: ServiceTableProps): JSX.Element {
+export function ServiceListPanel({ services, incidents, range, limit }: ServiceTableProps): JSX.Element {
   const { value: history, error } = useMetrics(range, {
     by: "service",
-    kinds: TRAFFIC_KINDS,
+    kinds: TRAFFIC_SERIES,
     points: SPARKLINE_POINTS,
   });
   const stateOf = useServiceStatuses(incidents);
@@ -53,12 +53,12 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
   const rows = services.map((service) => ({
     service,
     state: stateOf(service),
-    traffic: history && computeTraffic(history, series.get(service.name) ?? []),
+    traffic: history && computeCallRates(history, series.get(service.name) ?? []),
   }));
-  const severityOf = ({ state }: Row): number => (state === undefined ? 0 : SERVICE_STATUSES.indexOf(state));
+  const severityOf = ({ state }: Row): number => (state === undefined ? 0 : SERVICE_BADGES.indexOf(state));
   // A complete list keeps the services of a status in alphabetical order, so that rows do not move when their traffic changes.
   const volumeOf = ({ traffic }: Row): number =>
-    limit === undefined ? 0 : sumValues(traffic?.outcomes ?? []);
+    limit === undefined ? 0 : seriesTotal(traffic?.outcomes ?? []);
   const visible = rows
     .toSorted((a, b) => severityOf(a) - severityOf(b) || volumeOf(b) - volumeOf(a))
     .slice(0, limit);
@@ -66,7 +66,7 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
     <>
       <MetricsErrorMessage error={error} />
       <table class="list service-table" role="table" aria-label="Services">
-        <TableHead>
+        <TableHeaderRow>
           <ColumnHeader>Service</ColumnHeader>
           <ColumnHeader>Status</ColumnHeader>
           <ColumnHeader>Activity</ColumnHeader>
@@ -75,12 +75,16 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
           <ColumnHeader class="number optional">p50</ColumnHeader>
           <ColumnHeader class="number optional">p99</ColumnHeader>
           <ColumnHeader class="number">Backlog</ColumnHeader>
-        </TableHead>
+        </TableHeaderRow>
         <tbody role="rowgroup">
           {visible.map(({ service: { name, kind, public: isPublic }, state, traffic }) => (
             <tr key={name} role="row">
               <TableCell class="wide">
-                <TextLink class="name" href={linkTo(["services", name], rangeToQuery(range))} text={name} />{" "}
+                <LabelLink
+                  class="name"
+                  href={hrefTo(["services", name], timeRangeToQuery(range))}
+                  text={name}
+                />{" "}
                 <small>
                   {[kind === "service" ? "" : kind, isPublic ? "" : "private"].filter(Boolean).join(", ")}
                 </small>
@@ -97,7 +101,7 @@ export function ServiceTable({ services, incidents, range, limit }: ServiceTable
   );
 }
 
-type FiguresProps = { readonly intervals: Intervals; readonly traffic: TrafficMetrics };
+type FiguresProps = { readonly intervals: TimeBuckets; readonly traffic: CallTrafficSeries };
 
 function Figures({ intervals, traffic }: FiguresProps): JSX.Element {
   const { outcomes, failures, failed, completed, failureRate, duration, lastBacklog, received } = traffic;
@@ -108,12 +112,12 @@ function Figures({ intervals, traffic }: FiguresProps): JSX.Element {
     <>
       <TableCell class="activity">
         <Sparkline
-          counts={estimatedCounts(intervals, activity)}
-          failures={estimatedCounts(intervals, failures)}
-          permanent={estimatedCounts(intervals, failed)}
+          counts={projectedCounts(intervals, activity)}
+          failures={projectedCounts(intervals, failures)}
+          permanent={projectedCounts(intervals, failed)}
         />
       </TableCell>
-      <TableCell class="number completed">{compactNumber(sumValues(completed))}</TableCell>
+      <TableCell class="number completed">{compactNumber(seriesTotal(completed))}</TableCell>
       <TableCell class="number" data-label="Failure rate">
         <span class={failureRateColor(failureRate)}>
           {failureRate === undefined ? "–" : compactPercent(failureRate)}
@@ -128,7 +132,7 @@ function Figures({ intervals, traffic }: FiguresProps): JSX.Element {
   );
 }
 
-export function NoServices(): JSX.Element {
+export function ServicesEmptyState(): JSX.Element {
   return (
     <EmptyState
       icon="boxes"

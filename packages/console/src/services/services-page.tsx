@@ -1,32 +1,32 @@
 /** Lists the callable services and the deployments that serve them. */
 
 import type { AdminClient, DeploymentInfo, ServiceInfo, SinceName } from "@holdfast/client";
-import { OPEN_STATUSES, countNoun, formatSinceUsage, unservedHeadline } from "@holdfast/protocol";
+import { OPEN_STATUSES, countNoun, formatSinceNameUsage, unservedHeadline } from "@holdfast/protocol";
 import {
   Badge,
-  linkTo,
-  UserText,
+  hrefTo,
+  SafeText,
   Section,
   formatCount,
   parseTimeRange,
   TimeRangePicker,
-  type Route,
+  type UiRoute,
   type BadgeState,
   Form,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { Timestamp } from "../components/inline-labels.tsx";
-import { Page, placeholderPage } from "../components/page.tsx";
-import { ReplayCheckGroups } from "../components/replay-check-groups.tsx";
-import { ErrorMessage, useAsyncAction } from "../components/use-async-action.tsx";
+import { TimestampLabel } from "../components/inline-labels.tsx";
+import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { IncompatibleGroupList } from "../components/replay-check-groups.tsx";
+import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { DeploymentActions } from "./deployment-actions.tsx";
+import { EndpointActionButtons } from "./deployment-actions.tsx";
 import { RegisterDeploymentForm } from "./register-form.tsx";
-import { NoServices, ServiceTable } from "./service-table.tsx";
+import { ServicesEmptyState, ServiceListPanel } from "./service-table.tsx";
 
 const EVERY_MS = 5_000;
 
@@ -40,7 +40,7 @@ async function fetchServices(admin: AdminClient): Promise<ServicesData> {
   return { services, deployments };
 }
 
-export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function ServicesPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { admin } = useSession();
   const response = useFetch(() => fetchServices(admin), [], EVERY_MS);
   const { value, at = 0, refetch } = response;
@@ -48,10 +48,10 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
   const range = parseTimeRange(query, "1h");
   const [message, setMessage] = useState("");
   if (value === undefined)
-    return placeholderPage(response, { title: "Services", failed: "Could not load services" });
+    return loadingPage(response, { title: "Services", failed: "Could not load services" });
   const { services, deployments } = value;
   return (
-    <Page
+    <ConsolePage
       title="Services"
       summary={summarize(value)}
       actions={services.length > 0 && <TimeRangePicker range={range} />}
@@ -62,9 +62,9 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
       }}
     >
       {services.length === 0 ? (
-        <NoServices />
+        <ServicesEmptyState />
       ) : (
-        <ServiceTable services={services} incidents={report?.open} range={range} />
+        <ServiceListPanel services={services} incidents={report?.open} range={range} />
       )}
       <UnservedInvocations deployments={deployments.map(({ id }) => id).join()} />
       <Section title="Deployments" note="newest first">
@@ -86,7 +86,7 @@ export function ServicesPage({ query }: { readonly query: Route["query"] }): JSX
         </ul>
       </Section>
       {deployments.length > 0 && <VersionMarkerList />}
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -128,14 +128,14 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
     <li>
       <Badge {...(isUnreachable ? UNREACHABLE : STATES[status])} />
       <b>
-        <UserText>
+        <SafeText>
           {services.map(({ name }) => name).join(", ") +
             (deployment.release === undefined ? "" : ` (${deployment.release})`)}
-        </UserText>
+        </SafeText>
       </b>
       <span class="more">
-        <UserText>{url ?? "in-process"}</UserText> · <code>{id}</code> ·{" "}
-        <Timestamp at={createdAt} now={now} /> · <UserText>{`${sdk}, ${runtime}`}</UserText>
+        <SafeText>{url ?? "in-process"}</SafeText> · <code>{id}</code> ·{" "}
+        <TimestampLabel at={createdAt} now={now} /> · <SafeText>{`${sdk}, ${runtime}`}</SafeText>
       </span>
       <span class="more">
         {STATES[status].meaning}
@@ -145,14 +145,14 @@ function Deployment({ deployment, replaced, now, onDone }: DeploymentProps): JSX
         {activeInvocations > 0 && (
           <>
             {", "}
-            <a href={linkTo(["invocations"], { deployment: id, status: OPEN_STATUSES.join(",") })}>
+            <a href={hrefTo(["invocations"], { deployment: id, status: OPEN_STATUSES.join(",") })}>
               {formatCount(activeInvocations)} in flight
             </a>
           </>
         )}
       </span>
       {status === "draining" && <Drain id={id} open={activeInvocations} />}
-      <DeploymentActions deployment={deployment} replaced={replaced} onDone={onDone} />
+      <EndpointActionButtons deployment={deployment} replaced={replaced} onDone={onDone} />
     </li>
   );
 }
@@ -192,7 +192,7 @@ function UnservedInvocations({ deployments }: { readonly deployments: string }):
   return (
     <section aria-label="Unavailable code versions">
       <h2>{unservedHeadline(value.total)}</h2>
-      <ReplayCheckGroups groups={value.groups} />
+      <IncompatibleGroupList groups={value.groups} />
     </section>
   );
 }
@@ -225,7 +225,7 @@ function VersionMarkerList(): JSX.Element {
         <button disabled={isBusy}>Check ctx.since usage</button>
         <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
       </div>
-      <ErrorMessage text={problem} />
+      <ErrorAlert text={problem} />
     </Form>
   );
 }
@@ -235,13 +235,13 @@ function Since({ since }: { readonly since: SinceName }): JSX.Element {
   return (
     <li>
       <span>
-        <UserText>{since.name}</UserText>: {formatSinceUsage(since)}
+        <SafeText>{since.name}</SafeText>: {formatSinceNameUsage(since)}
       </span>
       <span class="more">
-        in <UserText>{since.handlers.join(", ")}</UserText>
+        in <SafeText>{since.handlers.join(", ")}</SafeText>
         {example !== undefined && (
           <>
-            , for example by <a href={linkTo(["invocations", example])}>{example}</a>
+            , for example by <a href={hrefTo(["invocations", example])}>{example}</a>
           </>
         )}
       </span>

@@ -14,7 +14,7 @@ type Listener = {
   readonly changed: () => void;
 };
 
-export class LiveUpdates {
+export class LiveUpdatesClient {
   readonly #admin: AdminClient;
   readonly #listeners = new Set<Listener>();
   #isConnected = false;

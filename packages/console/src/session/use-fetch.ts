@@ -1,7 +1,7 @@
 /** A hook that fetches data from the server and keeps showing the last response until a newer one arrives. */
 import { useEffect, useState } from "preact/hooks";
 
-import { isUnauthorized, useSession } from "./session.ts";
+import { isUnauthorizedError, useSession } from "./session.ts";
 
 const SLOW_MS = 300;
 /**
@@ -93,7 +93,7 @@ export function useFetch<Value>(
     load().then(
       (value) => finish(() => ({ value, error: undefined, at: Date.now(), isSlow: false })),
       (error: unknown) => {
-        if (!signal.aborted && isUnauthorized(error)) end();
+        if (!signal.aborted && isUnauthorizedError(error)) end();
         finish((last) => ({ ...last, error, isSlow: false }));
       },
     );

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { completeSql, type SqlSchema } from "./autocomplete.ts";
+import { completeSql, type AutocompleteSchema } from "./autocomplete.ts";
 
 const column = (name: string) => ({ name, meaning: "" });
-const SCHEMA: SqlSchema = [
+const SCHEMA: AutocompleteSchema = [
   { name: "sys_invocation", columns: ["id", "status", "target", "target_service_name"].map(column) },
   { name: "sys_inbox", columns: ["service_name", "sequence_number"].map(column) },
 ];

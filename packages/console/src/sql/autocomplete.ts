@@ -1,6 +1,6 @@
 /** Autocompletion for SQL statements. Suggests views, and columns of the views that the statement references. */
 
-export type SqlSchema = ReadonlyArray<{
+export type AutocompleteSchema = ReadonlyArray<{
   readonly name: string;
   readonly columns: ReadonlyArray<{ readonly name: string; readonly meaning: string }>;
 }>;
@@ -16,7 +16,7 @@ const LENGTH_MIN = 2;
 /** Matches an unterminated string literal or comment, where no names are suggested. */
 const QUOTED = /'[^']*$|--[^\n]*$/;
 
-export function completeSql(text: string, caret: number, schema: SqlSchema): SqlCompletions {
+export function completeSql(text: string, caret: number, schema: AutocompleteSchema): SqlCompletions {
   const before = text.slice(0, caret);
   const typed = /\w*$/.exec(before)?.[0] ?? "";
   const from = caret - typed.length;

@@ -1,7 +1,7 @@
 /** The table of query results. Only the visible rows are rendered, so it stays fast with 100,000 rows. */
 import type { QueryResponse } from "@holdfast/client";
 import { formatQueryValue, escapeLine } from "@holdfast/protocol";
-import { linkTo } from "@holdfast/ui";
+import { hrefTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -82,7 +82,7 @@ export function ResultTable({ response }: { readonly response: QueryResponse }):
 const TITLE_MAX = 2_000;
 
 function Cell({ text }: { readonly text: string }): JSX.Element {
-  if (INVOCATION_ID.test(text)) return <a href={linkTo(["invocations", text])}>{text}</a>;
+  if (INVOCATION_ID.test(text)) return <a href={hrefTo(["invocations", text])}>{text}</a>;
   const formatted = escapeLine(text.slice(0, TITLE_MAX));
   return <bdi title={formatted.length > WIDTH_MIN ? formatted : undefined}>{formatted}</bdi>;
 }

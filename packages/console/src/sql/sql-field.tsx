@@ -2,15 +2,15 @@
  * The SQL input field, with autocompletion. Arrow keys select a suggestion, Tab or Enter accepts it, and Escape closes the
  * list.
  */
-import { Form, isComposing } from "@holdfast/ui";
+import { Form, isImeComposing } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useRef, useState } from "preact/hooks";
 
-import { completeSql, type SqlCompletions, type SqlSchema } from "./autocomplete.ts";
+import { completeSql, type SqlCompletions, type AutocompleteSchema } from "./autocomplete.ts";
 
 type SqlFieldProps = {
   readonly text: string;
-  readonly schema: SqlSchema;
+  readonly schema: AutocompleteSchema;
   readonly onChange: (text: string) => void;
   readonly onRun: (text: string) => void;
 };
@@ -19,7 +19,7 @@ const NOTHING: SqlCompletions = { from: 0, words: [] };
 const ROWS_MIN = 4;
 const ROWS_MAX = 20;
 
-export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.Element {
+export function SqlEditor({ text, schema, onChange, onRun }: SqlFieldProps): JSX.Element {
   const field = useRef<HTMLTextAreaElement>(null);
   const [offered, setOffered] = useState(NOTHING);
   const [chosen, setChosen] = useState(0);
@@ -39,7 +39,7 @@ export function SqlField({ text, schema, onChange, onRun }: SqlFieldProps): JSX.
     area.focus();
   };
   const press = (event: KeyboardEvent): void => {
-    if (isComposing(event)) return;
+    if (isImeComposing(event)) return;
     if (event.key === "Enter" && (event.ctrlKey || event.metaKey)) {
       event.preventDefault();
       setOffered(NOTHING);

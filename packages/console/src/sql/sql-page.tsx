@@ -4,17 +4,17 @@
  */
 import type { AdminClient, QueryResponse } from "@holdfast/client";
 import { countNoun, toCsv, QUERY_EXAMPLES, rowsAsObjects, escapeLines } from "@holdfast/protocol";
-import { errorText, goTo } from "@holdfast/ui";
+import { errorText, navigate } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
-import { Page } from "../components/page.tsx";
-import { ErrorMessage } from "../components/use-async-action.tsx";
+import { ConsolePage } from "../components/page.tsx";
+import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import type { SqlSchema } from "./autocomplete.ts";
+import type { AutocompleteSchema } from "./autocomplete.ts";
 import { ResultTable } from "./result-table.tsx";
-import { SqlField } from "./sql-field.tsx";
+import { SqlEditor } from "./sql-field.tsx";
 
 const PATH = ["sql"];
 const FIRST = QUERY_EXAMPLES[0]?.sql ?? "";
@@ -37,23 +37,23 @@ export function SqlPage({ query }: { readonly query: Readonly<Record<string, str
   const run = (sql: string): void => {
     if (sql.trim() === "") return;
     if (sql === requested) result.refetch();
-    else goTo(PATH, { q: sql });
+    else navigate(PATH, { q: sql });
   };
   const statement = requested ?? text;
   return (
-    <Page
+    <ConsolePage
       title="SQL"
       summary={summarize(result.value, result.error, requested, result.isSlow)}
       commands={{ cli: ["sql", statement], path: "/query", body: { query: statement } }}
     >
       <div class="sql">
-        <SqlField text={text} schema={schema.value ?? []} onChange={setText} onRun={run} />
+        <SqlEditor text={text} schema={schema.value ?? []} onChange={setText} onRun={run} />
         <Examples onChoose={run} />
-        {result.error !== undefined && <ErrorMessage text={errorText(result.error)} />}
+        {result.error !== undefined && <ErrorAlert text={errorText(result.error)} />}
         {result.error === undefined && result.value !== undefined && <QueryResult response={result.value} />}
         <SchemaList schema={schema.value ?? []} error={schema.error} />
       </div>
-    </Page>
+    </ConsolePage>
   );
 }
 
@@ -70,7 +70,7 @@ function summarize(
   return countNoun(value.rows.length, "row");
 }
 
-async function fetchSchema(admin: AdminClient): Promise<SqlSchema> {
+async function fetchSchema(admin: AdminClient): Promise<AutocompleteSchema> {
   const { rows } = await admin.query({
     query: `SELECT table_name, column_name, description FROM information_schema.columns ORDER BY table_name, ordinal_position`,
   });
@@ -135,7 +135,13 @@ function Download({ name, type, of, make }: DownloadProps): JSX.Element {
   );
 }
 
-function SchemaList({ schema, error }: { readonly schema: SqlSchema; readonly error: unknown }): JSX.Element {
+function SchemaList({
+  schema,
+  error,
+}: {
+  readonly schema: AutocompleteSchema;
+  readonly error: unknown;
+}): JSX.Element {
   return (
     <section class="card schema" aria-label="Available views">
       <h2>Views</h2>

@@ -1,21 +1,21 @@
 /** Checks that every accepted event will reach its waiters and subscribers, and will be removed when its retention ends. */
 import type { EventWaiterRow, TopicRow } from "../event-rows.ts";
 import {
-  CANCEL_LINK_PREFIX,
-  cancelLinkKey,
+  CANCEL_ON_LINK_PREFIX,
+  cancelOnLinkKey,
   cancelOnTopics,
-  splitCancelLinkKey,
+  splitCancelOnLinkKey,
 } from "../tables/cancel-on-index.ts";
-import { eventIdKey, eventKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
+import { eventIdKey, eventRowKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
 import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { SliceTimerCheck } from "./check-slice-timers.ts";
+import type { RowTimerCountChecker } from "./check-slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
 
 const LOG = "the event log";
 
-export function checkEventTables(tables: Tables, timers: SliceTimerCheck, report: Report): void {
+export function checkEventTables(tables: Tables, timers: RowTimerCountChecker, report: Report): void {
   const { events } = tables;
   const waiters = new Map<string, number>();
   for (const [key, waiter] of scanPrefix(events.waiters, "event-waiters")) {
@@ -29,7 +29,7 @@ export function checkEventTables(tables: Tables, timers: SliceTimerCheck, report
     report(key, checkTopic(topic, waiters.get(key) ?? 0));
     if (topic.isDelivering) found.delivering += 1;
     for (let offset = topic.first; offset < topic.next; offset++) {
-      const event = events.events.get(eventKey(topic, offset));
+      const event = events.events.get(eventRowKey(topic, offset));
       if (event === undefined) report(key, `has no event at offset ${offset}`);
       else found.events += 1;
       if (event !== undefined && events.ids.get(eventIdKey(splitTopicKey(key), event.id)) === event.position)
@@ -43,11 +43,15 @@ export function checkEventTables(tables: Tables, timers: SliceTimerCheck, report
   checkCancelLists(tables, timers, report);
 }
 
-function checkCancelLists({ events, invocations }: Tables, timers: SliceTimerCheck, report: Report): void {
+function checkCancelLists(
+  { events, invocations }: Tables,
+  timers: RowTimerCountChecker,
+  report: Report,
+): void {
   let sweeps = 0;
-  for (const [key, { next, sweep }] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
-    const { topic, id } = splitCancelLinkKey(key);
-    if (events.cancelLinks.get(cancelLinkKey(topic, next))?.previous !== id)
+  for (const [key, { next, sweep }] of scanPrefix(events.cancelLinks, CANCEL_ON_LINK_PREFIX)) {
+    const { topic, id } = splitCancelOnLinkKey(key);
+    if (events.cancelLinks.get(cancelOnLinkKey(topic, next))?.previous !== id)
       report(key, "is not linked to the next entry of its list");
     if (id !== "") {
       const row = invocations.get(id);
@@ -84,7 +88,7 @@ function checkWaiter(tables: Tables, key: string, waiter: EventWaiterRow): strin
   return isOpen ? undefined : `belongs to a wait of ${waiter.id} that has ended`;
 }
 
-function checkStarts(tables: Tables, timers: SliceTimerCheck, report: Report): void {
+function checkStarts(tables: Tables, timers: RowTimerCountChecker, report: Report): void {
   const { log, pending, batches } = tables.events;
   report(LOG, timers.claim("event-starts", "", log.isStarting ? 1 : 0));
   if (log.head < log.tail && !log.isStarting)

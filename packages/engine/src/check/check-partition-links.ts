@@ -1,8 +1,8 @@
 /** Checks that the partitions of one installation belong together, and agree about the messages between them. */
-import { readSentTime } from "../codec/partition-message-codec.ts";
-import type { PartitionLayout, Placement } from "../partition-placement.ts";
+import { readPartitionMessageTime } from "../codec/partition-message-codec.ts";
+import type { PartitionLayout, OwnPartition } from "../partition-placement.ts";
 import type { PartitionLinkRow } from "../partition-rows.ts";
-import { outboxMessageKey } from "../tables/partition-tables.ts";
+import { partitionOutboxKey } from "../tables/partition-tables.ts";
 import type { Tables } from "../tables/tables.ts";
 
 type LinkEnd = Readonly<PartitionLinkRow> & {
@@ -11,19 +11,19 @@ type LinkEnd = Readonly<PartitionLinkRow> & {
 };
 
 /** A partition's side of all its links. It stays valid after the partition's store is closed. */
-export type PartitionLinkEnds = {
-  readonly placement: Placement | undefined;
+export type PartitionLinkSnapshot = {
+  readonly placement: OwnPartition | undefined;
   readonly links: ReadonlyMap<number, LinkEnd>;
 };
 
 const UNUSED: LinkEnd = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0, sentAt: [] };
 
-export function readPartitionLinks({ partitions }: Tables): PartitionLinkEnds {
+export function readPartitionLinks({ partitions }: Tables): PartitionLinkSnapshot {
   const links = partitions.others.map((to): [number, LinkEnd] => {
     const link = partitions.link(to);
     const sentAt = Array.from({ length: link.tail - link.head }, (_, index) => {
-      const message = partitions.messages.get(outboxMessageKey(to, link.head + index));
-      return message && readSentTime(message as Uint8Array);
+      const message = partitions.messages.get(partitionOutboxKey(to, link.head + index));
+      return message && readPartitionMessageTime(message as Uint8Array);
     });
     return [to, { ...link, sentAt }];
   });
@@ -31,9 +31,9 @@ export function readPartitionLinks({ partitions }: Tables): PartitionLinkEnds {
 }
 
 /** Yields the problems. `ends` lacks the partitions that cannot be read. */
-export function* checkPartitionLinks(
+export function* checkLinkInvariants(
   layout: PartitionLayout,
-  ends: ReadonlyMap<number, PartitionLinkEnds>,
+  ends: ReadonlyMap<number, PartitionLinkSnapshot>,
 ): Generator<string, void, void> {
   for (const [from, { placement, links }] of ends) {
     // A partition that has never started has no placement.

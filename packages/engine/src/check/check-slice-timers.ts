@@ -3,7 +3,7 @@ import type { TimerRow } from "../rows.ts";
 
 const KINDS = ["stream", "list", "event", "event-waiters", "event-starts", "event-cancels", "batch"] as const;
 
-export class SliceTimerCheck {
+export class RowTimerCountChecker {
   readonly #counts = new Map<string, number>();
 
   add({ kind, id }: Readonly<TimerRow>): void {

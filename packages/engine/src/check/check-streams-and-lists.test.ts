@@ -10,7 +10,7 @@ import { sessionMessage } from "../testing/attempt.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";
 import { bytesOf, object } from "../testing/manifest-builders.ts";
 import { World } from "../testing/test-world.ts";
-import { checkTables } from "./check-tables.ts";
+import { verifyTables } from "./check-tables.ts";
 
 const CHAT = "streams//chat";
 
@@ -53,7 +53,7 @@ function tablesInUse(): Tables {
     recipients,
   });
   world.checkpoint();
-  assert.deepEqual(checkTables(world.tables).problems, []);
+  assert.deepEqual(verifyTables(world.tables).problems, []);
   return world.tables;
 }
 
@@ -119,7 +119,7 @@ for (const [what, damage, expected] of DAMAGES) {
   test(`the check of the tables reports ${what}`, () => {
     const tables = tablesInUse();
     damage(tables);
-    const { problems } = checkTables(tables);
+    const { problems } = verifyTables(tables);
     assert.match(problems.map(({ problem }) => problem).join("\n"), expected);
   });
 }

@@ -2,14 +2,14 @@
 import type { Invocation, ObjectRow } from "../rows.ts";
 import { remoteOwnerOfStream } from "../rules/streams/remote-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../stream-list-rows.ts";
-import { listKey, pageKey } from "../tables/stream-list-tables.ts";
+import { listRowKey, streamOrListPageKey } from "../tables/stream-list-tables.ts";
 import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { SliceTimerCheck } from "./check-slice-timers.ts";
+import type { RowTimerCountChecker } from "./check-slice-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
 
-export class StreamListInvariants {
+export class StreamAndListChecker {
   readonly #tables: Tables;
   readonly #report: Report;
   /** The number of objects and journals that refer to each list, by the key of the list. */
@@ -36,7 +36,7 @@ export class StreamListInvariants {
   }
 
   /** Call after all invocations and objects have been added. */
-  finish(timers: SliceTimerCheck): void {
+  finish(timers: RowTimerCountChecker): void {
     const { streams, lists, pages } = this.#tables.sequences;
     const report = this.#report;
     /** The number of entries in each stored page that no stream or list has claimed. */
@@ -60,7 +60,7 @@ export class StreamListInvariants {
   }
 
   #refer(list: number): void {
-    this.#references.set(listKey(list), (this.#references.get(listKey(list)) ?? 0) + 1);
+    this.#references.set(listRowKey(list), (this.#references.get(listRowKey(list)) ?? 0) + 1);
   }
 
   #checkReferences(key: string, { references, pages }: Readonly<ListRow>): string | undefined {
@@ -93,7 +93,7 @@ function checkPages(
 ): string | undefined {
   let problem: string | undefined;
   for (const [index, { first }] of pages.entries()) {
-    const key = pageKey(id, first);
+    const key = streamOrListPageKey(id, first);
     const [count = 0, expected] = [stored.get(key), (pages[index + 1]?.first ?? next) - first];
     stored.delete(key);
     if (count !== expected)

@@ -3,29 +3,34 @@
  * points to an existing invocation. Used by `holdfast doctor` and by tests. A problem indicates a bug in the engine or
  * corrupt files.
  */
-import type { Invocation, ObjectRow, OpenOperation, TimerRow } from "../rows.ts";
-import { undeliveredResults } from "../rules/core/deferred-tasks.ts";
-import { isSliceTimer } from "../rules/core/work-budget.ts";
-import { nextBacklogStep } from "../rules/dispatch/backlog-drain.ts";
+import type { Invocation, ObjectRow, OpenCommand, TimerRow } from "../rows.ts";
+import { undeliveredResultIds } from "../rules/core/deferred-tasks.ts";
+import { isContinuationTimer } from "../rules/core/work-budget.ts";
+import { nextBacklogAction } from "../rules/dispatch/backlog-drain.ts";
 import { idAtBacklogPosition, isInBacklog } from "../rules/dispatch/backlog.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { hasUnclaimedPromise } from "../rules/journal/unclaimed-promises.ts";
-import { areBucketsOpen, bucketPath, heldSlotBuckets, scopeBuckets } from "../rules/limits/limit-buckets.ts";
-import { claimPosition, queuedId, queuePosition } from "../rules/limits/limit-queues.ts";
+import {
+  limitsAllowStart,
+  bucketAncestry,
+  heldSlotBuckets,
+  scopeBuckets,
+} from "../rules/limits/limit-buckets.ts";
+import { claimPosition, idAtQueuePos, queuePositionOf } from "../rules/limits/limit-queues.ts";
 import { isWithinRate } from "../rules/limits/rate-limits.ts";
 import type { ScheduleRow } from "../schedule-rows.ts";
-import { outboxMessageKey } from "../tables/partition-tables.ts";
+import { partitionOutboxKey } from "../tables/partition-tables.ts";
 import {
   type Tables,
-  HANDLERS_BUCKET,
+  SERVICE_RULE_ROOT,
   inboxKey,
-  ROOT_BUCKET,
-  splitObjectKey,
-  toObjectKey,
+  SCOPES_BUCKET,
+  splitObjectRowKey,
+  toObjectRowKey,
 } from "../tables/tables.ts";
 import { checkEventTables } from "./check-events.ts";
-import { SliceTimerCheck } from "./check-slice-timers.ts";
-import { StreamListInvariants } from "./check-streams-and-lists.ts";
+import { RowTimerCountChecker } from "./check-slice-timers.ts";
+import { StreamAndListChecker } from "./check-streams-and-lists.ts";
 
 // Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows.
 
@@ -38,15 +43,15 @@ class BucketCounts {
    * The recomputed counts by bucket. The root buckets are always included, because a slot that leaks in any descendant also
    * shows up in their counts.
    */
-  readonly #counts = new Map([ROOT_BUCKET, HANDLERS_BUCKET].map((bucket) => [bucket, { ...NONE }]));
+  readonly #counts = new Map([SCOPES_BUCKET, SERVICE_RULE_ROOT].map((bucket) => [bucket, { ...NONE }]));
 
   add(row: Readonly<Invocation>): void {
     this.#count(heldSlotBuckets(row), "running");
     if (isInBacklog(row)) this.#count(heldSlotBuckets(row), "promised");
     if (row.status !== "ready" || row.inboxSeq === 0) return;
-    this.#count(bucketPath(queuePosition(row).bucket), "waiting");
+    this.#count(bucketAncestry(queuePositionOf(row).bucket), "waiting");
     if (row.hasSlot) this.#count(heldSlotBuckets(row), "promised");
-    else this.#count(bucketPath(row.extras?.claim?.bucket), "waiting");
+    else this.#count(bucketAncestry(row.extras?.claim?.bucket), "waiting");
   }
 
   #count(buckets: readonly string[], what: keyof Count): void {
@@ -66,7 +71,7 @@ class BucketCounts {
   }
 }
 
-export type TableProblem = {
+export type TableInvariantViolation = {
   /** Invocation id, object, or timer key. */
   readonly subject: string;
   readonly problem: string;
@@ -78,22 +83,22 @@ export type TableCheckReport = {
   readonly objects: number;
   readonly timers: number;
   readonly journalEntries: number;
-  readonly problems: readonly TableProblem[];
+  readonly problems: readonly TableInvariantViolation[];
 };
 
 /** The maximum number of problems to list. Corruption often causes many similar ones. */
 const PROBLEMS_MAX = 1_000;
 
-export function checkTables(tables: Tables): TableCheckReport {
-  const problems: TableProblem[] = [];
+export function verifyTables(tables: Tables): TableCheckReport {
+  const problems: TableInvariantViolation[] = [];
   const report = (subject: string, problem: string | undefined): void => {
     if (problem !== undefined && problems.length < PROBLEMS_MAX) problems.push({ subject, problem });
   };
   const byStatus: Record<string, number> = {};
   const buckets = new BucketCounts();
   const backlog = new BacklogInvariants(tables);
-  const sequences = new StreamListInvariants(tables, report);
-  const sliceTimers = new SliceTimerCheck();
+  const sequences = new StreamAndListChecker(tables, report);
+  const sliceTimers = new RowTimerCountChecker();
   let invocations = 0;
   let journalEntries = 0;
   for (const [id, row] of tables.invocations.all()) {
@@ -106,7 +111,7 @@ export function checkTables(tables: Tables): TableCheckReport {
     report(id, backlog.add(row));
     report(id, checkEnding(tables, row));
     if (!isInBacklog(row)) report(id, checkProgress(tables, row));
-    const settled = undeliveredResults(tables.tasks, id);
+    const settled = undeliveredResultIds(tables.tasks, id);
     for (const [completionId, operation] of row.open)
       if (!settled.has(completionId)) report(id, checkOperation(tables, row, operation));
   }
@@ -148,7 +153,7 @@ export function checkTables(tables: Tables): TableCheckReport {
 }
 
 function describeObject(key: string): string {
-  const { service, key: name } = splitObjectKey(key);
+  const { service, key: name } = splitObjectRowKey(key);
   return `${service}/${name}`;
 }
 
@@ -195,7 +200,7 @@ function checkEnding(tables: Tables, { extras, open }: Readonly<Invocation>): st
 }
 
 function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefined {
-  const key = toObjectKey(row.target);
+  const key = toObjectRowKey(row.target);
   const object = tables.objects.get(key);
   if (object?.holder === undefined)
     return "is queued for a lock that no invocation holds, so it would never start";
@@ -208,7 +213,7 @@ function checkQueued(tables: Tables, row: Readonly<Invocation>): string | undefi
 function checkOperation(
   tables: Tables,
   row: Readonly<Invocation>,
-  operation: OpenOperation,
+  operation: OpenCommand,
 ): string | undefined {
   if (row.status === "completed") return `is completed but still has an open ${operation.kind} operation`;
   switch (operation.kind) {
@@ -241,7 +246,7 @@ function checkOperation(
 }
 
 function checkPromiseWait(tables: Tables, row: Readonly<Invocation>, name: string): string | undefined {
-  const promise = tables.objects.get(toObjectKey(row.target))?.promises.get(name);
+  const promise = tables.objects.get(toObjectRowKey(row.target))?.promises.get(name);
   if (promise?.result !== undefined)
     return `is waiting for promise "${name}", which was settled without notifying it`;
   return promise?.waiters.some((waiter) => waiter.id === row.id) === true
@@ -285,7 +290,7 @@ function checkTimer(tables: Tables, key: string, timer: Readonly<TimerRow>): str
   // Skip `promises` timers, because the workflow may have started or been removed since the timer was set.
   if (timer.kind === "promises") return undefined;
   // A slice does nothing if its work no longer exists.
-  if (isSliceTimer(timer.kind)) return undefined;
+  if (isContinuationTimer(timer.kind)) return undefined;
   // A later slice removes this timer.
   if (tables.tasks.of(key).length > 0) return undefined;
   if (timer.kind === "schedule")
@@ -320,7 +325,7 @@ function checkOutboxes({ partitions }: Tables, report: (subject: string, problem
     const link = partitions.link(to);
     let bytes = 0;
     for (let number = link.head; number < link.tail; number++) {
-      const message = partitions.messages.get(outboxMessageKey(to, number));
+      const message = partitions.messages.get(partitionOutboxKey(to, number));
       if (message === undefined) report(subject, `lacks message ${number}`);
       bytes += message?.length ?? 0;
     }
@@ -338,19 +343,19 @@ function checkReadyInvocation(tables: Tables, row: Readonly<Invocation>): string
   const isQueued = row.target.scope !== undefined || handlerBucket !== undefined;
   if (
     !isQueued ||
-    queuedId(tables, queuePosition(row)) !== row.id ||
-    (claim && queuedId(tables, claimPosition(claim)) !== row.id)
+    idAtQueuePos(tables, queuePositionOf(row)) !== row.id ||
+    (claim && idAtQueuePos(tables, claimPosition(claim)) !== row.id)
   )
     return "is ready, but not in the queue for a concurrency slot, so it would never start";
   // The queue is parked if an earlier invocation in it holds a claim. Checking that earlier invocation is then sufficient.
-  const isParked = bucketPath(queuePosition(row).bucket).some(
+  const isParked = bucketAncestry(queuePositionOf(row).bucket).some(
     (bucket) => tables.buckets.get(bucket)?.isParked,
   );
   if (isParked && claim === undefined) return undefined;
   const isAtHandler = handlerBucket !== undefined && (claim === undefined || row.hasSlot);
-  const awaited = isAtHandler ? bucketPath(handlerBucket) : scopeBuckets(row.target);
+  const awaited = isAtHandler ? bucketAncestry(handlerBucket) : scopeBuckets(row.target);
   if (awaited.some((bucket) => hasPendingSlice(tables, bucket))) return undefined;
-  if (areBucketsOpen(tables, awaited))
+  if (limitsAllowStart(tables, awaited))
     return "is ready although a concurrency slot is free, so it would never start";
   const isForgotten = awaited.some((bucket) => {
     const { timer = "", promised = 0 } = tables.buckets.get(bucket) ?? {};
@@ -410,7 +415,7 @@ class BacklogInvariants {
     for (const queue of queues) {
       const name = `${queue.service}/${queue.handler}`;
       if (queue.length !== this.#lengths.get(queue.id)) yield `has an incorrect count for ${name}`;
-      if (nextBacklogStep(tables, queue) !== undefined && tables.timers.get(timer) === undefined)
+      if (nextBacklogAction(tables, queue) !== undefined && tables.timers.get(timer) === undefined)
         yield `has no timer, so the calls to ${name} would never start`;
     }
     for (const { deployment, throttle } of breakers)

@@ -6,14 +6,14 @@ export function toByteParts(value: ByteParts): readonly Uint8Array[] {
   return value instanceof Uint8Array ? [value] : value;
 }
 
-export function partsLength(value: ByteParts): number {
+export function bytePartsLength(value: ByteParts): number {
   return value instanceof Uint8Array ? value.length : value.reduce((sum, { length }) => sum + length, 0);
 }
 
 /** Returns the value as one array. A value that already is one array is not copied. */
-export function joinParts(value: ByteParts): Uint8Array {
+export function joinByteParts(value: ByteParts): Uint8Array {
   if (value instanceof Uint8Array) return value;
-  const joined = new Uint8Array(partsLength(value));
+  const joined = new Uint8Array(bytePartsLength(value));
   copyParts(value, joined, 0);
   return joined;
 }

@@ -32,19 +32,19 @@ import {
 } from "./record-codec.ts";
 import {
   decodeDeployment,
-  decodeDocument,
-  decodeInbox,
+  decodeDocumentRow,
+  decodeInboxRow,
   decodeLimitBucket,
   decodeLimitRules,
-  decodeMeta,
+  decodePartitionMetaRow,
   decodeObjectRow,
   decodeTimer,
   encodeDeployment,
-  encodeDocument,
-  encodeInbox,
+  encodeDocumentRow,
+  encodeInboxRow,
   encodeLimitBucket,
   encodeLimitRules,
-  encodeMeta,
+  encodePartitionMetaRow,
   encodeObjectRow,
   encodeTimer,
 } from "./row-codec.ts";
@@ -80,12 +80,12 @@ const CODECS: ReadonlyArray<Codec<unknown>> = [
   codec("invocations", anyInvocation, encodeInvocation, decodeInvocation),
   codec("journal chunks", anyJournal, encodeJournalChunk, decodeJournalChunk),
   codec("objects", anyObject, encodeObjectRow, decodeObjectRow),
-  codec("inbox entries", anyInbox, encodeInbox, decodeInbox),
+  codec("inbox entries", anyInbox, encodeInboxRow, decodeInboxRow),
   codec("timers", anyTimer, encodeTimer, decodeTimer),
   codec("deployments", anyDeployment, encodeDeployment, decodeDeployment),
-  codec("meta rows", anyMeta, encodeMeta, decodeMeta),
+  codec("meta rows", anyMeta, encodePartitionMetaRow, decodePartitionMetaRow),
   codec("buckets", anyBucket, encodeLimitBucket, decodeLimitBucket),
-  codec("documents", anyDocument, encodeDocument, decodeDocument),
+  codec("documents", anyDocument, encodeDocumentRow, decodeDocumentRow),
   codec("limits", anyLimitRules, encodeLimitRules, decodeLimitRules),
 ];
 
@@ -197,9 +197,9 @@ test("a record that cannot be encoded leaves no bytes in the batch", () => {
 
 test("a row that cannot be encoded leaves no bytes in the block", () => {
   const bad = { now: 1, nextTimerSeq: -1, epoch: 0, settingsJson: "" };
-  assert.throws(() => encodeMeta(bad), AssertionFailedError);
+  assert.throws(() => encodePartitionMetaRow(bad), AssertionFailedError);
   const good = { ...bad, nextTimerSeq: 1 };
-  assert.deepEqual(decodeMeta(encodeMeta(good)), good);
+  assert.deepEqual(decodePartitionMetaRow(encodePartitionMetaRow(good)), good);
   const [row] = fc.sample(anyInvocation, { numRuns: 1, seed: 1 });
   assert.ok(row !== undefined);
   assert.throws(() => encodeInvocation({ ...row, attempt: -1 }), AssertionFailedError);

@@ -1,19 +1,19 @@
 /** Encodes the rows and the record of events. */
 import type {
-  BatchedEvent,
+  SubscriberEvent,
   EventBatchRow,
-  CancelLinkRow,
+  CancelOnLinkRow,
   EventRow,
-  EventStatus,
-  NewEvent,
+  EventRowStatus,
+  EventInput,
   PendingEventRow,
   EventRecipient,
   RetainedEventRow,
-  SubscriberStart,
+  SubscriberCall,
 } from "../event-rows.ts";
 import type { EmitEventRecord } from "../log-record.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { jsonCodec, readArray, rowCodec, type RowCodec } from "./versioned-row-codec.ts";
+import { jsonCodec, readCountedArray, rowCodec, type RowCodec } from "./versioned-row-codec.ts";
 
 /** Precedes the status of an event without an origin. Real origins are numbered from 1. */
 const NO_ORIGIN = [0, 0] as const;
@@ -31,11 +31,11 @@ export const EVENT_CODEC: RowCodec<RetainedEventRow> = rowCodec<RetainedEventRow
     if (reader.done) return row;
     const origin = [reader.uint(), reader.uint()] as const;
     if (reader.done) return { ...row, origin };
-    return { ...row, ...(origin[1] > 0 && { origin }), ...(reader.json() as EventStatus) };
+    return { ...row, ...(origin[1] > 0 && { origin }), ...(reader.json() as EventRowStatus) };
   },
 );
 
-export const CANCEL_LINK_CODEC: RowCodec<CancelLinkRow> = jsonCodec("A link of a cancel list");
+export const CANCEL_ON_LINK_CODEC: RowCodec<CancelOnLinkRow> = jsonCodec("A link of a cancel list");
 
 export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
   "A pending event",
@@ -43,7 +43,7 @@ export const PENDING_EVENT_CODEC: RowCodec<PendingEventRow> = rowCodec(
     writeNamedEvent(writer, row);
     writer.json(row.starts);
   },
-  (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as SubscriberStart[] }),
+  (reader) => ({ ...readNamedEvent(reader), starts: reader.json() as SubscriberCall[] }),
 );
 
 export const EVENT_BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
@@ -55,11 +55,11 @@ export const EVENT_BATCH_CODEC: RowCodec<EventBatchRow> = rowCodec(
   },
   (reader) => ({
     ...(reader.json() as Omit<EventBatchRow, "events">),
-    events: readArray(reader, () => readNamedEvent(reader)),
+    events: readCountedArray(reader, () => readNamedEvent(reader)),
   }),
 );
 
-export function writeEmitEvent(writer: BinaryWriter, { event, recipients }: EmitEventRecord): void {
+export function writeEmitEventRecord(writer: BinaryWriter, { event, recipients }: EmitEventRecord): void {
   writer.string(event.name);
   writer.string(event.key);
   writer.optionalString(event.scope);
@@ -68,10 +68,10 @@ export function writeEmitEvent(writer: BinaryWriter, { event, recipients }: Emit
   writer.json(recipients);
 }
 
-export function readEmitEvent(reader: BinaryReader): EmitEventRecord {
+export function readEmitEventRecord(reader: BinaryReader): EmitEventRecord {
   const [name, key] = [reader.string(), reader.string()];
   const [scope, id] = [reader.optionalString(), reader.optionalString()];
-  const event: NewEvent = { name, key, scope, id, value: reader.bytes() };
+  const event: EventInput = { name, key, scope, id, value: reader.bytes() };
   return { kind: "emit-event", event, recipients: reader.json() as EventRecipient[] };
 }
 
@@ -85,12 +85,12 @@ function readEvent(reader: BinaryReader): EventRow {
   return { position: reader.uint(), id: reader.string(), value: reader.bytes() };
 }
 
-function writeNamedEvent(writer: BinaryWriter, event: BatchedEvent): void {
+function writeNamedEvent(writer: BinaryWriter, event: SubscriberEvent): void {
   writeEvent(writer, event);
   writer.string(event.name);
   writer.string(event.key);
 }
 
-function readNamedEvent(reader: BinaryReader): BatchedEvent {
+function readNamedEvent(reader: BinaryReader): SubscriberEvent {
   return { ...readEvent(reader), name: reader.string(), key: reader.string() };
 }

@@ -9,9 +9,14 @@ import { test } from "node:test";
 
 import { IS_UPDATING } from "@holdfast/testkit";
 
-import { ACTION_KINDS, actionRecord, type LogRecord, type RecordBody } from "../log-record.ts";
+import {
+  OPERATOR_RECORD_KINDS,
+  buildOperatorRecord,
+  type LogRecord,
+  type RecordBody,
+} from "../log-record.ts";
 import type { Invocation, BucketRow, LimitRulesRow } from "../rows.ts";
-import { createSequencePage } from "../stream-list-page.ts";
+import { createStreamPage } from "../stream-list-page.ts";
 import { AT, BODIES, failure, manifest, target } from "../testing/first-format-records.ts";
 import { bytesOf } from "../testing/manifest-builders.ts";
 import { BinaryWriter } from "./binary.ts";
@@ -22,25 +27,25 @@ import { encodePartitionMessage } from "./partition-message-codec.ts";
 import { decodeRecords, encodeRecord, RECORD_KINDS } from "./record-codec.ts";
 import {
   decodeDeployment,
-  decodeDocument,
+  decodeDocumentRow,
   decodeCallGroup,
-  decodeInbox,
+  decodeInboxRow,
   decodeLimitBucket,
   decodeLimitRules,
-  decodeMeta,
+  decodePartitionMetaRow,
   decodeObjectRow,
   decodeTimer,
   encodeDeployment,
-  encodeDocument,
+  encodeDocumentRow,
   encodeCallGroup,
-  encodeInbox,
+  encodeInboxRow,
   encodeLimitBucket,
   encodeLimitRules,
-  encodeMeta,
+  encodePartitionMetaRow,
   encodeObjectRow,
   encodeTimer,
 } from "./row-codec.ts";
-import { LIST_CODEC, SEQUENCE_PAGE_CODEC, STREAM_CODEC } from "./stream-list-codec.ts";
+import { LIST_ROW_CODEC, STREAM_PAGE_CODEC, STREAM_CODEC } from "./stream-list-codec.ts";
 import type { RowCodec } from "./versioned-row-codec.ts";
 
 const FIXTURE = new URL("fixtures/format-1.txt", import.meta.url);
@@ -328,9 +333,9 @@ function recordSample(body: RecordBody, index: number, more: Pick<LogRecord, "do
  * Builds a sample for an entry of `ACTION_RECORDS`. Each field gets a different number, so a change in field order is
  * detected.
  */
-function actionSample(kind: (typeof ACTION_KINDS)[number]): Sample {
+function actionSample(kind: (typeof OPERATOR_RECORD_KINDS)[number]): Sample {
   let made = 0;
-  const body = actionRecord(kind, "inv_1", {
+  const body = buildOperatorRecord(kind, "inv_1", {
     text: () => `text ${++made}`,
     flag: () => ++made % 2 === 1,
     count: () => ++made,
@@ -373,7 +378,7 @@ const SAMPLES: readonly Sample[] = [
   { name: "invocation", bytes: encodeInvocation(invocation), value: invocation, decode: decodeInvocation },
   { name: "journal chunk", bytes: undefined, value: journal, decode: decodeJournalChunk },
   { name: "object", bytes: encodeObjectRow(cart), value: cart, decode: decodeObjectRow },
-  { name: "inbox", bytes: encodeInbox({ id: "inv_1" }), value: { id: "inv_1" }, decode: decodeInbox },
+  { name: "inbox", bytes: encodeInboxRow({ id: "inv_1" }), value: { id: "inv_1" }, decode: decodeInboxRow },
   {
     name: "timer",
     bytes: encodeTimer({ kind: "sleep", id: "inv_1", completionId: 4 }),
@@ -382,7 +387,7 @@ const SAMPLES: readonly Sample[] = [
   },
   { name: "deployment", bytes: encodeDeployment(deployment), value: deployment, decode: decodeDeployment },
   { name: "deployment 2", bytes: encodeDeployment(configured), value: configured, decode: decodeDeployment },
-  { name: "meta", bytes: encodeMeta(meta), value: meta, decode: decodeMeta },
+  { name: "meta", bytes: encodePartitionMetaRow(meta), value: meta, decode: decodePartitionMetaRow },
   {
     name: "journal chunk 2",
     bytes: encodeJournalChunk(journal2),
@@ -414,9 +419,14 @@ const SAMPLES: readonly Sample[] = [
   },
   { name: "invocation 5", bytes: encodeInvocation(broken), value: broken, decode: decodeInvocation },
   recordSample(edited, BODIES.length + 2 + SCOPED_BODIES.length),
-  { name: "document", bytes: encodeDocument({ text: "{}" }), value: { text: "{}" }, decode: decodeDocument },
+  {
+    name: "document",
+    bytes: encodeDocumentRow({ text: "{}" }),
+    value: { text: "{}" },
+    decode: decodeDocumentRow,
+  },
   ...WITH_DOCUMENTS.map((body, index) => recordSample(body, BODIES.length + 5 + index, { documents })),
-  ...ACTION_KINDS.map(actionSample),
+  ...OPERATOR_RECORD_KINDS.map(actionSample),
   { name: "bucket 2", bytes: encodeLimitBucket(metered), value: metered, decode: decodeLimitBucket },
   { name: "limits 2", bytes: encodeLimitRules(rates), value: rates, decode: decodeLimitRules },
   { name: "group", bytes: encodeCallGroup(group), value: group, decode: decodeCallGroup },
@@ -528,8 +538,8 @@ const SAMPLES: readonly Sample[] = [
   ),
   codecSample(
     "page",
-    SEQUENCE_PAGE_CODEC,
-    createSequencePage([
+    STREAM_PAGE_CODEC,
+    createStreamPage([
       { kind: "item", writer: "inv_1", tag: 3, value: ITEM },
       { kind: "withdrawn", writer: "inv_1", tag: 3, value: new Uint8Array(0) },
     ]),
@@ -543,7 +553,7 @@ const SAMPLES: readonly Sample[] = [
     writers: new Map([["inv_1", new Map([[9, 10]])]]),
     withdrawn: new Map([[11, 12]]),
   }),
-  codecSample("list", LIST_CODEC, { ...SEQUENCE, hash: 6, references: 7 }),
+  codecSample("list", LIST_ROW_CODEC, { ...SEQUENCE, hash: 6, references: 7 }),
   codecSample("event", EVENT_CODEC, { position: 1, id: "e", value: ITEM }),
   codecSample("pending event", PENDING_EVENT_CODEC, { ...NAMED_EVENT, starts: [] }),
   codecSample("batch", EVENT_BATCH_CODEC, {

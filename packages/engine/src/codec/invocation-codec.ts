@@ -15,29 +15,29 @@
 import type {
   IdlePeriod,
   RestartInheritance,
-  CallOwnership,
+  CallOwnershipMode,
   Invocation,
-  InvocationEvent,
+  CallHistoryEvent,
   InvocationExtras,
   InvocationStatus,
-  OpenOperation,
+  OpenCommand,
   Waiter,
 } from "../rows.ts";
 import { INVOCATION_EVENTS_MAX } from "../settings.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
-import { joinParts, toByteParts, partsLength, type ByteParts } from "./byte-parts.ts";
-import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
+import { joinByteParts, toByteParts, bytePartsLength, type ByteParts } from "./byte-parts.ts";
+import { readOptionalBinaryResult, writeOptionalBinaryResult } from "./result-codec.ts";
 import {
-  readFlowControl,
+  decodeFlowControl,
   readCallSource,
-  readTarget,
-  readEnum,
-  writeFlowControl,
+  readBinaryTarget,
+  readBinaryEnum,
+  writeBinaryFlowControl,
   writeCallSource,
-  writeTarget,
-  writeEnum,
+  writeBinaryTarget,
+  writeEnumIndex,
 } from "./target-codec.ts";
-import { checkRowVersion, readArray } from "./versioned-row-codec.ts";
+import { readRowVersion, readCountedArray } from "./versioned-row-codec.ts";
 
 const NEWEST_VERSION = 7;
 /** The number of open operations that `encodeInvocationLazily` encodes in one step. */
@@ -54,7 +54,7 @@ const STATUSES: readonly InvocationStatus[] = [
   "completed",
   "ready",
 ];
-const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallOwnership | "deadline"> = [
+const OPEN_KINDS: ReadonlyArray<OpenCommand["kind"] | CallOwnershipMode | "deadline"> = [
   "run",
   "sleep",
   "call",
@@ -70,7 +70,7 @@ const OPEN_KINDS: ReadonlyArray<OpenOperation["kind"] | CallOwnership | "deadlin
   "deadline",
 ];
 const WAITER_KINDS: ReadonlyArray<Waiter["kind"]> = ["call", "attach"];
-const EVENT_KINDS: ReadonlyArray<InvocationEvent["kind"]> = [
+const EVENT_KINDS: ReadonlyArray<CallHistoryEvent["kind"]> = [
   "attempt-failed",
   "paused",
   "resumed",
@@ -94,7 +94,7 @@ function requiredVersion(row: Invocation): number {
 }
 
 export function encodeInvocation(row: Invocation): Uint8Array {
-  return joinParts(encodeInvocationParts(row));
+  return joinByteParts(encodeInvocationParts(row));
 }
 
 /** Like `encodeInvocation`, but does not copy a large result. */
@@ -119,10 +119,10 @@ export function encodeInvocationLazily(row: Invocation): Generator<number, ByteP
 function* withOperations(
   before: ByteParts,
   completionIds: readonly number[],
-  operations: readonly OpenOperation[],
+  operations: readonly OpenCommand[],
   after: ByteParts,
 ): Generator<number, ByteParts, void> {
-  yield partsLength(before) + partsLength(after);
+  yield bytePartsLength(before) + bytePartsLength(after);
   const parts = [...toByteParts(before)];
   for (let from = 0; from < operations.length; from += OPERATIONS_PER_STEP) {
     writer.clear();
@@ -131,7 +131,7 @@ function* withOperations(
       .forEach((operation, index) => writeOperation(completionIds[from + index] as number, operation));
     const encoded = writer.takeParts();
     parts.push(...toByteParts(encoded));
-    yield partsLength(encoded);
+    yield bytePartsLength(encoded);
   }
   return [...parts, ...toByteParts(after)];
 }
@@ -141,14 +141,14 @@ function writeBeforeOperations(row: Invocation): void {
   writer.clear();
   writer.byte(requiredVersion(row));
   writer.string(row.id);
-  writeTarget(writer, row.target);
+  writeBinaryTarget(writer, row.target);
   writeCallSource(writer, row.source);
   writer.optionalString(row.idempotencyKey);
   writer.uint(row.inputHash);
   writer.optionalString(row.seedId === row.id ? undefined : row.seedId);
   writer.uint(row.createdAt);
   writer.uint(row.modifiedAt);
-  writeEnum(writer, STATUSES, row.status);
+  writeEnumIndex(writer, STATUSES, row.status);
   writer.uint(row.scheduledAt);
   writer.uint(row.startedAt);
   writer.uint(row.completedAt);
@@ -172,7 +172,7 @@ function writeAfterOperations(row: Invocation): void {
   for (const waiter of row.waiters) {
     writer.string(waiter.id);
     writer.uint(waiter.completionId);
-    writeEnum(writer, WAITER_KINDS, waiter.kind);
+    writeEnumIndex(writer, WAITER_KINDS, waiter.kind);
   }
   writeNumbers([...row.settledSignals]);
   writer.uint(row.namedSignals.size);
@@ -181,8 +181,8 @@ function writeAfterOperations(row: Invocation): void {
     writer.uint(count);
   }
   writer.uint(row.cancelledInAttempt);
-  writeOptionalResult(writer, row.output);
-  writeOptionalResult(writer, row.result);
+  writeOptionalBinaryResult(writer, row.output);
+  writeOptionalBinaryResult(writer, row.result);
   writer.uint(row.nextRemovalAt);
   writer.uint(row.keptUntil);
   writer.string(row.recordedOn);
@@ -195,7 +195,7 @@ function writeAfterOperations(row: Invocation): void {
   if (version >= 2) writer.uint(row.failuresSinceCommand);
   if (version >= 3) writer.uint(row.restateVersion);
   if (version < 4) return;
-  writeFlowControl(writer, row.target);
+  writeBinaryFlowControl(writer, row.target);
   writer.bool(row.hasSlot);
   if (version >= 5) writeBreaks(row.breaks);
   if (version >= 6) writer.json(row.inherited ?? null);
@@ -207,7 +207,7 @@ function writeBreaks(breaks: Invocation["breaks"]): void {
   writer.uint(breaks.length);
   let last = 0;
   for (const { why, from, to } of breaks) {
-    writeEnum(writer, BREAK_KINDS, why);
+    writeEnumIndex(writer, BREAK_KINDS, why);
     writer.uint(from - last);
     writer.uint(to === 0 ? 0 : to - from + 1);
     last = to === 0 ? from : to;
@@ -216,8 +216,8 @@ function writeBreaks(breaks: Invocation["breaks"]): void {
 
 function readBreaks(reader: BinaryReader): IdlePeriod[] {
   let last = 0;
-  return readArray(reader, (r) => {
-    const why = readEnum(r, BREAK_KINDS);
+  return readCountedArray(reader, (r) => {
+    const why = readBinaryEnum(r, BREAK_KINDS);
     const from = last + r.uint();
     const length = r.uint();
     const to = length === 0 ? 0 : from + length - 1;
@@ -238,8 +238,8 @@ function writeAwaiting(awaiting: Invocation["awaiting"]): void {
   }
 }
 
-function writeEvent(event: InvocationEvent): void {
-  writeEnum(writer, EVENT_KINDS, event.kind);
+function writeEvent(event: CallHistoryEvent): void {
+  writeEnumIndex(writer, EVENT_KINDS, event.kind);
   writer.uint(event.at);
   writer.uint(event.afterEntry);
   writer.string(event.code);
@@ -250,13 +250,13 @@ function writeEvent(event: InvocationEvent): void {
   writer.uint(event.count);
 }
 
-function writeOperation(completionId: number, operation: OpenOperation): void {
+function writeOperation(completionId: number, operation: OpenCommand): void {
   writer.uint(completionId);
   if (operation.deadline !== undefined) {
-    writeEnum(writer, OPEN_KINDS, "deadline");
+    writeEnumIndex(writer, OPEN_KINDS, "deadline");
     writer.string(operation.deadline);
   }
-  writeEnum(writer, OPEN_KINDS, operation.mode ?? operation.kind);
+  writeEnumIndex(writer, OPEN_KINDS, operation.mode ?? operation.kind);
   writer.string(operation.detail);
   writer.uint(operation.since);
   writer.string(operation.timer);
@@ -271,16 +271,16 @@ function writeNumbers(numbers: readonly number[]): void {
 }
 
 function readNumbers(reader: BinaryReader): number[] {
-  return readArray(reader, (r) => r.uint());
+  return readCountedArray(reader, (r) => r.uint());
 }
 
 export function decodeInvocation(value: Uint8Array): Invocation {
   const reader = new BinaryReader(value);
-  const version = checkRowVersion(reader, NEWEST_VERSION, "An invocation");
+  const version = readRowVersion(reader, NEWEST_VERSION, "An invocation");
   const id = reader.string();
   const row: Invocation = {
     id,
-    target: readTarget(reader),
+    target: readBinaryTarget(reader),
     source: readCallSource(reader),
     idempotencyKey: reader.optionalString(),
     inputHash: reader.uint(),
@@ -289,7 +289,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     extras: undefined,
     createdAt: reader.uint(),
     modifiedAt: reader.uint(),
-    status: readEnum(reader, STATUSES),
+    status: readBinaryEnum(reader, STATUSES),
     scheduledAt: reader.uint(),
     startedAt: reader.uint(),
     completedAt: reader.uint(),
@@ -302,14 +302,14 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     inboxSeq: reader.uint(),
     awaiting: readAwaiting(reader),
     lastFailure: reader.bool() ? readEvent(reader) : undefined,
-    events: readArray(reader, readEvent).slice(-INVOCATION_EVENTS_MAX),
-    open: new Map(readArray(reader, readOpen)),
-    waiters: readArray(reader, readWaiter),
+    events: readCountedArray(reader, readEvent).slice(-INVOCATION_EVENTS_MAX),
+    open: new Map(readCountedArray(reader, readOpen)),
+    waiters: readCountedArray(reader, readWaiter),
     settledSignals: new Set(readNumbers(reader)),
-    namedSignals: new Map(readArray(reader, (r) => [r.string(), r.uint()] as const)),
+    namedSignals: new Map(readCountedArray(reader, (r) => [r.string(), r.uint()] as const)),
     cancelledInAttempt: reader.uint(),
-    output: readOptionalResult(reader),
-    result: readOptionalResult(reader),
+    output: readOptionalBinaryResult(reader),
+    result: readOptionalBinaryResult(reader),
     breaks: [],
     nextRemovalAt: reader.uint(),
     keptUntil: reader.uint(),
@@ -326,7 +326,7 @@ export function decodeInvocation(value: Uint8Array): Invocation {
     restateVersion: version < 3 ? 0 : reader.uint(),
   };
   if (version < 4) return row;
-  const scoped = { ...row, target: { ...row.target, ...readFlowControl(reader) }, hasSlot: reader.bool() };
+  const scoped = { ...row, target: { ...row.target, ...decodeFlowControl(reader) }, hasSlot: reader.bool() };
   if (version < 5) return scoped;
   const breaks = readBreaks(reader);
   const inherited = version < 6 ? undefined : ((reader.json() as RestartInheritance | null) ?? undefined);
@@ -339,13 +339,13 @@ function readAwaiting(reader: BinaryReader): Invocation["awaiting"] {
   return {
     completions: readNumbers(reader),
     signals: readNumbers(reader),
-    namedSignals: readArray(reader, (r) => [r.string(), r.uint()] as const),
+    namedSignals: readCountedArray(reader, (r) => [r.string(), r.uint()] as const),
   };
 }
 
-function readEvent(reader: BinaryReader): InvocationEvent {
+function readEvent(reader: BinaryReader): CallHistoryEvent {
   return {
-    kind: readEnum(reader, EVENT_KINDS),
+    kind: readBinaryEnum(reader, EVENT_KINDS),
     at: reader.uint(),
     afterEntry: reader.uint(),
     code: reader.string(),
@@ -357,11 +357,11 @@ function readEvent(reader: BinaryReader): InvocationEvent {
   };
 }
 
-function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
+function readOpen(reader: BinaryReader): readonly [number, OpenCommand] {
   const completionId = reader.uint();
-  const first = readEnum(reader, OPEN_KINDS);
+  const first = readBinaryEnum(reader, OPEN_KINDS);
   const deadline = first === "deadline" ? reader.string() : undefined;
-  const word = deadline === undefined ? first : readEnum(reader, OPEN_KINDS);
+  const word = deadline === undefined ? first : readBinaryEnum(reader, OPEN_KINDS);
   if (word === "deadline") throw new DecodeError("An operation has two deadlines");
   const isMode = word === "owned" || word === "cleanup" || word === "cancelled";
   return [
@@ -381,5 +381,5 @@ function readOpen(reader: BinaryReader): readonly [number, OpenOperation] {
 }
 
 function readWaiter(reader: BinaryReader): Waiter {
-  return { id: reader.string(), completionId: reader.uint(), kind: readEnum(reader, WAITER_KINDS) };
+  return { id: reader.string(), completionId: reader.uint(), kind: readBinaryEnum(reader, WAITER_KINDS) };
 }

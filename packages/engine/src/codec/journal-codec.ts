@@ -9,8 +9,8 @@ import { MessageType, type Result } from "@holdfast/protocol";
 
 import type { Invocation, JournalEntry } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
-import { joinParts, type ByteParts } from "./byte-parts.ts";
-import { checkRowVersion } from "./versioned-row-codec.ts";
+import { joinByteParts, type ByteParts } from "./byte-parts.ts";
+import { readRowVersion } from "./versioned-row-codec.ts";
 
 const CHUNK_FORMAT_VERSION = 3;
 /** The format used when no result is omitted, so that an older server can read the chunk. */
@@ -48,11 +48,11 @@ type ResultSpan = {
  * same result.
  */
 export function encodeJournalChunk(entries: readonly JournalEntry[], result?: Result): Uint8Array {
-  return joinParts(encodeChunkParts(entries, result));
+  return joinByteParts(journalChunkParts(entries, result));
 }
 
 /** Like `encodeJournalChunk`, but does not copy large bodies. */
-export function encodeChunkParts(entries: readonly JournalEntry[], result?: Result): ByteParts {
+export function journalChunkParts(entries: readonly JournalEntry[], result?: Result): ByteParts {
   const location = locateResult(entries, result);
   // Discard any partial output of a failed write.
   writer.clear();
@@ -100,7 +100,7 @@ function locateResult(entries: readonly JournalEntry[], result: Result | undefin
 /** Decodes a journal chunk. `result` is the outcome in the invocation row, as it was passed to `encodeJournalChunk`. */
 export function decodeJournalChunk(value: Uint8Array, result?: Result): JournalEntry[] {
   const reader = new BinaryReader(value);
-  const version = checkRowVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
+  const version = readRowVersion(reader, CHUNK_FORMAT_VERSION, "A journal chunk");
   const location = version < 3 ? undefined : { index: reader.uint(), offset: reader.uint() };
   const readOrigin = version === 1 ? originReader1(reader) : originReader(reader);
   const count = reader.uint();
@@ -139,7 +139,7 @@ export function* journalInReverse(
 function withResult(stored: Uint8Array, offset: number, result: Result | undefined): Uint8Array {
   if (result?.kind !== "value" || offset > stored.length)
     throw new DecodeError("A journal chunk refers to a result that its invocation does not have");
-  return joinParts([stored.subarray(0, offset), result.value, stored.subarray(offset)]);
+  return joinByteParts([stored.subarray(0, offset), result.value, stored.subarray(offset)]);
 }
 
 type Origin = Pick<JournalEntry, "deployment" | "cause">;

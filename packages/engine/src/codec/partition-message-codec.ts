@@ -1,10 +1,10 @@
 /** Encodes the messages between partitions, and the record that applies them. */
 import type { Result } from "@holdfast/protocol";
 
-import type { PartitionMessage, ReceiveMessagesRecord } from "../partition-rows.ts";
+import type { PartitionMessage, PartitionMessagesRecord } from "../partition-rows.ts";
 import { BinaryReader, BinaryWriter } from "./binary.ts";
-import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { checkRowVersion, readArray } from "./versioned-row-codec.ts";
+import { readOptionalBinaryResult, writeOptionalBinaryResult } from "./result-codec.ts";
+import { readRowVersion, readCountedArray } from "./versioned-row-codec.ts";
 
 const VERSION = 1;
 
@@ -19,7 +19,7 @@ export function encodePartitionMessage(message: PartitionMessage, sentAt: number
   messageWriter.byte(VERSION);
   messageWriter.uint(sentAt);
   messageWriter.json(fields);
-  writeOptionalResult(messageWriter, result);
+  writeOptionalBinaryResult(messageWriter, result);
   if (bytes !== undefined) messageWriter.bytes(bytes);
   return messageWriter.takeShared();
 }
@@ -28,24 +28,24 @@ export function decodePartitionMessage(value: Uint8Array): PartitionMessage {
   const reader = openMessage(value);
   reader.uint();
   const message = reader.json() as PartitionMessage & BinaryFields;
-  const result = readOptionalResult(reader);
+  const result = readOptionalBinaryResult(reader);
   if (result !== undefined) message.result = result;
   if (!reader.done) message.bytes = reader.bytes();
   return message;
 }
 
 /** Returns the time of the record that caused a message. */
-export function readSentTime(value: Uint8Array): number {
+export function readPartitionMessageTime(value: Uint8Array): number {
   return openMessage(value).uint();
 }
 
 function openMessage(value: Uint8Array): BinaryReader {
   const reader = new BinaryReader(value);
-  checkRowVersion(reader, VERSION, "A message between partitions");
+  readRowVersion(reader, VERSION, "A message between partitions");
   return reader;
 }
 
-export function writeReceiveRecord(writer: BinaryWriter, record: ReceiveMessagesRecord): void {
+export function writePartitionMessagesRecord(writer: BinaryWriter, record: PartitionMessagesRecord): void {
   writer.uint(record.from);
   writer.uint(record.first);
   writer.uint(record.acknowledged);
@@ -56,12 +56,15 @@ export function writeReceiveRecord(writer: BinaryWriter, record: ReceiveMessages
   }
 }
 
-export function readReceiveRecord(reader: BinaryReader): ReceiveMessagesRecord {
+export function readPartitionMessagesRecord(reader: BinaryReader): PartitionMessagesRecord {
   return {
     kind: "receive",
     from: reader.uint(),
     first: reader.uint(),
     acknowledged: reader.uint(),
-    messages: readArray(reader, () => ({ bytes: reader.bytes(), reservedId: reader.optionalString() })),
+    messages: readCountedArray(reader, () => ({
+      bytes: reader.bytes(),
+      reservedId: reader.optionalString(),
+    })),
   };
 }

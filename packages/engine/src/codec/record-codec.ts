@@ -21,42 +21,42 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  ACTION_KINDS,
+  OPERATOR_RECORD_KINDS,
   ACTION_RECORDS,
   type ActionFieldTypes,
-  actionRecord,
-  type ActionRecord,
-  actionRecordFields,
+  buildOperatorRecord,
+  type OperatorRecord,
+  operatorRecordFields,
   type DocumentChange,
   type LimitRuleChange,
   type LogRecord,
-  type MoveRecord,
+  type MoveInvocationRecord,
   type PatchStateRecord,
   type RecordBody,
-  type ReleaseOptions,
+  type RegistrationReleaseOptions,
   type RestartCarryOver,
   type RestartRecord,
   type SessionMessage,
 } from "../log-record.ts";
-import type { Placement } from "../partition-placement.ts";
-import type { CallExtras, ServiceOverrides } from "../rows.ts";
-import type { ScheduleChange, ScheduleTick } from "../schedule-rows.ts";
+import type { OwnPartition } from "../partition-placement.ts";
+import type { OptionalCallFields, ServiceOverrides } from "../rows.ts";
+import type { ScheduleChange, DueOccurrences } from "../schedule-rows.ts";
 import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { RECORD_FORMAT_VERSION } from "../versions.ts";
 import { BinaryReader, type BinaryWriter, DecodeError } from "./binary.ts";
-import { readEmitEvent, writeEmitEvent } from "./event-codec.ts";
-import { readReceiveRecord, writeReceiveRecord } from "./partition-message-codec.ts";
-import { readRestartSlice, writeRestartSlice } from "./restart-slice-codec.ts";
-import { readResult, writeOptionalResult, writeResult } from "./result-codec.ts";
+import { readEmitEventRecord, writeEmitEventRecord } from "./event-codec.ts";
+import { readPartitionMessagesRecord, writePartitionMessagesRecord } from "./partition-message-codec.ts";
+import { decodeRestartSliceRecord, writeRestartSlice } from "./restart-slice-codec.ts";
+import { readBinaryResult, writeOptionalBinaryResult, writeBinaryResult } from "./result-codec.ts";
 import {
-  readFlowControl,
+  decodeFlowControl,
   readCallSource,
-  readTarget,
-  writeFlowControl,
+  readBinaryTarget,
+  writeBinaryFlowControl,
   writeCallSource,
-  writeTarget,
+  writeBinaryTarget,
 } from "./target-codec.ts";
-import { readArray } from "./versioned-row-codec.ts";
+import { readCountedArray } from "./versioned-row-codec.ts";
 
 const FIRST_FORMAT = 1;
 const WITH_SCOPE = 2;
@@ -99,11 +99,11 @@ const OTHER_CODES = {
   "count-running": 31,
   "trim-streams": 37,
   "break-deadlock": 38,
-} as const satisfies Readonly<Record<Exclude<RecordBody, ActionRecord>["kind"], number>>;
+} as const satisfies Readonly<Record<Exclude<RecordBody, OperatorRecord>["kind"], number>>;
 
 export const RECORD_KIND_CODES = {
   ...OTHER_CODES,
-  ...Object.fromEntries(ACTION_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
+  ...Object.fromEntries(OPERATOR_RECORD_KINDS.map((kind) => [kind, ACTION_RECORDS[kind].code])),
 } as Readonly<Record<RecordBody["kind"], number>>;
 
 /** The record kinds, in the order of their on-disk codes. */
@@ -121,7 +121,7 @@ export class RecordVersionError extends Error {
  * Returns the stored settings. Throws if they are from a newer edition, because this program would compute different tables
  * than the program that wrote them.
  */
-export function knownSettings(settings: ApplySettings): ApplySettings {
+export function requireSupportedSettings(settings: ApplySettings): ApplySettings {
   const known = defaultApplySettings.edition;
   if (settings.edition > known) {
     throw new RecordVersionError(
@@ -151,7 +151,7 @@ export function encodeRecord(writer: BinaryWriter, record: LogRecord): void {
     writer.byte(RECORD_KIND_CODES[body.kind]);
     writer.uint(record.at);
     encodeBody(writer, body);
-    if (flow !== undefined || extras !== undefined) writeFlowControl(writer, flow ?? {});
+    if (flow !== undefined || extras !== undefined) writeBinaryFlowControl(writer, flow ?? {});
     if (extras !== undefined) writer.json(extras);
     if (release !== undefined) writer.json(release);
     if (body.kind === "restart") writeRestartExtras(writer, body);
@@ -185,17 +185,17 @@ function writeRestartExtras(writer: BinaryWriter, body: RestartRecord): void {
   }
   if (carryOver !== undefined) {
     writer.json(carryOver);
-    writeOptionalResult(writer, result);
-  } else if (result !== undefined) writeResult(writer, result);
+    writeOptionalBinaryResult(writer, result);
+  } else if (result !== undefined) writeBinaryResult(writer, result);
 }
 
 function withRestartExtras(reader: BinaryReader, body: RestartRecord, version: number): RestartRecord {
   if (version === WITH_EXTRAS && body.input === undefined)
     return withRestartExtras(reader, { ...body, input: reader.bytes() }, reader.byte());
-  if (version === WITH_RESULT) return { ...body, result: readResult(reader) };
+  if (version === WITH_RESULT) return { ...body, result: readBinaryResult(reader) };
   if (version !== WITH_CARRY_OVER) return body;
   const carryOver = reader.json() as RestartCarryOver;
-  return reader.bool() ? { ...body, carryOver, result: readResult(reader) } : { ...body, carryOver };
+  return reader.bool() ? { ...body, carryOver, result: readBinaryResult(reader) } : { ...body, carryOver };
 }
 
 /** Returns the scope and limit key of a record, if it has them. */
@@ -223,7 +223,7 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
       return;
     case "invoke":
       writer.string(body.id);
-      writeTarget(writer, body.target);
+      writeBinaryTarget(writer, body.target);
       writer.bytes(body.input);
       writer.uint(body.inputHash);
       writer.optionalString(body.idempotencyKey);
@@ -251,14 +251,14 @@ function encodeBody(writer: BinaryWriter, body: RecordBody): void {
       writer.string(body.id);
       writer.uint(body.index ?? 0);
       writer.optionalString(body.name);
-      writeResult(writer, body.result);
+      writeBinaryResult(writer, body.result);
       writer.string(body.cause);
       return;
     case "complete-promise":
       writer.string(body.service);
       writer.string(body.key);
       writer.string(body.name);
-      writeResult(writer, body.result);
+      writeBinaryResult(writer, body.result);
       return;
     default:
       encodeOperatorBody(writer, body);
@@ -320,9 +320,9 @@ function encodeOperatorBody(writer: BinaryWriter, body: OperatorBody): void {
     case "schedules-due":
       return writer.json(body.ticks);
     case "emit-event":
-      return writeEmitEvent(writer, body);
+      return writeEmitEventRecord(writer, body);
     case "receive":
-      return writeReceiveRecord(writer, body);
+      return writePartitionMessagesRecord(writer, body);
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
@@ -374,7 +374,7 @@ function writeStrings(writer: BinaryWriter, strings: readonly string[]): void {
 }
 
 function readStrings(reader: BinaryReader): string[] {
-  return readArray(reader, (r) => r.string());
+  return readCountedArray(reader, (r) => r.string());
 }
 
 function readMessage(reader: BinaryReader): SessionMessage {
@@ -394,7 +394,7 @@ export function decodeRecords(payload: Uint8Array): LogRecord[] {
 function decodeRecord(reader: BinaryReader): LogRecord {
   const version = reader.byte();
   if (version !== WITH_DOCUMENTS) return decodePlain(reader, version);
-  const documents = readArray(reader, (r) => ({ key: r.string(), text: r.optionalString() }));
+  const documents = readCountedArray(reader, (r) => ({ key: r.string(), text: r.optionalString() }));
   return { ...decodePlain(reader, reader.byte()), documents };
 }
 
@@ -414,14 +414,14 @@ function decodePlain(reader: BinaryReader, version: number): LogRecord {
   const at = reader.uint();
   const body = decodeBody(reader, kind);
   if (version === WITH_EXTRAS && body.kind === "invoke") {
-    const target = { ...body.target, ...readFlowControl(reader) };
-    return { at, body: { ...body, target, extras: reader.json() as CallExtras } };
+    const target = { ...body.target, ...decodeFlowControl(reader) };
+    return { at, body: { ...body, target, extras: reader.json() as OptionalCallFields } };
   }
   if (version === WITH_EXTRAS && body.kind === "register-deployment")
-    return { at, body: { ...body, release: reader.json() as ReleaseOptions } };
+    return { at, body: { ...body, release: reader.json() as RegistrationReleaseOptions } };
   if (version === WITH_EXTRAS && body.kind === "patch-state")
-    return { at, body: { ...body, ...readFlowControl(reader), ...(reader.json() as object) } };
-  if (version === WITH_SCOPE) return { at, body: withFlow(body, readFlowControl(reader)) };
+    return { at, body: { ...body, ...decodeFlowControl(reader), ...(reader.json() as object) } };
+  if (version === WITH_SCOPE) return { at, body: withFlow(body, decodeFlowControl(reader)) };
   return { at, body: body.kind === "restart" ? withRestartExtras(reader, body, version) : body };
 }
 
@@ -433,7 +433,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
       return {
         kind,
         epoch,
-        settings: knownSettings(settings),
+        settings: requireSupportedSettings(settings),
         ...(running === undefined ? {} : { running }),
       };
     }
@@ -441,7 +441,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
       return {
         kind,
         id: reader.string(),
-        target: readTarget(reader),
+        target: readBinaryTarget(reader),
         input: reader.bytes(),
         inputHash: reader.uint(),
         idempotencyKey: reader.optionalString(),
@@ -453,7 +453,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
         kind,
         id: reader.string(),
         attempt: reader.uint(),
-        messages: readArray(reader, readMessage),
+        messages: readCountedArray(reader, readMessage),
         childIds: readStrings(reader),
       };
     case "attempt-lost":
@@ -475,7 +475,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
         id: reader.string(),
         index: reader.uint() || undefined,
         name: reader.optionalString(),
-        result: readResult(reader),
+        result: readBinaryResult(reader),
         cause: reader.string(),
       };
     case "complete-promise":
@@ -484,7 +484,7 @@ function decodeBody(reader: BinaryReader, kind: RecordBody["kind"]): RecordBody 
         service: reader.string(),
         key: reader.string(),
         name: reader.string(),
-        result: readResult(reader),
+        result: readBinaryResult(reader),
       };
     default:
       return decodeOperatorBody(reader, kind);
@@ -536,9 +536,9 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "change-schedule":
       return { kind, name: reader.string(), change: reader.json(parseExactJson) as ScheduleChange };
     case "schedules-due":
-      return { kind, ticks: reader.json() as ScheduleTick[] };
+      return { kind, ticks: reader.json() as DueOccurrences[] };
     case "emit-event":
-      return readEmitEvent(reader);
+      return readEmitEventRecord(reader);
     case "delete-events":
     case "redeliver-event":
     case "forget-events":
@@ -547,11 +547,11 @@ function decodeOperatorBody(reader: BinaryReader, kind: OperatorBody["kind"]): R
     case "count-running":
       return reader.json() as RecordBody;
     case "receive":
-      return readReceiveRecord(reader);
+      return readPartitionMessagesRecord(reader);
     case "set-placement":
-      return { kind, placement: reader.json() as Placement };
+      return { kind, placement: reader.json() as OwnPartition };
     case "restart-slice":
-      return readRestartSlice(reader);
+      return decodeRestartSliceRecord(reader);
     case "keep-documents":
       return { kind };
     default:
@@ -572,11 +572,11 @@ function readPatchState(reader: BinaryReader): RecordBody {
   const service = reader.string();
   const key = reader.string();
   const expectedVersion = reader.uint() - 1;
-  const entries = readArray(reader, (r) => [r.string(), r.bytes()] as const);
+  const entries = readCountedArray(reader, (r) => [r.string(), r.bytes()] as const);
   return { kind: "patch-state", service, key, expectedVersion, entries };
 }
 
-function writeMoveRecord(writer: BinaryWriter, body: MoveRecord): void {
+function writeMoveRecord(writer: BinaryWriter, body: MoveInvocationRecord): void {
   writer.string(body.id);
   writer.string(body.deployment);
   writer.uint(body.revision);
@@ -584,7 +584,7 @@ function writeMoveRecord(writer: BinaryWriter, body: MoveRecord): void {
   writer.bool(body.resumes);
 }
 
-function readMoveRecord(reader: BinaryReader): MoveRecord {
+function readMoveRecord(reader: BinaryReader): MoveInvocationRecord {
   return {
     kind: "move",
     id: reader.string(),
@@ -597,7 +597,7 @@ function readMoveRecord(reader: BinaryReader): MoveRecord {
 
 // Encodes the records of operator actions, from their layouts in `ACTION_RECORDS`.
 
-function writeActionRecord(writer: BinaryWriter, record: ActionRecord): void {
+function writeActionRecord(writer: BinaryWriter, record: OperatorRecord): void {
   const write: { readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type]) => void } = {
     text: (value) => writer.string(value),
     flag: (value) => writer.bool(value),
@@ -606,15 +606,15 @@ function writeActionRecord(writer: BinaryWriter, record: ActionRecord): void {
     duration: (value) => writer.uint(value),
     deployment: (value) => writer.optionalString(value),
     completion: (value) => writer.uint(value),
-    result: (value) => writeResult(writer, value),
+    result: (value) => writeBinaryResult(writer, value),
     outcome: (value) => writer.byte(MANUAL_STEP_OUTCOMES.indexOf(value)),
   };
   writer.string(record.id);
-  for (const { type, value } of actionRecordFields(record)) write[type](value as never);
+  for (const { type, value } of operatorRecordFields(record)) write[type](value as never);
 }
 
-function readActionRecord(reader: BinaryReader, kind: ActionRecord["kind"]): ActionRecord {
-  return actionRecord(kind, reader.string(), {
+function readActionRecord(reader: BinaryReader, kind: OperatorRecord["kind"]): OperatorRecord {
+  return buildOperatorRecord(kind, reader.string(), {
     text: () => reader.string(),
     flag: () => reader.bool(),
     count: () => reader.uint(),
@@ -622,7 +622,7 @@ function readActionRecord(reader: BinaryReader, kind: ActionRecord["kind"]): Act
     duration: () => reader.uint(),
     deployment: () => reader.optionalString(),
     completion: () => reader.uint(),
-    result: () => readResult(reader),
+    result: () => readBinaryResult(reader),
     outcome: () => readOutcome(reader),
   });
 }

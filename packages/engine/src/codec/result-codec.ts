@@ -2,9 +2,9 @@
 import type { Failure, Result } from "@holdfast/protocol";
 
 import { DecodeError, type BinaryReader, type BinaryWriter } from "./binary.ts";
-import { readArray } from "./versioned-row-codec.ts";
+import { readCountedArray } from "./versioned-row-codec.ts";
 
-export function writeFailure(writer: BinaryWriter, failure: Failure): void {
+export function writeBinaryFailure(writer: BinaryWriter, failure: Failure): void {
   writer.uint(failure.code);
   writer.string(failure.message);
   const metadata = failure.metadata ?? [];
@@ -15,14 +15,14 @@ export function writeFailure(writer: BinaryWriter, failure: Failure): void {
   }
 }
 
-export function readFailure(reader: BinaryReader): Failure {
+export function readBinaryFailure(reader: BinaryReader): Failure {
   const code = reader.uint();
   const message = reader.string();
-  const metadata = readArray(reader, (r) => [r.string(), r.string()] as const);
+  const metadata = readCountedArray(reader, (r) => [r.string(), r.string()] as const);
   return metadata.length === 0 ? { code, message } : { code, message, metadata };
 }
 
-export function writeResult(writer: BinaryWriter, result: Result): void {
+export function writeBinaryResult(writer: BinaryWriter, result: Result): void {
   switch (result.kind) {
     case "void":
       writer.byte(0);
@@ -33,23 +33,23 @@ export function writeResult(writer: BinaryWriter, result: Result): void {
       return;
     case "failure":
       writer.byte(2);
-      writeFailure(writer, result.failure);
+      writeBinaryFailure(writer, result.failure);
   }
 }
 
-export function readResult(reader: BinaryReader): Result {
+export function readBinaryResult(reader: BinaryReader): Result {
   const kind = reader.byte();
   if (kind === 0) return { kind: "void" };
   if (kind === 1) return { kind: "value", value: reader.bytes() };
-  if (kind === 2) return { kind: "failure", failure: readFailure(reader) };
+  if (kind === 2) return { kind: "failure", failure: readBinaryFailure(reader) };
   throw new DecodeError(`Unknown result kind ${kind}`);
 }
 
-export function writeOptionalResult(writer: BinaryWriter, result: Result | undefined): void {
+export function writeOptionalBinaryResult(writer: BinaryWriter, result: Result | undefined): void {
   writer.bool(result !== undefined);
-  if (result !== undefined) writeResult(writer, result);
+  if (result !== undefined) writeBinaryResult(writer, result);
 }
 
-export function readOptionalResult(reader: BinaryReader): Result | undefined {
-  return reader.bool() ? readResult(reader) : undefined;
+export function readOptionalBinaryResult(reader: BinaryReader): Result | undefined {
+  return reader.bool() ? readBinaryResult(reader) : undefined;
 }

@@ -5,26 +5,26 @@
 import type { EndpointManifest } from "@holdfast/protocol";
 
 import {
-  SLICE_TIMER_KINDS,
+  CONTINUATION_TIMER_KINDS,
   type DeploymentRow,
-  type DocumentRow,
+  type StoredDocumentRow,
   type CallGroupRow,
   type InboxRow,
   type BucketRow,
   type LimitRule,
   type LimitRulesRow,
-  type MetaRow,
+  type PartitionMetaRow,
   type ObjectRow,
-  type QueueRange,
+  type InboxRange,
   type PromiseRow,
   type TagPathsRow,
   type ServiceOverrides,
   type TimerRow,
 } from "../rows.ts";
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
-import { readOptionalResult, writeOptionalResult } from "./result-codec.ts";
-import { readEnum, writeEnum } from "./target-codec.ts";
-import { checkRowVersion, readArray } from "./versioned-row-codec.ts";
+import { readOptionalBinaryResult, writeOptionalBinaryResult } from "./result-codec.ts";
+import { readBinaryEnum, writeEnumIndex } from "./target-codec.ts";
+import { readRowVersion, readCountedArray } from "./versioned-row-codec.ts";
 
 const VERSION = 1;
 const DEPLOYMENT_VERSION = 2;
@@ -41,9 +41,9 @@ const TIMER_KINDS: ReadonlyArray<TimerRow["kind"]> = [
   "schedule",
   "expiry",
   "rate",
-  ...SLICE_TIMER_KINDS.slice(0, SLICES_BEFORE_DEADLINE),
+  ...CONTINUATION_TIMER_KINDS.slice(0, SLICES_BEFORE_DEADLINE),
   "deadline",
-  ...SLICE_TIMER_KINDS.slice(SLICES_BEFORE_DEADLINE),
+  ...CONTINUATION_TIMER_KINDS.slice(SLICES_BEFORE_DEADLINE),
 ];
 
 const writer = new BinaryWriter();
@@ -56,7 +56,7 @@ function begin(version = VERSION): void {
 
 function open(value: Uint8Array, what: string): BinaryReader {
   const reader = new BinaryReader(value);
-  checkRowVersion(reader, VERSION, what);
+  readRowVersion(reader, VERSION, what);
   return reader;
 }
 
@@ -76,7 +76,7 @@ export function encodeObjectRow(row: ObjectRow): Uint8Array {
   writer.uint(row.promises.size);
   for (const [name, promise] of row.promises) {
     writer.string(name);
-    writeOptionalResult(writer, promise.result);
+    writeOptionalBinaryResult(writer, promise.result);
     writer.uint(promise.settledAt);
     writer.uint(promise.waiters.length);
     for (const waiter of promise.waiters) {
@@ -90,7 +90,7 @@ export function encodeObjectRow(row: ObjectRow): Uint8Array {
 
 export function decodeObjectRow(value: Uint8Array): ObjectRow {
   const reader = new BinaryReader(value);
-  const version = checkRowVersion(reader, LISTS_VERSION, "An object");
+  const version = readRowVersion(reader, LISTS_VERSION, "An object");
   const holder = reader.optionalString();
   const inboxHead = reader.uint();
   const inboxTail = reader.uint();
@@ -114,25 +114,25 @@ export function decodeObjectRow(value: Uint8Array): ObjectRow {
 }
 
 function readPromise(reader: BinaryReader): PromiseRow {
-  const result = readOptionalResult(reader);
+  const result = readOptionalBinaryResult(reader);
   const settledAt = reader.uint();
-  const waiters = readArray(reader, (r) => ({ id: r.string(), completionId: r.uint() }));
+  const waiters = readCountedArray(reader, (r) => ({ id: r.string(), completionId: r.uint() }));
   return { result, settledAt, waiters };
 }
 
-export function encodeInbox(row: InboxRow): Uint8Array {
+export function encodeInboxRow(row: InboxRow): Uint8Array {
   begin();
   writer.string(row.id);
   return writer.takeShared();
 }
 
-export function decodeInbox(value: Uint8Array): InboxRow {
+export function decodeInboxRow(value: Uint8Array): InboxRow {
   return { id: open(value, "An inbox entry").string() };
 }
 
 export function encodeTimer(row: TimerRow): Uint8Array {
   begin();
-  writeEnum(writer, TIMER_KINDS, row.kind);
+  writeEnumIndex(writer, TIMER_KINDS, row.kind);
   writer.string(row.id);
   writer.uint(row.completionId);
   return writer.takeShared();
@@ -140,7 +140,7 @@ export function encodeTimer(row: TimerRow): Uint8Array {
 
 export function decodeTimer(value: Uint8Array): TimerRow {
   const reader = open(value, "A timer");
-  return { kind: readEnum(reader, TIMER_KINDS), id: reader.string(), completionId: reader.uint() };
+  return { kind: readBinaryEnum(reader, TIMER_KINDS), id: reader.string(), completionId: reader.uint() };
 }
 
 /** Uses format 1 if nothing is overridden, so that older programs can read the row. */
@@ -161,7 +161,7 @@ export function encodeDeployment(row: DeploymentRow): Uint8Array {
 
 export function decodeDeployment(value: Uint8Array): DeploymentRow {
   const reader = new BinaryReader(value);
-  const version = checkRowVersion(reader, DEPLOYMENT_VERSION, "A deployment");
+  const version = readRowVersion(reader, DEPLOYMENT_VERSION, "A deployment");
   return {
     id: reader.string(),
     url: reader.string(),
@@ -187,7 +187,7 @@ type BucketExtras = Pick<
   | "sweep"
   | "uncounted"
 > & {
-  readonly lines: ReadonlyArray<readonly [string, QueueRange]>;
+  readonly lines: ReadonlyArray<readonly [string, InboxRange]>;
 };
 
 const NO_EXTRAS: BucketExtras = {
@@ -229,13 +229,13 @@ export function encodeLimitBucket(row: BucketRow): Uint8Array {
 
 export function decodeLimitBucket(value: Uint8Array): BucketRow {
   const reader = new BinaryReader(value);
-  const version = checkRowVersion(reader, LIMITS_VERSION, "A bucket");
-  const readRange = (): QueueRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
+  const version = readRowVersion(reader, LIMITS_VERSION, "A bucket");
+  const readRange = (): InboxRange => ({ head: reader.uint(), tail: reader.uint(), length: reader.uint() });
   const running = reader.uint();
   const waiting = reader.uint();
   const begun = readRange();
   const fresh = readRange();
-  const turns = new Set(readArray(reader, (r) => r.string()));
+  const turns = new Set(readCountedArray(reader, (r) => r.string()));
   const rest = version === VERSION ? NO_EXTRAS : { ...NO_EXTRAS, ...(reader.json() as BucketExtras) };
   if (!Array.isArray(rest.lines) || rest.lines.some((line) => !Array.isArray(line)))
     throw new DecodeError("A bucket has invalid queue data");
@@ -295,7 +295,7 @@ export function encodeLimitRules(row: LimitRulesRow): Uint8Array {
 
 export function decodeLimitRules(value: Uint8Array): LimitRulesRow {
   const reader = new BinaryReader(value);
-  const format = checkRowVersion(reader, LIMITS_VERSION, "The limit rules row");
+  const format = readRowVersion(reader, LIMITS_VERSION, "The limit rules row");
   const version = reader.uint();
   const rules = new Map<string, LimitRule>();
   for (let i = reader.uint(); i > 0; i--) {
@@ -316,13 +316,13 @@ function readLimitRule(reader: BinaryReader): LimitRule {
   };
 }
 
-export function encodeDocument(row: DocumentRow): Uint8Array {
+export function encodeDocumentRow(row: StoredDocumentRow): Uint8Array {
   begin();
   writer.string(row.text);
   return writer.takeShared();
 }
 
-export function decodeDocument(value: Uint8Array): DocumentRow {
+export function decodeDocumentRow(value: Uint8Array): StoredDocumentRow {
   return { text: open(value, "A document").string() };
 }
 
@@ -336,7 +336,7 @@ export function decodeTagPaths(value: Uint8Array): TagPathsRow {
   return { paths: open(value, "The tag paths row").json() as TagPathsRow["paths"] };
 }
 
-export function encodeMeta(row: MetaRow): Uint8Array {
+export function encodePartitionMetaRow(row: PartitionMetaRow): Uint8Array {
   begin();
   writer.uint(row.now);
   writer.uint(row.nextTimerSeq);
@@ -345,7 +345,7 @@ export function encodeMeta(row: MetaRow): Uint8Array {
   return writer.takeShared();
 }
 
-export function decodeMeta(value: Uint8Array): MetaRow {
+export function decodePartitionMetaRow(value: Uint8Array): PartitionMetaRow {
   const reader = open(value, "The partition's meta row");
   return {
     now: reader.uint(),

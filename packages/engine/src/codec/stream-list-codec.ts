@@ -1,20 +1,20 @@
 /** Encodes the rows of streams and lists. */
 import { must } from "../assert.ts";
-import type { SequencePage } from "../stream-list-page.ts";
-import { SEQUENCE_ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../stream-list-rows.ts";
+import type { StreamPage } from "../stream-list-page.ts";
+import { STREAM_ENTRY_KINDS, type ListRow, type Sequence, type StreamRow } from "../stream-list-rows.ts";
 import type { BinaryReader, BinaryWriter } from "./binary.ts";
-import { readEnum, writeEnum } from "./target-codec.ts";
-import { readArray, rowCodec, type RowCodec } from "./versioned-row-codec.ts";
+import { readBinaryEnum, writeEnumIndex } from "./target-codec.ts";
+import { readCountedArray, rowCodec, type RowCodec } from "./versioned-row-codec.ts";
 
 /** An entry omits its writer if it equals the previous one. The values follow the entries in one block. */
-export const SEQUENCE_PAGE_CODEC: RowCodec<SequencePage> = rowCodec(
+export const STREAM_PAGE_CODEC: RowCodec<StreamPage> = rowCodec(
   "A page",
   (writer, { kinds, writers, tags, ends, values }) => {
     writer.uint(kinds.length);
     let [previous, start] = ["", 0];
     for (let index = 0; index < kinds.length; index++) {
       const [id, end] = [must(writers[index], "writer"), must(ends[index], "end")];
-      writeEnum(writer, SEQUENCE_ENTRY_KINDS, must(kinds[index], "kind"));
+      writeEnumIndex(writer, STREAM_ENTRY_KINDS, must(kinds[index], "kind"));
       writer.optionalString(id === previous ? undefined : id);
       writer.uint(must(tags[index], "tag"));
       writer.uint(end - start);
@@ -24,10 +24,10 @@ export const SEQUENCE_PAGE_CODEC: RowCodec<SequencePage> = rowCodec(
     writer.bytes(values.subarray(0, start));
   },
   (reader) => {
-    const columns: Omit<SequencePage, "values"> = { kinds: [], writers: [], tags: [], ends: [] };
+    const columns: Omit<StreamPage, "values"> = { kinds: [], writers: [], tags: [], ends: [] };
     let [id, end] = ["", 0];
     for (let left = reader.uint(); left > 0; left--) {
-      columns.kinds.push(readEnum(reader, SEQUENCE_ENTRY_KINDS));
+      columns.kinds.push(readBinaryEnum(reader, STREAM_ENTRY_KINDS));
       columns.writers.push((id = reader.optionalString() ?? id));
       columns.tags.push(reader.uint());
       columns.ends.push((end += reader.uint()));
@@ -58,13 +58,13 @@ export const STREAM_CODEC: RowCodec<StreamRow> = rowCodec(
     retentionMs: reader.uint(),
     bytesMax: reader.uint(),
     timer: reader.string(),
-    writers: new Map(readArray(reader, () => [reader.string(), readNumbers(reader)] as const)),
+    writers: new Map(readCountedArray(reader, () => [reader.string(), readNumbers(reader)] as const)),
     withdrawn: readNumbers(reader),
     ...(!reader.done && reader.bool() ? { keepFailed: true as const } : {}),
   }),
 );
 
-export const LIST_CODEC: RowCodec<ListRow> = rowCodec(
+export const LIST_ROW_CODEC: RowCodec<ListRow> = rowCodec(
   "A list",
   (writer, row) => {
     writeSequence(writer, row);
@@ -88,7 +88,7 @@ function writeSequence(writer: BinaryWriter, { id, next, pages }: Sequence): voi
 
 function readSequence(reader: BinaryReader): Sequence {
   const [id, next] = [reader.uint(), reader.uint()];
-  const pages = readArray(reader, () => {
+  const pages = readCountedArray(reader, () => {
     const [first, bytes, firstAt] = [reader.uint(), reader.uint(), reader.uint()];
     return { first, bytes, firstAt, lastAt: firstAt + reader.uint() };
   });
@@ -104,5 +104,5 @@ function writeNumbers(writer: BinaryWriter, numbers: ReadonlyMap<number, number>
 }
 
 function readNumbers(reader: BinaryReader): Map<number, number> {
-  return new Map(readArray(reader, () => [reader.uint(), reader.uint()] as const));
+  return new Map(readCountedArray(reader, () => [reader.uint(), reader.uint()] as const));
 }

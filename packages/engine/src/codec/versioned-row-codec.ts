@@ -2,7 +2,7 @@
 import { BinaryReader, BinaryWriter, DecodeError } from "./binary.ts";
 
 /** Reads the version, and rejects versions newer than `newest`. */
-export function checkRowVersion(reader: BinaryReader, newest: number, what: string): number {
+export function readRowVersion(reader: BinaryReader, newest: number, what: string): number {
   const version = reader.byte();
   if (version >= 1 && version <= newest) return version;
   throw new DecodeError(
@@ -32,14 +32,17 @@ export function rowCodec<Row>(
     },
     decode(value) {
       const reader = new BinaryReader(value);
-      checkRowVersion(reader, 1, what);
+      readRowVersion(reader, 1, what);
       return read(reader);
     },
   };
 }
 
 /** Reads a count, and then that many elements. */
-export function readArray<Element>(reader: BinaryReader, read: (reader: BinaryReader) => Element): Element[] {
+export function readCountedArray<Element>(
+  reader: BinaryReader,
+  read: (reader: BinaryReader) => Element,
+): Element[] {
   const elements: Element[] = [];
   for (let left = reader.uint(); left > 0; left--) elements.push(read(reader));
   return elements;

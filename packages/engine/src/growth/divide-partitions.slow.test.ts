@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { checkTables } from "../check/check-tables.ts";
+import { verifyTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
 import type { LogRecord, RecordBody } from "../log-record.ts";
@@ -14,10 +14,10 @@ import {
   callRoutingKey,
   type PartitionLayout,
 } from "../partition-placement.ts";
-import { isSliceTimer } from "../rules/core/work-budget.ts";
+import { isContinuationTimer } from "../rules/core/work-budget.ts";
 import { pendingPermitRecounts } from "../rules/dispatch/permit-reports.ts";
 import { StateMachine } from "../state-machine.ts";
-import { splitObjectKey, Tables, timerDue } from "../tables/tables.ts";
+import { splitObjectRowKey, Tables, timerDueAt } from "../tables/tables.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";
 import { growInMemory, type OldPartition } from "../testing/grow-in-memory.ts";
 import { object, service } from "../testing/manifest-builders.ts";
@@ -77,7 +77,7 @@ function assertKept(before: Tables, { layout, sources }: Grown): void {
     assert.ok(all.every((other) => other === tables || other.invocations.get(id) === undefined));
   }
   for (const [key, { state }] of before.objects.all()) {
-    const { objects } = all[routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)))];
+    const { objects } = all[routeToPartition(layout, callRoutingKey(layout, splitObjectRowKey(key)))];
     assert.deepEqual(objects.get(key)?.state ?? new Map(), state);
   }
   const events = ({ events: { events: table } }: Tables) => rowsUnder(table, "events/");
@@ -101,13 +101,13 @@ function finish({ layout, sources }: Grown, kills: number, removed: readonly str
     const record = { at: partitions[number].tables.meta.now, body };
     logs[number].push(record);
     partitions[number].apply(record);
-    assert.deepEqual(checkTables(partitions[number].tables).problems, []);
+    assert.deepEqual(verifyTables(partitions[number].tables).problems, []);
   };
   const step = (number: number): boolean => {
     const { timers, meta, partitions: links } = partitions[number].tables;
     for (const record of pendingPermitRecounts(partitions[number].tables)) apply(number, record);
     const keys = [...timers.all()].filter(
-      ([key, { kind }]) => isSliceTimer(kind) && timerDue(key) <= meta.now,
+      ([key, { kind }]) => isContinuationTimer(kind) && timerDueAt(key) <= meta.now,
     );
     if (keys.length > 0) apply(number, { kind: "timers-fired", keys: keys.map(([key]) => key) });
     const sender = links.others.find(

@@ -5,33 +5,38 @@
  */
 
 import { must } from "../assert.ts";
-import { checkTables } from "../check/check-tables.ts";
-import { evenLayout, PARTITIONS_MAX, type PartitionLayout, type Placement } from "../partition-placement.ts";
+import { verifyTables } from "../check/check-tables.ts";
+import {
+  evenLayout,
+  PARTITIONS_MAX,
+  type PartitionLayout,
+  type OwnPartition,
+} from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
 import { scheduleDeadlockProbe } from "../rules/calls/callee-wait-state.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { editBucket } from "../rules/limits/limit-buckets.ts";
-import { resolveQueueing } from "../rules/limits/limit-rules.ts";
+import { resolveQueueOptions } from "../rules/limits/limit-rules.ts";
 import { scheduleRateTimer } from "../rules/limits/rate-limits.ts";
 import { StateMachine } from "../state-machine.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
-import type { RowSource } from "../tables/table.ts";
+import type { StoreReader } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
-import { PartitionSplitter, type RebuiltRows } from "./partition-splitter.ts";
-import { editTablesUnlogged, quiescePartitions } from "./quiesce.ts";
-import { checkpointWrites, QuiescedRows } from "./quiesced-rows.ts";
+import { PartitionSplitter, type RepartitionRebuiltRows } from "./partition-splitter.ts";
+import { editTablesUnlogged, drainPartitionsOffline } from "./quiesce.ts";
+import { checkpointWrites, QuiescedPartitionRows } from "./quiesced-rows.ts";
 
 /** The limits of the rows that are in memory between two commits. */
 const BATCH_ROWS = 20_000;
 const BATCH_BYTES = 32 * 1024 * 1024;
 
 /** A checkpoint, and its tables after the records that follow it have been applied. */
-export type ReplayedPartition = { readonly rows: RowSource; readonly tables: Tables };
+export type ReplayedPartition = { readonly rows: StoreReader; readonly tables: Tables };
 
 /** The writes for each new partition. The caller must commit them before it resumes the generator. */
-export type PartitionWrites = ReadonlyMap<number, Iterable<CheckpointWrite>>;
+export type RepartitionWrites = ReadonlyMap<number, Iterable<CheckpointWrite>>;
 
 export function validateRepartition(from: number, count: number): void {
   if (Number.isInteger(count / from) && count > from && count <= PARTITIONS_MAX) return;
@@ -45,12 +50,12 @@ export function validateRepartition(from: number, count: number): void {
 export function* dividePartitions(
   old: PartitionLayout,
   sources: readonly ReplayedPartition[],
-  targets: readonly RowSource[],
-): Generator<PartitionWrites, PartitionLayout, void> {
+  targets: readonly StoreReader[],
+): Generator<RepartitionWrites, PartitionLayout, void> {
   validateRepartition(old.count, targets.length);
   // Data that already has partitions rejects the same calls before and after the growth.
   if (old.count === 1) for (const { tables } of sources) requireNoGroupRules(tables);
-  quiescePartitions(
+  drainPartitionsOffline(
     sources.map(({ tables }) => tables),
     old,
   );
@@ -59,7 +64,7 @@ export function* dividePartitions(
   const splits = sources.map(({ rows, tables }, partition) => {
     return new PartitionSplitter({
       tables,
-      rows: new QuiescedRows(rows, tables),
+      rows: new QuiescedPartitionRows(rows, tables),
       partition,
       oldCount: old.count,
       layout: { ...even, exceptions },
@@ -70,7 +75,7 @@ export function* dividePartitions(
   for (const [partition, target] of targets.entries()) {
     const rebuilt = must(splits[partition % old.count], "split").rebuiltIn(partition);
     yield* rebuild(target, { ...layout, partition }, rebuilt);
-    const [found] = checkTables(new Tables(target)).problems;
+    const [found] = verifyTables(new Tables(target)).problems;
     if (found !== undefined)
       throw new GrowthError(
         `The new partition ${partition} would be inconsistent: ${found.subject} ${found.problem}`,
@@ -82,7 +87,7 @@ export function* dividePartitions(
 
 function* inBatches(
   writes: Iterable<readonly [partition: number, write: CheckpointWrite]>,
-): Generator<PartitionWrites, void, void> {
+): Generator<RepartitionWrites, void, void> {
   let batches = new Map<number, CheckpointWrite[]>();
   let [rows, bytes] = [0, 0];
   for (const [to, write] of writes) {
@@ -99,12 +104,12 @@ function* inBatches(
 
 /** Admits the running and waiting invocations again, in order, which rebuilds the limit queues and the backlog. */
 function* rebuild(
-  target: RowSource,
-  placement: Placement,
-  { debts, admitted, ending }: RebuiltRows,
-): Generator<PartitionWrites, void, void> {
+  target: StoreReader,
+  placement: OwnPartition,
+  { debts, admitted, ending }: RepartitionRebuiltRows,
+): Generator<RepartitionWrites, void, void> {
   const tables = new Tables(target);
-  function* commit(): Generator<PartitionWrites, void, void> {
+  function* commit(): Generator<RepartitionWrites, void, void> {
     yield new Map([[placement.partition, checkpointWrites(tables)]]);
     tables.thaw();
   }
@@ -135,7 +140,7 @@ function requireNoGroupRules(tables: Tables): void {
   for (const { manifest } of tables.services.values())
     for (const { name: handler, kind } of manifest.handlers) {
       const target: HandlerTarget = { service: manifest.name, handler, kind, key: "" };
-      const queueing = kind === "plain" ? resolveQueueing(tables, target, undefined) : undefined;
+      const queueing = kind === "plain" ? resolveQueueOptions(tables, target, undefined) : undefined;
       if (queueing !== undefined && callGroupKey({ target, extras: { queueing } }) !== undefined)
         names.push(`${manifest.name}/${handler}`);
     }

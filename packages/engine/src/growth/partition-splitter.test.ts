@@ -13,10 +13,10 @@ import type { LogRecord, RecordBody } from "../log-record.ts";
 import { evenLayout, partitionOfId, type PartitionLayout } from "../partition-placement.ts";
 import type { InvocationSource } from "../rows.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
-import { NEXT_RUN_PROMISE } from "../rules/journal/durable-promises.ts";
+import { NEXT_RUN_ID_PROMISE } from "../rules/journal/durable-promises.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { StateMachine } from "../state-machine.ts";
-import { documentKey, Tables } from "../tables/tables.ts";
+import { documentRowKey, Tables } from "../tables/tables.ts";
 import { growInMemory } from "../testing/grow-in-memory.ts";
 import { bytesOf, service, workflow } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
@@ -58,7 +58,7 @@ function withDocuments(keys: readonly string[]): MemoryRows[] {
 }
 
 function textsOf(all: readonly Tables[], key: string): Array<string | undefined> {
-  return all.map(({ documents }) => documents.get(documentKey(key))?.text);
+  return all.map(({ documents }) => documents.get(documentRowKey(key))?.text);
 }
 
 /** Each invocation is the callee of the previous one. */
@@ -128,7 +128,7 @@ test("growth is rejected while an event is on its way to a workflow whose ID is 
       const bytes = bytesOf("1");
       const event = { name: "placed", key: "k" };
       const promise = { result: { kind: "value", value: bytes } as const, settledAt: 1, waiters: [] };
-      if (number === 0) editObject(tables, target).promises.set(NEXT_RUN_PROMISE, promise);
+      if (number === 0) editObject(tables, target).promises.set(NEXT_RUN_ID_PROMISE, promise);
       else
         sendToPartition(context, 0, { kind: "emit", event, bytes, starts: [{ id: "unreserved", target }] });
     }),

@@ -1,6 +1,6 @@
 /** Assigns each row of one old partition to new partitions. A row of an unknown kind is rejected, so none is lost. */
 import { must } from "../assert.ts";
-import { EVENT_BATCH_CODEC, CANCEL_LINK_CODEC } from "../codec/event-codec.ts";
+import { EVENT_BATCH_CODEC, CANCEL_ON_LINK_CODEC } from "../codec/event-codec.ts";
 import { decodeInvocation, encodeInvocation } from "../codec/invocation-codec.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
 import {
@@ -14,7 +14,7 @@ import { STREAM_CODEC } from "../codec/stream-list-codec.ts";
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import type { EventBatchRow, EventWaiterRow, TopicRow } from "../event-rows.ts";
 import {
-  COORDINATOR,
+  COORDINATOR_ID,
   partitionOfId,
   routeToPartition,
   callRoutingKey,
@@ -25,21 +25,21 @@ import type { RateDebt, Invocation, TimerRow } from "../rows.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import { setExtras } from "../rules/core/apply-context.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
-import { resolveQueueing } from "../rules/limits/limit-rules.ts";
+import { resolveQueueOptions } from "../rules/limits/limit-rules.ts";
 import { streamRoutingKey } from "../rules/streams/remote-streams.ts";
 import {
-  CANCEL_LINK_PREFIX,
-  cancelLink,
-  cancelLinkKey,
-  splitCancelLinkKey,
+  CANCEL_ON_LINK_PREFIX,
+  getCancelOnLink,
+  cancelOnLinkKey,
+  splitCancelOnLinkKey,
 } from "../tables/cancel-on-index.ts";
 import type { EventTables } from "../tables/event-tables.ts";
-import { invocationColumns } from "../tables/invocation-table.ts";
+import { toIndexedColumns } from "../tables/invocation-table.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
 import { scanPrefix } from "../tables/table.ts";
-import { documentKey, CALL_GROUP_PREFIX, splitObjectKey, type Tables } from "../tables/tables.ts";
+import { documentRowKey, CALL_GROUP_PREFIX, splitObjectRowKey, type Tables } from "../tables/tables.ts";
 import { GrowthError } from "./growth-error.ts";
-import type { QuiescedRows } from "./quiesced-rows.ts";
+import type { QuiescedPartitionRows } from "./quiesced-rows.ts";
 
 /** Every partition keeps all exceptions in memory, and stores them in one row. */
 const EXCEPTIONS_MAX = 10_000;
@@ -49,11 +49,11 @@ const CALLERS_MAX = 100;
 const PRINCIPALS_MAX = 100_000;
 /** The server's documents that every part of a partition needs. */
 const SHARED_DOCUMENTS: ReadonlySet<string> = new Set(
-  ["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"].map(documentKey),
+  ["ids-secret", "stream-tokens/secret", "incident-cursors/failed-undos"].map(documentRowKey),
 );
 /** The key prefixes of the incidents that operators see, with one partition and with several. */
-const INCIDENTS = documentKey("incidents/");
-const MERGED_INCIDENTS = documentKey("merged-incidents/");
+const INCIDENTS = documentRowKey("incidents/");
+const MERGED_INCIDENTS = documentRowKey("merged-incidents/");
 const TOPIC = jsonCodec<TopicRow>("A topic");
 const RELEASES = jsonCodec<ReleaseHistoryRow>("A release history");
 const WAITER = jsonCodec<EventWaiterRow>("An event waiter");
@@ -64,7 +64,7 @@ type Write = readonly [partition: number, write: CheckpointWrite];
 type Copies = number | "all" | "none" | ((partition: number) => Uint8Array | undefined);
 
 /** The parts of a new partition that are recomputed instead of copied. */
-export type RebuiltRows = {
+export type RepartitionRebuiltRows = {
   readonly debts: Map<string, RateDebt>;
   /** The invocations that were running or waiting for an attempt. The other fields determine their order. */
   readonly admitted: Array<{
@@ -79,9 +79,9 @@ export type RebuiltRows = {
   readonly counts: Map<string, number>;
 };
 
-export type SplitOptions = {
+export type PartitionSplitOptions = {
   readonly tables: Tables;
-  readonly rows: QuiescedRows;
+  readonly rows: QuiescedPartitionRows;
   /** The number of the old partition. The new partition with the same number keeps the rows that belong to no key. */
   readonly partition: number;
   readonly oldCount: number;
@@ -90,21 +90,21 @@ export type SplitOptions = {
 };
 
 export class PartitionSplitter {
-  readonly #old: SplitOptions;
-  readonly #rebuilt = new Map<number, RebuiltRows>();
+  readonly #old: PartitionSplitOptions;
+  readonly #rebuilt = new Map<number, RepartitionRebuiltRows>();
   /** The new partition of each list and stream, by its number. */
   readonly #sequences = new Map<number, number>();
   readonly #principals = new Map<string, string | undefined>();
   #exceptions = 0;
 
-  constructor(options: SplitOptions) {
+  constructor(options: PartitionSplitOptions) {
     this.#old = options;
     for (let to = options.partition; to < options.layout.count; to += options.oldCount)
       this.#rebuilt.set(to, { debts: new Map(), admitted: [], ending: [], counts: new Map() });
   }
 
   /** Valid after all writes have been read. */
-  rebuiltIn(partition: number): RebuiltRows {
+  rebuiltIn(partition: number): RepartitionRebuiltRows {
     return must(
       this.#rebuilt.get(partition),
       `partition ${partition} among the parts of ${this.#old.partition}`,
@@ -144,7 +144,7 @@ export class PartitionSplitter {
       }
     if (this.#old.oldCount > 1) return;
     for (const [key, value] of rows.all("meta", INCIDENTS))
-      yield [COORDINATOR, { table: "meta", key: MERGED_INCIDENTS + key.slice(INCIDENTS.length), value }];
+      yield [COORDINATOR_ID, { table: "meta", key: MERGED_INCIDENTS + key.slice(INCIDENTS.length), value }];
   }
 
   *#invocation(row: Invocation): Generator<Write, void, void> {
@@ -158,7 +158,7 @@ export class PartitionSplitter {
     for (const list of row.extras?.lists ?? []) this.#sequences.set(list, to);
     yield [
       to,
-      { table: "invocations", key: id, value: encodeInvocation(row), columns: invocationColumns(row) },
+      { table: "invocations", key: id, value: encodeInvocation(row), columns: toIndexedColumns(row) },
     ];
     for (const key of row.chunks.map((first) => journalChunkKey(id, first)))
       yield [to, { table: "journal", key, value: must(this.#old.rows.chunk(key), `journal chunk ${key}`) }];
@@ -218,7 +218,7 @@ export class PartitionSplitter {
     const { layout, tables } = this.#old;
     const group = callGroupKey({
       target,
-      extras: { queueing: resolveQueueing(tables, target, undefined) ?? {} },
+      extras: { queueing: resolveQueueOptions(tables, target, undefined) ?? {} },
     });
     const routingKey = callRoutingKey(layout, target) ?? group;
     const to = routingKey === undefined ? this.#idOwner(id) : routeToPartition(layout, routingKey);
@@ -372,7 +372,7 @@ export class PartitionSplitter {
 
   #objectOwner(key: string): number {
     const { layout } = this.#old;
-    return routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "");
+    return routeToPartition(layout, callRoutingKey(layout, splitObjectRowKey(key)) ?? "");
   }
 
   #streamOwner(key: string): number {
@@ -402,23 +402,23 @@ function* splitCancelLists(
   events: EventTables,
   partitionOf: (id: string) => number,
 ): Generator<readonly [partition: number, write: CheckpointWrite], void, void> {
-  for (const [key, head] of scanPrefix(events.cancelLinks, CANCEL_LINK_PREFIX)) {
-    const { topic, id: owner } = splitCancelLinkKey(key);
+  for (const [key, head] of scanPrefix(events.cancelLinks, CANCEL_ON_LINK_PREFIX)) {
+    const { topic, id: owner } = splitCancelOnLinkKey(key);
     // The heads sort before all other links.
     if (owner !== "") return;
     const lists = new Map<number, string[]>();
-    for (let id = head.next; id !== ""; id = cancelLink(events, topic, id).next) {
+    for (let id = head.next; id !== ""; id = getCancelOnLink(events, topic, id).next) {
       const to = partitionOf(id);
       if (!lists.has(to)) lists.set(to, [""]);
       lists.get(to)?.push(id);
     }
     for (const [to, ids] of lists)
       for (const [index, id] of ids.entries()) {
-        const value = CANCEL_LINK_CODEC.encode({
+        const value = CANCEL_ON_LINK_CODEC.encode({
           previous: ids.at(index - 1) ?? "",
           next: ids[index + 1] ?? "",
         });
-        yield [to, { table: "meta", key: cancelLinkKey(topic, id), value }];
+        yield [to, { table: "meta", key: cancelOnLinkKey(topic, id), value }];
       }
   }
 }

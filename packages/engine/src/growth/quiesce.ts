@@ -4,15 +4,15 @@
  */
 
 import { must } from "../assert.ts";
-import { checkPartitionLinks, readPartitionLinks } from "../check/check-partition-links.ts";
+import { checkLinkInvariants, readPartitionLinks } from "../check/check-partition-links.ts";
 import { decodePartitionMessage } from "../codec/partition-message-codec.ts";
 import type { Effect } from "../effect.ts";
 import type { RecordBody } from "../log-record.ts";
 import type { PartitionLayout } from "../partition-placement.ts";
 import type { TimerRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { budgetPerRecord } from "../rules/core/work-budget.ts";
-import { nextRunReservation } from "../rules/journal/durable-promises.ts";
+import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
+import { runReservationId } from "../rules/journal/durable-promises.ts";
 import { closeStepOutput } from "../rules/streams/streams.ts";
 import { defaultApplySettings } from "../settings.ts";
 import { StateMachine } from "../state-machine.ts";
@@ -28,11 +28,12 @@ const FINISHED: ReadonlySet<TimerRow["kind"]> = new Set([
   "event-starts",
   "event-cancels",
 ]);
-export const RUN_SERVER_HINT = "Start the server, let it run for a minute, stop it, and repeat the command.";
+export const REPARTITION_RETRY_HINT =
+  "Start the server, let it run for a minute, stop it, and repeat the command.";
 
 /** Changes the tables like a record, but without one. Returns the effects. */
 export function editTablesUnlogged(tables: Tables, run: (context: ApplyContext) => void): Effect[] {
-  const budget = budgetPerRecord(tables.settings);
+  const budget = workBudgetPerRecord(tables.settings);
   const context: ApplyContext = {
     tables,
     watcher: undefined,
@@ -48,11 +49,11 @@ export function editTablesUnlogged(tables: Tables, run: (context: ApplyContext) 
   return context.effects;
 }
 
-export function quiescePartitions(all: readonly Tables[], layout: PartitionLayout): void {
-  const [problem] = checkPartitionLinks(layout, new Map(all.map(readPartitionLinks).entries()));
+export function drainPartitionsOffline(all: readonly Tables[], layout: PartitionLayout): void {
+  const [problem] = checkLinkInvariants(layout, new Map(all.map(readPartitionLinks).entries()));
   if (problem !== undefined) throw new GrowthError(problem, "Restore a backup of all partitions.");
   if (all.some(({ restarts }) => restarts.ids.length > 0))
-    throw new GrowthError("A restart is still copying a journal", RUN_SERVER_HINT);
+    throw new GrowthError("A restart is still copying a journal", REPARTITION_RETRY_HINT);
   const partitions = all.map((tables) => new Quiescer(tables));
   for (let isBusy = true; isBusy;) {
     for (const partition of partitions) partition.finishSlices();
@@ -98,10 +99,10 @@ class Quiescer {
       // Only a server has the secret from which the reserved ID is derived.
       if (
         starts.some(
-          ({ target }) => target.kind === "run" && nextRunReservation(this.#tables, target) !== undefined,
+          ({ target }) => target.kind === "run" && runReservationId(this.#tables, target) !== undefined,
         )
       )
-        throw new GrowthError(`A workflow is still being sent to partition ${to}`, RUN_SERVER_HINT);
+        throw new GrowthError(`A workflow is still being sent to partition ${to}`, REPARTITION_RETRY_HINT);
       this.#apply({ kind: "receive", from, first, messages: [{ bytes, decoded }], acknowledged: 0 });
     }
     return received + 1 < tail;

@@ -1,24 +1,24 @@
 /** The encoded rows of a checkpoint, with the changes that its tables hold in memory. */
-import type { PackedWrites } from "../tables/packed-writes.ts";
-import type { RowSource } from "../tables/table.ts";
+import type { PackedCheckpointWrites } from "../tables/packed-writes.ts";
+import type { StoreReader } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
 
 const SCAN_ROWS = 100;
 
 /** Starts a checkpoint, and returns all of its writes. */
-export function checkpointWrites(tables: Tables): PackedWrites {
+export function checkpointWrites(tables: Tables): PackedCheckpointWrites {
   tables.freeze();
   tables.encodeFrozen(Number.POSITIVE_INFINITY);
   return tables.frozenWrites();
 }
 
-export class QuiescedRows {
-  readonly #stored: RowSource;
+export class QuiescedPartitionRows {
+  readonly #stored: StoreReader;
   /** By table and key. Undefined marks a deleted row. */
   readonly #changed = new Map<string, Map<string, Uint8Array | undefined>>();
 
   /** The tables must not change afterward. */
-  constructor(stored: RowSource, tables: Tables) {
+  constructor(stored: StoreReader, tables: Tables) {
     this.#stored = stored;
     for (const { table, key, value } of checkpointWrites(tables)) {
       const rows = this.#changed.get(table) ?? new Map<string, Uint8Array | undefined>();

@@ -6,16 +6,16 @@ import type { AttemptLostRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectStaleAttempt } from "../rules/core/rejections.ts";
 import {
-  DEPLOYMENT_BUSY,
+  DEPLOYMENT_BUSY_CODE,
   DEPLOYMENT_UNAVAILABLE,
   recordBreakerRejection,
   SESSION_CLOSED,
 } from "../rules/deployments/circuit-breaker.ts";
-import { carryOverInterruptions } from "../rules/dispatch/interrupted-attempts.ts";
+import { keepInterruptionHistory } from "../rules/dispatch/interrupted-attempts.ts";
 import {
   countUndeliveredAttempt,
   neverReachedHandler,
-  START_REJECTED,
+  INCOMPATIBLE_UNSENT_CODE,
 } from "../rules/dispatch/undelivered-attempts.ts";
 import { failAttempt } from "../rules/lifecycle/attempt-end.ts";
 import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
@@ -26,13 +26,13 @@ export function applyAttemptLost(context: ApplyContext, record: AttemptLostRecor
     return rejectStaleAttempt(record.id, record.attempt);
   }
   const row = context.tables.invocations.edit(record.id);
-  const isBusy = record.code === DEPLOYMENT_BUSY || record.code === SESSION_CLOSED;
+  const isBusy = record.code === DEPLOYMENT_BUSY_CODE || record.code === SESSION_CLOSED;
   const code = isBusy ? DEPLOYMENT_UNAVAILABLE : record.code;
   const isRejected = code === DEPLOYMENT_UNAVAILABLE && context.tables.hasBehavior("backlog");
   const isThrottled = isRejected && recordBreakerRejection(context, row, record.message, isBusy);
-  if ((isRejected && record.code !== SESSION_CLOSED) || code === START_REJECTED) {
+  if ((isRejected && record.code !== SESSION_CLOSED) || code === INCOMPATIBLE_UNSENT_CODE) {
     countUndeliveredAttempt(context, row);
-    carryOverInterruptions(context, row);
+    keepInterruptionHistory(context, row);
   }
   if (neverReachedHandler(row) && row.cancelledInAttempt > 0) {
     // The cancellation arrived while the attempt was connecting.

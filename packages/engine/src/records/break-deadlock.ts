@@ -1,11 +1,11 @@
 /** Ends one wait of a cycle that spans partitions. The server finds the cycle, and the partition of the wait's target applies this. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { BreakDeadlockRecord } from "../log-record.ts";
-import { waitTargets } from "../rules/calls/wait-chain-search.ts";
-import { hasWaiter } from "../rules/calls/waiters.ts";
+import { blockerIds } from "../rules/calls/wait-chain-search.ts";
+import { isAwaitedHere } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { UNCHANGED } from "../rules/core/rejections.ts";
-import { failWait } from "../rules/lifecycle/deadlock.ts";
+import { NO_OP_RESULT } from "../rules/core/rejections.ts";
+import { failDeadlock } from "../rules/lifecycle/deadlock.ts";
 import { detachCancelledCall } from "../rules/lifecycle/detach-cancelled-call.ts";
 
 /** A repeated or outdated record changes nothing, because the target has lost its waiter or its own wait. */
@@ -15,10 +15,10 @@ export function breakDeadlock(
 ): ApplyOutcome {
   const { tables } = context;
   const target = tables.invocations.get(wait.target);
-  if (target === undefined || !hasWaiter(tables, wait) || !waitTargets(tables, target).includes(next))
-    return UNCHANGED;
+  if (target === undefined || !isAwaitedHere(tables, wait) || !blockerIds(tables, target).includes(next))
+    return NO_OP_RESULT;
   if (failure === undefined)
     detachCancelledCall(context, { subject: target.id, source: wait.caller, number: wait.completionId });
-  else failWait(context, wait, failure);
+  else failDeadlock(context, wait, failure);
   return { ok: true };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { CANCEL_SIGNAL, ErrorBehavior, MessageType, type ErrorMessage } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX, ErrorBehavior, MessageType, type ErrorMessage } from "@holdfast/protocol";
 
 import { describeEffect, describeResult } from "../testing/format-values.ts";
 import { object, service, RESTATE } from "../testing/manifest-builders.ts";
@@ -309,7 +309,7 @@ test("a Restate SDK handler gets a second cancel once it waits for nothing that 
     w.attempt(id).send({
       type: MessageType.Suspension,
       completions,
-      signals: [CANCEL_SIGNAL, ...signals],
+      signals: [CANCEL_SIGNAL_INDEX, ...signals],
       namedSignals: [],
     });
   const before = w.attempt(id).sleep(60_000);

@@ -1,9 +1,9 @@
 /** Cancels and kills invocations, and ends their waits for cancelled callees. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../log-record.ts";
+import type { OperatorRecords } from "../log-record.ts";
 import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectCompleted, rejectNotFound, UNCHANGED } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNoSuchCall, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { neverReachedHandler } from "../rules/dispatch/undelivered-attempts.ts";
 import { endCalleeWait } from "../rules/journal/journal.ts";
 import { cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
@@ -37,22 +37,25 @@ export function killInvocation(context: ApplyContext, id: string): ApplyOutcome 
 
 export function previewKill(tables: Tables, id: string): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status !== "completed") return { ok: true };
   return rejectCompleted(id);
 }
 
 /** Ends the wait of a failed invocation for its cancelled callees. */
-export function abandonCalls(context: ApplyContext, record: ActionRecords["abandon-calls"]): ApplyOutcome {
+export function abandonCalleeWait(
+  context: ApplyContext,
+  record: OperatorRecords["abandon-calls"],
+): ApplyOutcome {
   const outcome = previewAbandonCalls(context.tables, record);
   if (outcome.ok && outcome.detail?.unchanged !== true)
     endCalleeWait(context, context.tables.invocations.edit(record.id));
   return outcome;
 }
 
-export function previewAbandonCalls(tables: Tables, { id }: ActionRecords["abandon-calls"]): ApplyOutcome {
+export function previewAbandonCalls(tables: Tables, { id }: OperatorRecords["abandon-calls"]): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status === "completed") return rejectCompleted(id);
-  return isWaitingForCallees(known) ? { ok: true } : UNCHANGED;
+  return isWaitingForCallees(known) ? { ok: true } : NO_OP_RESULT;
 }

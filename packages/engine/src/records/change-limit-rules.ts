@@ -5,7 +5,12 @@
  * If all waiting and running invocations fit into the budget, this record updates them. Otherwise it schedules sweeps of the
  * affected queues.
  */
-import { HANDLER_RULE_PREFIX, toRuleOptions, serviceOfRule, type RuleLimits } from "@holdfast/protocol";
+import {
+  HANDLER_RULE_PREFIX,
+  toRuleOptions,
+  serviceOfLimitPattern,
+  type RuleLimits,
+} from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
@@ -13,7 +18,7 @@ import type { ChangeLimitRulesRecord, LimitRuleChange } from "../log-record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { reassignSlot } from "../rules/dispatch/bucket-sweeps.ts";
+import { moveSlotToNewBucket } from "../rules/dispatch/bucket-sweeps.ts";
 import { dropQueueClaim, startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
@@ -21,19 +26,22 @@ import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferre
 import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {
   bucketSubtree,
-  compareByAge,
-  queuedIds,
-  joinQueue,
-  leaveQueue,
-  queuePosition,
+  compareByQueueTime,
+  limitQueueCallIds,
+  joinLimitQueue,
+  leaveLimitQueue,
+  queuePositionOf,
 } from "../rules/limits/limit-queues.ts";
 import { findHandlerBucket, ruleNeedsBucket, ruleRootBucket } from "../rules/limits/limit-rules.ts";
 import { scheduleRateTimer } from "../rules/limits/rate-limits.ts";
 import { LIMIT_RULES_MAX } from "../settings.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
-import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../tables/tables.ts";
+import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../tables/tables.ts";
 
-export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimitRulesRecord): ApplyOutcome {
+export function applyChangeLimitRules(
+  context: ApplyContext,
+  { changes }: ChangeLimitRulesRecord,
+): ApplyOutcome {
   const { tables } = context;
   for (const change of changes) {
     const version = tables.limitRules.get(change.pattern)?.version ?? 0;
@@ -53,7 +61,7 @@ export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimit
   const ofHandlers = changes.filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX));
   if (ofHandlers.length > 0 && (hadQueueing || tables.limits.hasQueueing))
     tables.partitions.recordRegrouping(context.at);
-  syncPermitRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))));
+  syncPermitRules(context, new Set(ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern))));
   if (isSmall) updateQueues(context, changes, moved);
   else updateQueuesInSlices(context, changes, moved);
   return { ok: true, detail: { rules: rules.filter((rule) => rule !== undefined) } };
@@ -63,7 +71,7 @@ export function changeLimitRules(context: ApplyContext, { changes }: ChangeLimit
 function countAffected(tables: Tables, changes: readonly LimitRuleChange[]): number {
   const waitingIn = (bucket: string): number => tables.buckets.get(bucket)?.waiting ?? 0;
   const running = changes.reduce((sum, change) => sum + (change.running?.length ?? 0), 0);
-  return waitingIn(ROOT_BUCKET) + waitingIn(HANDLERS_BUCKET) + running;
+  return waitingIn(SCOPES_BUCKET) + waitingIn(SERVICE_RULE_ROOT) + running;
 }
 
 /** `moved` holds the patterns whose change can assign calls to a different bucket. */
@@ -73,11 +81,11 @@ function updateQueues(
   moved: ReadonlySet<string>,
 ): void {
   const { tables } = context;
-  for (const { running = [] } of changes) for (const id of running) reassignSlot(tables, id);
-  if (moved.size > 0) requeue(context, new Set([...moved].map(serviceOfRule)));
+  for (const { running = [] } of changes) for (const id of running) moveSlotToNewBucket(tables, id);
+  if (moved.size > 0) requeue(context, new Set([...moved].map(serviceOfLimitPattern)));
   for (const bucket of queuedBuckets(tables)) scheduleRateTimer(context, bucket);
-  const services = [...(tables.buckets.get(HANDLERS_BUCKET)?.turns ?? [])];
-  startQueuedCalls(context, [...services.map((service) => `${HANDLERS_BUCKET}/${service}`), ROOT_BUCKET]);
+  const services = [...(tables.buckets.get(SERVICE_RULE_ROOT)?.turns ?? [])];
+  startQueuedCalls(context, [...services.map((service) => `${SERVICE_RULE_ROOT}/${service}`), SCOPES_BUCKET]);
 }
 
 function updateQueuesInSlices(
@@ -94,16 +102,17 @@ function updateQueuesInSlices(
     tables.buckets.edit(top).uncounted = [...running];
   }
   // Calls to which no handler rule applied are in the queues of their scopes.
-  if ([...moved].some((pattern) => ruleNeedsBucket(tables.limitRules.get(pattern)))) moving.add(ROOT_BUCKET);
+  if ([...moved].some((pattern) => ruleNeedsBucket(tables.limitRules.get(pattern))))
+    moving.add(SCOPES_BUCKET);
   const tops = new Set([...changes.map(({ pattern }) => ruleRootBucket(pattern)), ...moving]);
   for (const top of tops) requestBucketSweep(context, top, moving.has(top));
   // Leave the root to its sweep. While a bucket is draining, new calls queue, and the root contains every scope.
-  tops.delete(ROOT_BUCKET);
+  tops.delete(SCOPES_BUCKET);
   startQueuedCalls(context, [...tops]);
 }
 
 function queuedBuckets(tables: Tables): string[] {
-  return [...bucketSubtree(tables, ROOT_BUCKET), ...bucketSubtree(tables, HANDLERS_BUCKET)];
+  return [...bucketSubtree(tables, SCOPES_BUCKET), ...bucketSubtree(tables, SERVICE_RULE_ROOT)];
 }
 
 /**
@@ -112,9 +121,11 @@ function queuedBuckets(tables: Tables): string[] {
  */
 function dropClaims(context: ApplyContext): void {
   const { tables } = context;
-  if (tables.buckets.get(HANDLERS_BUCKET) === undefined) return;
-  const rows = queuedIds(tables, queuedBuckets(tables), "claims").map((id) => tables.invocations.edit(id));
-  for (const row of rows.sort(compareByAge)) dropQueueClaim(context, row);
+  if (tables.buckets.get(SERVICE_RULE_ROOT) === undefined) return;
+  const rows = limitQueueCallIds(tables, queuedBuckets(tables), "claims").map((id) =>
+    tables.invocations.edit(id),
+  );
+  for (const row of rows.sort(compareByQueueTime)) dropQueueClaim(context, row);
 }
 
 /** Returns true if calls may belong to a different bucket after the change. See `findHandlerBucket`. */
@@ -132,16 +143,17 @@ function movesCalls(tables: Tables, { pattern, rule }: LimitRuleChange): boolean
  */
 function requeue(context: ApplyContext, services: ReadonlySet<string>): void {
   const { tables } = context;
-  const tops = [ROOT_BUCKET, ...[...services].map((service) => `${HANDLERS_BUCKET}/${service}`)];
+  const tops = [SCOPES_BUCKET, ...[...services].map((service) => `${SERVICE_RULE_ROOT}/${service}`)];
   const buckets = tops.flatMap((top) => [...bucketSubtree(tables, top)]);
-  const moved = queuedIds(tables, buckets, "places")
+  const moved = limitQueueCallIds(tables, buckets, "places")
     .map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`))
     .filter(({ target, extras }) => findHandlerBucket(tables, target) !== extras?.handlerBucket);
   for (const { id } of moved.sort(byArrival)) {
     const row = tables.invocations.edit(id);
-    leaveQueue(tables, row, false);
+    leaveLimitQueue(tables, row, false);
     setHandlerBucket(row, findHandlerBucket(tables, row.target));
-    if (row.extras?.handlerBucket !== undefined || row.target.scope !== undefined) joinQueue(tables, row);
+    if (row.extras?.handlerBucket !== undefined || row.target.scope !== undefined)
+      joinLimitQueue(tables, row);
     else startAttempt(context, row);
   }
 }
@@ -150,7 +162,7 @@ function requeue(context: ApplyContext, services: ReadonlySet<string>): void {
 function byArrival(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const earlier = Math.max(a.createdAt, a.scheduledAt) - Math.max(b.createdAt, b.scheduledAt);
   if (earlier !== 0) return earlier;
-  const [one, other] = [queuePosition(a), queuePosition(b)];
+  const [one, other] = [queuePositionOf(a), queuePositionOf(b)];
   return (
     compareCodeUnits(one.bucket, other.bucket) ||
     compareCodeUnits(one.line, other.line) ||

@@ -4,8 +4,8 @@ import type { ScheduleSettings } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeScheduleRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
-import { isOccurrenceCovered, unstartedRuns } from "../rules/schedules/covered-occurrences.ts";
+import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
+import { hasOccurrenceRun, unstartedOccurrences } from "../rules/schedules/covered-occurrences.ts";
 import { deleteSchedule } from "../rules/schedules/schedule-profile.ts";
 import {
   setScheduleTimer,
@@ -18,11 +18,14 @@ import {
 } from "../rules/schedules/schedules.ts";
 import type { ScheduleChange, ScheduleRow } from "../schedule-rows.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
-import { admitManualRun } from "./schedules-due.ts";
+import { admitManualScheduleRun } from "./schedules-due.ts";
 
 const OK: ApplyOutcome = { ok: true };
 
-export function changeSchedule(context: ApplyContext, { name, change }: ChangeScheduleRecord): ApplyOutcome {
+export function applyChangeSchedule(
+  context: ApplyContext,
+  { name, change }: ChangeScheduleRecord,
+): ApplyOutcome {
   const { schedules } = context.tables;
   const known = schedules.get(name);
   if (change.op === "create") return create(context, name, change);
@@ -32,12 +35,12 @@ export function changeSchedule(context: ApplyContext, { name, change }: ChangeSc
     case "update":
       return update(context, row, change);
     case "pause":
-      if (row.paused === change.reason && row.waiting.length === 0) return UNCHANGED;
+      if (row.paused === change.reason && row.waiting.length === 0) return NO_OP_RESULT;
       pauseSchedule(context, row, change.reason);
       setScheduleTimer(context, row);
       return OK;
     case "resume":
-      if (row.paused === undefined && row.ended?.why !== "unreadable") return UNCHANGED;
+      if (row.paused === undefined && row.ended?.why !== "unreadable") return NO_OP_RESULT;
       if (row.paused !== undefined && context.tables.hasBehavior("skipOccurrencesDuringPause"))
         row.resumedAt = context.at;
       delete row.paused;
@@ -103,19 +106,19 @@ function request(
   change: ScheduleChange & { op: "run" | "backfill" },
 ): ApplyOutcome {
   const overlap = change.overlap ?? scheduleSettings(row).overlap ?? "skip";
-  const waiting = new Set(unstartedRuns(row).map(({ due }) => due));
+  const waiting = new Set(unstartedOccurrences(row).map(({ due }) => due));
   const leftOut: number[] = [];
   for (const time of change.times) {
-    if (change.once === true && (waiting.has(time.due) || isOccurrenceCovered(row, time)))
+    if (change.once === true && (waiting.has(time.due) || hasOccurrenceRun(row, time)))
       leftOut.push(time.due);
-    else admitManualRun(context, row, time, overlap, change.op);
+    else admitManualScheduleRun(context, row, time, overlap, change.op);
   }
   setScheduleTimer(context, row);
   return leftOut.length === 0 ? OK : { ok: true, detail: { leftOut } };
 }
 
 function replaceSet(context: ApplyContext, row: ScheduleRow, set: Partial<ScheduleSettings>): ApplyOutcome {
-  if (isSame(row.set, set)) return UNCHANGED;
+  if (isSame(row.set, set)) return NO_OP_RESULT;
   changeScheduleSettings(context, row, { set });
   return OK;
 }

@@ -10,21 +10,24 @@ import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import {
   latestWorkflowRun,
-  NEXT_RUN_PROMISE,
-  type PromiseName,
-  settlePromise,
+  NEXT_RUN_ID_PROMISE,
+  type DurablePromiseId,
+  settleDurablePromise,
 } from "../rules/journal/durable-promises.ts";
 import { removeReplaceableRun } from "../rules/lifecycle/submit.ts";
-import type { ObjectName, Tables } from "../tables/tables.ts";
+import type { ObjectRef, Tables } from "../tables/tables.ts";
 
-export function applyCompletePromise(context: ApplyContext, record: CompletePromiseRecord): ApplyOutcome {
+export function applyCompletePromiseRecord(
+  context: ApplyContext,
+  record: CompletePromiseRecord,
+): ApplyOutcome {
   const { service, key } = record;
   const rejection = context.tables.hasBehavior("earlyPromises")
     ? rejectUnknown(context.tables, record)
     : rejectBeforeRun(context.tables, record);
   if (rejection !== undefined) return { ok: false, ...rejection };
   removeReplaceableRun(context, record);
-  const settled = settlePromise(context, record, record.result);
+  const settled = settleDurablePromise(context, record, record.result);
   switch (settled.kind) {
     case "settled":
       return { ok: true, detail: { existed: false, result: record.result } };
@@ -35,7 +38,7 @@ export function applyCompletePromise(context: ApplyContext, record: CompleteProm
   }
 }
 
-function rejectBeforeRun(tables: Tables, promise: PromiseName): Rejection | undefined {
+function rejectBeforeRun(tables: Tables, promise: DurablePromiseId): Rejection | undefined {
   const { service, key, name } = promise;
   if (latestWorkflowRun(tables, promise) !== undefined) return undefined;
   return {
@@ -45,7 +48,7 @@ function rejectBeforeRun(tables: Tables, promise: PromiseName): Rejection | unde
 }
 
 /** Rejects promises that the workflow does not declare, because no handler could read them. */
-function rejectUnknown(tables: Tables, promise: PromiseName): Rejection | undefined {
+function rejectUnknown(tables: Tables, promise: DurablePromiseId): Rejection | undefined {
   const { service, name } = promise;
   const known = tables.service(service);
   if (known === undefined) {
@@ -55,7 +58,7 @@ function rejectUnknown(tables: Tables, promise: PromiseName): Rejection | undefi
   }
   if (known.manifest.kind !== "workflow")
     return { code: "promise-not-found", message: `"${service}" is not a workflow, so it has no promises` };
-  if (name === NEXT_RUN_PROMISE && tables.hasBehavior("nextRunReservation")) return undefined;
+  if (name === NEXT_RUN_ID_PROMISE && tables.hasBehavior("nextRunReservation")) return undefined;
   const declared = declaredPromises(tables, promise);
   if (declared === undefined || declared.has(name)) return undefined;
   const names = declared.size === 0 ? "none" : [...declared.keys()].join(", ");
@@ -72,7 +75,7 @@ function rejectUnknown(tables: Tables, promise: PromiseName): Rejection | undefi
  */
 export function declaredPromises(
   tables: Tables,
-  workflow: ObjectName,
+  workflow: ObjectRef,
 ): ReadonlyMap<string, ServerSideSchema | undefined> | undefined {
   const { service } = workflow;
   const deployment = tables.deployments.get(latestWorkflowRun(tables, workflow)?.deployment ?? "");

@@ -2,7 +2,7 @@
  * Applies the records that change deployments, service options, tag paths and limit rules. With several partitions, only the
  * coordinator accepts them. It sends each accepted change to the other partitions, which apply the changes in the same order.
  */
-import { TAGS_MAX, type TagPath } from "@holdfast/protocol";
+import { TAGS_MAX, type TagJsonPath } from "@holdfast/protocol";
 
 import { assert, must } from "../assert.ts";
 import { BinaryWriter } from "../codec/binary.ts";
@@ -15,17 +15,17 @@ import type {
   SetTagPathsRecord,
   ConfigurationRecord,
 } from "../log-record.ts";
-import type { ConfigureMessage } from "../partition-rows.ts";
+import type { PartitionConfigMessage } from "../partition-rows.ts";
 import type { DeploymentRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
+import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { resetBreaker } from "../rules/deployments/circuit-breaker.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
 import { recordReleases } from "../rules/deployments/releases.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import type { Tables } from "../tables/tables.ts";
-import { changeLimitRules } from "./change-limit-rules.ts";
-import { registerDeployment } from "./register-deployment.ts";
+import { applyChangeLimitRules } from "./change-limit-rules.ts";
+import { applyRegisterDeployment } from "./register-deployment.ts";
 
 export function changeConfiguration(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   const { partitions } = context.tables;
@@ -42,7 +42,7 @@ export function changeConfiguration(context: ApplyContext, record: Configuration
   return outcome;
 }
 
-export function applyConfigureMessage(context: ApplyContext, { bytes }: ConfigureMessage): void {
+export function applyCoordinatorConfigChange(context: ApplyContext, { bytes }: PartitionConfigMessage): void {
   const { body } = must(decodeRecords(bytes)[0], "record of a configuration change");
   const outcome = applyChange(context, body as ConfigurationRecord);
   assert(outcome.ok, `this partition rejects the change ${body.kind}, which the coordinator accepted`);
@@ -59,17 +59,17 @@ function forOtherPartitions(record: ConfigurationRecord): ConfigurationRecord {
 function applyChange(context: ApplyContext, record: ConfigurationRecord): ApplyOutcome {
   switch (record.kind) {
     case "register-deployment":
-      return registerDeployment(context, record);
+      return applyRegisterDeployment(context, record);
     case "remove-deployment":
-      return removeDeployment(context, record);
+      return applyRemoveDeployment(context, record);
     case "update-deployment":
-      return updateDeployment(context, record);
+      return applyUpdateDeployment(context, record);
     case "configure-service":
       return configureService(context, record);
     case "set-tag-paths":
       return setTagPaths(context, record);
     case "change-limit-rules":
-      return changeLimitRules(context, record);
+      return applyChangeLimitRules(context, record);
   }
 }
 
@@ -100,14 +100,14 @@ export function setTagPaths(
   { tables }: ApplyContext,
   { service, handler, paths }: SetTagPathsRecord,
 ): ApplyOutcome {
-  const isChanged = (each: TagPath): boolean =>
+  const isChanged = (each: TagJsonPath): boolean =>
     each.service === service && each.handler === handler && Object.hasOwn(paths, each.name);
   const added = Object.entries(paths).flatMap(([name, path]) =>
     path === null ? [] : [{ service, ...(handler === undefined ? {} : { handler }), name, path }],
   );
   const before = tables.tagPaths.filter(isChanged);
   if (before.length === added.length && before.every(({ name, path }) => paths[name] === path))
-    return UNCHANGED;
+    return NO_OP_RESULT;
   const all = [...tables.tagPaths.filter((each) => !isChanged(each)), ...added];
   const names = new Set(all.filter((each) => each.service === service).map(({ name }) => name));
   if (names.size > TAGS_MAX) {
@@ -125,7 +125,7 @@ export function setTagPaths(
  * Existing services keep their revisions, so the update does not change which deployment is the newest.
  * A service that the deployment did not serve before gets a new revision. Running attempts end when their connection closes.
  */
-export function updateDeployment(context: ApplyContext, record: UpdateDeploymentRecord): ApplyOutcome {
+export function applyUpdateDeployment(context: ApplyContext, record: UpdateDeploymentRecord): ApplyOutcome {
   const { tables } = context;
   const { id, url, headers } = record;
   const row = tables.deployments.get(id);
@@ -159,7 +159,7 @@ export function updateDeployment(context: ApplyContext, record: UpdateDeployment
   return { ok: true, detail: { id } };
 }
 
-export function removeDeployment(context: ApplyContext, record: RemoveDeploymentRecord): ApplyOutcome {
+export function applyRemoveDeployment(context: ApplyContext, record: RemoveDeploymentRecord): ApplyOutcome {
   const { tables } = context;
   const row = tables.deployments.get(record.id);
   if (row === undefined) return rejectRecord("deployment-not-found", `There is no deployment ${record.id}`);

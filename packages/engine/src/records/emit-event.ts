@@ -5,34 +5,34 @@
 import {
   eventValidationError,
   pickFlowControl,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   hasRenamedSubscriber,
 } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { EventStatus, NewEvent, EventRecipient, SubscriberStart } from "../event-rows.ts";
+import type { EventRowStatus, EventInput, EventRecipient, SubscriberCall } from "../event-rows.ts";
 import type { EmitEventRecord } from "../log-record.ts";
-import { COORDINATOR } from "../partition-placement.ts";
+import { COORDINATOR_ID } from "../partition-placement.ts";
 import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { broadcastEvent, rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
+import { broadcastEvent, rejectEventIfOutboxFull } from "../rules/events/event-broadcast.ts";
 import { storeEvent } from "../rules/events/event-topics.ts";
 import { countMissedEvent, eventRecipientName } from "../rules/events/lost-subscriptions.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
-import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
+import { startCancelOnEventSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { cancelBatchedEvents, queueSubscriberStarts } from "../rules/lifecycle/start-subscribers.ts";
 import { isRejection, rejectFullInbox, resolveTarget } from "../rules/lifecycle/submit.ts";
 import { PENDING_EVENTS_MAX } from "../settings.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
 
-type Plan = { readonly isDuplicate: boolean; readonly starts: readonly SubscriberStart[] };
+type Plan = { readonly isDuplicate: boolean; readonly starts: readonly SubscriberCall[] };
 
-export function emitEvent(context: ApplyContext, { event, recipients }: EmitEventRecord): ApplyOutcome {
+export function applyEmitRecord(context: ApplyContext, { event, recipients }: EmitEventRecord): ApplyOutcome {
   // The server forwards such requests, so this is a safeguard.
   if (!context.tables.partitions.isCoordinator)
-    return rejectRecord("internal-error", `Only partition ${COORDINATOR} accepts events`);
-  const plan = planEvent(context, event, recipients);
+    return rejectRecord("internal-error", `Only partition ${COORDINATOR_ID} accepts events`);
+  const plan = planEventDelivery(context, event, recipients);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.isDuplicate) return { ok: true, detail: { id: event.id ?? "", existed: true } };
   const id = acceptEvent(context, event, plan.starts);
@@ -48,15 +48,15 @@ export function emitEvent(context: ApplyContext, { event, recipients }: EmitEven
 }
 
 /** Validates an event and resolves its subscribers. Changes nothing. `sender` is the id of the sending invocation, if any. */
-export function planEvent(
+export function planEventDelivery(
   context: ApplyContext,
-  event: NewEvent,
+  event: EventInput,
   recipients: readonly EventRecipient[],
   sender?: string,
 ): Plan | Rejection {
   const { ids, log } = context.tables.events;
   const problem =
-    eventValidationError(event, event.value.length) ?? flowControlProblem(pickFlowControl(event));
+    eventValidationError(event, event.value.length) ?? scopeLimitKeyProblem(pickFlowControl(event));
   if (problem !== undefined) return { code: "event-invalid", message: problem };
   if (event.id !== undefined && ids.get(eventIdKey(event, event.id)) !== undefined)
     return { isDuplicate: true, starts: [] };
@@ -65,10 +65,10 @@ export function planEvent(
       code: "overloaded",
       message: `${PENDING_EVENTS_MAX} events are waiting to start their handlers`,
     };
-  const busy = context.tables.partitions.placement && rejectBusyPartitions(context.tables);
+  const busy = context.tables.partitions.placement && rejectEventIfOutboxFull(context.tables);
   if (busy !== undefined) return busy;
   const source = { kind: sender === undefined ? "event" : "invocation", id: sender ?? "" } as const;
-  const starts: SubscriberStart[] = [];
+  const starts: SubscriberCall[] = [];
   for (const { service, handler, id } of recipients) {
     // A deployment may have been registered since the proposer listed the recipients.
     const manifest = context.tables.service(service)?.handlers.get(handler);
@@ -98,17 +98,17 @@ function wasRenamed({ tables }: ApplyContext, recipient: Omit<EventRecipient, "i
   );
 }
 
-/** Stores an event that `planEvent` has accepted, and begins to deliver it. Returns the event's ID. */
+/** Stores an event that `planEventDelivery` has accepted, and begins to deliver it. Returns the event's ID. */
 export function acceptEvent(
   context: ApplyContext,
-  event: NewEvent,
-  starts: readonly SubscriberStart[],
+  event: EventInput,
+  starts: readonly SubscriberCall[],
 ): string {
   const stored = storeEvent(context, event, undefined, eventStatus(context, event, starts));
   if (context.tables.partitions.placement !== undefined) broadcastEvent(context, event, stored.position);
   context.watcher?.eventAccepted?.(event);
   cancelBatchedEvents(context, event);
-  startCancelSweep(context, event);
+  startCancelOnEventSweep(context, event);
   queueSubscriberStarts(context, {
     ...stored,
     name: event.name,
@@ -121,9 +121,9 @@ export function acceptEvent(
 
 function eventStatus(
   context: ApplyContext,
-  { name }: NewEvent,
-  starts: readonly SubscriberStart[],
-): EventStatus {
+  { name }: EventInput,
+  starts: readonly SubscriberCall[],
+): EventRowStatus {
   if (!context.tables.hasBehavior("missedEventTracking")) return {};
   const recipients = starts.map(({ target }) => eventRecipientName(target));
   return starts.length === 0 && countMissedEvent(context, name)

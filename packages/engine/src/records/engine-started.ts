@@ -5,7 +5,7 @@ import { reconstructReleases } from "../rules/deployments/releases.ts";
 import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
 import { backfillPromiseExpiries } from "../rules/journal/unclaimed-promises.ts";
 import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
-import { hasBehavior } from "../versions.ts";
+import { isBehaviorOn } from "../versions.ts";
 
 export function applyEngineStarted(
   context: ApplyContext,
@@ -15,10 +15,10 @@ export function applyEngineStarted(
   const before = tables.settings;
   tables.editMeta().epoch = epoch;
   tables.setSettings(settings);
-  if (running !== undefined && hasBehavior(settings, "backlog")) tables.editBacklog().running = running;
-  if (!hasBehavior(before, "earlyPromises") && hasBehavior(settings, "earlyPromises"))
+  if (running !== undefined && isBehaviorOn(settings, "backlog")) tables.editBacklog().running = running;
+  if (!isBehaviorOn(before, "earlyPromises") && isBehaviorOn(settings, "earlyPromises"))
     backfillPromiseExpiries(context);
-  if (!hasBehavior(before, "declaredSchedules")) syncDeclaredSchedules(context);
+  if (!isBehaviorOn(before, "declaredSchedules")) syncDeclaredSchedules(context);
   reconstructReleases(context);
   // A partition that was built from the rows of others has rules, but no permits yet.
   syncPermitRules(context, tables.limits.services);

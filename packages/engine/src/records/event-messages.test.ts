@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 
-import { checkTables } from "../check/check-tables.ts";
+import { verifyTables } from "../check/check-tables.ts";
 import { sessionMessage } from "../testing/attempt.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";
 import { fillOutbox } from "../testing/full-outbox.ts";
@@ -73,7 +73,7 @@ it("accepts concurrent copies of an event once, starts each subscriber once, and
     [true, true, true],
   );
   all.recover();
-  for (const world of all.worlds) assert.deepEqual(checkTables(world.tables).problems, []);
+  for (const world of all.worlds) assert.deepEqual(verifyTables(world.tables).problems, []);
 });
 
 for (const hasEarlierEvent of [false, true])

@@ -6,7 +6,7 @@ import { matchesJsonHash } from "../json-hash.ts";
 import type { InvokeRecord } from "../log-record.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { cachedDigest } from "../rules/core/input-digest.ts";
+import { cachedInputDigest } from "../rules/core/input-digest.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { hasStrictIdempotency } from "../rules/deployments/restate-compatibility.ts";
 import { rejectWrongPartition, rejectSplitCallGroup } from "../rules/dispatch/call-partitioning.ts";
@@ -38,7 +38,7 @@ export function applyInvoke(context: ApplyContext, record: InvokeRecord): ApplyO
     !matchesJsonHash(
       row.inputHash,
       (decodeMessage(MessageType.Input, record.input) as InputCommand).value,
-      cachedDigest(record.input)?.acceptedHashes,
+      cachedInputDigest(record.input)?.acceptedHashes,
     );
   if (isOther) {
     return rejectRecord(

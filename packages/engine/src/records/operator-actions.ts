@@ -3,11 +3,11 @@
  * performs the same check before it makes a change.
  */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecord, ActionRecords, MoveRecord } from "../log-record.ts";
+import type { OperatorRecord, OperatorRecords, MoveInvocationRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
 import {
-  abandonCalls,
+  abandonCalleeWait,
   cancelInvocation,
   killInvocation,
   previewAbandonCalls,
@@ -16,24 +16,24 @@ import {
 } from "./cancel-kill.ts";
 import { previewMove } from "./move-invocation.ts";
 import {
-  completeStep,
+  completeStepManually,
   previewCompleteStep,
-  pauseRunning,
-  previewPause,
+  applyPauseRecord,
+  previewPauseRecord,
   previewResume,
   resumeInvocation,
 } from "./pause-resume.ts";
 import { previewPurge, purgeInvocation } from "./remove-invocations.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
-import { previewRestart, restartInvocation } from "./restart.ts";
-import { previewStepOutcome, storeStepOutcome } from "./store-step-outcome.ts";
+import { dryRunRestartRecord, applyRestartRecord } from "./restart.ts";
+import { previewManualStepOutcome, storeManualStepOutcome } from "./store-step-outcome.ts";
 
 type Rule<Body> = {
   preview(tables: Tables, record: Body): ApplyOutcome;
   apply(context: ApplyContext, record: Body): ApplyOutcome;
 };
 
-const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]> } = {
+const RULES: { readonly [Kind in keyof OperatorRecords]: Rule<OperatorRecords[Kind]> } = {
   cancel: {
     preview: (tables, { id }) => previewCancel(tables, id),
     apply: (context, { id }) => cancelInvocation(context, id),
@@ -42,26 +42,29 @@ const RULES: { readonly [Kind in keyof ActionRecords]: Rule<ActionRecords[Kind]>
     preview: (tables, { id }) => previewKill(tables, id),
     apply: (context, { id }) => killInvocation(context, id),
   },
-  pause: { preview: previewPause, apply: pauseRunning },
+  pause: { preview: previewPauseRecord, apply: applyPauseRecord },
   resume: { preview: previewResume, apply: resumeInvocation },
-  restart: { preview: previewRestart, apply: restartInvocation },
+  restart: { preview: dryRunRestartRecord, apply: applyRestartRecord },
   purge: { preview: previewPurge, apply: purgeInvocation },
   reschedule: {
     preview: (tables, { id }) => previewReschedule(tables, id),
     apply: (context, { id, startAt }) => rescheduleInvocation(context, id, startAt),
   },
-  "complete-step": { preview: previewCompleteStep, apply: completeStep },
-  "abandon-calls": { preview: previewAbandonCalls, apply: abandonCalls },
-  "record-outcome": { preview: previewStepOutcome, apply: storeStepOutcome },
+  "complete-step": { preview: previewCompleteStep, apply: completeStepManually },
+  "abandon-calls": { preview: previewAbandonCalls, apply: abandonCalleeWait },
+  "record-outcome": { preview: previewManualStepOutcome, apply: storeManualStepOutcome },
 };
 
-export function previewRecord(tables: Tables, record: ActionRecord | MoveRecord): ApplyOutcome {
+export function previewAdminAction(
+  tables: Tables,
+  record: OperatorRecord | MoveInvocationRecord,
+): ApplyOutcome {
   if (record.kind === "move") return previewMove(tables, record);
-  const rule: Rule<ActionRecord> = RULES[record.kind];
+  const rule: Rule<OperatorRecord> = RULES[record.kind];
   return rule.preview(tables, record);
 }
 
-export function applyAction(context: ApplyContext, record: ActionRecord): ApplyOutcome {
-  const rule: Rule<ActionRecord> = RULES[record.kind];
+export function applyAdminAction(context: ApplyContext, record: OperatorRecord): ApplyOutcome {
+  const rule: Rule<OperatorRecord> = RULES[record.kind];
   return rule.apply(context, record);
 }

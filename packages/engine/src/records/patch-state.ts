@@ -6,16 +6,16 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
 import { clearLists } from "../rules/streams/state-lists.ts";
-import { toObjectKey } from "../tables/tables.ts";
+import { toObjectRowKey } from "../tables/tables.ts";
 
 /**
  * Replaces the state. The request is rejected while an attempt that can write the state is running. That attempt works with
  * the state from its start, so it could overwrite the operator's change without having seen it.
  */
-export function patchState(context: ApplyContext, record: PatchStateRecord): ApplyOutcome {
+export function applyPatchState(context: ApplyContext, record: PatchStateRecord): ApplyOutcome {
   const { service, key } = record;
   const kind = context.tables.service(service)?.manifest.kind;
-  const object = context.tables.objects.get(toObjectKey(record));
+  const object = context.tables.objects.get(toObjectRowKey(record));
   // State outlives its service, and must remain erasable.
   const hasState =
     context.tables.hasBehavior("patchStateOfRemovedService") && (object?.stateVersion ?? 0) > 0;

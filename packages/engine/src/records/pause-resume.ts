@@ -2,25 +2,25 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords } from "../log-record.ts";
+import type { OperatorRecords } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import {
   rejectCompleted,
-  rejectNotFound,
+  rejectNoSuchCall,
   rejectRecord,
   rejectNotStarted,
-  UNCHANGED,
+  NO_OP_RESULT,
 } from "../rules/core/rejections.ts";
 import { bypassBreakerOnce } from "../rules/deployments/circuit-breaker.ts";
-import { checkCanContinueOn } from "../rules/deployments/deployments.ts";
+import { checkCanRunOnDeployment } from "../rules/deployments/deployments.ts";
 import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
-import { startFromBacklog } from "../rules/dispatch/backlog-drain.ts";
+import { startBackloggedCall } from "../rules/dispatch/backlog-drain.ts";
 import { isInBacklog } from "../rules/dispatch/backlog.ts";
 import { releaseSlot } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
-import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import { pinToRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
 import { appendNotification } from "../rules/journal/journal.ts";
 import { resetFailureCounts, pauseInvocation } from "../rules/lifecycle/attempt-end.ts";
 import type { Tables } from "../tables/tables.ts";
@@ -29,9 +29,9 @@ import type { Tables } from "../tables/tables.ts";
  * Pauses an invocation and aborts its running attempt. Recorded results are kept. A step that was running will be executed
  * again.
  */
-export function pauseRunning(context: ApplyContext, record: ActionRecords["pause"]): ApplyOutcome {
+export function applyPauseRecord(context: ApplyContext, record: OperatorRecords["pause"]): ApplyOutcome {
   const { id } = record;
-  const outcome = previewPause(context.tables, record);
+  const outcome = previewPauseRecord(context.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
   const row = context.tables.invocations.edit(id);
   if (row.status === "running")
@@ -40,10 +40,10 @@ export function pauseRunning(context: ApplyContext, record: ActionRecords["pause
   return outcome;
 }
 
-export function previewPause(tables: Tables, { id }: ActionRecords["pause"]): ApplyOutcome {
+export function previewPauseRecord(tables: Tables, { id }: OperatorRecords["pause"]): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
-  if (known.status === "paused") return UNCHANGED;
+  if (known === undefined) return rejectNoSuchCall(id);
+  if (known.status === "paused") return NO_OP_RESULT;
   if (known.status === "completed") return rejectCompleted(id);
   return known.attempt === 0 && !isInBacklog(known)
     ? rejectNotStarted(known, "there is nothing to pause yet")
@@ -51,7 +51,7 @@ export function previewPause(tables: Tables, { id }: ActionRecords["pause"]): Ap
 }
 
 /** Starts an attempt now, for a paused, suspended or backing-off invocation. */
-export function resumeInvocation(context: ApplyContext, record: ActionRecords["resume"]): ApplyOutcome {
+export function resumeInvocation(context: ApplyContext, record: OperatorRecords["resume"]): ApplyOutcome {
   const outcome = previewResume(context.tables, record);
   if (!outcome.ok || outcome.detail?.unchanged === true) return outcome;
   const { id, deployment } = record;
@@ -63,25 +63,25 @@ export function resumeInvocation(context: ApplyContext, record: ActionRecords["r
     if (isInBacklog(row)) releaseSlot(context, row);
     pinInvocation(context, row, deployment);
   }
-  if (deployment !== undefined) keepRequestedDeployment(context, row);
+  if (deployment !== undefined) pinToRequestedDeployment(context, row);
   const message = deployment === undefined ? "Resumed" : `Resumed on ${deployment}`;
   recordInvocationEvent(context, row, "resumed", "resumed", message);
   if (isInBacklog(row)) {
     bypassBreakerOnce(context.tables, row.deployment ?? "");
-    startFromBacklog(context, row, deployment);
+    startBackloggedCall(context, row, deployment);
   } else startAttempt(context, row);
   return outcome;
 }
 
-export function previewResume(tables: Tables, { id, deployment }: ActionRecords["resume"]): ApplyOutcome {
+export function previewResume(tables: Tables, { id, deployment }: OperatorRecords["resume"]): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status === "completed") return rejectCompleted(id);
   if (known.attempt === 0 && known.status !== "paused" && !isInBacklog(known))
     return rejectNotStarted(known, "it has not started");
   if (known.status === "ready" || known.status === "running") return keepDeployment(known, deployment);
   if (deployment === undefined) return { ok: true };
-  return checkCanContinueOn(tables, deployment, known) ?? { ok: true };
+  return checkCanRunOnDeployment(tables, deployment, known) ?? { ok: true };
 }
 
 /** Resuming a ready or running invocation is a no-op. A request to resume it on a different deployment is rejected. */
@@ -89,7 +89,7 @@ function keepDeployment(
   { id, deployment: current }: Readonly<Invocation>,
   requested: string | undefined,
 ): ApplyOutcome {
-  if (requested === undefined || requested === current) return UNCHANGED;
+  if (requested === undefined || requested === current) return NO_OP_RESULT;
   return rejectRecord(
     "invocation-runs-elsewhere",
     `The invocation ${id} is currently running on ${current}: pause it first, then resume it on ${requested}`,
@@ -102,7 +102,10 @@ function keepDeployment(
  * Records the operator's result for the step. The step's own result cannot race with it, because messages from a paused
  * invocation's attempts are rejected.
  */
-export function completeStep(context: ApplyContext, record: ActionRecords["complete-step"]): ApplyOutcome {
+export function completeStepManually(
+  context: ApplyContext,
+  record: OperatorRecords["complete-step"],
+): ApplyOutcome {
   const outcome = previewCompleteStep(context.tables, record);
   if (!outcome.ok) return outcome;
   const { id, completionId, result, staysPaused } = record;
@@ -118,10 +121,10 @@ export function completeStep(context: ApplyContext, record: ActionRecords["compl
 
 export function previewCompleteStep(
   tables: Tables,
-  { id, completionId }: ActionRecords["complete-step"],
+  { id, completionId }: OperatorRecords["complete-step"],
 ): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status === "completed") return rejectCompleted(id);
   if (known.status !== "paused")
     return rejectRecord("invocation-not-paused", `The invocation ${id} is ${known.status}, not paused`);

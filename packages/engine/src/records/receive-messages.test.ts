@@ -3,7 +3,7 @@ import { describe, it } from "node:test";
 
 import { formatAwakeableId } from "@holdfast/protocol";
 
-import { OUTBOX_BYTES_MAX } from "../settings.ts";
+import { PARTITION_OUTBOX_BYTES_MAX } from "../settings.ts";
 import { object, RESTATE, service, workflow } from "../testing/manifest-builders.ts";
 import { Partitions } from "../testing/partitions.ts";
 
@@ -92,7 +92,7 @@ describe("a call to another partition", () => {
     // The checks of the tables would notice the wrong size, so only the command sees it.
     partitions.link = (to) => {
       partitions.link = link;
-      return { ...link(to), bytes: OUTBOX_BYTES_MAX };
+      return { ...link(to), bytes: PARTITION_OUTBOX_BYTES_MAX };
     };
     attempt.sendTo(cart);
     assert.deepEqual([all.row(caller).lastFailure.code, all.undelivered], ["overloaded", 0]);

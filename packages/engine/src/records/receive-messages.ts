@@ -1,70 +1,70 @@
 /** Applies the messages of another partition, exactly once and in the order in which they were sent. */
-import { assert, unreachable } from "../assert.ts";
-import { decodePartitionMessage, readSentTime } from "../codec/partition-message-codec.ts";
+import { assert, assertNever } from "../assert.ts";
+import { decodePartitionMessage, readPartitionMessageTime } from "../codec/partition-message-codec.ts";
 import type { ApplyOutcome } from "../effect.ts";
-import type { EmitEventMessage, EventMessage } from "../event-rows.ts";
+import type { EmitEventMessage, EventRelayMessage } from "../event-rows.ts";
 import type {
-  InvokeMessage,
-  RemoteStartMessage,
+  RemoteInvoke,
+  PartitionRemoteStartMessage,
   PartitionMessage,
-  ReceiveMessagesRecord,
-  RemoteTaskMessage,
+  PartitionMessagesRecord,
+  PartitionTaskMessage,
 } from "../partition-rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { TaskStack } from "../rules/core/deferred-tasks.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { spendBudget } from "../rules/core/work-budget.ts";
+import { spendWorkBudget } from "../rules/core/work-budget.ts";
 import { applyPermitGrant, applyPermitReport } from "../rules/dispatch/permit-reports.ts";
-import { reportEventPressure } from "../rules/events/event-broadcast.ts";
+import { reportEventBackpressure } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, storeEvent } from "../rules/events/event-topics.ts";
 import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
-import { startCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
+import { startCancelOnEventSweep } from "../rules/lifecycle/cancel-on-event.ts";
 import { continueDeadlockProbe } from "../rules/lifecycle/deadlock-probe.ts";
-import { runTask, runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
-import { rejectFullInbox, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
+import { runDeferredTask, runDeferredTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
+import { rejectFullInbox, submitInvocation, type NewInvocation } from "../rules/lifecycle/submit.ts";
 import { advanceCancelClock } from "../rules/partitions/cancel-clock.ts";
 import { sendToPartition, trimAckedOutbox } from "../rules/partitions/partition-outbox.ts";
-import { addInvocationAlias, toLocalTask } from "../rules/partitions/remote-tasks.ts";
+import { addInvocationAlias, resolveForwardedTask } from "../rules/partitions/remote-tasks.ts";
 import { applyScheduleReport } from "../rules/schedules/schedules.ts";
-import { confirmStreamWriter } from "../rules/streams/remote-streams.ts";
-import { appendStreamItems, closeLocalStepOutput, endLocalStream } from "../rules/streams/streams.ts";
+import { saveWriterOffset } from "../rules/streams/remote-streams.ts";
+import { appendStreamItems, closePartitionStepStream, endLocalStream } from "../rules/streams/streams.ts";
 import type { ScheduleRunReport } from "../schedule-rows.ts";
-import { REPLY_BYTES_MAX } from "../settings.ts";
-import type { RemoteStreamMessage } from "../stream-list-rows.ts";
+import { RECEIVE_REPLY_BUDGET_BYTES } from "../settings.ts";
+import type { PartitionStreamMessage } from "../stream-list-rows.ts";
 import { eventIdKey, topicKey } from "../tables/event-tables.ts";
-import { aliasKey } from "../tables/partition-tables.ts";
-import { documentKey } from "../tables/tables.ts";
-import { applyRemoteReply } from "./attempt-messages/remote-call.ts";
-import { applySignalMessage } from "./attempt-messages/signal.ts";
+import { idAliasKey } from "../tables/partition-tables.ts";
+import { documentRowKey } from "../tables/tables.ts";
+import { applyPartitionReply } from "./attempt-messages/remote-call.ts";
+import { applyRemoteSignalMessage } from "./attempt-messages/signal.ts";
 import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
-import { applyConfigureMessage } from "./configuration.ts";
+import { applyCoordinatorConfigChange } from "./configuration.ts";
 import { acceptEvent } from "./emit-event.ts";
 import { applyInvoke } from "./invoke.ts";
-import { serveRemoteInvoke, serveRemoteLookup } from "./remote-requests.ts";
+import { applyPartitionInvoke, applyPartitionLookup } from "./remote-requests.ts";
 import { findConflictingRun } from "./schedules-due.ts";
-import { storeDocuments } from "./store-documents.ts";
+import { applyDocumentChanges } from "./store-documents.ts";
 
 /**
  * Ignores the messages that were already applied. The proposer bounds the number of messages, but each small request can cause
  * a reply with a large result. The record then stops early with a `pending` outcome, and the proposer must submit it again.
  */
-export function receiveMessages(
+export function applyPartitionMessages(
   context: ApplyContext,
-  { from, first, messages, acknowledged }: ReceiveMessagesRecord,
+  { from, first, messages, acknowledged }: PartitionMessagesRecord,
 ): ApplyOutcome {
   const { partitions } = context.tables;
   const { received, tail } = partitions.link(from);
   if ((messages.length > 0 && first > received + 1) || acknowledged >= tail)
     return rejectRecord("request-invalid", `The messages of partition ${from} have a gap`);
   trimAckedOutbox(context.tables, from, acknowledged);
-  if (context.tables.events.log.isBusy === true) reportEventPressure(context);
-  const bytesMax = partitions.link(from).bytes + REPLY_BYTES_MAX;
+  if (context.tables.events.log.isBusy === true) reportEventBackpressure(context);
+  const bytesMax = partitions.link(from).bytes + RECEIVE_REPLY_BUDGET_BYTES;
   for (const [index, { bytes, decoded, reservedId }] of messages.entries()) {
     if (first + index <= received) continue;
     if (partitions.link(from).bytes >= bytesMax) return { ok: true, detail: { pending: true } };
     const link = partitions.editLink(from);
     link.received = first + index;
-    link.receivedSentAt = readSentTime(bytes);
+    link.receivedSentAt = readPartitionMessageTime(bytes);
     applyMessage(context, from, decoded ?? decodePartitionMessage(bytes), reservedId);
   }
   return { ok: true };
@@ -79,7 +79,7 @@ function applyMessage(
   switch (message.kind) {
     case "invoke":
       if (serveRemoteStart(context, from, message, reservedId)) return;
-      return serveRemoteInvoke(context, from, message, reservedId);
+      return applyPartitionInvoke(context, from, message, reservedId);
     case "emit":
     case "event":
     case "event-pressure":
@@ -96,9 +96,9 @@ function applyMessage(
     case "stop-run":
       return applyRemoteStart(context, message);
     case "lookup":
-      return serveRemoteLookup(context, from, message);
+      return applyPartitionLookup(context, from, message);
     case "reply":
-      return applyRemoteReply(context, message);
+      return applyPartitionReply(context, message);
     case "permit-report":
       return applyPermitReport(context, from, message);
     case "permit-grant":
@@ -108,31 +108,31 @@ function applyMessage(
     case "wait-probe":
       return continueDeadlockProbe(context, message);
     case "signal":
-      return applySignalMessage(context, message);
+      return applyRemoteSignalMessage(context, message);
     case "configure":
-      return applyConfigureMessage(context, message);
+      return applyCoordinatorConfigChange(context, message);
     default:
-      return unreachable(message, "message kind");
+      return assertNever(message, "message kind");
   }
 }
 
 /** A stop continues in the same record as far as the budget allows, so that it is faster than a recursion across partitions. */
-function applyTask(context: ApplyContext, message: RemoteTaskMessage): void {
-  const task = toLocalTask(context.tables, message.task);
+function applyTask(context: ApplyContext, message: PartitionTaskMessage): void {
+  const task = resolveForwardedTask(context.tables, message.task);
   if (task === undefined) return;
   const stack: TaskStack = { top: "" };
-  spendBudget(context);
-  runTask(context, stack, task, message);
-  runTasks(context, stack.top);
+  spendWorkBudget(context);
+  runDeferredTask(context, stack, task, message);
+  runDeferredTasks(context, stack.top);
 }
 
 // Applies the writes of invocations in other partitions. See `streams/remote-streams.ts`.
 
-function applyStreamMessage(context: ApplyContext, from: number, message: RemoteStreamMessage): void {
-  if (message.kind === "stream-joined") return confirmStreamWriter(context, message);
+function applyStreamMessage(context: ApplyContext, from: number, message: PartitionStreamMessage): void {
+  if (message.kind === "stream-joined") return saveWriterOffset(context, message);
   const { key, writer } = message;
   if (message.kind === "stream-close")
-    return closeLocalStepOutput(context, key, writer, message.outcome, message.step);
+    return closePartitionStepStream(context, key, writer, message.outcome, message.step);
   if (message.kind === "stream-end") return endLocalStream(context, key, writer, message.outcome);
   const { lengths, bytes, request, step } = message;
   let end = 0;
@@ -145,7 +145,7 @@ function applyStreamMessage(context: ApplyContext, from: number, message: Remote
 // Applies the messages that carry events between partitions. See `events/event-broadcast.ts`.
 
 /** `reservedIds` is a JSON array with the ID that replaces that of each start, or null. */
-function applyEventMessage(context: ApplyContext, message: EventMessage, reservedIds?: string): void {
+function applyEventMessage(context: ApplyContext, message: EventRelayMessage, reservedIds?: string): void {
   const { events } = context.tables;
   if (message.kind === "event-pressure") events.editLog().isBusy = message.isBusy;
   else if (message.kind === "cancel-clock") advanceCancelClock(context.tables, message.clock);
@@ -157,7 +157,7 @@ function applyEventMessage(context: ApplyContext, message: EventMessage, reserve
     // The retention of an earlier event with this ID can end later here than in the coordinator.
     if (event.id !== undefined) events.ids.delete(eventIdKey(event, event.id));
     storeEvent(context, { ...event, value }, position);
-    startCancelSweep(context, event);
+    startCancelOnEventSweep(context, event);
     wakeEventWaiters(context, topicKey(event));
   }
 }
@@ -172,7 +172,7 @@ function acceptRemote(
   const ids = JSON.parse(reservedIds) as ReadonlyArray<string | null>;
   const resolved = starts.map((start, index) => ({ ...start, id: ids[index] ?? start.id }));
   acceptEvent(context, { ...event, value }, resolved);
-  reportEventPressure(context);
+  reportEventBackpressure(context);
 }
 
 // Starts the invocations of schedules, subscriptions and the database outbox that belong to this partition, and reports back.
@@ -181,7 +181,7 @@ function acceptRemote(
 function serveRemoteStart(
   context: ApplyContext,
   from: number,
-  message: InvokeMessage,
+  message: RemoteInvoke,
   reservedId?: string,
 ): boolean {
   const { id, target, bytes: input, inputHash, idempotencyKey, startAt, source, extras, replyTo } = message;
@@ -206,7 +206,7 @@ function serveRemoteStart(
   return true;
 }
 
-function startRun(context: ApplyContext, from: number, id: string, call: Submission): void {
+function startRun(context: ApplyContext, from: number, id: string, call: NewInvocation): void {
   const earlier = findConflictingRun(context.tables, call.target);
   const rejection = rejectFullInbox(context, call);
   const report: ScheduleRunReport =
@@ -222,7 +222,7 @@ function startRun(context: ApplyContext, from: number, id: string, call: Submiss
 }
 
 /** Returns the ID of the existing invocation, if there is one. `sentId` is the only ID that the sender knows. */
-function submitAccepted(context: ApplyContext, sentId: string, call: Submission): string | undefined {
+function submitAccepted(context: ApplyContext, sentId: string, call: NewInvocation): string | undefined {
   const submitted = submitInvocation(context, { ...call, isAccepted: true });
   assert(submitted.kind !== "refused", "an accepted call was rejected");
   const { id, result } = submitted.row;
@@ -231,16 +231,16 @@ function submitAccepted(context: ApplyContext, sentId: string, call: Submission)
   return undefined;
 }
 
-function applyRemoteStart(context: ApplyContext, message: RemoteStartMessage): void {
+function applyRemoteStart(context: ApplyContext, message: PartitionRemoteStartMessage): void {
   const { tables } = context;
   if (message.kind === "start-outcome") {
     const { replyIf } = message;
-    if (replyIf === undefined || tables.documents.get(documentKey(replyIf)) !== undefined)
-      storeDocuments(tables, [message]);
+    if (replyIf === undefined || tables.documents.get(documentRowKey(replyIf)) !== undefined)
+      applyDocumentChanges(tables, [message]);
   } else if (message.kind === "run-report")
     applyScheduleReport(context, message.schedule, message.id, message.report);
   else {
-    const id = tables.partitions.aliases.get(aliasKey(message.id)) ?? message.id;
+    const id = tables.partitions.aliases.get(idAliasKey(message.id)) ?? message.id;
     // A reserved ID can belong to another caller's run by now.
     if (tables.invocations.get(id)?.source.kind === "schedule")
       (message.how === "cancel" ? cancelInvocation : killInvocation)(context, id);

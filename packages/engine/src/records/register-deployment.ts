@@ -7,11 +7,14 @@ import { IN_PROCESS_SCHEME, type DeploymentRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { toStoredManifest, findDeploymentByUrl, nextRevisions } from "../rules/deployments/deployments.ts";
-import { recordReleases, withoutSinceNames } from "../rules/deployments/releases.ts";
-import { invalidFailureHandler } from "../rules/lifecycle/failure-handlers.ts";
+import { recordReleases, stripCtxSinceNames } from "../rules/deployments/releases.ts";
+import { findInvalidFailureHandler } from "../rules/lifecycle/failure-handlers.ts";
 import type { Tables } from "../tables/tables.ts";
 
-export function registerDeployment(context: ApplyContext, record: RegisterDeploymentRecord): ApplyOutcome {
+export function applyRegisterDeployment(
+  context: ApplyContext,
+  record: RegisterDeploymentRecord,
+): ApplyOutcome {
   const { tables } = context;
   const known = findDeploymentByUrl(tables, record.url);
   const manifest = toStoredManifest(record.manifest);
@@ -48,7 +51,7 @@ export function registerDeployment(context: ApplyContext, record: RegisterDeploy
   // A rollback must remain possible. A failure handler that it lacks is reported when it starts.
   const invalid =
     record.release?.intent === undefined
-      ? invalidFailureHandler(tables, manifest.services, known?.id)
+      ? findInvalidFailureHandler(tables, manifest.services, known?.id)
       : undefined;
   if (invalid !== undefined) return rejectRecord("failure-handler-invalid", invalid);
   const breaks = findBreakingChanges(tables, record);
@@ -125,7 +128,7 @@ function withoutSdk(manifest: EndpointManifest): object {
 function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object {
   return {
     ...withoutSdk(
-      tables.hasBehavior("registrationIgnoresSinceNames") ? withoutSinceNames(manifest) : manifest,
+      tables.hasBehavior("registrationIgnoresSinceNames") ? stripCtxSinceNames(manifest) : manifest,
     ),
     release: undefined,
     signalsToNewest: undefined,

@@ -2,24 +2,24 @@
 import { decodeMessage, MessageType, type InputCommand, type Result } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { InvokeMessage, RemoteLookupMessage, RemoteRequester } from "../partition-rows.ts";
+import type { RemoteInvoke, RemoteLookupMessage, RemoteReplyTarget } from "../partition-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { findCallConflict } from "../rules/calls/call-conflicts.ts";
-import { addWaiter } from "../rules/calls/waiters.ts";
+import { addCallWaiter } from "../rules/calls/waiters.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { isDeliveryTask } from "../rules/core/deferred-tasks.ts";
+import { isResultDeliveryTask } from "../rules/core/deferred-tasks.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { cancelLocalCallee, taskCancelReason } from "../rules/lifecycle/cancel-tree.ts";
-import { submitInvocation, type SubmitResult } from "../rules/lifecycle/submit.ts";
+import { submitInvocation, type SubmitInvocationResult } from "../rules/lifecycle/submit.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { addInvocationAlias } from "../rules/partitions/remote-tasks.ts";
-import { invocationOutput } from "./attempt-messages/attach.ts";
-import { rescheduleResult } from "./attempt-messages/reschedule.ts";
+import { invocationOutputResult } from "./attempt-messages/attach.ts";
+import { runRescheduleCommand } from "./attempt-messages/reschedule.ts";
 
-export function serveRemoteInvoke(
+export function applyPartitionInvoke(
   context: ApplyContext,
   from: number,
-  message: InvokeMessage,
+  message: RemoteInvoke,
   reservedId?: string,
 ): void {
   const { tables } = context;
@@ -52,9 +52,9 @@ export function serveRemoteInvoke(
 
 function submitRemote(
   context: ApplyContext,
-  message: InvokeMessage,
+  message: RemoteInvoke,
   reservedId: string | undefined,
-): Exclude<SubmitResult, { readonly kind: "refused" }> {
+): Exclude<SubmitInvocationResult, { readonly kind: "refused" }> {
   const submitted = submitInvocation(context, {
     ...message,
     id: reservedId ?? message.id,
@@ -68,11 +68,15 @@ function submitRemote(
   return submitted;
 }
 
-function decodeParameter({ bytes }: InvokeMessage): Uint8Array {
+function decodeParameter({ bytes }: RemoteInvoke): Uint8Array {
   return (decodeMessage(MessageType.Input, bytes) as InputCommand).value;
 }
 
-export function serveRemoteLookup(context: ApplyContext, from: number, message: RemoteLookupMessage): void {
+export function applyPartitionLookup(
+  context: ApplyContext,
+  from: number,
+  message: RemoteLookupMessage,
+): void {
   const { tables } = context;
   const { requester, workflow, startAt = 0 } = message;
   const row =
@@ -86,22 +90,22 @@ export function serveRemoteLookup(context: ApplyContext, from: number, message: 
   const result = waits
     ? undefined
     : requester.kind === "reschedule"
-      ? rescheduleResult(context, id, startAt)
-      : invocationOutput(row);
+      ? runRescheduleCommand(context, id, startAt)
+      : invocationOutputResult(row);
   sendToPartition(context, from, { kind: "reply", requester, id, result });
 }
 
 function addRemoteWaiter(
   { tables, watcher }: ApplyContext,
   row: Readonly<Invocation>,
-  requester: RemoteRequester,
+  requester: RemoteReplyTarget,
 ): void {
   const { id, kind, resultId: completionId = requester.completionId } = requester;
   // A deferred result for this operation belongs to a previous invocation with the same ID, and must not follow the reply.
   for (const pending of tables.tasks
     .of(id)
-    .filter(({ task }) => isDeliveryTask(task) && task.number === completionId))
+    .filter(({ task }) => isResultDeliveryTask(task) && task.number === completionId))
     tables.tasks.withdraw(pending);
-  addWaiter(tables, row.id, { id, completionId, kind: kind === "attach" ? kind : "call" });
+  addCallWaiter(tables, row.id, { id, completionId, kind: kind === "attach" ? kind : "call" });
   watcher?.awaited?.(row);
 }

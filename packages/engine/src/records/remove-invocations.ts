@@ -1,14 +1,14 @@
 /** Removes completed invocations or their journals: after their retention, to free space, or at an operator's request. */
 import type { ApplyOutcome } from "../effect.ts";
-import type { ActionRecords, ExpireRecord } from "../log-record.ts";
+import type { OperatorRecords, ExpireRecord } from "../log-record.ts";
 import type { Invocation } from "../rows.ts";
 import { removeJournal } from "../rules/calls/restate-kill.ts";
 import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
-import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
-import { timeAfter } from "../rules/core/timers.ts";
-import { removeCompleted } from "../rules/lifecycle/completion.ts";
-import { inFlightRestart } from "../rules/restarts/restart-identity.ts";
-import { SUCCESSOR_RETENTION_MS } from "../settings.ts";
+import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
+import { recordTimePlus } from "../rules/core/timers.ts";
+import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
+import { currentRestartOrSelf } from "../rules/restarts/restart-identity.ts";
+import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";
 
 export function expireInvocations(context: ApplyContext, record: ExpireRecord): ApplyOutcome {
@@ -31,7 +31,7 @@ export function expireInvocations(context: ApplyContext, record: ExpireRecord): 
  */
 function expire(context: ApplyContext, known: Readonly<Invocation>, budget: boolean): boolean {
   if (!budget && known.nextRemovalAt > context.at) return false;
-  const hasSuccessor = inFlightRestart(context.tables, known) !== undefined;
+  const hasSuccessor = currentRestartOrSelf(context.tables, known) !== undefined;
   const row = hasSuccessor && known.keptUntil <= context.at ? extendRetention(context, known.id) : known;
   const { restartableUntil = 0 } = row.extras ?? {};
   if (!budget && restartableUntil > context.at) {
@@ -43,7 +43,7 @@ function expire(context: ApplyContext, known: Readonly<Invocation>, budget: bool
   const isNamed = row.idempotencyKey !== undefined || row.target.kind === "run";
   const isNeeded = (isNamed || hasSuccessor) && row.keptUntil > context.at;
   if (!isNeeded && (budget || row.keptUntil <= context.at)) {
-    removeCompleted(context, row);
+    removeCompletedInvocation(context, row);
     return true;
   }
   if (row.journalLength === 0) {
@@ -59,23 +59,23 @@ function expire(context: ApplyContext, known: Readonly<Invocation>, budget: bool
 
 function extendRetention(context: ApplyContext, id: string): Readonly<Invocation> {
   const row = context.tables.invocations.edit(id);
-  row.keptUntil = timeAfter(context, SUCCESSOR_RETENTION_MS);
+  row.keptUntil = recordTimePlus(context, FORWARDING_CALL_RETENTION_MS);
   row.nextRemovalAt = row.keptUntil;
   return row;
 }
 
-export function purgeInvocation(context: ApplyContext, record: ActionRecords["purge"]): ApplyOutcome {
+export function purgeInvocation(context: ApplyContext, record: OperatorRecords["purge"]): ApplyOutcome {
   const outcome = previewPurge(context.tables, record);
   const known = context.tables.invocations.get(record.id);
   if (!outcome.ok || known === undefined) return outcome;
   if (record.journalOnly) removeJournal(context, record.id);
-  else removeCompleted(context, known);
+  else removeCompletedInvocation(context, known);
   return outcome;
 }
 
-export function previewPurge(tables: Tables, { id }: ActionRecords["purge"]): ApplyOutcome {
+export function previewPurge(tables: Tables, { id }: OperatorRecords["purge"]): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status !== "completed") {
     return rejectRecord("invocation-not-completed", `The invocation ${id} is ${known.status}`);
   }

@@ -1,7 +1,7 @@
 /** Changes the start time of a delayed invocation. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
+import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { clearTimer, setTimer } from "../rules/core/timers.ts";
 import { notScheduledText } from "../rules/core/versioned-error-texts.ts";
 import { startDueInvocation } from "../rules/lifecycle/admission.ts";
@@ -23,7 +23,7 @@ export function rescheduleInvocation(context: ApplyContext, id: string, startAt:
 
 export function previewReschedule(tables: Tables, id: string): ApplyOutcome {
   const known = tables.invocations.get(id);
-  if (known === undefined) return rejectNotFound(id);
+  if (known === undefined) return rejectNoSuchCall(id);
   if (known.status === "scheduled") return { ok: true };
   const code = known.status === "completed" ? "invocation-completed" : "invocation-not-scheduled";
   return rejectRecord(code, notScheduledText(tables.settings, id, known.status));

@@ -3,7 +3,7 @@
  * server does it for a restart that proceeds in slices. The result must not change between releases.
  */
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   getCompletionId,
   getCompletionIds,
   getCompletionType,
@@ -17,7 +17,7 @@ import {
   type Command,
   type CompletionNotification,
   type GetPromiseCommand,
-  type Message,
+  type ProtocolMessage,
   type RunCommand,
   type SignalNotification,
 } from "@holdfast/protocol";
@@ -28,12 +28,12 @@ import type { RestartRecord } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
 import type { PausableWork } from "../rules/core/pausable-work.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import type { PendingCommand } from "./restart-waits.ts";
+import type { RestartPendingCommand } from "./restart-waits.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
 
 /** `entry` is the command's entry or, for a call, the entry with the callee's ID. */
-type KeptWait = PendingCommand & { readonly entry: JournalEntry };
+type KeptWait = RestartPendingCommand & { readonly entry: JournalEntry };
 
 /** The initial journal entries of the new invocation, and the commands among them that have no result yet. */
 export type RestartJournal = {
@@ -46,7 +46,7 @@ export type RestartJournal = {
  * may be the reason for the restart. A restart that reuses the random seed needs those signals and the input's schema
  * validation result.
  */
-export function keepsOnlyInput({ fromCommand, carryOver }: RestartRecord): boolean {
+export function isRestartFromBeginning({ fromCommand, carryOver }: RestartRecord): boolean {
   return fromCommand === 0 && carryOver?.inherited.seedId === undefined;
 }
 
@@ -126,7 +126,7 @@ function* copyPrefix(
     if (message.type === MessageType.Signal) {
       const isInTime =
         commandIndex === lastCommand || (carryOver?.keepsSignals === true && message.note === undefined);
-      if (commandIndex < lastCommand || (isInTime && message.index !== CANCEL_SIGNAL)) kept.push(entry);
+      if (commandIndex < lastCommand || (isInTime && message.index !== CANCEL_SIGNAL_INDEX)) kept.push(entry);
       continue;
     }
     const completionId = must(getCompletionId(message), "completion id");
@@ -179,8 +179,8 @@ function hasFreeResult(command: Command): command is ResultCommand {
 /** Records the callee's id for a call that has no result yet. A call receives the callee's id before the result. */
 function recordCallee(
   unanswered: Map<number, KeptWait>,
-  answered: PendingCommand,
-  message: Message,
+  answered: RestartPendingCommand,
+  message: ProtocolMessage,
   entry: JournalEntry,
 ): void {
   const { command } = answered;

@@ -10,7 +10,7 @@ import { isCancelSignal } from "../rules/journal/cancel-signal.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-identity.ts";
 import { sendSignal } from "./signal.ts";
 
-export function isSignal(entry: JournalEntry): boolean {
+export function isUserSignal(entry: JournalEntry): boolean {
   return entry.type === MessageType.Signal && !isCancelSignal(entry);
 }
 
@@ -30,7 +30,7 @@ export function inheritSignals(
   if (aborted === undefined || !isAbortedRestart(aborted) || row.inherited?.takesSignals !== true) return;
   for (let at = aborted.extras?.ownSignalsFrom ?? Infinity; at < aborted.journalLength;) {
     const { first, entries } = tables.journalPart(aborted, at);
-    for (const { type, body, cause } of entries.slice(at - first).filter(isSignal)) {
+    for (const { type, body, cause } of entries.slice(at - first).filter(isUserSignal)) {
       const { index, signalName: name, result } = decodeMessage(type, body) as SignalNotification;
       sendSignal(context, { id: row.id, index, name }, result, cause);
     }

@@ -17,21 +17,21 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { PlannedRestart, RestartJournalPart, RestartSliceRecord } from "../log-record.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { budgetPerRecord } from "../rules/core/work-budget.ts";
+import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
-import { completeCommand, appendEntry, extendJournal } from "../rules/journal/journal.ts";
+import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
 import { latestRestartId } from "../rules/restarts/restart-identity.ts";
-import { toObjectKey, type Tables } from "../tables/tables.ts";
+import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
-import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
-import { isSignal, markJournalCopied } from "./restart-signals.ts";
-import { reopenWait } from "./restart-waits.ts";
+import { joinCrossPartitionCallee } from "./attempt-messages/remote-call.ts";
+import { isUserSignal, markJournalCopied } from "./restart-signals.ts";
+import { reopenWaitForRestart } from "./restart-waits.ts";
 import {
   copyJournalEntries,
-  createRestart,
-  previewRestart,
-  checkRestart,
-  restartInvocation,
+  createRestartedCall,
+  dryRunRestartRecord,
+  checkRestartAllowed,
+  applyRestartRecord,
 } from "./restart.ts";
 
 /** The number of buffered notifications per unit of a record's budget, and the size at which a slice stops taking more. */
@@ -83,27 +83,27 @@ function isApplicable(
   if (known?.createdAt !== expected.createdAt || (latestRestartId(known) ?? "") !== expected.restart)
     return false;
   if (known.extras?.outcomesVersion !== expected.outcomesVersion) return false;
-  const object = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(known.target));
+  const object = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(known.target));
   if (expected.stateVersion !== undefined && expected.stateVersion !== (object?.stateVersion ?? 0))
     return false;
   if (expected.needsLock && object?.holder !== undefined) return false;
-  if (sliced !== undefined) return checkRestart(tables, known, record) === undefined;
+  if (sliced !== undefined) return checkRestartAllowed(tables, known, record) === undefined;
   const { carryOver } = record;
-  if (carryOver === undefined) return previewRestart(tables, record).ok;
+  if (carryOver === undefined) return dryRunRestartRecord(tables, record).ok;
   const callees = carryOver.callees.filter(([, id]) => !created.has(id));
-  return previewRestart(tables, { ...record, carryOver: { ...carryOver, callees } }).ok;
+  return dryRunRestartRecord(tables, { ...record, carryOver: { ...carryOver, callees } }).ok;
 }
 
 function applyPlanned(context: ApplyContext, restart: PlannedRestart): void {
   const { record, sliced } = restart;
   if (sliced === undefined) {
-    assert(restartInvocation(context, record).ok, `the checked restart of ${record.id} was rejected`);
+    assert(applyRestartRecord(context, record).ok, `the checked restart of ${record.id} was rejected`);
     return;
   }
   const known = must(context.tables.invocations.get(record.id), "restarted invocation");
   const input = must(context.tables.journalPart(known, 0).entries[0], "input");
   context.tables.restarts.add(restart);
-  const row = createRestart(context, known, record, { entries: [input], unanswered: new Map() }, true);
+  const row = createRestartedCall(context, known, record, { entries: [input], unanswered: new Map() }, true);
   for (const index of sliced.signals) row.settledSignals.add(index);
 }
 
@@ -113,10 +113,10 @@ function append(context: ApplyContext, { id, entries, calls, waits }: RestartJou
   row.modifiedAt = context.at;
   for (const index of waits) {
     const { type, body } = must(entries[index], "kept command");
-    reopenWait(context, row, { command: decodeMessage(type, body) as Command, callee: undefined });
+    reopenWaitForRestart(context, row, { command: decodeMessage(type, body) as Command, callee: undefined });
   }
   for (const [completionId, calleeId] of calls) {
-    if (joinRemoteCallee(context, row, completionId, calleeId)) continue;
+    if (joinCrossPartitionCallee(context, row, completionId, calleeId)) continue;
     const callee = context.tables.invocations.get(calleeId);
     if (callee !== undefined) waitForCallee({ context, row }, completionId, callee);
     else
@@ -131,18 +131,18 @@ function drain(context: ApplyContext, id: string): void {
   const { tables } = context;
   const entries = tables.restarts.drain(
     id,
-    DRAINED_PER_UNIT * budgetPerRecord(tables.settings),
+    DRAINED_PER_UNIT * workBudgetPerRecord(tables.settings),
     DRAINED_BYTES,
   );
   if ((tables.invocations.get(id)?.journalLength ?? 0) === 0) return;
   const row = tables.invocations.edit(id);
-  const signals = tables.hasBehavior("signalsDuringRestartCopy") ? entries.filter(isSignal) : [];
+  const signals = tables.hasBehavior("signalsDuringRestartCopy") ? entries.filter(isUserSignal) : [];
   if (signals.length > 0 || row.inherited?.state !== undefined) markJournalCopied(row);
   if (row.status === "completed") {
-    for (const entry of signals) extendJournal(row, entry);
+    for (const entry of signals) forceAddEntry(row, entry);
     return;
   }
-  for (const entry of entries) appendEntry(row, entry);
+  for (const entry of entries) addToJournal(row, entry);
   row.modifiedAt = context.at;
   if (tables.restarts.ids.includes(id)) return;
   setExtras(row, { partial: undefined });

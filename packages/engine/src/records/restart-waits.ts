@@ -6,17 +6,17 @@ import { MessageType, type Command } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import type { Invocation } from "../rows.ts";
-import { getCallOwnership, setCallOwnership } from "../rules/calls/call-ownership.ts";
+import { getCallCancelMode, setCallOwnershipMode } from "../rules/calls/call-ownership.ts";
 import { setCallDeadline } from "../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import type { Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
-import { awaitEvent } from "./attempt-messages/event.ts";
-import { waitForPromise } from "./attempt-messages/promise.ts";
-import { joinRemoteCallee } from "./attempt-messages/remote-call.ts";
+import { applyAwaitEvent } from "./attempt-messages/event.ts";
+import { completeCommandOnPromise } from "./attempt-messages/promise.ts";
+import { joinCrossPartitionCallee } from "./attempt-messages/remote-call.ts";
 import { applyRun, applySleep } from "./attempt-messages/steps.ts";
 
-export type PendingCommand = {
+export type RestartPendingCommand = {
   readonly index: number;
   readonly completionId: number;
   readonly command: Command;
@@ -28,7 +28,7 @@ export type PendingCommand = {
  * Returns true if the new invocation can wait for the command. It cannot if whatever would produce the result no longer
  * exists or cannot be identified from the journal.
  */
-export function canReopenWait(tables: Tables, { command, callee }: PendingCommand): boolean {
+export function canRestartReopenWait(tables: Tables, { command, callee }: RestartPendingCommand): boolean {
   switch (command.type) {
     case MessageType.Run:
     case MessageType.Sleep:
@@ -47,24 +47,24 @@ export function canReopenWait(tables: Tables, { command, callee }: PendingComman
 }
 
 /** Reapplies a command whose entry is already in the new journal. */
-export function reopenWait(
+export function reopenWaitForRestart(
   context: ApplyContext,
   row: Invocation,
-  { command, callee }: Pick<PendingCommand, "command" | "callee">,
+  { command, callee }: Pick<RestartPendingCommand, "command" | "callee">,
 ): void {
   const attempt = { context, row, ids: [], nextId: 0, entry: undefined };
   if (command.type === MessageType.Run) applyRun(attempt, command);
   else if (command.type === MessageType.Sleep) applySleep(attempt, command);
-  else if (command.type === MessageType.GetPromise) waitForPromise(attempt, command);
-  else if (command.type === MessageType.RequestEvent) awaitEvent(attempt, command);
+  else if (command.type === MessageType.GetPromise) completeCommandOnPromise(attempt, command);
+  else if (command.type === MessageType.RequestEvent) applyAwaitEvent(attempt, command);
   else if (
     command.type === MessageType.Call &&
-    !joinRemoteCallee(context, row, command.completionId, callee ?? "")
+    !joinCrossPartitionCallee(context, row, command.completionId, callee ?? "")
   ) {
     const called = must(context.tables.invocations.get(callee ?? ""), "callee");
     waitForCallee(attempt, command.completionId, called);
   }
   if (command.type !== MessageType.Call) return;
-  setCallOwnership(row, command.completionId, getCallOwnership(context.tables, command));
+  setCallOwnershipMode(row, command.completionId, getCallCancelMode(context.tables, command));
   setCallDeadline(context, row, command);
 }

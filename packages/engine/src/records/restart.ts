@@ -10,46 +10,46 @@ import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { isDetached } from "../rules/calls/call-ownership.ts";
+import { isDetachedInvocation } from "../rules/calls/call-ownership.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
-import { rejectNotFound, rejectRecord } from "../rules/core/rejections.ts";
+import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { extractTags } from "../rules/core/tags.ts";
-import { checkCanContinueOn } from "../rules/deployments/deployments.ts";
-import { rejectUnseededRestart, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
-import { newestSchemaStamp } from "../rules/deployments/schema-stamp.ts";
+import { checkCanRunOnDeployment } from "../rules/deployments/deployments.ts";
+import { rejectOldRestateRestart, checkRestateVersion } from "../rules/deployments/restate-compatibility.ts";
+import { newestSchemaVersionStamp } from "../rules/deployments/schema-stamp.ts";
 import { pinInvocation } from "../rules/dispatch/attempt-start.ts";
 import { rejectWrongPartition } from "../rules/dispatch/call-partitioning.ts";
 import { editObject } from "../rules/dispatch/object-locks.ts";
-import { keepRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
-import { countCancel, isCancelSignal } from "../rules/journal/cancel-signal.ts";
+import { pinToRequestedDeployment } from "../rules/dispatch/undelivered-attempts.ts";
+import { countCancelSignal, isCancelSignal } from "../rules/journal/cancel-signal.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
-import { eventStartPosition } from "../rules/journal/event-waits.ts";
-import { appendEntry, recordSignal } from "../rules/journal/journal.ts";
+import { callEventsStartPosition } from "../rules/journal/event-waits.ts";
+import { addToJournal, markSignalInRow } from "../rules/journal/journal.ts";
 import { rejectIfRepliesPending } from "../rules/journal/late-replies.ts";
-import { admitInvocation } from "../rules/lifecycle/admission.ts";
+import { startOrScheduleCall } from "../rules/lifecycle/admission.ts";
 import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
 import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-identity.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
-import { retainList } from "../rules/streams/state-lists.ts";
+import { retainListForJournal } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";
-import { keepsOnlyInput, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
+import { isRestartFromBeginning, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
 import { markJournalCopied, inheritSignals } from "./restart-signals.ts";
-import { canReopenWait, reopenWait } from "./restart-waits.ts";
+import { canRestartReopenWait, reopenWaitForRestart } from "./restart-waits.ts";
 
-export function restartInvocation(context: ApplyContext, record: RestartRecord): ApplyOutcome {
+export function applyRestartRecord(context: ApplyContext, record: RestartRecord): ApplyOutcome {
   const known = context.tables.invocations.get(record.id);
   const kept =
-    known === undefined ? rejectNotFound(record.id) : initialJournal(context.tables, known, record);
+    known === undefined ? rejectNoSuchCall(record.id) : initialJournal(context.tables, known, record);
   if (known === undefined || "ok" in kept) return kept as ApplyOutcome;
-  createRestart(context, known, record, kept);
+  createRestartedCall(context, known, record, kept);
   return { ok: true, detail: { id: record.newId } };
 }
 
 /** Creates the new invocation. If `isPartial` is true, later records append the rest of its initial journal. */
-export function createRestart(
+export function createRestartedCall(
   context: ApplyContext,
   known: Readonly<Invocation>,
   record: RestartRecord,
@@ -75,12 +75,13 @@ export function createRestart(
   context.tables.invocations.insert(record.newId, row, true);
   // Without an event so far, the creation time of the restart is an equally good start.
   if (context.tables.events.log.position > 0)
-    setExtras(row, { eventsAfter: eventStartPosition(known), eventsSeen: known.extras?.eventsSeen });
+    setExtras(row, { eventsAfter: callEventsStartPosition(known), eventsSeen: known.extras?.eventsSeen });
   if (record.fromCommand > 0 && known.extras?.lists !== undefined) {
-    for (const list of known.extras.lists) retainList(context, row, list);
+    for (const list of known.extras.lists) retainListForJournal(context, row, list);
     setExtras(row, { listBytes: known.extras.listBytes });
   }
-  if (context.tables.hasBehavior("callOwnership") && isDetached(known)) setExtras(row, { isSent: true });
+  if (context.tables.hasBehavior("callOwnership") && isDetachedInvocation(known))
+    setExtras(row, { isSent: true });
   const timeoutMs = known.extras?.queueing?.timeoutMs;
   if (timeoutMs !== undefined) setExtras(row, { queueing: { timeoutMs } });
   // No stored event follows the cutoff of a restart, so this never cancels it.
@@ -97,12 +98,12 @@ export function createRestart(
   }
   if (record.deployment !== undefined) {
     pinInvocation(context, row, record.deployment);
-    keepRequestedDeployment(context, row);
+    pinToRequestedDeployment(context, row);
   }
   row.modifiedAt = context.at;
-  for (const command of kept.unanswered.values()) reopenWait(context, row, command);
+  for (const command of kept.unanswered.values()) reopenWaitForRestart(context, row, command);
   // Restarting a cancelled delayed send keeps its original start time.
-  admitInvocation(
+  startOrScheduleCall(
     context,
     row,
     known.attempt === 0 && context.tables.hasBehavior("restartKeepsStartTime") ? known.scheduledAt : 0,
@@ -121,19 +122,19 @@ export function copyJournalEntries(
   entries: readonly JournalEntry[],
 ): void {
   for (const entry of entries) {
-    appendEntry(row, { ...entry, attempt: 0 });
+    addToJournal(row, { ...entry, attempt: 0 });
     if (isCommandType(entry.type)) row.commandCount += 1;
     // In `settledSignals`, a cancellation would count as held back, and would be delivered again.
     else if (!isCancelSignal(entry) || !context.tables.hasBehavior("restartDeliversCancelOnce"))
       countSignal(row, entry);
-    if (isCancelSignal(entry)) countCancel(context, row);
+    if (isCancelSignal(entry)) countCancelSignal(context, row);
     if (entry.deployment !== "") row.recordedOn = entry.deployment;
   }
 }
 
-export function previewRestart(tables: Tables, record: RestartRecord): ApplyOutcome {
+export function dryRunRestartRecord(tables: Tables, record: RestartRecord): ApplyOutcome {
   const known = tables.invocations.get(record.id);
-  const kept = known === undefined ? rejectNotFound(record.id) : initialJournal(tables, known, record);
+  const kept = known === undefined ? rejectNoSuchCall(record.id) : initialJournal(tables, known, record);
   return "ok" in kept ? kept : { ok: true, detail: { id: record.newId } };
 }
 
@@ -143,9 +144,9 @@ function initialJournal(
   known: Readonly<Invocation>,
   record: RestartRecord,
 ): RestartJournal | ApplyOutcome {
-  const rejection = checkRestart(tables, known, record);
+  const rejection = checkRestartAllowed(tables, known, record);
   if (rejection !== undefined) return rejection;
-  if (keepsOnlyInput(record)) return { entries: tables.journal(known, 1), unanswered: new Map() };
+  if (isRestartFromBeginning(record)) return { entries: tables.journal(known, 1), unanswered: new Map() };
   return runToCompletion(checkedRestartJournal(tables, tables.journal(known), record));
 }
 
@@ -159,7 +160,7 @@ export function* checkedRestartJournal(
   if ("ok" in kept) return kept;
   for (const command of kept.unanswered.values()) {
     yield ROW_READ_COST;
-    if (tables.hasBehavior("restartKeepsPendingCommands") && canReopenWait(tables, command)) continue;
+    if (tables.hasBehavior("restartKeepsPendingCommands") && canRestartReopenWait(tables, command)) continue;
     return rejectRecord(
       "restart-point-invalid",
       `Command ${command.index} has no result in the journal: restart from an earlier command`,
@@ -169,7 +170,7 @@ export function* checkedRestartJournal(
 }
 
 /** Performs the checks that do not read the journal. */
-export function checkRestart(
+export function checkRestartAllowed(
   tables: Tables,
   known: Readonly<Invocation>,
   record: RestartRecord,
@@ -185,7 +186,7 @@ export function checkRestart(
     };
   }
   // The restart would adopt callees that are about to be stopped.
-  if (isStopPropagating(tables, known)) {
+  if (isCancelSpreading(tables, known)) {
     return rejectRecord(
       "invocation-not-completed",
       `The callees of ${known.id} are still being cancelled or killed: retry in a few seconds`,
@@ -232,18 +233,18 @@ function rejectCode(
   record: RestartRecord,
 ): ApplyOutcome | undefined {
   const restateVersion = record.fromCommand === 0 ? 0 : known.restateVersion;
-  const unseeded = rejectUnseededRestart(known.id, restateVersion);
+  const unseeded = rejectOldRestateRestart(known.id, restateVersion);
   if (unseeded !== undefined) return unseeded;
   const { deployment } = record;
   if (deployment !== undefined)
-    return checkCanContinueOn(tables, deployment, { target: known.target, restateVersion });
+    return checkCanRunOnDeployment(tables, deployment, { target: known.target, restateVersion });
   // Do not check here that the handler exists. If the newest deployment no longer has the handler, the first attempt fails
   // with an error that says so.
   return checkRestateVersion(tables, tables.service(known.target.service)?.deployment, restateVersion);
 }
 
 /** Returns true while a cancellation or a kill has yet to reach callees that a restart of the invocation would wait for. */
-export function isStopPropagating({ tasks }: Tables, known: Readonly<Invocation>): boolean {
+export function isCancelSpreading({ tasks }: Tables, known: Readonly<Invocation>): boolean {
   const restart = latestRestartId(known);
   return tasks.isPropagating(known.id) || (restart !== undefined && tasks.isPropagating(restart));
 }
@@ -271,12 +272,12 @@ function withInput(
   return entries.with(0, {
     ...must(entries[0], "input"),
     body,
-    cause: newestSchemaStamp(context.tables, target),
+    cause: newestSchemaVersionStamp(context.tables, target),
   });
 }
 
 /** Counts a kept signal as if it had been sent to the new invocation. */
 function countSignal(row: Invocation, entry: JournalEntry): void {
   const message = decodeMessage(entry.type, entry.body);
-  if (message.type === MessageType.Signal) recordSignal(row, message);
+  if (message.type === MessageType.Signal) markSignalInRow(row, message);
 }

@@ -1,22 +1,22 @@
 /** Deletes and redelivers retained events at an operator's request, and removes the markers of expired events. */
 import type { ApplyOutcome } from "../effect.ts";
 import type { RetainedEventRow } from "../event-rows.ts";
-import type { DeleteEventsRecord, DropExpiryMarkersRecord, RedeliverEventRecord } from "../log-record.ts";
+import type { DeleteEventsRecord, DropEventMarkersRecord, RedeliverEventRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
-import { rejectBusyPartitions } from "../rules/events/event-broadcast.ts";
+import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
+import { rejectEventIfOutboxFull } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, editEvent } from "../rules/events/event-topics.ts";
 import { eventRecipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
-import { queueSubscriberStarts, removeFromBatch } from "../rules/lifecycle/start-subscribers.ts";
+import { queueSubscriberStarts, removeFromEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX, splitTopicKey } from "../tables/event-tables.ts";
 import type { Tables } from "../tables/tables.ts";
-import { planEvent } from "./emit-event.ts";
+import { planEventDelivery } from "./emit-event.ts";
 
 /** The coordinator sends the deletion after the events, so every partition applies it. */
-export function deleteEvents(context: ApplyContext, record: DeleteEventsRecord): ApplyOutcome {
+export function applyDeleteEvents(context: ApplyContext, record: DeleteEventsRecord): ApplyOutcome {
   const { tables } = context;
-  const busy = tables.partitions.placement && rejectBusyPartitions(tables);
+  const busy = tables.partitions.placement && rejectEventIfOutboxFull(tables);
   if (busy !== undefined) return { ok: false, ...busy };
   const events = record.events.filter((event) => deleteEvent(tables, event));
   if (events.length > 0)
@@ -25,14 +25,14 @@ export function deleteEvents(context: ApplyContext, record: DeleteEventsRecord):
   let removed = events.length;
   for (const [batch, pointers] of Map.groupBy(record.batched, ([row]) => row)) {
     const positions = new Set(pointers.map(([, position]) => position));
-    removed += removeFromBatch(context, batch, ({ position }) => positions.has(position));
+    removed += removeFromEventBatch(context, batch, ({ position }) => positions.has(position));
   }
   return { ok: true, detail: { removed, unchanged: removed === 0 } };
 }
 
-export function removeExpiryMarkers(
+export function dropExpiredEventMarkers(
   { tables }: ApplyContext,
-  { events }: DropExpiryMarkersRecord,
+  { events }: DropEventMarkersRecord,
 ): ApplyOutcome {
   const { expired } = tables.events;
   for (const [topic, position] of events)
@@ -49,10 +49,11 @@ export function redeliverEvent(
   const { tables } = context;
   const row = editEvent(tables, event);
   const subscriber = eventRecipientName(recipient);
-  if (row === undefined || (!again && hasReceivedEvent(tables, row, subscriber) !== false)) return UNCHANGED;
+  if (row === undefined || (!again && hasReceivedEvent(tables, row, subscriber) !== false))
+    return NO_OP_RESULT;
   const topic = splitTopicKey(event[0]);
   const { position, id, value } = row;
-  const plan = planEvent(context, { ...topic, value }, [recipient]);
+  const plan = planEventDelivery(context, { ...topic, value }, [recipient]);
   if ("code" in plan) return { ok: false, ...plan };
   if (plan.starts.length === 0)
     return rejectRecord("request-invalid", `${subscriber} does not subscribe to ${topic.name}`);

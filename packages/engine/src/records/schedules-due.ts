@@ -3,25 +3,30 @@ import {
   encodeMessage,
   MessageType,
   SCHEDULE_DUE_HEADER,
-  SCHEDULE_HEADER,
-  type Header,
-  type Overlap,
+  SCHEDULE_NAME_HEADER,
+  type HeaderPair,
+  type OverlapPolicy,
   type ScheduleSettings,
 } from "@holdfast/protocol";
 
-import { toRoutedId } from "../partition-placement.ts";
+import { routeNewId } from "../partition-placement.ts";
 import type { HandlerTarget } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { groupedRoutingKey } from "../rules/dispatch/call-partitioning.ts";
+import { callGroupRoutingKey } from "../rules/dispatch/call-partitioning.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../rules/journal/unclaimed-promises.ts";
 import { forwardSubmission } from "../rules/lifecycle/new-invocation.ts";
-import { isRejection, resolveTarget, submitInvocation, type Submission } from "../rules/lifecycle/submit.ts";
+import {
+  isRejection,
+  resolveTarget,
+  submitInvocation,
+  type NewInvocation,
+} from "../rules/lifecycle/submit.ts";
 import { rejectFullOutbox, sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { isFailureReplaceable } from "../rules/restarts/failure-retention.ts";
 import {
   setScheduleTimer,
-  dropWaitingRuns,
+  dropWaitingScheduleRuns,
   markOccurrenceNotRun,
   recordOccurrencesNotRun,
   recordScheduledRun,
@@ -29,25 +34,25 @@ import {
 } from "../rules/schedules/schedules.ts";
 import type {
   DueOccurrence,
-  NotRunReason,
+  RunSkipReason,
   ScheduleHistoryRow,
   ScheduleRow,
   ScheduleRun,
-  ScheduleTick,
+  DueOccurrences,
 } from "../schedule-rows.ts";
-import { SCHEDULE_RUNS_MAX } from "../settings.ts";
-import { timerDue, type Tables } from "../tables/tables.ts";
+import { SCHEDULE_ACTIVE_MAX } from "../settings.ts";
+import { timerDueAt, type Tables } from "../tables/tables.ts";
 import { cancelInvocation, killInvocation } from "./cancel-kill.ts";
 
 const utf8 = new TextEncoder();
 
-export function fireSchedules(context: ApplyContext, ticks: readonly ScheduleTick[]): void {
+export function fireSchedules(context: ApplyContext, ticks: readonly DueOccurrences[]): void {
   const { timers, schedules } = context.tables;
   for (const tick of ticks) {
     const timer = timers.get(tick.timer);
     if (timer?.kind !== "schedule") continue;
-    if (timerDue(tick.timer) > context.at) {
-      context.effects.push({ kind: "set-timer", key: tick.timer, due: timerDue(tick.timer) });
+    if (timerDueAt(tick.timer) > context.at) {
+      context.effects.push({ kind: "set-timer", key: tick.timer, due: timerDueAt(tick.timer) });
       continue;
     }
     timers.delete(tick.timer);
@@ -65,7 +70,7 @@ export function fireSchedules(context: ApplyContext, ticks: readonly ScheduleTic
   }
 }
 
-function plan(row: ScheduleRow, { next, problem }: ScheduleTick): void {
+function plan(row: ScheduleRow, { next, problem }: DueOccurrences): void {
   if (next !== undefined) {
     row.next = next;
     return;
@@ -85,7 +90,7 @@ function forgetEarlier(row: ScheduleRow): void {
 function runOccurrences(
   context: ApplyContext,
   row: ScheduleRow,
-  { late, times, afterOutage }: ScheduleTick,
+  { late, times, afterOutage }: DueOccurrences,
 ): void {
   if (late !== undefined) {
     const { first, ...several } = late;
@@ -102,14 +107,14 @@ function runOccurrences(
   }
 }
 
-function notRunReason({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number): NotRunReason | undefined {
+function notRunReason({ ended, paused, resumedAt = 0 }: ScheduleRow, due: number): RunSkipReason | undefined {
   if (ended?.why === "undeclared") return "undeclared";
   return paused !== undefined || due < resumedAt ? "paused" : undefined;
 }
 
 /** The options for admitting an occurrence. The overlap policy considers only the runs for which `isRival` returns true. */
 type Admission = {
-  readonly overlap: Overlap;
+  readonly overlap: OverlapPolicy;
   readonly isRival: (run: ScheduleRun) => boolean;
   readonly kind: ScheduleRun["kind"];
   readonly by?: ScheduleHistoryRow["by"];
@@ -144,18 +149,18 @@ function admitRegular(context: ApplyContext, row: ScheduleRow, time: DueOccurren
 function admitOrSkip(context: ApplyContext, row: ScheduleRow, time: DueOccurrence): void {
   const overlapping = row.running.find(isOnTime);
   if (overlapping !== undefined)
-    dropWaitingRuns(context, row, "overlap", ({ kind }) => kind === "delayed", overlapping.id);
+    dropWaitingScheduleRuns(context, row, "overlap", ({ kind }) => kind === "delayed", overlapping.id);
   const isHeldUp = ![...row.running, ...row.waiting].every(isOnTime);
   admit(context, row, time, { overlap: "skip", isRival: isOnTime, kind: isHeldUp ? "delayed" : undefined });
   for (const run of row.running) if (!isBackfill(run)) delete run.kind;
 }
 
 /** Admits a manual run or an occurrence of a backfill. The caller sets the timer afterwards. */
-export function admitManualRun(
+export function admitManualScheduleRun(
   context: ApplyContext,
   row: ScheduleRow,
   time: DueOccurrence,
-  overlap: Overlap,
+  overlap: OverlapPolicy,
   by: "run" | "backfill",
 ): void {
   const kind = by === "backfill" && context.tables.hasBehavior("scheduleRunKinds") ? by : undefined;
@@ -175,14 +180,14 @@ function admit(
   if (ahead !== undefined && isSkipped)
     return recordOccurrencesNotRun(context, row, { ...requested, why: "overlap", detail: ahead.id });
   if (overlap === "cancel" || overlap === "kill") {
-    dropWaitingRuns(context, row, "replaced", isRival);
+    dropWaitingScheduleRuns(context, row, "replaced", isRival);
     for (const run of row.running.filter(isRival)) stopRun(context, run.id, overlap);
   }
   if (overlap !== "allow" && by === undefined) dropOldestIfFull(context, row);
   const peers = (overlap === "allow" ? row.running : row.waiting).filter(
     (run) => isBackfill(run) === (kind === "backfill"),
   );
-  if (peers.length >= SCHEDULE_RUNS_MAX)
+  if (peers.length >= SCHEDULE_ACTIVE_MAX)
     return recordOccurrencesNotRun(context, row, { ...requested, why: "backlog" });
   const entry = context.tables.schedules.addEntry(row, { ...requested, at: context.at, outcome: "waiting" });
   const run = { ...time, entry, ...(kind === undefined ? {} : { kind }) };
@@ -204,10 +209,10 @@ function stopRun(context: ApplyContext, id: string, how: "cancel" | "kill"): voi
  */
 function dropOldestIfFull(context: ApplyContext, row: ScheduleRow): void {
   // Backfills are always at the end of the queue.
-  const last = row.waiting[SCHEDULE_RUNS_MAX - 1];
+  const last = row.waiting[SCHEDULE_ACTIVE_MAX - 1];
   if (last === undefined || isBackfill(last)) return;
   const oldest = row.waiting.find(({ kind }) => kind === "catch-up");
-  dropWaitingRuns(context, row, "backlog", (run) => run === oldest);
+  dropWaitingScheduleRuns(context, row, "backlog", (run) => run === oldest);
 }
 
 function startWaiting(context: ApplyContext, row: ScheduleRow): void {
@@ -221,7 +226,7 @@ function startWaiting(context: ApplyContext, row: ScheduleRow): void {
 function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void {
   const { tables } = context;
   const settings = scheduleSettings(row);
-  const key = scheduledRunKey(tables, row.name, settings, due.due);
+  const key = scheduledTargetKey(tables, row.name, settings, due.due);
   const target = resolveTarget(context, settings.service, settings.handler, key, settings);
   if (isRejection(target)) return markOccurrenceNotRun(context, row, due.entry, "refused", target.message);
   const earlier = findConflictingRun(tables, target);
@@ -229,19 +234,19 @@ function start(context: ApplyContext, row: ScheduleRow, due: ScheduleRun): void 
   // Place the run only now, because its key or scope may have changed while it was waiting.
   const { placement } = tables.partitions;
   const run = placement
-    ? { ...due, id: toRoutedId(placement, due.id, groupedRoutingKey(tables, target)) }
+    ? { ...due, id: routeNewId(placement, due.id, callGroupRoutingKey(tables, target)) }
     : due;
   const to = tables.partitions.remoteOwnerOf(run.id);
   const full = to === undefined ? undefined : rejectFullOutbox(tables, to);
   if (full !== undefined) return markOccurrenceNotRun(context, row, run.entry, "refused", full.message);
-  const headers: Header[] = [
-    [SCHEDULE_HEADER, row.name],
+  const headers: HeaderPair[] = [
+    [SCHEDULE_NAME_HEADER, row.name],
     [SCHEDULE_DUE_HEADER, new Date(run.due).toISOString()],
   ];
   const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
   // Add the run first, because an invocation can complete in the record that creates it.
   row.running.push(to === undefined ? run : { ...run, isSent: true });
-  const submission: Submission = {
+  const submission: NewInvocation = {
     id: run.id,
     target,
     input: encodeMessage({ type: MessageType.Input, headers, value }),
@@ -269,7 +274,7 @@ export function findConflictingRun(tables: Tables, target: HandlerTarget): strin
 }
 
 /** Returns the key for a run. A workflow runs once per key, so each occurrence gets its own key. */
-export function scheduledRunKey(
+export function scheduledTargetKey(
   tables: Tables,
   name: string,
   { service, handler, key }: ScheduleSettings,

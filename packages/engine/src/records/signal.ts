@@ -1,13 +1,13 @@
 /** Delivers signals: awakeable outcomes, named signals, and cancellations, which use signal index 1. */
-import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../effect.ts";
 import type { Invocation } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
-import { rejectCompleted, rejectNotFound, rejectRecord, UNCHANGED } from "../rules/core/rejections.ts";
+import { rejectCompleted, rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
-import { appendNotification, recordSignal } from "../rules/journal/journal.ts";
-import { inFlightRestart } from "../rules/restarts/restart-identity.ts";
+import { appendNotification, markSignalInRow } from "../rules/journal/journal.ts";
+import { currentRestartOrSelf } from "../rules/restarts/restart-identity.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {
@@ -27,17 +27,17 @@ export function sendSignal(
   if (to.index === 0 || (to.index === undefined && to.name === undefined))
     return rejectRecord("awakeable-id-invalid", "A signal requires a name or an index of at least 1");
   const known = context.tables.invocations.get(to.id);
-  if (known === undefined) return rejectNotFound(to.id);
-  if (to.index === CANCEL_SIGNAL) return cancelInvocation(context, to.id, cause);
+  if (known === undefined) return rejectNoSuchCall(to.id);
+  if (to.index === CANCEL_SIGNAL_INDEX) return cancelInvocation(context, to.id, cause);
   if (known.status === "completed") {
-    const successor = inFlightRestart(context.tables, known);
+    const successor = currentRestartOrSelf(context.tables, known);
     return successor === undefined
       ? rejectCompleted(to.id)
       : sendSignal(context, { ...to, id: successor.id }, result, cause);
   }
   // Check for a duplicate before checking the journal limit, so that a retried request succeeds even if the journal is now
   // full.
-  if (to.index !== undefined && known.settledSignals.has(to.index)) return UNCHANGED;
+  if (to.index !== undefined && known.settledSignals.has(to.index)) return NO_OP_RESULT;
   const full = rejectFullJournal(context, known);
   if (full !== undefined) return full;
   const row = context.tables.invocations.edit(to.id);
@@ -70,6 +70,6 @@ function rejectFullJournal(context: ApplyContext, row: Readonly<Invocation>): Ap
 }
 
 function deliver(context: ApplyContext, row: Invocation, signal: SignalNotification, cause: string): void {
-  recordSignal(row, signal);
+  markSignalInRow(row, signal);
   appendNotification(context, row, signal, cause);
 }

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { documentKey } from "../tables/tables.ts";
+import { documentRowKey } from "../tables/tables.ts";
 import { service } from "../testing/manifest-builders.ts";
 import { World } from "../testing/test-world.ts";
 
 test("documents are stored only if their record is accepted and changes something", () => {
   const w = new World({ services: [service("mail", ["send"])] });
-  const textOf = (name: string): string | undefined => w.tables.documents.get(documentKey(name))?.text;
+  const textOf = (name: string): string | undefined => w.tables.documents.get(documentRowKey(name))?.text;
   const keep = (body: Parameters<World["apply"]>[0], key: string, text?: string): void =>
     void w.apply(body, [{ key, text }]);
   const id = w.invoke("mail/send");

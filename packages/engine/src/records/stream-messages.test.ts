@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { MessageType } from "@holdfast/protocol";
 
-import { checkTables } from "../check/check-tables.ts";
+import { verifyTables } from "../check/check-tables.ts";
 import { streamKey } from "../tables/stream-list-tables.ts";
 import { fillOutbox } from "../testing/full-outbox.ts";
 import { bytesOf, object } from "../testing/manifest-builders.ts";
@@ -45,7 +45,7 @@ for (const partition of [1, 2])
     write(third, "f");
     all.settle();
     all.recover();
-    for (const world of all.worlds) assert.deepEqual(checkTables(world.tables).problems, []);
+    for (const world of all.worlds) assert.deepEqual(verifyTables(world.tables).problems, []);
     all.ownerOf(id).must({ kind: "kill", id });
     all.settle();
     assert.equal(

@@ -2,49 +2,49 @@
 import { type Failure, MessageType } from "@holdfast/protocol";
 
 import { assert } from "../assert.ts";
-import type { Invocation, SliceTimerKind, TimerRow } from "../rows.ts";
+import type { Invocation, WorkSliceTimerKind, TimerRow } from "../rows.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
-import { codedFailure } from "../rules/core/rejections.ts";
-import { isSliceTimer } from "../rules/core/work-budget.ts";
-import { drainBacklog, probeDeployment } from "../rules/dispatch/backlog-drain.ts";
+import { failureOfCode } from "../rules/core/rejections.ts";
+import { isContinuationTimer } from "../rules/core/work-budget.ts";
+import { runBacklogDrainTimer, startBreakerProbes } from "../rules/dispatch/backlog-drain.ts";
 import { continueBucketDrain, continueBucketSweep } from "../rules/dispatch/bucket-sweeps.ts";
 import { startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { continuePermitGrants, continuePermitReport } from "../rules/dispatch/permit-reports.ts";
 import { expireEvent, startEventRetention } from "../rules/events/event-topics.ts";
 import { deliverDueEvents } from "../rules/journal/event-waits.ts";
-import { completeOperation } from "../rules/journal/journal.ts";
+import { completeAwaitedOperation } from "../rules/journal/journal.ts";
 import { deliverPendingResults } from "../rules/journal/result-delivery.ts";
 import { expireUnclaimedPromises } from "../rules/journal/unclaimed-promises.ts";
-import { startDueInvocation, expireUnstarted } from "../rules/lifecycle/admission.ts";
+import { startDueInvocation, expireUnstartedInvocation } from "../rules/lifecycle/admission.ts";
 import { continueCalleeWait } from "../rules/lifecycle/callee-wait.ts";
-import { continueCancelSweep } from "../rules/lifecycle/cancel-on-event.ts";
-import { cancelCall, cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
+import { continueCancelOnEventSweep } from "../rules/lifecycle/cancel-on-event.ts";
+import { cancelOpenCall, cancelCallTree } from "../rules/lifecycle/cancel-tree.ts";
 import { completeInvocation } from "../rules/lifecycle/completion.ts";
 import { continueDeadlockSearches } from "../rules/lifecycle/deadlock.ts";
-import { runTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
+import { runDeferredTasks } from "../rules/lifecycle/run-deferred-tasks.ts";
 import { continueSubscriberStarts, startEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { dropEmptyBucket } from "../rules/limits/limit-buckets.ts";
 import { decayRateDebt, scheduleRateTimer } from "../rules/limits/rate-limits.ts";
-import { changedStateReads, checkOutdatedState } from "../rules/restarts/state-validation.ts";
-import { removeList } from "../rules/streams/state-lists.ts";
+import { staleStateKeysRead, detectOutdatedRestartState } from "../rules/restarts/state-validation.ts";
+import { continueListRemoval } from "../rules/streams/state-lists.ts";
 import { expireStream } from "../rules/streams/streams.ts";
-import { timerDue } from "../tables/tables.ts";
+import { timerDueAt } from "../tables/tables.ts";
 
 /** Each function takes the subject of the timer. */
-const SLICES: Readonly<Record<SliceTimerKind, (context: ApplyContext, subject: string) => void>> = {
+const SLICES: Readonly<Record<WorkSliceTimerKind, (context: ApplyContext, subject: string) => void>> = {
   limits: continueBucketDrain,
   "limit-sweep": continueBucketSweep,
-  tasks: runTasks,
+  tasks: runDeferredTasks,
   deadlock: continueDeadlockSearches,
-  backlog: drainBacklog,
-  probe: probeDeployment,
+  backlog: runBacklogDrainTimer,
+  probe: startBreakerProbes,
   stream: expireStream,
-  list: removeList,
+  list: continueListRemoval,
   event: expireEvent,
   "event-waiters": deliverDueEvents,
   "event-starts": continueSubscriberStarts,
-  "event-cancels": continueCancelSweep,
+  "event-cancels": continueCancelOnEventSweep,
   batch: startEventBatch,
   "permit-report": continuePermitReport,
   "permit-grants": continuePermitGrants,
@@ -56,14 +56,14 @@ export function fireTimers(context: ApplyContext, keys: readonly string[]): void
     const timer = context.tables.timers.get(key);
     // A schedule's timer fires through `schedules-due`, which carries the occurrences.
     if (timer === undefined || timer.kind === "schedule") continue;
-    if (timerDue(key) > context.at || (context.budget <= 0 && isSliceTimer(timer.kind))) {
+    if (timerDueAt(key) > context.at || (context.budget <= 0 && isContinuationTimer(timer.kind))) {
       // The timer service's clock was ahead of the record's time, or the budget is exhausted. The service has already
       // dropped the timer, so set it again. A postponed slice keeps its key, so concurrent operations alternate.
-      context.effects.push({ kind: "set-timer", key, due: timerDue(key) });
+      context.effects.push({ kind: "set-timer", key, due: timerDueAt(key) });
       continue;
     }
     context.tables.timers.delete(key);
-    // See `timerDue`. The other retention timers check for themselves what has expired.
+    // See `timerDueAt`. The other retention timers check for themselves what has expired.
     if (timer.kind === "event" && key.includes("NaN")) startEventRetention(context, timer.id);
     else fireTimer(context, key, timer);
   }
@@ -78,7 +78,7 @@ function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
         cause: "timer",
       } as const;
       deliverPendingResults(context, timer.id);
-      completeOperation(context, { ...timer, kind: "sleep", source: key }, completion);
+      completeAwaitedOperation(context, { ...timer, kind: "sleep", source: key }, completion);
       return;
     }
     case "start": {
@@ -96,7 +96,7 @@ function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
         `retry timer of ${row.id}, which is ${row.status}`,
       );
       row.timer = "";
-      if (checkOutdatedState(context, row)) failOutdatedRestart(context, row);
+      if (detectOutdatedRestartState(context, row)) failOutdatedRestart(context, row);
       else startAttempt(context, row);
       return;
     }
@@ -104,7 +104,7 @@ function fireTimer(context: ApplyContext, key: string, timer: TimerRow): void {
       expireUnclaimedPromises(context, timer.id);
       return;
     case "expiry":
-      expireUnstarted(context, context.tables.invocations.edit(timer.id));
+      expireUnstartedInvocation(context, context.tables.invocations.edit(timer.id));
       return;
     case "deadline":
       passDeadline(context, key, timer);
@@ -131,7 +131,7 @@ function passDeadline(context: ApplyContext, key: string, { id, completionId }: 
   if (operation?.deadline === key) {
     const { deadline: _deadline, ...rest } = operation;
     row.open.set(completionId, rest);
-    cancelCall(context, row, completionId, "timeout");
+    cancelOpenCall(context, row, completionId, "timeout");
     return;
   }
   setExtras(row, { deadline: undefined });
@@ -160,7 +160,7 @@ export function failOutdatedRestart(context: ApplyContext, row: Invocation): voi
 
 function outdatedFailure(row: Readonly<Invocation>, isEdited: boolean): Failure {
   const { source } = row;
-  const changed = changedStateReads(row);
+  const changed = staleStateKeysRead(row);
   const names = changed
     .slice(0, NAMES_MAX)
     .map((name) => (name === "" ? "the set of keys" : JSON.stringify(name.slice(0, NAME_LENGTH_MAX))));
@@ -169,5 +169,5 @@ function outdatedFailure(row: Readonly<Invocation>, isEdited: boolean): Failure 
   const message =
     `The restart did not run, because state that the original invocation read has changed: ${names.join(", ")}. ` +
     `If the kept results do not depend on that state, ${remedy} --reread-state`;
-  return codedFailure(409, "restart-unsafe", message);
+  return failureOfCode(409, "restart-unsafe", message);
 }

@@ -1,25 +1,25 @@
 /** The indexes that are derived from the configuration: event subscribers, tag paths and limit rules. */
 import {
-  dedupeRenamed,
+  dedupeByFormerNames,
   type ServiceManifest,
   parseJsonPath,
   type JsonPath,
-  type TagPath,
+  type TagJsonPath,
   HANDLER_RULE_PREFIX,
-  serviceOfRule,
+  serviceOfLimitPattern,
 } from "@holdfast/protocol";
 
 import type { HandlerTarget, LimitRule, LimitRulesRow } from "../rows.ts";
 import { compareCodeUnits } from "./key-order.ts";
 
-export type Subscriber = Pick<HandlerTarget, "service" | "handler" | "kind">;
+export type EventSubscriber = Pick<HandlerTarget, "service" | "handler" | "kind">;
 
 /** Returns the handlers that have the option, by event name. The order does not depend on how the deployments were loaded. */
 export function indexSubscribers(
   services: readonly ServiceManifest[],
   option: "on" | "cancelOn",
-): Map<string, Subscriber[]> {
-  const byEvent = new Map<string, Subscriber[]>();
+): Map<string, EventSubscriber[]> {
+  const byEvent = new Map<string, EventSubscriber[]>();
   for (const { name: service, handlers } of services.toSorted((a, b) => compareCodeUnits(a.name, b.name))) {
     for (const { name: handler, kind, [option]: events = [] } of handlers) {
       for (const event of new Set(events)) {
@@ -33,9 +33,9 @@ export function indexSubscribers(
 
 /** After a rollback, a handler can subscribe under both its former and its new name. Only the former name is kept. */
 function withoutRenamedTwice(
-  byEvent: Map<string, Subscriber[]>,
+  byEvent: Map<string, EventSubscriber[]>,
   services: readonly ServiceManifest[],
-): Map<string, Subscriber[]> {
+): Map<string, EventSubscriber[]> {
   const formerNames = new Map<string, readonly string[]>();
   for (const { name: service, handlers } of services)
     for (const { name, renamedFrom } of handlers)
@@ -46,7 +46,7 @@ function withoutRenamedTwice(
       const name = `${subscriber.service}/${subscriber.handler}`;
       return { subscriber, name, formerNames: formerNames.get(name) ?? [] };
     });
-    const kept = new Set(dedupeRenamed(named).map(({ subscriber }) => subscriber));
+    const kept = new Set(dedupeByFormerNames(named).map(({ subscriber }) => subscriber));
     byEvent.set(
       event,
       subscribers.filter((subscriber) => kept.has(subscriber)),
@@ -55,16 +55,19 @@ function withoutRenamedTwice(
   return byEvent;
 }
 
-export type TagSources = {
+export type HandlerTagPaths = {
   readonly paths: ReadonlyMap<string, JsonPath>;
   /** The names of the tags whose paths an operator has set. These paths override the handler's own. */
   readonly ofOperators: ReadonlySet<string>;
 };
 
 /** Returns the tag sources of each handler that has tags. A path for one handler overrides the path for its whole service. */
-export function indexTagSources(service: ServiceManifest, all: readonly TagPath[]): Map<string, TagSources> {
+export function indexHandlerTagPaths(
+  service: ServiceManifest,
+  all: readonly TagJsonPath[],
+): Map<string, HandlerTagPaths> {
   const set = all.filter((each) => each.service === service.name);
-  const sources = new Map<string, TagSources>();
+  const sources = new Map<string, HandlerTagPaths>();
   for (const { name: handler, tags } of service.handlers) {
     const configured = [undefined, handler].flatMap((requested) =>
       set.filter((each) => each.handler === requested),
@@ -105,7 +108,7 @@ export function indexLimitRules(
   return {
     version,
     rules,
-    services: new Set(ofHandlers.map(({ pattern }) => serviceOfRule(pattern))),
+    services: new Set(ofHandlers.map(({ pattern }) => serviceOfLimitPattern(pattern))),
     hasPauses: applied.some(({ concurrency }) => concurrency === 0),
     hasRates: applied.some(({ rate }) => rate !== undefined),
     hasQueueing: applied.some(({ queueing }) => queueing !== undefined),

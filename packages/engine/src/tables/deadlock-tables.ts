@@ -1,7 +1,7 @@
 /** The rows of deadlock detection: the queue of unfinished searches, and the number of awaited delayed calls of each object. */
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
-import type { CounterRow, DeadlockSearchRow } from "../deferred-task-rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import type { DeferredCountRow, DeadlockSearchRow } from "../deferred-task-rows.ts";
+import { metaTable, type StoreReader, type Table } from "./table.ts";
 
 export const DEADLOCK_SEARCH_PREFIX = "deadlock/searches/";
 export const DEADLOCK_COUNTER_PREFIX = "deadlock/counters/";
@@ -12,9 +12,9 @@ const TAIL = "tail";
 export class DeadlockTables {
   readonly searches: Table<DeadlockSearchRow>;
   /** A counter that is zero has no row. */
-  readonly counters: Table<CounterRow>;
+  readonly counters: Table<DeferredCountRow>;
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.searches = metaTable(source, jsonCodec("A deadlock search"));
     this.counters = metaTable(source, jsonCodec("A deadlock counter"));
   }

@@ -1,24 +1,24 @@
 /** Stores events, their waiters and their pending starts in the `meta` table. */
 import {
   EVENT_BATCH_CODEC,
-  CANCEL_LINK_CODEC,
+  CANCEL_ON_LINK_CODEC,
   EVENT_CODEC,
   PENDING_EVENT_CODEC,
 } from "../codec/event-codec.ts";
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
 import type {
   EventBatchRow,
-  CancelLinkRow,
+  CancelOnLinkRow,
   EventCountersRow,
   EventWaiterRow,
   ExpiredEventRow,
   PendingEventRow,
   RetainedEventRow,
-  TopicName,
+  EventTopicId,
   TopicRow,
 } from "../event-rows.ts";
 import type { HandlerTarget } from "../rows.ts";
-import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
+import { type CheckpointedTable, metaTable, type StoreReader, type Table } from "./table.ts";
 
 const LOG_KEY = "event-log";
 const TOPICS = "topics/";
@@ -27,11 +27,11 @@ const TOPICS = "topics/";
 export const EVENT_POSITIONS_PER_MS = 256;
 
 /** Scopes and event names contain no space, so the key is unambiguous. */
-export function topicKey({ name, key, scope = "" }: TopicName): string {
+export function topicKey({ name, key, scope = "" }: EventTopicId): string {
   return `${TOPICS}${scope} ${name} ${key}`;
 }
 
-export function splitTopicKey(topic: string): TopicName {
+export function splitTopicKey(topic: string): EventTopicId {
   const [scope = "", name = "", ...key] = topic.slice(TOPICS.length).split(" ");
   return { name, key: key.join(" "), ...(scope === "" ? {} : { scope }) };
 }
@@ -39,11 +39,11 @@ export function splitTopicKey(topic: string): TopicName {
 /** Precedes the key of a topic in the key of its `ExpiredEventRow`. */
 export const EXPIRED_EVENT_PREFIX = "expired-events/";
 
-export function eventKey(topic: Readonly<TopicRow>, offset: number): string {
+export function eventRowKey(topic: Readonly<TopicRow>, offset: number): string {
   return `events/${topic.id}/${offset}`;
 }
 
-export function eventIdKey({ name, scope = "" }: TopicName, id: string): string {
+export function eventIdKey({ name, scope = "" }: EventTopicId, id: string): string {
   return `event-ids/${scope} ${name} ${id}`;
 }
 
@@ -68,12 +68,12 @@ export class EventTables {
   readonly waiters: Table<EventWaiterRow>;
   readonly pending: Table<PendingEventRow>;
   readonly batches: Table<EventBatchRow>;
-  readonly cancelLinks: Table<CancelLinkRow>;
+  readonly cancelLinks: Table<CancelOnLinkRow>;
   /** The only row of `#logs`, which is pinned in memory. It is inserted when it first changes. */
   readonly log: Readonly<EventCountersRow>;
   readonly #logs: Table<EventCountersRow>;
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.topics = metaTable(source, jsonCodec("A topic"));
     this.events = metaTable(source, EVENT_CODEC);
     this.ids = metaTable(source, jsonCodec("An event ID"));
@@ -81,7 +81,7 @@ export class EventTables {
     this.waiters = metaTable(source, jsonCodec("An event waiter"));
     this.pending = metaTable(source, PENDING_EVENT_CODEC);
     this.batches = metaTable(source, EVENT_BATCH_CODEC);
-    this.cancelLinks = metaTable(source, CANCEL_LINK_CODEC);
+    this.cancelLinks = metaTable(source, CANCEL_ON_LINK_CODEC);
     this.#logs = metaTable(source, jsonCodec("The event log"), () => true);
     this.log = this.#logs.get(LOG_KEY) ?? { position: 0, head: 0, tail: 0, isStarting: false, delivering: 0 };
   }

@@ -1,5 +1,5 @@
 /** Combines the options of a handler and its service with the server's defaults. */
-import { mapDurationOptions, mapFlagOptions, type HandlerOptions } from "@holdfast/protocol";
+import { mapEachDurationOption, mapBooleanOptions, type HandlerOptions } from "@holdfast/protocol";
 
 import type { HandlerSettings } from "../rows.ts";
 import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "../settings.ts";
@@ -16,8 +16,8 @@ export function resolveHandlerSettings(
       ...definedOptions(service.retryPolicy ?? {}),
       ...definedOptions(handler.retryPolicy ?? {}),
     },
-    ...mapDurationOptions(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
-    ...mapFlagOptions((name) => handler[name] ?? service[name] ?? false),
+    ...mapEachDurationOption(({ field }) => handler[field] ?? service[field] ?? defaults[field]),
+    ...mapBooleanOptions((name) => handler[name] ?? service[name] ?? false),
     defaultRetentions: RETENTION_NAMES.filter(
       (name) =>
         (handler[name] ?? service[name] ?? undefined) === undefined &&

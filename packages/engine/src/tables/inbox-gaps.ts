@@ -7,7 +7,7 @@ const LOOKUPS_MAX = 64;
 const SCAN_FACTOR = 4;
 
 /** Returns the first occupied sequence number with `from <= n < tail`, or `tail` if there is none. */
-export function nextOccupiedSeq(tables: Tables, inbox: string, from: number, tail: number): number {
+export function nextUsedInboxSeq(tables: Tables, inbox: string, from: number, tail: number): number {
   // The store replaces unpaired surrogates, so a scan would return such keys in a different order.
   let lookups = inbox.isWellFormed() ? LOOKUPS_MAX : Number.POSITIVE_INFINITY;
   for (let seq = from; seq < tail;) {

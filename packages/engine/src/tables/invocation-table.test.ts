@@ -5,7 +5,7 @@ import { encodeInvocation } from "../codec/invocation-codec.ts";
 import { service } from "../testing/manifest-builders.ts";
 import { MemoryRows } from "../testing/memory-rows.ts";
 import { World } from "../testing/test-world.ts";
-import { invocationTable } from "./invocation-table.ts";
+import { createInvocationRowTable } from "./invocation-table.ts";
 
 function world(): World {
   return new World({ monitored: false, services: [service("job", ["run"])] });
@@ -72,7 +72,7 @@ test("sealing copies neither a large input nor a large result, and both can be r
   const [{ body }] = w.tables.journal(w.tables.invocations.get(id));
   w.attempt(id).return(result);
   const { invocations } = w.tables;
-  const table = invocationTable(new MemoryRows());
+  const table = createInvocationRowTable(new MemoryRows());
   const row = { ...invocations.get(id), chunks: [] };
   table.insert(id, row);
   table.end();

@@ -1,19 +1,19 @@
 /** The table of invocations. Each row is stored together with the new chunks of its journal. */
 import { must } from "../assert.ts";
-import { partsLength } from "../codec/byte-parts.ts";
+import { bytePartsLength } from "../codec/byte-parts.ts";
 import {
   decodeInvocation,
   encodeInvocationParts,
   encodeInvocationLazily,
 } from "../codec/invocation-codec.ts";
-import { journalChunkKey, decodeJournalChunk, encodeChunkParts } from "../codec/journal-codec.ts";
+import { journalChunkKey, decodeJournalChunk, journalChunkParts } from "../codec/journal-codec.ts";
 import type { Invocation, InvocationStatus, JournalEntry } from "../rows.ts";
-import type { CheckpointWrite, InvocationColumns, NewCheckpointWrite } from "./packed-writes.ts";
-import { Table, type LargeRowEncoding, type RowSource } from "./table.ts";
+import type { CheckpointWrite, InvocationSearchRow, UnpackedRowWrite } from "./packed-writes.ts";
+import { Table, type LargeRowEncoding, type StoreReader } from "./table.ts";
 import { deriveWaitReason } from "./wait-reason.ts";
 
 /** A chunk ends with the entry that reaches either limit. Chunks that older servers wrote can be larger. */
-export const CHUNK_ENTRIES_MAX = 1_000;
+export const JOURNAL_CHUNK_ENTRIES_MAX = 1_000;
 const CHUNK_BYTES_MAX = 1024 * 1024;
 
 /**
@@ -23,7 +23,7 @@ const CHUNK_BYTES_MAX = 1024 * 1024;
  */
 const NARROW_ITEMS_MAX = 256;
 
-export function invocationTable(source: RowSource): Table<Invocation> {
+export function createInvocationRowTable(source: StoreReader): Table<Invocation> {
   return new Table<Invocation>(source, {
     name: "invocations",
     decode: decodeInvocation,
@@ -33,7 +33,7 @@ export function invocationTable(source: RowSource): Table<Invocation> {
         table: "invocations",
         key,
         value: encodeInvocationParts(row),
-        columns: invocationColumns(row),
+        columns: toIndexedColumns(row),
       });
     },
     encodeInSteps: (key, row) => (isWide(row) ? encodeWide(key, row) : undefined),
@@ -66,7 +66,7 @@ function unsealInvocation(_key: string, writes: readonly CheckpointWrite[], enco
   return row;
 }
 
-export function invocationColumns(row: Readonly<Invocation>): InvocationColumns {
+export function toIndexedColumns(row: Readonly<Invocation>): InvocationSearchRow {
   return {
     status: row.status,
     service: row.target.service,
@@ -99,7 +99,7 @@ function beginStoring(row: Invocation): Chunk[] {
   for (const { body } of tail) {
     to += 1;
     bytes += body.length;
-    if (to < tail.length && to - from < CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) continue;
+    if (to < tail.length && to - from < JOURNAL_CHUNK_ENTRIES_MAX && bytes < CHUNK_BYTES_MAX) continue;
     const first = row.journalLength - tail.length + from;
     row.chunks.push(first);
     chunks.push({ first, entries: tail.slice(from, to) });
@@ -110,26 +110,22 @@ function beginStoring(row: Invocation): Chunk[] {
   return chunks;
 }
 
-function chunkWrite(
-  key: string,
-  { first, entries }: Chunk,
-  result: Invocation["result"],
-): NewCheckpointWrite {
-  return { table: "journal", key: journalChunkKey(key, first), value: encodeChunkParts(entries, result) };
+function chunkWrite(key: string, { first, entries }: Chunk, result: Invocation["result"]): UnpackedRowWrite {
+  return { table: "journal", key: journalChunkKey(key, first), value: journalChunkParts(entries, result) };
 }
 
 /** Takes a snapshot of the row, because the row can change between steps. */
 function encodeWide(key: string, row: Invocation): LargeRowEncoding {
   const chunks = beginStoring(row);
   const encodingRow = encodeInvocationLazily(row);
-  const columns = invocationColumns(row);
+  const columns = toIndexedColumns(row);
   const { result } = row;
   function* steps(): LargeRowEncoding {
-    const writes: NewCheckpointWrite[] = [];
+    const writes: UnpackedRowWrite[] = [];
     for (const chunk of chunks) {
       const write = chunkWrite(key, chunk, result);
       writes.push(write);
-      yield partsLength(must(write.value, "chunk"));
+      yield bytePartsLength(must(write.value, "chunk"));
     }
     return [...writes, { table: "invocations", key, value: yield* encodingRow, columns }];
   }

@@ -4,11 +4,11 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import {
-  writeBlockFromCopy,
-  readBlockKeys,
-  PackedWrites,
-  writeBlockParts,
-  readBlockWrites,
+  rebaseWriteBlockOnCopy,
+  checkpointKeys,
+  PackedCheckpointWrites,
+  checkpointBlockParts,
+  readCheckpointBlockWrites,
   type CheckpointWrite,
 } from "./packed-writes.ts";
 
@@ -51,7 +51,7 @@ const write: fc.Arbitrary<CheckpointWrite> = fc.oneof(
 test("writes read back unchanged, whether as a whole, by row, by block or by key", () => {
   fc.assert(
     fc.property(fc.array(fc.array(write, { minLength: 1, maxLength: 3 }), { maxLength: 40 }), (rows) => {
-      const packed = new PackedWrites();
+      const packed = new PackedCheckpointWrites();
       const places = rows.map((row) => packed.addRow(row));
       assert.deepEqual(
         places.map((place) => packed.row(place)),
@@ -69,11 +69,11 @@ test("writes read back unchanged, whether as a whole, by row, by block or by key
       assert.equal(packed.length, left.length);
       const blocks = [...packed.blocks()];
       assert.deepEqual(
-        blocks.flatMap((block) => [...readBlockWrites(block)]),
+        blocks.flatMap((block) => [...readCheckpointBlockWrites(block)]),
         left,
       );
       assert.deepEqual(
-        blocks.flatMap((block) => [...readBlockKeys(block, "objects")]),
+        blocks.flatMap((block) => [...checkpointKeys(block, "objects")]),
         left.filter((one) => one.table === "objects" && one.value !== undefined).map(({ key }) => key),
       );
     }),
@@ -83,14 +83,14 @@ test("writes read back unchanged, whether as a whole, by row, by block or by key
 
 test("joining preserves the order of the parts", () => {
   const writes = ["a", "b", "c"].map((key) => ({ table: "objects", key, value: undefined }));
-  const joined = PackedWrites.joined(writes.map((one) => PackedWrites.of([one])));
+  const joined = PackedCheckpointWrites.joined(writes.map((one) => PackedCheckpointWrites.of([one])));
   assert.deepEqual([...joined], writes);
   assert.equal(joined.length, 3);
 });
 
 test("large rows leave little unused memory, even between small rows", () => {
   const sizes = Array.from({ length: 40 }, (_, index) => (index % 2 === 0 ? 132_000 : 100));
-  const packed = PackedWrites.of(
+  const packed = PackedCheckpointWrites.of(
     sizes.map((size) => ({ table: "objects", key: "k", value: new Uint8Array(size) })),
   );
   const allocated = [...packed.blocks()]
@@ -102,24 +102,26 @@ test("large rows leave little unused memory, even between small rows", () => {
 test("a copy of a block has the joined values, even if the block is read while it is being copied", () => {
   const parts = [3, 40_000, 0, 5].map((length, index) => new Uint8Array(length).fill(index));
   const values = [parts, [parts[0], parts[3]], parts[1]];
-  const packed = PackedWrites.of(values.map((value) => ({ table: "objects", key: "k", value })));
+  const packed = PackedCheckpointWrites.of(values.map((value) => ({ table: "objects", key: "k", value })));
   const expected = values.map((value) => new Uint8Array(Buffer.concat([value].flat())));
   const [original] = packed.blocks();
-  const copy = new Uint8Array(Buffer.concat(writeBlockParts(original)));
+  const copy = new Uint8Array(Buffer.concat(checkpointBlockParts(original)));
   assert.deepEqual(
     Array.from(packed, ({ value }) => value),
     expected,
   );
-  const block = writeBlockFromCopy(original, copy);
+  const block = rebaseWriteBlockOnCopy(original, copy);
   assert.deepEqual(
-    Array.from(readBlockWrites(block), ({ value }) => value),
+    Array.from(readCheckpointBlockWrites(block), ({ value }) => value),
     expected,
   );
 });
 
 test("large values are not copied, and are spread over blocks", () => {
   const values = Array.from({ length: 6 }, () => new Uint8Array(300_000));
-  const packed = PackedWrites.of(values.map((large) => ({ table: "objects", key: "k", value: large })));
+  const packed = PackedCheckpointWrites.of(
+    values.map((large) => ({ table: "objects", key: "k", value: large })),
+  );
   assert.ok([...packed].every((read, index) => read.value === values[index]));
   assert.deepEqual(
     [...packed.blocks()].map(({ largeValues }) => largeValues.length),

@@ -12,14 +12,14 @@
  * code.
  */
 import { must } from "../assert.ts";
-import { joinParts, partsLength, type ByteParts } from "../codec/byte-parts.ts";
+import { joinByteParts, bytePartsLength, type ByteParts } from "../codec/byte-parts.ts";
 import { decodeLatin1 } from "../codec/latin1.ts";
 
 /**
  * Columns for searching invocations without decoding their rows. Times are milliseconds since the Unix epoch; `undefined` is
  * NULL.
  */
-export type InvocationColumns = {
+export type InvocationSearchRow = {
   readonly status: string;
   readonly service: string;
   readonly handler: string;
@@ -44,14 +44,14 @@ export type CheckpointWrite = {
   /** Undefined deletes the row. */
   readonly value: Uint8Array | undefined;
   /** Only for invocations. */
-  readonly columns?: InvocationColumns;
+  readonly columns?: InvocationSearchRow;
 };
 
 /** A write that is being added. Its value can consist of parts, which are joined only if the write is read. */
-export type NewCheckpointWrite = Omit<CheckpointWrite, "value"> & { readonly value: ByteParts | undefined };
+export type UnpackedRowWrite = Omit<CheckpointWrite, "value"> & { readonly value: ByteParts | undefined };
 
 /** A self-contained block of writes, which can also be read in another thread. */
-export type WriteBlock = {
+export type CheckpointBlock = {
   readonly bytes: Uint8Array;
   /** Strings that many writes share. A write refers to one by its index. */
   readonly names: readonly string[];
@@ -63,7 +63,7 @@ export type WriteBlock = {
  * The location of a write, which combines its block number and its offset. It is small enough for V8 to store without a heap
  * object.
  */
-export type WriteLocation = number;
+export type PackedWriteOffset = number;
 
 const BLOCK_BYTES = 256 * 1024;
 const FIRST_BLOCK_BYTES = 16 * 1024;
@@ -124,14 +124,14 @@ class Block {
   }
 }
 
-export class PackedWrites implements Iterable<CheckpointWrite> {
+export class PackedCheckpointWrites implements Iterable<CheckpointWrite> {
   readonly #blocks: Block[] = [];
   #count = 0;
   #nextBlockBytes = FIRST_BLOCK_BYTES;
 
   /** Concatenates several sets of writes, in order. */
-  static joined(parts: Iterable<PackedWrites>): PackedWrites {
-    const all = new PackedWrites();
+  static joined(parts: Iterable<PackedCheckpointWrites>): PackedCheckpointWrites {
+    const all = new PackedCheckpointWrites();
     for (const part of parts) {
       all.#blocks.push(...part.#blocks);
       all.#count += part.#count;
@@ -139,9 +139,9 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return all;
   }
 
-  static of(writes: Iterable<CheckpointWrite>): PackedWrites {
-    if (writes instanceof PackedWrites) return writes;
-    const packed = new PackedWrites();
+  static of(writes: Iterable<CheckpointWrite>): PackedCheckpointWrites {
+    if (writes instanceof PackedCheckpointWrites) return writes;
+    const packed = new PackedCheckpointWrites();
     for (const write of writes) packed.add(write);
     return packed;
   }
@@ -151,7 +151,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return this.#count;
   }
 
-  addRow(writes: readonly NewCheckpointWrite[]): WriteLocation {
+  addRow(writes: readonly UnpackedRowWrite[]): PackedWriteOffset {
     const size = writes.reduce((sum, write) => sum + maxWriteBytes(write), 0);
     const block = this.#blockFor(size);
     const location = (this.#blocks.length - 1) * BLOCK_BYTES + block.length;
@@ -160,7 +160,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     return location;
   }
 
-  add(write: NewCheckpointWrite): void {
+  add(write: UnpackedRowWrite): void {
     append(this.#blockFor(maxWriteBytes(write)), write, false);
     this.#count += 1;
   }
@@ -180,7 +180,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Marks the writes of a row as dropped. Call this when the row has changed since the writes were added. */
-  drop(location: WriteLocation): void {
+  drop(location: PackedWriteOffset): void {
     const { block, offset } = this.#at(location);
     for (let at = offset, continues = true; continues; at = endOffset(block.view, at)) {
       const flags = block.view.getUint8(at);
@@ -190,7 +190,7 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
     }
   }
 
-  row(location: WriteLocation): CheckpointWrite[] {
+  row(location: PackedWriteOffset): CheckpointWrite[] {
     const { block, offset } = this.#at(location);
     const writes: CheckpointWrite[] = [];
     for (let at = offset, continues = true; continues; at = endOffset(block.view, at)) {
@@ -201,31 +201,31 @@ export class PackedWrites implements Iterable<CheckpointWrite> {
   }
 
   /** Returns the columns from the last write of a row, without reading anything else. */
-  columns(location: WriteLocation): InvocationColumns | undefined {
+  columns(location: PackedWriteOffset): InvocationSearchRow | undefined {
     const { block, offset } = this.#at(location);
     let at = offset;
     while ((block.view.getUint8(at) & CONTINUES) !== 0) at = endOffset(block.view, at);
     return readColumns(block, block.view, at);
   }
 
-  #at(location: WriteLocation): { readonly block: Block; readonly offset: number } {
+  #at(location: PackedWriteOffset): { readonly block: Block; readonly offset: number } {
     const block = must(this.#blocks[Math.floor(location / BLOCK_BYTES)], "block of a packed write");
     return { block, offset: location % BLOCK_BYTES };
   }
 
   /** Yields the blocks without copying them. The caller must not modify them. */
-  *blocks(): IterableIterator<WriteBlock> {
+  *blocks(): IterableIterator<CheckpointBlock> {
     for (const { bytes, length, names, largeValues } of this.#blocks)
       yield { bytes: bytes.subarray(0, length), names, largeValues };
   }
 
   *[Symbol.iterator](): IterableIterator<CheckpointWrite> {
-    for (const block of this.blocks()) yield* readBlockWrites(block);
+    for (const block of this.blocks()) yield* readCheckpointBlockWrites(block);
   }
 }
 
 /** Yields the writes of a block, except for dropped ones. The values are views into the block. */
-export function* readBlockWrites(block: WriteBlock): IterableIterator<CheckpointWrite> {
+export function* readCheckpointBlockWrites(block: CheckpointBlock): IterableIterator<CheckpointWrite> {
   const { bytes } = block;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   for (let at = 0; at < bytes.length; at = endOffset(view, at)) {
@@ -233,20 +233,23 @@ export function* readBlockWrites(block: WriteBlock): IterableIterator<Checkpoint
   }
 }
 
-/** Returns all bytes of a block, in the order that `writeBlockFromCopy` expects. */
-export function writeBlockParts({ bytes, largeValues }: WriteBlock): Uint8Array[] {
+/** Returns all bytes of a block, in the order that `rebaseWriteBlockOnCopy` expects. */
+export function checkpointBlockParts({ bytes, largeValues }: CheckpointBlock): Uint8Array[] {
   return [bytes, ...largeValues.flat()];
 }
 
-/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `writeBlockParts`. */
-export function writeBlockFromCopy({ bytes, names, largeValues }: WriteBlock, copy: Uint8Array): WriteBlock {
+/** Returns a block that has the same writes, and refers only to `copy`, which is the concatenation of `checkpointBlockParts`. */
+export function rebaseWriteBlockOnCopy(
+  { bytes, names, largeValues }: CheckpointBlock,
+  copy: Uint8Array,
+): CheckpointBlock {
   let end = 0;
-  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += partsLength(value)));
+  const next = (value: ByteParts): Uint8Array => copy.subarray(end, (end += bytePartsLength(value)));
   return { bytes: next(bytes), names, largeValues: largeValues.map(next) };
 }
 
 /** Yields the keys of the rows that the block writes to a table. */
-export function* readBlockKeys({ bytes, names }: WriteBlock, table: string): IterableIterator<string> {
+export function* checkpointKeys({ bytes, names }: CheckpointBlock, table: string): IterableIterator<string> {
   const number = names.indexOf(table);
   if (number < 0) return;
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -257,17 +260,17 @@ export function* readBlockKeys({ bytes, names }: WriteBlock, table: string): Ite
 }
 
 /** Returns an upper bound on the encoded size of a write. */
-function maxWriteBytes({ key, value, columns }: NewCheckpointWrite): number {
+function maxWriteBytes({ key, value, columns }: UnpackedRowWrite): number {
   const columnBytes = columns === undefined ? 0 : COLUMNS_BYTES + 2 * columns.key.length;
   return HEADER_BYTES + 2 * key.length + inlineSize(value) + columnBytes;
 }
 
 function inlineSize(value: ByteParts | undefined): number {
-  const length = value === undefined ? 0 : partsLength(value);
+  const length = value === undefined ? 0 : bytePartsLength(value);
   return length >= LARGE_VALUE_BYTES_MIN ? 0 : length;
 }
 
-function append(block: Block, write: NewCheckpointWrite, continues: boolean): void {
+function append(block: Block, write: UnpackedRowWrite, continues: boolean): void {
   const { view, bytes, length: start } = block;
   const { table, key, value, columns } = write;
   let flags = (continues ? CONTINUES : 0) | (value === undefined ? DELETES : 0);
@@ -284,11 +287,11 @@ function append(block: Block, write: NewCheckpointWrite, continues: boolean): vo
   if (isWide) flags |= WIDE_KEY;
   const inlineBytes = inlineSize(value);
   let lengthOrIndex = inlineBytes;
-  if (value !== undefined && partsLength(value) > inlineBytes) {
+  if (value !== undefined && bytePartsLength(value) > inlineBytes) {
     flags |= LARGE_VALUE;
     lengthOrIndex = block.largeValues.push(value) - 1;
-    block.referencedBytes += partsLength(value);
-  } else if (value !== undefined) bytes.set(joinParts(value), end);
+    block.referencedBytes += bytePartsLength(value);
+  } else if (value !== undefined) bytes.set(joinByteParts(value), end);
   view.setUint8(start, flags);
   view.setUint16(start + 1, block.numberOf(table));
   view.setUint32(start + 3, end - at);
@@ -296,7 +299,7 @@ function append(block: Block, write: NewCheckpointWrite, continues: boolean): vo
   block.length = end + inlineBytes;
 }
 
-function writeColumns(block: Block, start: number, columns: InvocationColumns, keyBytes: number): void {
+function writeColumns(block: Block, start: number, columns: InvocationSearchRow, keyBytes: number): void {
   const { view } = block;
   view.setUint32(start, keyBytes);
   view.setUint16(start + 4, block.numberOf(columns.status));
@@ -313,10 +316,10 @@ function writeColumns(block: Block, start: number, columns: InvocationColumns, k
 }
 
 function readColumns(
-  { bytes, names }: WriteBlock,
+  { bytes, names }: CheckpointBlock,
   view: DataView,
   start: number,
-): InvocationColumns | undefined {
+): InvocationSearchRow | undefined {
   const flags = view.getUint8(start);
   if ((flags & HAS_COLUMNS) === 0) return undefined;
   const at = start + HEADER_BYTES;
@@ -351,7 +354,7 @@ function endOffset(view: DataView, start: number): number {
   return keyOffset(view, start) + view.getUint32(start + 3) + inlineBytes;
 }
 
-function readWrite(block: WriteBlock, view: DataView, start: number): CheckpointWrite {
+function readWrite(block: CheckpointBlock, view: DataView, start: number): CheckpointWrite {
   const { bytes, names } = block;
   const table = names[view.getUint16(start + 1)] as string;
   const key = readKey(bytes, view, start);
@@ -367,8 +370,8 @@ function readWrite(block: WriteBlock, view: DataView, start: number): Checkpoint
 }
 
 /** Keeps the joined value, because a sealed row can be read many times. */
-function readLargeValue({ largeValues }: WriteBlock, index: number): Uint8Array {
-  return (largeValues[index] = joinParts(must(largeValues[index], "large value of a packed write")));
+function readLargeValue({ largeValues }: CheckpointBlock, index: number): Uint8Array {
+  return (largeValues[index] = joinByteParts(must(largeValues[index], "large value of a packed write")));
 }
 
 function readKey(bytes: Uint8Array, view: DataView, start: number): string {

@@ -1,19 +1,24 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
-import { COORDINATOR, partitionOfId, routeToPartition, type Placement } from "../partition-placement.ts";
-import type { PartitionLinkRow, PlacementRow } from "../partition-rows.ts";
-import type { PermitLedgerRow, PermitsRow } from "../permit-rows.ts";
-import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
+import {
+  COORDINATOR_ID,
+  partitionOfId,
+  routeToPartition,
+  type OwnPartition,
+} from "../partition-placement.ts";
+import type { PartitionLinkRow, PartitionPlacementRow } from "../partition-rows.ts";
+import type { PermitLedgerRow, PartitionPermitsRow } from "../permit-rows.ts";
+import { type CheckpointedTable, metaTable, type StoreReader, type Table } from "./table.ts";
 
 const PLACEMENT_KEY = "partitions/placement";
 const NEW_LINK: Readonly<PartitionLinkRow> = { head: 1, tail: 1, bytes: 0, received: 0, receivedSentAt: 0 };
 
-export function outboxMessageKey(to: number, number: number): string {
+export function partitionOutboxKey(to: number, number: number): string {
   return `partitions/outbox/${to}/${number}`;
 }
 
-export function aliasKey(id: string): string {
+export function idAliasKey(id: string): string {
   return `partitions/aliases/${id}`;
 }
 
@@ -29,21 +34,21 @@ function linkKey(partition: number): string {
   return `partitions/links/${partition}`;
 }
 
-export class PartitionTables {
+export class CrossPartitionTables {
   /** The encoded messages that their receivers have not acknowledged. */
   readonly messages: Table<Uint8Array>;
   /** The in-flight invocation that a call joined, by the ID that its sender chose. See `partitions/remote-tasks.ts`. */
   readonly aliases: Table<string>;
   /** The buckets with permits that the current record has changed. The set is empty between records. */
   readonly touchedBuckets = new Set<string>();
-  readonly #permits: Table<PermitsRow>;
+  readonly #permits: Table<PartitionPermitsRow>;
   readonly #ledgers: Table<PermitLedgerRow>;
   readonly #links: Table<PartitionLinkRow>;
-  readonly #placements: Table<PlacementRow>;
+  readonly #placements: Table<PartitionPlacementRow>;
   /** The only row of `#placements`, which is pinned in memory. */
-  #row: Readonly<PlacementRow> | undefined;
+  #row: Readonly<PartitionPlacementRow> | undefined;
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.messages = metaTable(source, { encode: (bytes) => bytes, decode: (bytes) => bytes });
     this.aliases = metaTable(source, jsonCodec("An alias"));
     this.#permits = metaTable(source, jsonCodec("The permits of a service"), () => true);
@@ -58,18 +63,18 @@ export class PartitionTables {
   }
 
   /** Undefined if the engine is the only partition. */
-  get placement(): Placement | undefined {
+  get placement(): OwnPartition | undefined {
     return this.#row?.placement;
   }
 
-  setPlacement(placement: Placement): void {
+  setPlacement(placement: OwnPartition): void {
     this.#row = { placement, configVersion: 0 };
     this.#placements.insert(PLACEMENT_KEY, this.#row);
   }
 
   /** True for partition 0, and if the engine is the only partition. */
   get isCoordinator(): boolean {
-    return (this.placement?.partition ?? COORDINATOR) === COORDINATOR;
+    return (this.placement?.partition ?? COORDINATOR_ID) === COORDINATOR_ID;
   }
 
   /** The numbers of all other partitions. */
@@ -109,11 +114,11 @@ export class PartitionTables {
     return owner === placement.partition ? undefined : owner;
   }
 
-  permits(service: string): Readonly<PermitsRow> | undefined {
+  permits(service: string): Readonly<PartitionPermitsRow> | undefined {
     return this.#permits.get(permitsKey(service));
   }
 
-  editPermits(service: string): PermitsRow {
+  editPermits(service: string): PartitionPermitsRow {
     return this.#permits.edit(permitsKey(service));
   }
 
@@ -126,7 +131,11 @@ export class PartitionTables {
   }
 
   /** Replaces or removes both rows of a service. */
-  setPermits(service: string, permits: PermitsRow | undefined, ledger: PermitLedgerRow | undefined): void {
+  setPermits(
+    service: string,
+    permits: PartitionPermitsRow | undefined,
+    ledger: PermitLedgerRow | undefined,
+  ): void {
     this.#permits.delete(permitsKey(service));
     this.#ledgers.delete(ledgerKey(service));
     if (permits !== undefined) this.#permits.insert(permitsKey(service), permits);
@@ -145,6 +154,6 @@ export class PartitionTables {
 
   /** Returns a message that is in an outbox. */
   message(to: number, number: number): Uint8Array {
-    return must(this.messages.get(outboxMessageKey(to, number)), "message in an outbox") as Uint8Array;
+    return must(this.messages.get(partitionOutboxKey(to, number)), "message in an outbox") as Uint8Array;
   }
 }

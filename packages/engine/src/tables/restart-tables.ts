@@ -5,10 +5,10 @@
 import { must } from "../assert.ts";
 import { BinaryReader, BinaryWriter } from "../codec/binary.ts";
 import { decodeJournalChunk, encodeJournalChunk } from "../codec/journal-codec.ts";
-import { readPlannedRestart, writePlannedRestart } from "../codec/restart-slice-codec.ts";
+import { decodeRestartPlanEntry, encodeRestartPlanEntry } from "../codec/restart-slice-codec.ts";
 import type { PlannedRestart } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import { metaTable, type StoreReader, type Table } from "./table.ts";
 
 /** The key of the list, and the prefix of all other keys. */
 const RESTARTS = "restarts/";
@@ -21,7 +21,7 @@ const writer = new BinaryWriter();
 export class RestartTables {
   readonly table: Table<Uint8Array>;
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.table = metaTable(source, { encode: (bytes) => bytes, decode: (bytes) => bytes });
   }
 
@@ -36,12 +36,12 @@ export class RestartTables {
   }
 
   plan(id: string): PlannedRestart {
-    return readPlannedRestart(new BinaryReader(must(this.table.get(RESTARTS + id), `plan of ${id}`)));
+    return decodeRestartPlanEntry(new BinaryReader(must(this.table.get(RESTARTS + id), `plan of ${id}`)));
   }
 
   add(restart: PlannedRestart): void {
     const { id: original, newId: id } = restart.record;
-    writePlannedRestart(writer, restart);
+    encodeRestartPlanEntry(writer, restart);
     this.table.insert(RESTARTS + id, writer.takeShared(), true);
     this.#setList([...this.#list(), { id, original, head: 0, tail: 0 }]);
   }

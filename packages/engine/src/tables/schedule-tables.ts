@@ -6,12 +6,12 @@ import { hashText } from "../hash.ts";
 import type {
   ScheduleRunPeriod,
   ScheduleHistoryRow,
-  ScheduleProfile,
+  BackfillProfile,
   ScheduleRow,
   ScheduleTotalsRow,
 } from "../schedule-rows.ts";
 import { SCHEDULE_HISTORY_MAX } from "../settings.ts";
-import { type CheckpointedTable, metaTable, type RowSource, scanInPages, type Table } from "./table.ts";
+import { type CheckpointedTable, metaTable, type StoreReader, scanInPages, type Table } from "./table.ts";
 
 /** Declared schedules have their own key prefix, so that a deploy does not have to read the others. */
 const DECLARED = "schedules/code/";
@@ -40,9 +40,9 @@ export class ScheduleTables {
   readonly #entries: Table<ScheduleHistoryRow>;
   readonly #totals: Table<ScheduleTotalsRow>;
   readonly #deleted: Table<ScheduleRunPeriod>;
-  readonly #profiles: Table<ScheduleProfile>;
+  readonly #profiles: Table<BackfillProfile>;
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.#rows = jsonTable(source);
     this.#entries = jsonTable(source);
     this.#totals = jsonTable(source);
@@ -93,7 +93,7 @@ export class ScheduleTables {
   }
 
   /** Stores the profile of a deleted schedule. It replaces an earlier one with the same name, handler and arguments. */
-  keepProfile(profile: ScheduleProfile): void {
+  keepProfile(profile: BackfillProfile): void {
     const { name, isDeclared, argumentsHash, settings } = profile;
     const group = isDeclared ? DECLARED_PROFILES : CREATED_PROFILES;
     const key = `${group}${argumentsHash}/${hashText(`${settings.service}/${settings.handler}`)}/${name}`;
@@ -102,7 +102,7 @@ export class ScheduleTables {
   }
 
   /** The profiles of all deleted declared schedules, and of the deleted run-time schedules with these arguments. */
-  *deletedProfiles(argumentsHash: number): Iterable<ScheduleProfile> {
+  *deletedProfiles(argumentsHash: number): Iterable<BackfillProfile> {
     for (const from of [DECLARED_PROFILES, `${CREATED_PROFILES}${argumentsHash}/`])
       for (const [, row] of scanInPages(this.#profiles, from, from + AFTER_NAMES, PAGE_ROWS)) yield row;
   }
@@ -172,6 +172,6 @@ function isKept({ entries }: Readonly<ScheduleRow>, n: number): boolean {
   return n >= 0 && n < entries && n >= entries - SCHEDULE_HISTORY_MAX;
 }
 
-function jsonTable<Row extends object>(source: RowSource): Table<Row> {
+function jsonTable<Row extends object>(source: StoreReader): Table<Row> {
   return metaTable(source, jsonCodec<Row>("A schedule", parseExactJson));
 }

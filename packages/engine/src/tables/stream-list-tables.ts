@@ -1,11 +1,16 @@
 /** Stores streams, lists and their pages in the `meta` table. */
-import type { StreamName } from "@holdfast/protocol";
+import type { StreamRef } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
-import { LIST_CODEC, SEQUENCE_PAGE_CODEC, STREAM_CODEC } from "../codec/stream-list-codec.ts";
-import { addPageEntry, pageEntries, createSequencePage, type SequencePage } from "../stream-list-page.ts";
-import type { ListRow, SequencePageInfo, Sequence, SequenceEntry, StreamRow } from "../stream-list-rows.ts";
-import { type CheckpointedTable, metaTable, type RowSource, type Table } from "./table.ts";
+import { LIST_ROW_CODEC, STREAM_PAGE_CODEC, STREAM_CODEC } from "../codec/stream-list-codec.ts";
+import {
+  appendToSequencePage,
+  sequencePageEntries,
+  createStreamPage,
+  type StreamPage,
+} from "../stream-list-page.ts";
+import type { ListRow, StreamPageInfo, Sequence, StreamPageEntry, StreamRow } from "../stream-list-rows.ts";
+import { type CheckpointedTable, metaTable, type StoreReader, type Table } from "./table.ts";
 
 /** A page is closed when it reaches either limit. Stored logs depend on these values. */
 const PAGE_ENTRIES = 256;
@@ -18,7 +23,7 @@ const LISTS = "lists/";
 const PAGES = "pages/";
 
 /** A scope contains no slash, so the key is unambiguous. */
-export function streamKey({ name, scope = "" }: StreamName): string {
+export function streamKey({ name, scope = "" }: StreamRef): string {
   return `${STREAMS}${scope}/${name}`;
 }
 
@@ -29,27 +34,27 @@ export function isStreamKey(key: string, name: string, scope: string): boolean {
   return hasShape && key.startsWith(scope, STREAMS.length) && key.endsWith(name);
 }
 
-export function splitStreamKey(key: string): StreamName {
+export function splitStreamKey(key: string): StreamRef {
   const at = key.indexOf("/", STREAMS.length);
   const name = key.slice(at + 1);
   return at === STREAMS.length ? { name } : { name, scope: key.slice(STREAMS.length, at) };
 }
 
-export function listKey(id: number): string {
+export function listRowKey(id: number): string {
   return LISTS + String(id);
 }
 
-export function pageKey(sequence: number, first: number): string {
+export function streamOrListPageKey(sequence: number, first: number): string {
   return `${PAGES}${sequence}/${String(first).padStart(12, "0")}`;
 }
 
 /** Returns the offset of the oldest retained entry. */
-export function firstOffset({ pages, next }: Readonly<Sequence>): number {
+export function oldestOffset({ pages, next }: Readonly<Sequence>): number {
   return pages[0]?.first ?? next;
 }
 
 /** Returns the index of the page that contains a retained offset. */
-export function pageIndex({ pages }: Readonly<Sequence>, offset: number): number {
+export function pageIndexOfOffset({ pages }: Readonly<Sequence>, offset: number): number {
   let [low, high] = [0, pages.length - 1];
   while (low < high) {
     const middle = (low + high + 1) >>> 1;
@@ -59,17 +64,17 @@ export function pageIndex({ pages }: Readonly<Sequence>, offset: number): number
   return low;
 }
 
-export class StreamListTables {
+export class StreamAndListTables {
   readonly streams: Table<StreamRow>;
   readonly lists: Table<ListRow>;
-  readonly pages: Table<SequencePage>;
+  readonly pages: Table<StreamPage>;
   /** Building and hashing a key for each item would cost more than appending the item. */
-  readonly #pageKeys = new WeakMap<SequencePageInfo, string>();
+  readonly #pageKeys = new WeakMap<StreamPageInfo, string>();
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.streams = metaTable(source, STREAM_CODEC, isBeingWritten);
-    this.lists = metaTable(source, LIST_CODEC);
-    this.pages = metaTable(source, SEQUENCE_PAGE_CODEC);
+    this.lists = metaTable(source, LIST_ROW_CODEC);
+    this.pages = metaTable(source, STREAM_PAGE_CODEC);
   }
 
   get tables(): readonly CheckpointedTable[] {
@@ -77,7 +82,7 @@ export class StreamListTables {
   }
 
   /** Appends an entry to a sequence that is being edited. A page that was started more than `spanMs` ago is closed. */
-  append(sequence: Sequence, entry: SequenceEntry, at: number, spanMs = Number.POSITIVE_INFINITY): void {
+  append(sequence: Sequence, entry: StreamPageEntry, at: number, spanMs = Number.POSITIVE_INFINITY): void {
     const bytes = entry.value.length + ENTRY_OVERHEAD;
     const { id, next, pages } = sequence;
     const last = pages.at(-1);
@@ -87,11 +92,11 @@ export class StreamListTables {
       next - last.first < PAGE_ENTRIES &&
       at - last.firstAt <= spanMs;
     if (isOpen) {
-      addPageEntry(this.pages.edit(this.#keyOf(id, last)), entry);
+      appendToSequencePage(this.pages.edit(this.#keyOf(id, last)), entry);
       last.bytes += bytes;
       last.lastAt = at;
     } else {
-      this.pages.insert(pageKey(id, next), createSequencePage([entry]), true);
+      this.pages.insert(streamOrListPageKey(id, next), createStreamPage([entry]), true);
       pages.push({ first: next, bytes, firstAt: at, lastAt: at });
     }
     sequence.next += 1;
@@ -101,20 +106,20 @@ export class StreamListTables {
   /** Removes the oldest page of a sequence that is being edited. */
   removeOldestPage(sequence: Sequence): void {
     const { first, bytes } = must(sequence.pages.shift(), "page to remove");
-    this.pages.delete(pageKey(sequence.id, first));
+    this.pages.delete(streamOrListPageKey(sequence.id, first));
     sequence.bytes -= bytes;
   }
 
   /** Returns the entries from a retained offset up to `to` or the end of their page, whichever comes first. */
-  read(sequence: Readonly<Sequence>, from: number, to: number): readonly SequenceEntry[] {
-    const page = must(sequence.pages[pageIndex(sequence, from)], "page to read");
+  read(sequence: Readonly<Sequence>, from: number, to: number): readonly StreamPageEntry[] {
+    const page = must(sequence.pages[pageIndexOfOffset(sequence, from)], "page to read");
     const key = this.#keyOf(sequence.id, page);
-    return pageEntries(must(this.pages.get(key), key), from - page.first, to - page.first);
+    return sequencePageEntries(must(this.pages.get(key), key), from - page.first, to - page.first);
   }
 
-  #keyOf(sequence: number, page: SequencePageInfo): string {
+  #keyOf(sequence: number, page: StreamPageInfo): string {
     let key = this.#pageKeys.get(page);
-    if (key === undefined) this.#pageKeys.set(page, (key = pageKey(sequence, page.first)));
+    if (key === undefined) this.#pageKeys.set(page, (key = streamOrListPageKey(sequence, page.first)));
     return key;
   }
 }

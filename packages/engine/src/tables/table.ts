@@ -14,19 +14,19 @@
  * no objects for the garbage collector to visit. `get` decodes a copy, and `edit` breaks the seal.
  */
 import { assert, must } from "../assert.ts";
-import { partsLength } from "../codec/byte-parts.ts";
+import { bytePartsLength } from "../codec/byte-parts.ts";
 import type { RowCodec } from "../codec/versioned-row-codec.ts";
 import { compareCodeUnits } from "./key-order.ts";
 import {
-  PackedWrites,
+  PackedCheckpointWrites,
   type CheckpointWrite,
-  type InvocationColumns,
-  type NewCheckpointWrite,
-  type WriteLocation,
+  type InvocationSearchRow,
+  type UnpackedRowWrite,
+  type PackedWriteOffset,
 } from "./packed-writes.ts";
 
 /** Synchronous access to the rows of the newest checkpoint. */
-export interface RowSource {
+export interface StoreReader {
   get(table: string, key: string): Uint8Array | undefined;
   scan(
     table: string,
@@ -37,16 +37,16 @@ export interface RowSource {
 }
 
 /** Encodes a large row. Each step yields the number of bytes that it has encoded. */
-export type LargeRowEncoding = Generator<number, readonly NewCheckpointWrite[], void>;
+export type LargeRowEncoding = Generator<number, readonly UnpackedRowWrite[], void>;
 
-export type TableOptions<Row> = {
+export type EngineTableOptions<Row> = {
   readonly name: string;
   readonly decode: (value: Uint8Array, key: string) => Row;
   /** Appends the writes that store the row, usually one. */
-  readonly encode: (key: string, row: Row, writes: NewCheckpointWrite[]) => void;
+  readonly encode: (key: string, row: Row, writes: UnpackedRowWrite[]) => void;
   /** Encodes a snapshot of a large row in steps during a checkpoint. Returns undefined to use `encode` instead. */
   readonly encodeInSteps?: (key: string, row: Row) => LargeRowEncoding | undefined;
-  readonly encodeDelete: (key: string, writes: NewCheckpointWrite[]) => void;
+  readonly encodeDelete: (key: string, writes: UnpackedRowWrite[]) => void;
   /** Returns true if the row should stay in memory after it is stored. */
   readonly isPinned?: (row: Row) => boolean;
   /** Called when the row's writes are durable. */
@@ -69,7 +69,7 @@ export type TablePage<Row> = {
 };
 
 /** The remaining work budget for one event-loop tick. Each function subtracts the work that it has done. */
-export type TickBudget = {
+export type RowEncodingTickBudget = {
   /** The number of rows to encode. A sealed row counts as a tenth. */
   rows: number;
   /** The number of bytes to encode. The row that exceeds the limit is still encoded in full. */
@@ -78,7 +78,7 @@ export type TickBudget = {
 
 const SEALED_ROW_COST = 0.1;
 
-/** The `WriteLocation` of a row that is not sealed. */
+/** The `PackedWriteOffset` of a row that is not sealed. */
 const NOT_SEALED = -1;
 
 /** The maximum number of clean rows that stay cached after they were read, and their maximum total size. */
@@ -102,7 +102,7 @@ type Slot<Row> = {
   /** Undefined if the row is deleted or sealed. */
   row: Row | undefined;
   /** The location of the sealed row in the writes of its generation, or `NOT_SEALED`. */
-  sealed: WriteLocation;
+  sealed: PackedWriteOffset;
   /** The generation in which the row became dirty, or 0 if its current version is in the store or the frozen writes. */
   generation: number;
   /** True if the store may have a row with this key, so that a deletion needs a write. */
@@ -121,8 +121,8 @@ export type CheckpointedTable = Pick<
 export class Table<Row> {
   /** The number of times that a row was read or written. */
   accesses = 0;
-  readonly #options: TableOptions<Row>;
-  readonly #source: RowSource;
+  readonly #options: EngineTableOptions<Row>;
+  readonly #source: StoreReader;
   readonly #slots = new Map<string, Slot<Row>>();
   #dirty = new Set<string>();
   /** True while a record is being applied. The state machine may then hold a reference to any row. */
@@ -133,7 +133,7 @@ export class Table<Row> {
   #touched: string[] = [];
   #generation = 1;
   /** The sealed rows of this generation. */
-  #writes = new PackedWrites();
+  #writes = new PackedCheckpointWrites();
   /** During a checkpoint, the keys that `encodeFrozen` has yet to process. */
   #frozen: IterableIterator<string> | undefined;
   #frozenGeneration = 0;
@@ -143,12 +143,12 @@ export class Table<Row> {
    * The writes of the checkpoint in progress. That checkpoint's sealed rows are read from here until `thaw` has evicted
    * them.
    */
-  #frozenWrites = new PackedWrites();
+  #frozenWrites = new PackedCheckpointWrites();
   /** Once the checkpoint is durable, the rows that `thaw` has yet to visit, and their count. */
   #thawing: IterableIterator<[string, Slot<Row>]> | undefined;
   #thawingCount = 0;
 
-  constructor(source: RowSource, options: TableOptions<Row>) {
+  constructor(source: StoreReader, options: EngineTableOptions<Row>) {
     this.#source = source;
     this.#options = options;
   }
@@ -242,7 +242,7 @@ export class Table<Row> {
   }
 
   /** Returns the writes that contain a sealed row. */
-  #writesWith(slot: Slot<Row>): PackedWrites {
+  #writesWith(slot: Slot<Row>): PackedCheckpointWrites {
     return slot.generation === this.#generation ? this.#writes : this.#frozenWrites;
   }
 
@@ -285,7 +285,7 @@ export class Table<Row> {
       const slot = this.#slots.get(key);
       if (slot?.row === undefined || !sealing.isAtRest(slot.row)) continue;
       if (slot.brokenIn === this.#generation && slot.broken >= SEALS_BROKEN_MAX) continue;
-      const writes: NewCheckpointWrite[] = [];
+      const writes: UnpackedRowWrite[] = [];
       this.#options.encode(key, slot.row, writes);
       slot.sealed = this.#writes.addRow(writes);
       slot.row = undefined;
@@ -403,7 +403,7 @@ export class Table<Row> {
    * Decoding many sealed rows is slow, so `isNeeded` can skip rows based on their columns.
    */
   *loaded(
-    isNeeded: (key: string, columns: InvocationColumns | undefined) => boolean = () => true,
+    isNeeded: (key: string, columns: InvocationSearchRow | undefined) => boolean = () => true,
   ): IterableIterator<readonly [string, Readonly<Row> | undefined]> {
     for (const [key, slot] of this.#slots) {
       const { sealed } = slot;
@@ -419,7 +419,7 @@ export class Table<Row> {
    * store.
    */
   *inSteps(
-    see: (key: string, columns: InvocationColumns | undefined) => void,
+    see: (key: string, columns: InvocationSearchRow | undefined) => void,
   ): Generator<undefined, void, void> {
     // Stop after the rows that exist now. Rows added during the iteration come last in the map.
     let left = this.#slots.size;
@@ -461,13 +461,13 @@ export class Table<Row> {
     this.#frozen = this.#dirty.values();
     this.#frozenGeneration = this.#generation;
     this.#frozenWrites = this.#writes;
-    this.#writes = new PackedWrites();
+    this.#writes = new PackedCheckpointWrites();
     this.#generation += 1;
     this.#dirty = new Set();
   }
 
   /** Encodes frozen rows until the budget is used up. Returns true if all are encoded. */
-  encodeFrozen(budget: TickBudget): boolean {
+  encodeFrozen(budget: RowEncodingTickBudget): boolean {
     const keys = must(this.#frozen, `${this.#options.name}: not frozen`);
     while (budget.rows > 0 && budget.bytes > 0) {
       const step = this.#encodings.at(-1)?.next();
@@ -498,19 +498,19 @@ export class Table<Row> {
       this.#encodings.push(encoding);
       return 0;
     }
-    const writes: NewCheckpointWrite[] = [];
+    const writes: UnpackedRowWrite[] = [];
     if (slot.row === undefined) this.#options.encodeDelete(key, writes);
     else this.#options.encode(key, slot.row, writes);
     let bytes = 0;
     for (const write of writes) {
       this.#frozenWrites.add(write);
-      if (write.value !== undefined) bytes += partsLength(write.value);
+      if (write.value !== undefined) bytes += bytePartsLength(write.value);
     }
     return bytes;
   }
 
   /** Returns all writes of the checkpoint. Call after everything is encoded. */
-  frozenWrites(): PackedWrites {
+  frozenWrites(): PackedCheckpointWrites {
     return this.#frozenWrites;
   }
 
@@ -537,7 +537,7 @@ export class Table<Row> {
     }
     this.#thawing = undefined;
     this.#frozen = undefined;
-    this.#frozenWrites = new PackedWrites();
+    this.#frozenWrites = new PackedCheckpointWrites();
     this.#readRows = 0;
     this.#readBytes = 0;
     return true;
@@ -560,8 +560,8 @@ function newSlot<Row>(row: Row | undefined, generation: number, stored: boolean)
 }
 
 /** Creates a table that stores each row with one write. */
-export function simpleTable<Row>(
-  source: RowSource,
+export function simpleRowTable<Row>(
+  source: StoreReader,
   name: string,
   encode: (row: Row) => Uint8Array,
   decode: (value: Uint8Array) => Row,
@@ -578,11 +578,11 @@ export function simpleTable<Row>(
 
 /** Creates a table whose rows are stored in the `meta` table. Its keys need a prefix that no other table uses. */
 export function metaTable<Row>(
-  source: RowSource,
+  source: StoreReader,
   { encode, decode }: RowCodec<Row>,
   isPinned?: (row: Row) => boolean,
 ): Table<Row> {
-  return simpleTable(source, "meta", encode, decode, isPinned);
+  return simpleRowTable(source, "meta", encode, decode, isPinned);
 }
 
 /** Yields the rows with `first <= key < to` in key order, and holds only one page in memory. */

@@ -4,30 +4,30 @@ import {
   type HandlerManifest,
   type HandlerOptions,
   type ServiceManifest,
-  type TagPath,
+  type TagJsonPath,
 } from "@holdfast/protocol";
 
 import { must } from "../assert.ts";
 import { journalChunkKey, decodeJournalChunk, journalInReverse } from "../codec/journal-codec.ts";
-import { knownSettings } from "../codec/record-codec.ts";
+import { requireSupportedSettings } from "../codec/record-codec.ts";
 import {
   decodeLimitBucket,
   decodeDeployment,
-  decodeDocument,
+  decodeDocumentRow,
   decodeCallGroup,
-  decodeInbox,
+  decodeInboxRow,
   decodeLimitRules,
-  decodeMeta,
+  decodePartitionMetaRow,
   decodeObjectRow,
   decodeTagPaths,
   decodeTimer,
   encodeLimitBucket,
   encodeDeployment,
-  encodeDocument,
+  encodeDocumentRow,
   encodeCallGroup,
-  encodeInbox,
+  encodeInboxRow,
   encodeLimitRules,
-  encodeMeta,
+  encodePartitionMetaRow,
   encodeObjectRow,
   encodeTagPaths,
   encodeTimer,
@@ -37,7 +37,7 @@ import type { DispatchBacklogRow } from "../dispatch-backlog-rows.ts";
 import type { ReleaseHistoryRow } from "../release-rows.ts";
 import type {
   DeploymentRow,
-  DocumentRow,
+  StoredDocumentRow,
   CallGroupRow,
   HandlerSettings,
   InboxRow,
@@ -46,36 +46,36 @@ import type {
   BucketRow,
   LimitRule,
   LimitRulesRow,
-  MetaRow,
+  PartitionMetaRow,
   ObjectRow,
   TagPathsRow,
   HandlerTarget,
   TimerRow,
 } from "../rows.ts";
 import { defaultApplySettings, type ApplySettings } from "../settings.ts";
-import { hasBehavior, type EditionBehavior } from "../versions.ts";
+import { isBehaviorOn, type GatedBehavior } from "../versions.ts";
 import {
   indexLimitRules,
   type LimitRuleIndex,
   indexSubscribers,
-  type Subscriber,
-  indexTagSources,
-  type TagSources,
+  type EventSubscriber,
+  indexHandlerTagPaths,
+  type HandlerTagPaths,
 } from "./configuration-indexes.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
 import { EventTables } from "./event-tables.ts";
 import { resolveHandlerSettings } from "./handler-settings.ts";
-import { CHUNK_ENTRIES_MAX, invocationTable } from "./invocation-table.ts";
-import { PackedWrites } from "./packed-writes.ts";
-import { PartitionTables } from "./partition-tables.ts";
+import { JOURNAL_CHUNK_ENTRIES_MAX, createInvocationRowTable } from "./invocation-table.ts";
+import { PackedCheckpointWrites } from "./packed-writes.ts";
+import { CrossPartitionTables } from "./partition-tables.ts";
 import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
-import { StreamListTables } from "./stream-list-tables.ts";
-import { type CheckpointedTable, metaTable, type RowSource, simpleTable, Table } from "./table.ts";
-import { TaskTable } from "./task-table.ts";
+import { StreamAndListTables } from "./stream-list-tables.ts";
+import { type CheckpointedTable, metaTable, type StoreReader, simpleRowTable, Table } from "./table.ts";
+import { DeferredTaskTable } from "./task-table.ts";
 
 /** The newest revision of a service, which serves new invocations. */
-export type ServiceRow = {
+export type ServiceEntry = {
   readonly manifest: ServiceManifest;
   readonly deployment: string;
   readonly revision: number;
@@ -83,10 +83,10 @@ export type ServiceRow = {
   /** True if a Restate SDK serves the service. Inputs and outputs then follow Restate's rules, and need not be JSON. */
   readonly usesRestateSdk: boolean;
   /** Keyed by handler name. Contains only the handlers that have tags. */
-  readonly tagSources: ReadonlyMap<string, TagSources>;
+  readonly tagSources: ReadonlyMap<string, HandlerTagPaths>;
 };
 
-export type JournalPart = { readonly first: number; readonly entries: readonly JournalEntry[] };
+export type JournalEntrySlice = { readonly first: number; readonly entries: readonly JournalEntry[] };
 
 /**
  * Separates the parts of a row key. Service and handler names never contain it. An object key can contain it, so the object
@@ -105,14 +105,14 @@ const SCOPE_MARK = "\u0001";
  * The key of the root bucket of all scopes, and the prefix of all scope bucket keys. "lanes" is the former name for buckets.
  * It cannot change because it is stored on disk.
  */
-export const ROOT_BUCKET = "lanes";
-/** The key of the root bucket of all services with limit rules. Like `ROOT_BUCKET`, it is a stored prefix. */
-export const HANDLERS_BUCKET = "shares";
+export const SCOPES_BUCKET = "lanes";
+/** The key of the root bucket of all services with limit rules. Like `SCOPES_BUCKET`, it is a stored prefix. */
+export const SERVICE_RULE_ROOT = "shares";
 export const CALL_GROUP_PREFIX = "groups/";
 
 const DOCUMENTS = "documents/";
 
-export function documentKey(name: string): string {
+export function documentRowKey(name: string): string {
   return DOCUMENTS + name;
 }
 
@@ -121,17 +121,17 @@ export function releaseHistoryKey(service: string): string {
 }
 
 /** Identifies an object or workflow. The same key in a different scope is a different object. */
-export type ObjectName = Pick<HandlerTarget, "service" | "key" | "scope">;
+export type ObjectRef = Pick<HandlerTarget, "service" | "key" | "scope">;
 
-export function objectKey(service: string, key: string, scope?: string): string {
+export function objectRowKey(service: string, key: string, scope?: string): string {
   return (scope === undefined ? service : service + SCOPE_MARK + scope) + SEPARATOR + key;
 }
 
-export function toObjectKey({ service, key, scope }: ObjectName): string {
-  return objectKey(service, key, scope);
+export function toObjectRowKey({ service, key, scope }: ObjectRef): string {
+  return objectRowKey(service, key, scope);
 }
 
-export function splitObjectKey(objectKeyText: string): ObjectName {
+export function splitObjectRowKey(objectKeyText: string): ObjectRef {
   const at = objectKeyText.indexOf(SEPARATOR);
   const [service = "", scope] = objectKeyText.slice(0, at).split(SCOPE_MARK);
   const key = objectKeyText.slice(at + 1);
@@ -157,7 +157,7 @@ export function timerKey(due: number, seq: number): string {
 }
 
 /** An earlier release could store a retention timer with the time NaN. It is due at 0, so that it does not block all others. */
-export function timerDue(key: string): number {
+export function timerDueAt(key: string): number {
   return Number(key.slice(0, 16)) || 0;
 }
 
@@ -173,30 +173,30 @@ export class Tables {
    */
   readonly buckets: Table<BucketRow>;
   readonly groups: Table<CallGroupRow>;
-  /** Keyed by `documentKey`. */
-  readonly documents: Table<DocumentRow>;
+  /** Keyed by `documentRowKey`. */
+  readonly documents: Table<StoredDocumentRow>;
   /** Keyed by `releaseHistoryKey`. */
   readonly releases: Table<ReleaseHistoryRow>;
   readonly schedules: ScheduleTables;
-  readonly tasks: TaskTable;
+  readonly tasks: DeferredTaskTable;
   readonly deadlocks: DeadlockTables;
   readonly restarts: RestartTables;
-  readonly sequences: StreamListTables;
+  readonly sequences: StreamAndListTables;
   readonly events: EventTables;
-  readonly partitions: PartitionTables;
+  readonly partitions: CrossPartitionTables;
   readonly #limitRules: Table<LimitRulesRow>;
   readonly #tagPaths: Table<TagPathsRow>;
   readonly #backlogs: Table<DispatchBacklogRow>;
   /** The only row of `#backlogs`, which is pinned in memory. It is inserted when it first changes. */
   readonly backlog: Readonly<DispatchBacklogRow>;
-  readonly #meta: Table<MetaRow>;
-  readonly #source: RowSource;
+  readonly #meta: Table<PartitionMetaRow>;
+  readonly #source: StoreReader;
   /** Journal chunks of removed invocations. They are deleted with the next checkpoint. */
   readonly #journal: Table<never>;
   #hasTags = false;
-  #services = new Map<string, ServiceRow>();
-  #cancelledHandlers: ReadonlyMap<string, readonly Subscriber[]> = new Map();
-  #subscribers: ReadonlyMap<string, readonly Subscriber[]> = new Map();
+  #services = new Map<string, ServiceEntry>();
+  #cancelledHandlers: ReadonlyMap<string, readonly EventSubscriber[]> = new Map();
+  #subscribers: ReadonlyMap<string, readonly EventSubscriber[]> = new Map();
   /**
    * A cache keyed by deployment, service and handler. The maps are nested because the cache is read twice per call, and
    * concatenating the names would dominate the cost.
@@ -207,8 +207,8 @@ export class Tables {
   /** The number of key lookups that have found a row in the store. */
   storeReads = 0;
 
-  constructor(store: RowSource) {
-    const source: RowSource = {
+  constructor(store: StoreReader) {
+    const source: StoreReader = {
       get: (table, key) => {
         const value = store.get(table, key);
         if (value !== undefined) this.storeReads += 1;
@@ -217,44 +217,45 @@ export class Tables {
       scan: (table, from, to, limit) => store.scan(table, from, to, limit),
     };
     this.#source = source;
-    this.invocations = invocationTable(source);
-    this.objects = simpleTable(source, "objects", encodeObjectRow, decodeObjectRow);
-    this.inbox = simpleTable(source, "inbox", encodeInbox, decodeInbox);
-    this.timers = simpleTable(source, "timers", encodeTimer, decodeTimer);
-    this.deployments = simpleTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
-    this.buckets = simpleTable(source, "meta", encodeLimitBucket, decodeLimitBucket);
-    this.groups = simpleTable(source, "meta", encodeCallGroup, decodeCallGroup);
-    this.documents = simpleTable(source, "meta", encodeDocument, decodeDocument);
+    this.invocations = createInvocationRowTable(source);
+    this.objects = simpleRowTable(source, "objects", encodeObjectRow, decodeObjectRow);
+    this.inbox = simpleRowTable(source, "inbox", encodeInboxRow, decodeInboxRow);
+    this.timers = simpleRowTable(source, "timers", encodeTimer, decodeTimer);
+    this.deployments = simpleRowTable(source, "deployments", encodeDeployment, decodeDeployment, () => true);
+    this.buckets = simpleRowTable(source, "meta", encodeLimitBucket, decodeLimitBucket);
+    this.groups = simpleRowTable(source, "meta", encodeCallGroup, decodeCallGroup);
+    this.documents = simpleRowTable(source, "meta", encodeDocumentRow, decodeDocumentRow);
     this.releases = metaTable(source, jsonCodec("A release history"), () => true);
     this.restarts = new RestartTables(source);
-    this.sequences = new StreamListTables(source);
+    this.sequences = new StreamAndListTables(source);
     this.events = new EventTables(source);
-    this.partitions = new PartitionTables(source);
+    this.partitions = new CrossPartitionTables(source);
     this.schedules = new ScheduleTables(source);
-    this.tasks = new TaskTable(source);
+    this.tasks = new DeferredTaskTable(source);
     this.deadlocks = new DeadlockTables(source);
-    this.#limitRules = simpleTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
-    this.#tagPaths = simpleTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
+    this.#limitRules = simpleRowTable(source, "meta", encodeLimitRules, decodeLimitRules, () => true);
+    this.#tagPaths = simpleRowTable(source, "meta", encodeTagPaths, decodeTagPaths, () => true);
     this.#backlogs = metaTable(source, jsonCodec("The backlog"), () => true);
     this.backlog = this.#backlogs.get(BACKLOG_KEY) ?? { running: 0, timer: "", queues: [], breakers: [] };
-    this.#meta = simpleTable(source, "meta", encodeMeta, decodeMeta, () => true);
+    this.#meta = simpleRowTable(source, "meta", encodePartitionMetaRow, decodePartitionMetaRow, () => true);
     this.#journal = journalTable(source);
     if (this.#meta.get(META_KEY) === undefined) {
       this.#meta.insert(META_KEY, { now: 0, nextTimerSeq: 1, epoch: 0, settingsJson: "" });
     }
     const { settingsJson } = must(this.#meta.get(META_KEY), "meta row");
-    if (settingsJson !== "") this.#settings = knownSettings(JSON.parse(settingsJson) as ApplySettings);
+    if (settingsJson !== "")
+      this.#settings = requireSupportedSettings(JSON.parse(settingsJson) as ApplySettings);
     for (const [key] of this.#source.scan("deployments", "", AFTER_PREFIX, 100_000))
       this.deployments.get(key);
     this.refreshLimitRules();
     this.refreshServices();
   }
 
-  get meta(): Readonly<MetaRow> {
+  get meta(): Readonly<PartitionMetaRow> {
     return must(this.#meta.peek(META_KEY), "meta row");
   }
 
-  editMeta(): MetaRow {
+  editMeta(): PartitionMetaRow {
     return this.#meta.edit(META_KEY);
   }
 
@@ -272,8 +273,8 @@ export class Tables {
     return this.#settings;
   }
 
-  hasBehavior(name: EditionBehavior): boolean {
-    return hasBehavior(this.settings, name);
+  hasBehavior(name: GatedBehavior): boolean {
+    return isBehaviorOn(this.settings, name);
   }
 
   setSettings(settings: ApplySettings): void {
@@ -309,42 +310,42 @@ export class Tables {
     return this.#limitRules.edit(LIMIT_RULES_KEY);
   }
 
-  get tagPaths(): readonly TagPath[] {
+  get tagPaths(): readonly TagJsonPath[] {
     return this.#tagPaths.get(TAG_PATHS_KEY)?.paths ?? [];
   }
 
-  setTagPaths(paths: readonly TagPath[]): void {
+  setTagPaths(paths: readonly TagJsonPath[]): void {
     if (this.#tagPaths.get(TAG_PATHS_KEY) === undefined) this.#tagPaths.insert(TAG_PATHS_KEY, { paths });
     else this.#tagPaths.edit(TAG_PATHS_KEY).paths = paths;
     this.refreshServices();
   }
 
   /** Undefined if the handler has no tags. */
-  tagSources({ service, handler }: HandlerTarget): TagSources | undefined {
+  tagSources({ service, handler }: HandlerTarget): HandlerTagPaths | undefined {
     return this.#hasTags ? this.#services.get(service)?.tagSources.get(handler) : undefined;
   }
 
-  get services(): ReadonlyMap<string, ServiceRow> {
+  get services(): ReadonlyMap<string, ServiceEntry> {
     return this.#services;
   }
 
-  service(name: string): ServiceRow | undefined {
+  service(name: string): ServiceEntry | undefined {
     return this.#services.get(name);
   }
 
   /** The handlers that each event starts, by event name. */
-  get subscribers(): ReadonlyMap<string, readonly Subscriber[]> {
+  get subscribers(): ReadonlyMap<string, readonly EventSubscriber[]> {
     return this.#subscribers;
   }
 
   /** The handlers that have `cancelOn`, by event name. */
-  get cancelledHandlers(): ReadonlyMap<string, readonly Subscriber[]> {
+  get cancelledHandlers(): ReadonlyMap<string, readonly EventSubscriber[]> {
     return this.#cancelledHandlers;
   }
 
   /** Rebuilds the data that is derived from the deployments. */
   refreshServices(): void {
-    const services = new Map<string, ServiceRow>();
+    const services = new Map<string, ServiceEntry>();
     const { tagPaths } = this;
     for (const [, row] of this.deployments.loaded()) {
       if (row === undefined) continue;
@@ -355,7 +356,7 @@ export class Tables {
         const manifest = asConfigured(row, service);
         const handlers = new Map(manifest.handlers.map((handler) => [handler.name, handler]));
         const usesRestateSdk = isRestateEndpoint(row.manifest);
-        const tagSources = indexTagSources(manifest, tagPaths);
+        const tagSources = indexHandlerTagPaths(manifest, tagPaths);
         services.set(manifest.name, {
           manifest,
           deployment: row.id,
@@ -424,11 +425,11 @@ export class Tables {
    * Returns the chunk of entries that contains `index`, and the index of its first entry. Intended for reading long
    * journals.
    */
-  journalPart(row: Readonly<Invocation>, index: number): JournalPart {
+  journalPart(row: Readonly<Invocation>, index: number): JournalEntrySlice {
     const stored = row.journalLength - row.tail.length;
     if (index >= stored) {
-      const from = index - stored - ((index - stored) % CHUNK_ENTRIES_MAX);
-      return { first: stored + from, entries: row.tail.slice(from, from + CHUNK_ENTRIES_MAX) };
+      const from = index - stored - ((index - stored) % JOURNAL_CHUNK_ENTRIES_MAX);
+      return { first: stored + from, entries: row.tail.slice(from, from + JOURNAL_CHUNK_ENTRIES_MAX) };
     }
     const first = row.chunks.findLast((each) => each <= index) ?? 0;
     return { first, entries: this.#storedChunk(row, first) };
@@ -533,8 +534,8 @@ export class Tables {
     return this.#all().every((table) => table.encodeFrozen(budget));
   }
 
-  frozenWrites(): PackedWrites {
-    return PackedWrites.joined(this.#all().map((table) => table.frozenWrites()));
+  frozenWrites(): PackedCheckpointWrites {
+    return PackedCheckpointWrites.joined(this.#all().map((table) => table.frozenWrites()));
   }
 
   /** Evicts up to `limit` rows from each table. Returns true when it has finished. */
@@ -566,7 +567,7 @@ function innerMap<Key, Value>(maps: Map<string, Map<Key, Value>>, key: string): 
 }
 
 /** Creates a table that only tracks chunks to delete. The invocation table writes chunks, and `Tables.journal` reads them. */
-function journalTable(source: RowSource): Table<never> {
+function journalTable(source: StoreReader): Table<never> {
   return new Table<never>(source, {
     name: "journal",
     decode: () => must<never>(undefined, "journal chunks are not read as rows"),

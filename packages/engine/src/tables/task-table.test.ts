@@ -4,7 +4,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import { MemoryRows } from "../testing/memory-rows.ts";
-import { TaskTable } from "./task-table.ts";
+import { DeferredTaskTable } from "./task-table.ts";
 
 /** Subjects with the same ending share a bucket of the index. */
 const SUBJECTS = ["a", "b", "first-000001", "second-000001", "third-000001"];
@@ -19,7 +19,7 @@ test("the index lists exactly the tasks in the pages, in order, after any sequen
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60, size: "max" }), (steps) => {
       const rows = new MemoryRows();
-      let table = new TaskTable(rows);
+      let table = new DeferredTaskTable(rows);
       for (const [seq, { kind, subjects, pick }] of steps.entries()) {
         const keys = Array.from(table.all(), ([key]) => key);
         const pending = table.of(subjects[0]);
@@ -33,7 +33,7 @@ test("the index lists exactly the tasks in the pages, in order, after any sequen
           table.pages.freeze();
           table.pages.encodeFrozen({ rows: Infinity, bytes: Infinity });
           rows.commit(table.pages.frozenWrites());
-          table = new TaskTable(rows);
+          table = new DeferredTaskTable(rows);
         }
         for (const subject of SUBJECTS) {
           const expected = [...table.all()].flatMap(([key, page]) =>

@@ -1,10 +1,15 @@
 import { assert, must } from "../assert.ts";
 import type { BinaryReader, BinaryWriter } from "../codec/binary.ts";
-import { readOptionalResult, writeOptionalResult } from "../codec/result-codec.ts";
-import { readEnum, writeEnum } from "../codec/target-codec.ts";
+import { readOptionalBinaryResult, writeOptionalBinaryResult } from "../codec/result-codec.ts";
+import { readBinaryEnum, writeEnumIndex } from "../codec/target-codec.ts";
 import { rowCodec, type RowCodec } from "../codec/versioned-row-codec.ts";
-import { TASKS_PER_PAGE_MAX, type Task, type TaskPage, TASK_KINDS } from "../deferred-task-rows.ts";
-import { metaTable, type RowSource, type Table } from "./table.ts";
+import {
+  TASKS_PER_PAGE_MAX,
+  type Task,
+  type DeferredTaskPage,
+  DEFERRED_TASK_KINDS,
+} from "../deferred-task-rows.ts";
+import { metaTable, type StoreReader, type Table } from "./table.ts";
 /**
  * Stores stacks of tasks in pages, so that a slice rewrites only the pages that it works on. The pages stay in memory, with
  * an index by subject that is rebuilt at startup.
@@ -14,15 +19,15 @@ const PREFIX = "tasks/";
 /** The number of pages that are read at a time at startup. */
 const SCAN_ROWS = 1_000;
 
-export class TaskTable {
+export class DeferredTaskTable {
   /** Only this class may modify the rows. */
-  readonly pages: Table<TaskPage>;
+  readonly pages: Table<DeferredTaskPage>;
   /** Pages are added in key order, so the tasks of a subject have the same order after a reload. */
   readonly #bySubject = new TaskIndex();
   /** The number of pages for each value of `stopped`. */
   readonly #stopped = new Map<string, number>();
 
-  constructor(source: RowSource) {
+  constructor(source: StoreReader) {
     this.pages = metaTable(source, TASK_PAGE_CODEC, () => true);
     for (let from = PREFIX, isFull = true; isFull;) {
       const rows = source.scan("meta", from, `${PREFIX}\uffff`, SCAN_ROWS);
@@ -46,16 +51,16 @@ export class TaskTable {
     return this.#bySubject.of(subject);
   }
 
-  page(key: string): Readonly<TaskPage> {
+  page(key: string): Readonly<DeferredTaskPage> {
     return must(this.pages.get(key), `page ${key}`);
   }
 
-  *all(): Generator<readonly [key: string, page: Readonly<TaskPage>], void, void> {
+  *all(): Generator<readonly [key: string, page: Readonly<DeferredTaskPage>], void, void> {
     for (const [key, page] of this.pages.loaded()) if (page !== undefined) yield [key, page];
   }
 
   /** Adds a page and returns its key. `seq` must be greater than that of every earlier page. */
-  add(seq: number, page: TaskPage): string {
+  add(seq: number, page: DeferredTaskPage): string {
     const key = PREFIX + String(seq).padStart(15, "0");
     this.pages.insert(key, page, true);
     this.#index(key, page);
@@ -86,7 +91,7 @@ export class TaskTable {
   withdrawAll(subject: string): readonly PendingTask[] {
     const pending = this.of(subject);
     if (pending.length === 0) return pending;
-    let edited: TaskPage | undefined;
+    let edited: DeferredTaskPage | undefined;
     // The index removes the newest task fastest.
     for (const { key, page, position } of pending.toReversed()) {
       this.#bySubject.remove(subject, key, position);
@@ -96,12 +101,12 @@ export class TaskTable {
     return pending;
   }
 
-  #index(key: string, page: Readonly<TaskPage>): void {
+  #index(key: string, page: Readonly<DeferredTaskPage>): void {
     this.#countStopped(page, 1);
     this.#bySubject.addPage(key, page);
   }
 
-  #countStopped({ stopped }: Readonly<TaskPage>, change: number): void {
+  #countStopped({ stopped }: Readonly<DeferredTaskPage>, change: number): void {
     if (stopped === undefined) return;
     const count = (this.#stopped.get(stopped) ?? 0) + change;
     if (count === 0) this.#stopped.delete(stopped);
@@ -111,19 +116,19 @@ export class TaskTable {
 
 // Encodes pages of tasks. There is one format.
 
-const TASK_PAGE_CODEC: RowCodec<TaskPage> = rowCodec("A page of tasks", writePage, readPage);
+const TASK_PAGE_CODEC: RowCodec<DeferredTaskPage> = rowCodec("A page of tasks", writePage, readPage);
 
-function writePage(writer: BinaryWriter, page: TaskPage): void {
+function writePage(writer: BinaryWriter, page: DeferredTaskPage): void {
   writer.string(page.below);
   writer.optionalString(page.stopped);
   writer.optionalString(page.by);
-  writeOptionalResult(writer, page.result);
+  writeOptionalBinaryResult(writer, page.result);
   writer.uint(page.tasks.length);
   let source = "";
   for (const task of page.tasks) {
     writer.bool(task !== undefined);
     if (task === undefined) continue;
-    writeEnum(writer, TASK_KINDS, task.kind);
+    writeEnumIndex(writer, DEFERRED_TASK_KINDS, task.kind);
     writer.string(task.subject);
     writer.optionalString(task.source === source ? undefined : task.source);
     writer.uint(task.number);
@@ -131,17 +136,17 @@ function writePage(writer: BinaryWriter, page: TaskPage): void {
   }
 }
 
-function readPage(reader: BinaryReader): TaskPage {
-  const page: TaskPage = {
+function readPage(reader: BinaryReader): DeferredTaskPage {
+  const page: DeferredTaskPage = {
     below: reader.string(),
     stopped: reader.optionalString(),
     by: reader.optionalString(),
-    result: readOptionalResult(reader),
+    result: readOptionalBinaryResult(reader),
     tasks: [],
   };
   let source = "";
   const readTask = (): Task => {
-    const kind = readEnum(reader, TASK_KINDS);
+    const kind = readBinaryEnum(reader, DEFERRED_TASK_KINDS);
     const subject = reader.string();
     source = reader.optionalString() ?? source;
     return { kind, subject, source, number: reader.uint() };
@@ -157,7 +162,7 @@ function readPage(reader: BinaryReader): TaskPage {
 
 type PendingTask = {
   readonly task: Task;
-  readonly page: Readonly<TaskPage>;
+  readonly page: Readonly<DeferredTaskPage>;
   readonly key: string;
   readonly position: number;
 };
@@ -167,7 +172,7 @@ type Address = number;
 
 type IndexedPage = {
   readonly key: string;
-  readonly page: Readonly<TaskPage>;
+  readonly page: Readonly<DeferredTaskPage>;
   /** For each position, the task that was added to the same bucket before it. */
   readonly previous: Float64Array;
 };
@@ -197,7 +202,7 @@ class TaskIndex {
     return found.reverse();
   }
 
-  addPage(key: string, page: Readonly<TaskPage>): void {
+  addPage(key: string, page: Readonly<DeferredTaskPage>): void {
     const { tasks } = page;
     assert(tasks.length <= TASKS_PER_PAGE_MAX, "a page has too many tasks");
     if (this.#buckets.length === 0) this.#buckets = new Float64Array(2 ** BUCKET_BITS);

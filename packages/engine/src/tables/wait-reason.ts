@@ -2,9 +2,9 @@
  * Classifies what an invocation is waiting for. The store counts and searches by this reason, so it must depend only on the
  * row. The exception is `currentWaitReason`, which also depends on which deployments are reachable.
  */
-import { FIRST_AWAKEABLE_SIGNAL, type WaitReason } from "@holdfast/protocol";
+import { FIRST_AWAKEABLE_INDEX, type WaitReason } from "@holdfast/protocol";
 
-import type { AwaitingSet, Invocation, InvocationStatus, OpenOperation } from "../rows.ts";
+import type { AwaitedIds, Invocation, InvocationStatus, OpenCommand } from "../rows.ts";
 
 /** The reason for each status, where the status alone determines it. */
 const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | undefined>> = {
@@ -25,22 +25,22 @@ const REASON_OF_STATUS: Readonly<Record<InvocationStatus, WaitReason | "" | unde
  */
 export function deriveWaitReason(
   row: Readonly<Invocation>,
-  awaiting: AwaitingSet | undefined = row.awaiting,
+  awaiting: AwaitedIds | undefined = row.awaiting,
 ): WaitReason | "" {
   return REASON_OF_STATUS[row.status] ?? reasonOfWait(row, awaiting);
 }
 
 function reasonOfWait(
   { open, status, extras }: Readonly<Invocation>,
-  awaiting: AwaitingSet | undefined,
+  awaiting: AwaitedIds | undefined,
 ): WaitReason {
   if (extras?.ending?.failure !== undefined || (extras?.ending?.calls ?? 0) > 0) return "callees";
-  let first: OpenOperation | undefined;
+  let first: OpenCommand | undefined;
   if (awaiting === undefined) for (const operation of open.values()) first = newerOperation(first, operation);
   else for (const id of awaiting.completions) first = newerOperation(first, open.get(id));
   // A sleep that is awaited together with a signal is treated as the signal's timeout.
   if (first !== undefined && first.kind !== "sleep") return reasonOfOperation(first);
-  if (awaiting?.signals.some((index) => index >= FIRST_AWAKEABLE_SIGNAL) === true) return "decision";
+  if (awaiting?.signals.some((index) => index >= FIRST_AWAKEABLE_INDEX) === true) return "decision";
   if ((awaiting?.namedSignals.length ?? 0) > 0) return "signal";
   return first !== undefined ? "timer" : status === "running" ? "running" : "signal";
 }
@@ -50,15 +50,15 @@ function reasonOfWait(
  * timeout.
  */
 function newerOperation(
-  known: OpenOperation | undefined,
-  other: OpenOperation | undefined,
-): OpenOperation | undefined {
+  known: OpenCommand | undefined,
+  other: OpenCommand | undefined,
+): OpenCommand | undefined {
   if (known === undefined || other === undefined) return known ?? other;
   if (other.since !== known.since) return other.since > known.since ? other : known;
   return known.kind === "sleep" ? other : known;
 }
 
-function reasonOfOperation({ kind, failures }: OpenOperation): WaitReason {
+function reasonOfOperation({ kind, failures }: OpenCommand): WaitReason {
   switch (kind) {
     case "promise":
     case "event":

@@ -8,7 +8,7 @@ import {
   type ErrorMessage,
   type Failure,
   type FlowControl,
-  type InvocationTarget,
+  type AttachTarget,
   type Result,
   type SdkMessage,
   type SuspensionMessage,
@@ -162,14 +162,14 @@ export class Attempt {
     };
   }
 
-  attach(target: string | InvocationTarget): number {
+  attach(target: string | AttachTarget): number {
     const completionId = this.#nextId();
     const command = { type: MessageType.AttachInvocation, target: invocation(target), completionId } as const;
     this.#issue(command, targetId(target));
     return completionId;
   }
 
-  output(target: string | InvocationTarget): number {
+  output(target: string | AttachTarget): number {
     const completionId = this.#nextId();
     const command = {
       type: MessageType.GetInvocationOutput,
@@ -297,12 +297,12 @@ function settled(value: Settlement): Result {
     : { kind: "failure", failure: value };
 }
 
-function invocation(target: string | InvocationTarget): InvocationTarget {
+function invocation(target: string | AttachTarget): AttachTarget {
   return typeof target === "string" ? { kind: "invocation", id: target } : target;
 }
 
 /** Returns the id that the server would resolve a target to. */
-function targetId(target: string | InvocationTarget): string {
+function targetId(target: string | AttachTarget): string {
   if (typeof target === "string") return target;
   if (target.kind === "invocation") return target.id;
   if (target.kind === "workflow") return runId(target.service, target.key);

@@ -1,7 +1,7 @@
 /** Sends events and grouped calls to handlers with `cancelOn`, in one partition or several. */
 import { encodeMessage, MessageType, type Queueing, type ServiceManifest } from "@holdfast/protocol";
 
-import type { NewEvent } from "../event-rows.ts";
+import type { EventInput } from "../event-rows.ts";
 import { sessionMessage } from "./attempt.ts";
 import { bytesOf, parseAddress } from "./manifest-builders.ts";
 import type { World } from "./test-world.ts";
@@ -30,7 +30,7 @@ export function emitKeyed(
   world: World,
   name: string,
   key: string,
-  options: Options & Pick<NewEvent, "id"> = {},
+  options: Options & Pick<EventInput, "id"> = {},
 ): string[] {
   const { from, cancelsBefore, scope, id } = options;
   const recipients = (world.tables.subscribers.get(name) ?? []).map(({ service, handler, kind }) => {

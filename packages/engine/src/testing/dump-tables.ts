@@ -4,14 +4,14 @@
  */
 
 import type { BucketRow, DeploymentRow, Invocation, JournalEntry } from "../rows.ts";
-import { pageEntries } from "../stream-list-page.ts";
+import { sequencePageEntries } from "../stream-list-page.ts";
 import { DEADLOCK_COUNTER_PREFIX, DEADLOCK_SEARCH_PREFIX } from "../tables/deadlock-tables.ts";
 import type { Table } from "../tables/table.ts";
 import {
   CALL_GROUP_PREFIX,
-  HANDLERS_BUCKET,
-  ROOT_BUCKET,
-  documentKey,
+  SERVICE_RULE_ROOT,
+  SCOPES_BUCKET,
+  documentRowKey,
   releaseHistoryKey,
   type Tables,
 } from "../tables/tables.ts";
@@ -86,7 +86,7 @@ export function sequenceAndEventRows({ sequences, events }: Tables): Array<reado
     ...rowsUnder(sequences.streams, "streams/"),
     ...rowsUnder(sequences.lists, "lists/"),
     ...rowsUnder(sequences.pages, "pages/").map(
-      ([key, page]) => [key, { entries: pageEntries(page) }] as const,
+      ([key, page]) => [key, { entries: sequencePageEntries(page) }] as const,
     ),
     ...rowsUnder(events.topics, "topics/"),
     ...rowsUnder(events.events, "events/"),
@@ -110,7 +110,7 @@ export function taskRows({ tasks, deadlocks }: Tables): Array<readonly [string, 
 
 /** Returns the document rows. They share a store table with other rows, so `all` cannot be used. */
 export function documentRows(tables: Tables): ReadonlyArray<readonly [string, { readonly text: string }]> {
-  return tables.documents.scan(documentKey(""), documentKey("\uffff"), ROWS_MAX);
+  return tables.documents.scan(documentRowKey(""), documentRowKey("\uffff"), ROWS_MAX);
 }
 
 export function releaseRows(tables: Tables): ReadonlyArray<readonly [string, object]> {
@@ -119,7 +119,7 @@ export function releaseRows(tables: Tables): ReadonlyArray<readonly [string, obj
 
 /** Returns every bucket and every call group. `turns` is converted to a list because its order matters. */
 export function bucketRows(tables: Tables): Array<readonly [string, object]> {
-  const buckets = [ROOT_BUCKET, HANDLERS_BUCKET].flatMap((top) =>
+  const buckets = [SCOPES_BUCKET, SERVICE_RULE_ROOT].flatMap((top) =>
     tables.buckets.scan(top, `${top}0`, ROWS_MAX),
   );
   return [

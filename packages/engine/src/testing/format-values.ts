@@ -2,7 +2,7 @@
 import {
   decodeMessage,
   messageTypeName,
-  type Message,
+  type ProtocolMessage,
   type NotificationResult,
   type Result,
 } from "@holdfast/protocol";
@@ -59,7 +59,7 @@ function describeFailure({ failure }: Result & { readonly kind: "failure" }): st
   return `failure ${failure.code} ${JSON.stringify(failure.message)}${metadata}`;
 }
 
-export function describeMessage(message: Message): string {
+export function describeMessage(message: ProtocolMessage): string {
   const { type, ...fields } = message;
   const kept = Object.entries(fields).filter(
     ([, field]) => field !== "" && !(Array.isArray(field) && field.length === 0),

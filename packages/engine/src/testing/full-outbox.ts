@@ -1,4 +1,4 @@
-import { OUTBOX_BYTES_MAX } from "../settings.ts";
+import { PARTITION_OUTBOX_BYTES_MAX } from "../settings.ts";
 import type { World } from "./test-world.ts";
 
 /** Makes an outbox appear full to records, but not to the checks of the tables. The returned function undoes this. */
@@ -8,7 +8,8 @@ export function fillOutbox({ tables }: World, to: number): () => void {
   const link = partitions.link.bind(partitions);
   tables.begin = () => {
     begin();
-    partitions.link = (each) => (each === to ? { ...link(each), bytes: OUTBOX_BYTES_MAX } : link(each));
+    partitions.link = (each) =>
+      each === to ? { ...link(each), bytes: PARTITION_OUTBOX_BYTES_MAX } : link(each);
   };
   tables.end = () => {
     partitions.link = link;

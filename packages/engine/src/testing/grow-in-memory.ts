@@ -4,12 +4,12 @@ import { dividePartitions } from "../growth/divide-partitions.ts";
 import type { LogRecord } from "../log-record.ts";
 import type { PartitionLayout } from "../partition-placement.ts";
 import { StateMachine } from "../state-machine.ts";
-import type { RowSource } from "../tables/table.ts";
+import type { StoreReader } from "../tables/table.ts";
 import { Tables } from "../tables/tables.ts";
 import type { MemoryRows } from "./memory-rows.ts";
 
 /** A checkpoint, and the records after it. */
-export type OldPartition = { readonly rows: RowSource; readonly records: Iterable<LogRecord> };
+export type OldPartition = { readonly rows: StoreReader; readonly records: Iterable<LogRecord> };
 
 export function growInMemory(
   old: PartitionLayout,

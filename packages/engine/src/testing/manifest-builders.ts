@@ -5,7 +5,7 @@ import type {
   HandlerKind,
   HandlerManifest,
   HandlerOptions,
-  RestateEndpoint,
+  RestateProtocolSupport,
   ServiceManifest,
 } from "@holdfast/protocol";
 
@@ -15,7 +15,7 @@ export const RESTATE = {
   maxProtocolVersion: 7,
   mode: "bidirectional",
   http: "2",
-} as const satisfies RestateEndpoint;
+} as const satisfies RestateProtocolSupport;
 
 /** A plain service with these handlers. */
 export function service(

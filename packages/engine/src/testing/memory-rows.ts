@@ -1,9 +1,9 @@
 /** An in-memory checkpoint store. The tables read from it, and checkpoints are committed to it. */
 import { compareCodeUnits } from "../tables/key-order.ts";
 import type { CheckpointWrite } from "../tables/packed-writes.ts";
-import type { RowSource } from "../tables/table.ts";
+import type { StoreReader } from "../tables/table.ts";
 
-export class MemoryRows implements RowSource {
+export class MemoryRows implements StoreReader {
   readonly #tables = new Map<string, Map<string, Uint8Array>>();
 
   get(table: string, key: string): Uint8Array | undefined {

@@ -10,7 +10,7 @@ import { assert, must } from "../assert.ts";
 import { hashText } from "../hash.ts";
 import {
   evenLayout,
-  remapKeyToPartition,
+  remapKeyToOwnSlot,
   partitionOfId,
   routeToPartition,
   callRoutingKey,
@@ -31,9 +31,7 @@ class PartitionWorld extends World {
     const unique = `${placement.partition}.${++this.#count}`;
     const place = callRoutingKey(placement, { ...target, idempotencyKey });
     const key =
-      place === undefined
-        ? remapKeyToPartition(placement, hashPartitionKey(unique))
-        : hashPartitionKey(place);
+      place === undefined ? remapKeyToOwnSlot(placement, hashPartitionKey(unique)) : hashPartitionKey(place);
     const name = idempotencyKey === undefined ? unique : JSON.stringify([target, idempotencyKey]);
     const uuid = new Uint32Array([1, 2, 3, 4].map((part) => hashText(`${part}${name}`)));
     return formatInvocationId(deriveRawInvocationId(key, new Uint8Array(uuid.buffer)));

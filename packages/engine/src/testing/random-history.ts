@@ -5,7 +5,7 @@
  */
 
 import {
-  actionInfo,
+  callActionInfo,
   MANUAL_STEP_OUTCOMES,
   encodeMessage,
   ErrorBehavior,
@@ -14,18 +14,18 @@ import {
   MessageType,
   type EndpointManifest,
   type FlowControl,
-  type InvocationTarget,
-  type RestateEndpoint,
+  type AttachTarget,
+  type RestateProtocolSupport,
   type Result,
   type SdkMessage,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
 import {
-  ACTION_KINDS,
+  OPERATOR_RECORD_KINDS,
   ACTION_RECORDS,
-  actionRecord,
-  type ActionRecord,
+  buildOperatorRecord,
+  type OperatorRecord,
   type DocumentChange,
   type LimitRuleChange,
   type RecordBody,
@@ -55,7 +55,7 @@ const SERVICES: readonly ServiceManifest[] = [
  * Restate SDK endpoints with different protocol version ranges, so that a journal recorded on one may be incompatible with
  * the other.
  */
-const RESTATES: readonly RestateEndpoint[] = [
+const RESTATES: readonly RestateProtocolSupport[] = [
   { minProtocolVersion: 5, maxProtocolVersion: 7, mode: "bidirectional", http: "2" },
   { minProtocolVersion: 5, maxProtocolVersion: 5, mode: "request-response", http: "1.1" },
 ];
@@ -330,7 +330,7 @@ class History {
 
   #operator(): void {
     const kind = this.#oneOf([
-      ...ACTION_KINDS,
+      ...OPERATOR_RECORD_KINDS,
       "resume",
       "restart",
       "restart",
@@ -346,10 +346,12 @@ class History {
   }
 
   /** Picks an action record, usually for an invocation that the action applies to. */
-  #action(kind: ActionRecord["kind"]): ActionRecord {
-    const fitting = actionInfo(ACTION_RECORDS[kind].action).appliesTo.flatMap((status) => this.#ids(status));
+  #action(kind: OperatorRecord["kind"]): OperatorRecord {
+    const fitting = callActionInfo(ACTION_RECORDS[kind].action).appliesTo.flatMap((status) =>
+      this.#ids(status),
+    );
     const id = fitting.length > 0 && this.#below(3) < 2 ? this.#oneOf(fitting) : this.#id();
-    const record = actionRecord(kind, id, {
+    const record = buildOperatorRecord(kind, id, {
       text: () => `${this.#newId()}~${this.#made}`,
       flag: () => this.#below(2) === 1,
       count: () => this.#oneOf([0, 0, 1, 2, 3]),
@@ -546,7 +548,7 @@ class History {
     return { type: MessageType.OneWayCall, ...call, invokeAt: this.#time(), invocationIdCompletionId };
   }
 
-  #target(): { readonly id: string; readonly named: InvocationTarget } {
+  #target(): { readonly id: string; readonly named: AttachTarget } {
     const id = this.#id();
     const key = this.#oneOf(KEYS);
     if (this.#below(3) < 2) return { id, named: { kind: "invocation", id } };

@@ -1,8 +1,8 @@
-import type { MoveRecord } from "../log-record.ts";
+import type { MoveInvocationRecord } from "../log-record.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Builds a move record that usually matches the current journal length and revision. `draw` ranges from 0 to 11. */
-export function anyMove(tables: Tables, id: string, deployment: string, draw: number): MoveRecord {
+export function anyMove(tables: Tables, id: string, deployment: string, draw: number): MoveInvocationRecord {
   const row = tables.invocations.get(id);
   const revision = tables.deployments.get(deployment)?.revisions[row?.target.service ?? ""] ?? 0;
   return {

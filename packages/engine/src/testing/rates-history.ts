@@ -2,7 +2,7 @@
 import { encodeMessage, MessageType, type Queueing } from "@holdfast/protocol";
 
 import type { LimitRuleChange } from "../log-record.ts";
-import { timerDue } from "../tables/tables.ts";
+import { timerDueAt } from "../tables/tables.ts";
 import { sessionMessage } from "./attempt.ts";
 import type { Draws, HistoryTheme } from "./history-theme.ts";
 import type { World } from "./test-world.ts";
@@ -164,6 +164,8 @@ function retryRunning(world: World, draws: Draws): void {
 /** Advances the clock without firing timers, as during an outage, and then fires either the earliest due timer or none. */
 function fireLate(world: World, draws: Draws): void {
   world.now += draws.oneOf([30, 500]);
-  const due = [...world.tables.timers.all()].map(([key]) => key).filter((key) => timerDue(key) <= world.now);
+  const due = [...world.tables.timers.all()]
+    .map(([key]) => key)
+    .filter((key) => timerDueAt(key) <= world.now);
   draws.apply({ kind: "timers-fired", keys: due.sort().slice(0, draws.below(2)) });
 }

@@ -4,30 +4,30 @@ import type { Failure, Result, RetryPolicy } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import {
-  ACTION_KINDS,
-  actionRecord,
-  type ActionRecord,
+  OPERATOR_RECORD_KINDS,
+  buildOperatorRecord,
+  type OperatorRecord,
   type LogRecord,
   type RecordBody,
 } from "../log-record.ts";
 import type {
-  AwaitingSet,
+  AwaitedIds,
   IdlePeriod,
   DeploymentRow,
-  DocumentRow,
+  StoredDocumentRow,
   InboxRow,
   RestartInheritance,
   Invocation,
-  InvocationEvent,
+  CallHistoryEvent,
   InvocationSource,
   JournalEntry,
   BucketRow,
   LimitRule,
   LimitRulesRow,
-  MetaRow,
+  PartitionMetaRow,
   ObjectRow,
-  OpenOperation,
-  QueueRange,
+  OpenCommand,
+  InboxRange,
   PromiseRow,
   ServiceOverrides,
   HandlerTarget,
@@ -211,11 +211,11 @@ const overrides: fc.Arbitrary<ServiceOverrides> = fc
   )
   .map((options) => JSON.parse(JSON.stringify(options)) as ServiceOverrides);
 
-function anyAction(kind: ActionRecord["kind"]): fc.Arbitrary<RecordBody> {
+function anyAction(kind: OperatorRecord["kind"]): fc.Arbitrary<RecordBody> {
   const outcome = fc.constantFrom(...MANUAL_STEP_OUTCOMES);
   const values = fc.record({ text: anyText, flag: fc.boolean(), number, optionalText, result, outcome });
   return fc.tuple(anyText, values).map(([id, some]) =>
-    actionRecord(kind, id, {
+    buildOperatorRecord(kind, id, {
       text: () => some.text,
       flag: () => some.flag,
       count: () => some.number,
@@ -319,7 +319,7 @@ export const anyBody: fc.Arbitrary<RecordBody> = fc.oneof(
     cause: anyText,
   }),
   inAnyScope(body("complete-promise", { service: anyText, key: anyText, name: anyText, result })),
-  ...ACTION_KINDS.map(anyAction),
+  ...OPERATOR_RECORD_KINDS.map(anyAction),
   body("restart", { ...restart, result }),
   body("restart", { ...restart, carryOver }),
   body("restart", { ...restart, carryOver, result }),
@@ -396,7 +396,7 @@ export const anyRecord: fc.Arbitrary<LogRecord> = fc.record(
 
 // -- rows --------------------------------------------------------------------------------------------------------------
 
-const event: fc.Arbitrary<InvocationEvent> = fc.record(
+const event: fc.Arbitrary<CallHistoryEvent> = fc.record(
   {
     kind: fc.constantFrom(
       "attempt-failed",
@@ -417,7 +417,7 @@ const event: fc.Arbitrary<InvocationEvent> = fc.record(
   },
   PLAIN,
 );
-const operation: fc.Arbitrary<OpenOperation> = fc.record(
+const operation: fc.Arbitrary<OpenCommand> = fc.record(
   {
     kind: fc.constantFrom("run", "sleep", "call", "promise", "attach"),
     detail: anyText,
@@ -433,7 +433,7 @@ const waiter: fc.Arbitrary<Waiter> = fc.record(
   { id: anyText, completionId: number, kind: fc.constantFrom("call", "attach") },
   PLAIN,
 );
-const awaiting: fc.Arbitrary<AwaitingSet> = fc.record(
+const awaiting: fc.Arbitrary<AwaitedIds> = fc.record(
   { completions: numbers, signals: numbers, namedSignals: named },
   PLAIN,
 );
@@ -546,7 +546,7 @@ function stateBytesOf(state: ReadonlyMap<string, Uint8Array>): number {
 
 export const anyInbox: fc.Arbitrary<InboxRow> = fc.record({ id: anyText }, PLAIN);
 
-const places: fc.Arbitrary<QueueRange> = fc.record({ head: number, tail: number, length: number }, PLAIN);
+const places: fc.Arbitrary<InboxRange> = fc.record({ head: number, tail: number, length: number }, PLAIN);
 
 export const anyBucket: fc.Arbitrary<BucketRow> = fc.record(
   {
@@ -598,9 +598,9 @@ export const anyDeployment: fc.Arbitrary<DeploymentRow> = fc.record(
   PLAIN,
 );
 
-export const anyDocument: fc.Arbitrary<DocumentRow> = fc.record({ text: anyText }, PLAIN);
+export const anyDocument: fc.Arbitrary<StoredDocumentRow> = fc.record({ text: anyText }, PLAIN);
 
-export const anyMeta: fc.Arbitrary<MetaRow> = fc.record(
+export const anyMeta: fc.Arbitrary<PartitionMetaRow> = fc.record(
   { now: number, nextTimerSeq: number, epoch: number, settingsJson: anyText },
   PLAIN,
 );

@@ -1,11 +1,11 @@
 import { assert } from "../assert.ts";
 import type { Invocation, InvocationStatus } from "../rows.ts";
-import type { ApplyObserver } from "../rules/core/apply-context.ts";
+import type { StateMachineObserver } from "../rules/core/apply-context.ts";
 import { compareCodeUnits } from "../tables/key-order.ts";
 import type { Tables } from "../tables/tables.ts";
 
 /** Counts invocations by status from the state machine's watcher callbacks, as the server does for its metrics. */
-export class StatusCounter implements ApplyObserver {
+export class StatusCounter implements StateMachineObserver {
   readonly #counts: Map<string, number>;
 
   /** Starts with the counts of the invocations in a checkpoint. */

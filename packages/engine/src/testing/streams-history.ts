@@ -1,7 +1,7 @@
 /** Extends random histories with streams, lists, events and subscribers. */
 import { MessageType, type SdkMessage, type ServiceManifest, type StreamWrite } from "@holdfast/protocol";
 
-import type { NewEvent, EventRecipient } from "../event-rows.ts";
+import type { EventInput, EventRecipient } from "../event-rows.ts";
 import type { Invocation } from "../rows.ts";
 import { defaultApplySettings } from "../settings.ts";
 import { sessionMessage } from "./attempt.ts";
@@ -129,7 +129,7 @@ function clearByOperator(draws: Draws): void {
   );
 }
 
-function anyEvent(draws: Draws): NewEvent {
+function anyEvent(draws: Draws): EventInput {
   const odd = draws.below(30) === 29 ? draws.oneOf([{ name: "no name" }, { scope: "a b" }, { key: "" }]) : {};
   return {
     name: draws.oneOf(["paid", "paid", "sent", "seen"]),
@@ -142,7 +142,7 @@ function anyEvent(draws: Draws): NewEvent {
 }
 
 /** Returns the subscribers and a handler that does not subscribe, or no recipients if the history has enough invocations. */
-function recipientsOf(world: World, { name, key, scope }: NewEvent): EventRecipient[] {
+function recipientsOf(world: World, { name, key, scope }: EventInput): EventRecipient[] {
   if (rowsWith(world, ({ status }) => status !== "completed").length >= LIVE_MAX) return [];
   const handlers = [...(world.tables.subscribers.get(name) ?? []), { service: "mail", handler: "send" }];
   const flow = scope === undefined ? {} : { scope };

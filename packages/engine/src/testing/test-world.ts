@@ -8,24 +8,24 @@ import {
   pickFlowControl,
   MessageType,
   type FlowControl,
-  type RestateEndpoint,
+  type RestateProtocolSupport,
   type Result,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
 import { assert, must } from "../assert.ts";
-import { checkTables } from "../check/check-tables.ts";
+import { verifyTables } from "../check/check-tables.ts";
 import { BinaryWriter } from "../codec/binary.ts";
 import { journalChunkKey } from "../codec/journal-codec.ts";
 import { decodeRecords, encodeRecord } from "../codec/record-codec.ts";
 import type { Effect, ApplyOutcome } from "../effect.ts";
 import { hashBytes } from "../hash.ts";
 import type { DocumentChange, LogRecord, RecordBody } from "../log-record.ts";
-import { isSliceTimer } from "../rules/core/work-budget.ts";
+import { isContinuationTimer } from "../rules/core/work-budget.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { defaultApplySettings, type ApplySettings } from "../settings.ts";
 import { StateMachine, type ApplyResult } from "../state-machine.ts";
-import { Tables, timerDue } from "../tables/tables.ts";
+import { Tables, timerDueAt } from "../tables/tables.ts";
 import { Attempt } from "./attempt.ts";
 import { differences, dumpTables, type Dump } from "./dump-tables.ts";
 import { describeEffect, describeEntry, describeFields, describeOutcome } from "./format-values.ts";
@@ -63,7 +63,7 @@ export type RegisterOptions = {
   readonly breaking?: boolean;
   readonly dryRun?: boolean;
   /** Set if a Restate SDK serves the handlers. */
-  readonly restate?: RestateEndpoint;
+  readonly restate?: RestateProtocolSupport;
 };
 
 /** An encoded log record, and the outcome of applying it. */
@@ -133,7 +133,7 @@ export class World {
 
   /** Checks that the tables are consistent, and that the effects have armed exactly the timers in the tables. */
   #check(): void {
-    const { problems } = checkTables(this.tables);
+    const { problems } = verifyTables(this.tables);
     assert(problems.length === 0, problems.map(describeFields).join("\n"));
     const stored = [...this.tables.timers.all()]
       .map(([key]) => key)
@@ -286,11 +286,11 @@ export class World {
 
   nextDue(): number | undefined {
     const [first] = [...this.#timers].filter((key) => !this.#isOfSchedule(key)).sort();
-    return first === undefined ? undefined : timerDue(first);
+    return first === undefined ? undefined : timerDueAt(first);
   }
 
   fireDue(): void {
-    const keys = [...this.#timers].filter((key) => timerDue(key) <= this.now).sort();
+    const keys = [...this.#timers].filter((key) => timerDueAt(key) <= this.now).sort();
     if (keys.length > 0) this.apply({ kind: "timers-fired", keys });
   }
 
@@ -298,9 +298,9 @@ export class World {
   finishSlices(): void {
     for (;;) {
       const due = [...this.#timers].filter(
-        (key) => timerDue(key) <= Math.max(this.now, this.tables.meta.now),
+        (key) => timerDueAt(key) <= Math.max(this.now, this.tables.meta.now),
       );
-      const keys = due.filter((key) => isSliceTimer(must(this.tables.timers.get(key), key).kind));
+      const keys = due.filter((key) => isContinuationTimer(must(this.tables.timers.get(key), key).kind));
       if (keys.length === 0) return;
       this.apply({ kind: "timers-fired", keys: keys.sort() });
     }

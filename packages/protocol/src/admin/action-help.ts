@@ -13,7 +13,7 @@ type ActionHelp = {
 
 const BY_ID = ["inv_1bcDe", "one invocation, by id prefix"] as const;
 
-export const ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
+export const INVOCATION_ACTION_HELP: Readonly<Record<InvocationAction, ActionHelp>> = {
   cancel: {
     summary: "cancel invocations and let their handlers clean up",
     description:

@@ -21,7 +21,7 @@ export type SinceName = {
 };
 
 /** Describes whether a name is still needed, for example "needed by 3". */
-export function formatSinceUsage({ neededBy, cannotTell }: SinceName): string {
+export function formatSinceNameUsage({ neededBy, cannotTell }: SinceName): string {
   const parts = [
     ...(neededBy > 0 ? [`needed by ${formatNumber(neededBy)}`] : []),
     ...(cannotTell > 0 ? [`unknown for ${formatNumber(cannotTell)}`] : []),

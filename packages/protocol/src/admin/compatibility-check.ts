@@ -54,7 +54,7 @@ export type ScheduleCompatibility = {
   /** Compatible schedules whose next run fails in the same way with the current code. At most 1,000 are listed. */
   readonly alreadyFailing: { readonly count: number; readonly names: readonly string[] };
   /** At most 1,000 incompatible schedules, then at most 1,000 unknown ones. */
-  readonly findings: readonly ScheduleFinding[];
+  readonly findings: readonly ScheduleVerdict[];
   /** For each service that the checked code does not serve, the number of schedules that were therefore skipped. */
   readonly otherServices: Readonly<Record<string, number>>;
 };
@@ -66,18 +66,18 @@ type Finding = ReplayFinding & {
   readonly handler: string;
 };
 
-export type ScheduleFinding = Finding & { readonly name: string };
+export type ScheduleVerdict = Finding & { readonly name: string };
 
 /** A group of invocations of one handler that failed the check for the same reason. `detail` comes from the first invocation. */
 export type IncompatibleGroup = Finding & {
   readonly count: number;
   /** The invocations in the group, limited to 1,000. */
   readonly invocations: readonly CheckedInvocation[];
-  readonly tags: TagCounts;
+  readonly tags: TagValueFrequencies;
 };
 
 /** The values of each tag, most frequent first and limited to 1,000. `distinct` counts all values. */
-export type TagCounts = ReadonlyArray<{
+export type TagValueFrequencies = ReadonlyArray<{
   readonly name: string;
   readonly distinct: number;
   readonly values: ReadonlyArray<{ readonly value: string; readonly count: number }>;
@@ -114,7 +114,7 @@ export type JournalExportOptions = {
 };
 
 /** Returns true for a declared schedule that would end if this code were registered, because the code no longer declares it. */
-export function isReplacedSchedule(manifest: EndpointManifest, subject: ReplayCheckSubject): boolean {
+export function isScheduleNoLongerDeclared(manifest: EndpointManifest, subject: ReplayCheckSubject): boolean {
   const { schedule } = subject;
   if (schedule?.isDeclared !== true) return false;
   return !activeSchedules(manifest.services).some(({ name, formerNames }) =>
@@ -165,7 +165,7 @@ export class VerdictAggregator {
   }
 
   #addFinding(invocation: CheckedInvocation, finding: Finding): void {
-    const name = findingGroupName(finding);
+    const name = findingGroupKey(finding);
     const group: FindingGroup = this.#groups.get(name) ?? {
       ...finding,
       count: 0,
@@ -214,7 +214,7 @@ class ScheduleTally {
   readonly otherServices = new Map<string, number>();
   readonly #counts = { compatible: 0, incompatible: 0, unknown: 0 };
   readonly #alreadyFailing = { count: 0, names: [] as string[] };
-  readonly #findings = { incompatible: [] as ScheduleFinding[], unknown: [] as ScheduleFinding[] };
+  readonly #findings = { incompatible: [] as ScheduleVerdict[], unknown: [] as ScheduleVerdict[] };
 
   add(subject: Subject, name: string, verdict: Verdict): void {
     if (verdict.kind === "goes-on") {
@@ -241,7 +241,7 @@ class ScheduleTally {
 }
 
 /** Returns the name that all findings of one group share. */
-export function findingGroupName({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
+export function findingGroupKey({ service, handler, kind, cause, at = "", place, reason }: Finding): string {
   // Ignore digits when grouping, because steps in a loop often have a number in their name.
   return JSON.stringify([service, handler, kind, cause, place, `${at} ${reason}`.replace(/\d+/g, "")]);
 }
@@ -267,7 +267,7 @@ export class TagCounter {
       this.#tags.set(tag, increased(this.#tags.get(tag) ?? new Map<string, number>(), value));
   }
 
-  counts(): TagCounts {
+  counts(): TagValueFrequencies {
     return Array.from(this.#tags, ([name, counts]) => ({
       name,
       distinct: counts.size,

@@ -1,7 +1,7 @@
 /** Formats a check report as sentences. A report from an older server lacks the newer fields. */
 
 import { countNoun, formatNumber } from "../pluralize.ts";
-import type { IncompatibleGroup, CompatibilityReport, ScheduleFinding } from "./compatibility-check.ts";
+import type { IncompatibleGroup, CompatibilityReport, ScheduleVerdict } from "./compatibility-check.ts";
 
 type AnyReport = Pick<CompatibilityReport, "total" | "goOn" | "stop" | "cannotTell" | "otherServices"> &
   Partial<CompatibilityReport>;
@@ -93,16 +93,16 @@ function failingNote(noun: string, count: number, names: readonly string[]): str
 }
 
 /** E.g. "6 incompatible at `migrate` (deploy.ts:41): the new code calls `backup` first." */
-export function formatFindingGroup(group: IncompatibleGroup): string {
+export function formatIncompatibleGroup(group: IncompatibleGroup): string {
   return `${formatNumber(group.count)} ${findingText(group)}`;
 }
 
 /** E.g. "Schedule nightly is incompatible: the new code has no handler reports/digest." */
-export function formatScheduleFinding(finding: ScheduleFinding): string {
+export function formatScheduleVerdict(finding: ScheduleVerdict): string {
   return `Schedule ${finding.name} is ${findingText(finding)}`;
 }
 
-function findingText({ kind, cause, at, place, reason }: IncompatibleGroup | ScheduleFinding): string {
+function findingText({ kind, cause, at, place, reason }: IncompatibleGroup | ScheduleVerdict): string {
   const where = `${at === undefined ? "" : ` at ${at}`}${place === undefined ? "" : ` (${place})`}`;
   // If the deployment is unreachable or removed, its invocations were never replayed, so report them as "stopped" instead of
   // "incompatible".

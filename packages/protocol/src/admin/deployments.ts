@@ -1,7 +1,7 @@
 /** Admin API bodies for deployments and services. */
 
 import type { EventBatchRule } from "../events.ts";
-import type { HandlerDurations, RetryPolicy, Versioning } from "../handler-options.ts";
+import type { HandlerDurationOptions, RetryPolicy, VersioningPolicy } from "../handler-options.ts";
 import type { EndpointManifest, HandlerKind, ServiceKind } from "../manifest.ts";
 import type { TriggerChange } from "./triggers.ts";
 
@@ -106,7 +106,7 @@ export type ServiceInfo = {
 };
 
 /** A handler with its effective options, including defaults. */
-export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
+export type HandlerInfo = Omit<HandlerDurationOptions, "workflowRetentionMs"> & {
   readonly name: string;
   readonly kind: HandlerKind;
   readonly public: boolean;
@@ -134,5 +134,5 @@ export type HandlerInfo = Omit<HandlerDurations, "workflowRetentionMs"> & {
   readonly lazyState: boolean;
   readonly retryPolicy: RetryPolicy;
   /** Defaults to "pinned". */
-  readonly versioning?: Versioning;
+  readonly versioning?: VersioningPolicy;
 };

@@ -60,7 +60,7 @@ export type IncidentAcknowledgement = {
 };
 
 /** Body of `POST /incidents/{id}/acknowledge`. */
-export type AcknowledgeRequest = {
+export type AcknowledgeIncidentRequest = {
   readonly note?: string;
   /**
    * The incident's `calls` count that the operator last saw. If the acknowledgement would close the incident and the count
@@ -180,7 +180,7 @@ export function incidentClosureReason({ continuedIn, wasCancelled }: Incident): 
   return wasCancelled && "Its calls were cancelled or killed. The cause may not be fixed";
 }
 
-export function needsAttention({ severity, acknowledged }: Incident): boolean {
+export function incidentNeedsAttention({ severity, acknowledged }: Incident): boolean {
   return severity !== "note" && acknowledged === undefined;
 }
 

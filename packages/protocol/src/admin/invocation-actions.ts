@@ -8,7 +8,7 @@ import type { Role } from "../roles.ts";
 import type { ManualStepOutcome } from "../step-outcome.ts";
 import type { InvocationDetail } from "./invocations.ts";
 
-export type ActionInfo = {
+export type InvocationActionInfo = {
   /** The label that precedes "3 invocations" in the console's job list, such as "Cancel". */
   readonly title: string;
   /** The text that follows an id or a count on success, such as "killed". */
@@ -25,7 +25,7 @@ export type ActionInfo = {
   /** True if the action can be applied to all invocations that match a filter. */
   readonly isBulk: boolean;
   /** The fields of the request body, in the order in which the command's help lists them. */
-  readonly fields: Readonly<Record<string, ActionField>>;
+  readonly fields: Readonly<Record<string, CallActionParamSpec>>;
   /** Two mutually exclusive fields. */
   readonly notBoth?: readonly [one: string, other: string, why?: string];
   /** A request body that is accepted for any invocation that the action applies to. The simulator and tests send it. */
@@ -34,8 +34,8 @@ export type ActionInfo = {
   readonly offers: readonly ActionButtonSpec[];
 };
 
-export type ActionField = {
-  readonly kind: keyof ActionValueTypes;
+export type CallActionParamSpec = {
+  readonly kind: keyof ActionFieldJsonTypes;
   readonly help: string;
   /** The CLI option name, without dashes. It takes precedence over a filter with the same name. */
   readonly option?: string;
@@ -47,7 +47,7 @@ export type ActionField = {
 };
 
 /** The kinds of fields, each with its type in a request. */
-export type ActionValueTypes = {
+export type ActionFieldJsonTypes = {
   readonly text: string;
   readonly flag: boolean;
   readonly count: number;
@@ -58,7 +58,7 @@ export type ActionValueTypes = {
   /** Any value in its stored JSON form, null included. */
   readonly value: unknown;
   readonly deployment: "keep" | "latest" | (string & {});
-  readonly restartPoint: RestartFrom;
+  readonly restartPoint: RestartFromOption;
   /** A step, identified by its name or by its command index. */
   readonly step: string | number;
   readonly steps: ReadonlyArray<string | number>;
@@ -79,7 +79,7 @@ export type ActionValueTypes = {
  * The index of the last command that a restart keeps. "failed" keeps the results that are still valid, and retries the
  * failures that ended the run. "all-failed" also retries the failures that the handler recovered from.
  */
-export type RestartFrom = number | "failed" | "all-failed";
+export type RestartFromOption = number | "failed" | "all-failed";
 
 export type ActionButtonSpec = {
   /** The button's label. */
@@ -430,33 +430,33 @@ const INVOCATION_ACTIONS = {
     // The console offers the action for each step of the journal.
     offers: [],
   },
-} as const satisfies Readonly<Record<string, ActionInfo>>;
+} as const satisfies Readonly<Record<string, InvocationActionInfo>>;
 
 export type InvocationAction = keyof typeof INVOCATION_ACTIONS;
 
-export const ACTION_NAMES = Object.keys(INVOCATION_ACTIONS) as readonly InvocationAction[];
+export const CALL_ACTION_NAMES = Object.keys(INVOCATION_ACTIONS) as readonly InvocationAction[];
 
-/** Returns the table entry of an action, widened to `ActionInfo`. */
-export function actionInfo(action: InvocationAction): ActionInfo {
+/** Returns the table entry of an action, widened to `InvocationActionInfo`. */
+export function callActionInfo(action: InvocationAction): InvocationActionInfo {
   return INVOCATION_ACTIONS[action];
 }
 
 /** Returns the request fields of an action, for a single-invocation or a bulk request. */
-export function actionFields(
+export function callActionFields(
   action: InvocationAction,
   about: "one" | "many",
-): ReadonlyArray<readonly [name: string, field: ActionField]> {
-  return Object.entries(actionInfo(action).fields).filter(([, { only = about }]) => only === about);
+): ReadonlyArray<readonly [name: string, field: CallActionParamSpec]> {
+  return Object.entries(callActionInfo(action).fields).filter(([, { only = about }]) => only === about);
 }
 
 type FieldsOf<Action extends InvocationAction> = (typeof INVOCATION_ACTIONS)[Action]["fields"];
 
 /** Every field in the table as a pair of name and kind, excluding the fields that are only for bulk requests. */
-export type ActionFieldKinds<Action extends InvocationAction = InvocationAction> = {
+export type InvocationActionFields<Action extends InvocationAction = InvocationAction> = {
   [Each in Action]: {
     [Name in keyof FieldsOf<Each>]: FieldsOf<Each>[Name] extends { readonly only: "many" }
       ? never
-      : FieldsOf<Each>[Name] extends { readonly kind: infer Kind extends keyof ActionValueTypes }
+      : FieldsOf<Each>[Name] extends { readonly kind: infer Kind extends keyof ActionFieldJsonTypes }
         ? { name: Name & string; kind: Kind }
         : never;
   }[keyof FieldsOf<Each>];
@@ -467,5 +467,5 @@ export type ActionFieldKinds<Action extends InvocationAction = InvocationAction>
  * server rejects fields that the action does not support.
  */
 export type InvocationActionRequest<Action extends InvocationAction = InvocationAction> = {
-  readonly [Field in ActionFieldKinds<Action> as Field["name"]]?: ActionValueTypes[Field["kind"]];
+  readonly [Field in InvocationActionFields<Action> as Field["name"]]?: ActionFieldJsonTypes[Field["kind"]];
 };

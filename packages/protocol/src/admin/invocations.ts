@@ -1,14 +1,14 @@
 /** Admin API bodies for invocations: summaries, details, waits and journals. */
 
-import type { StopDetails } from "../cancellation.ts";
+import type { CancellationDetails } from "../cancellation.ts";
 import type { InvocationStatus, WaitReason } from "../invocation-filter.ts";
 import type { QueueOptions } from "../queue-options.ts";
-import type { StepOutcome } from "../step-outcome.ts";
-import type { StreamName } from "../streams.ts";
+import type { StepEffectOutcome } from "../step-outcome.ts";
+import type { StreamRef } from "../streams.ts";
 import type { Tags } from "../tags.ts";
 
 /** A failure, as it is shown to operators. */
-export type FailureInfo = StopDetails & {
+export type FailureInfo = CancellationDetails & {
   readonly code: number;
   readonly message: string;
   /** The code from the error catalog, if the failure has one. */
@@ -33,7 +33,7 @@ export type FailureInfo = StopDetails & {
 };
 
 /** A description of one thing that an invocation is waiting for, such as `{kind: "timer", detail: "sleep until 12:00"}`. */
-export type WaitInfo = {
+export type CallWaitInfo = {
   readonly kind:
     | "timer"
     | "call"
@@ -118,7 +118,7 @@ export type InvocationSummary = {
   /** Absent if the invocation has completed, or is running and not waiting for anything. */
   readonly reason?: WaitReasonInfo;
   /** What the invocation is waiting for. Limited to 100 entries in lists and 1,000 in details. */
-  readonly waitingFor?: readonly WaitInfo[];
+  readonly waitingFor?: readonly CallWaitInfo[];
   /** The total number of waits. Present only if `waitingFor` is truncated. */
   readonly waitingForCount?: number;
   readonly idempotencyKey?: string;
@@ -200,7 +200,7 @@ export type JournalEntryInfo = {
    * For a step of a completed invocation, what is known about its effect. Also set for a call or send that was recorded as undone.
    * Absent for clock reads and tickets, and if the journal is larger than 64 MiB.
    */
-  readonly outcome?: StepOutcome;
+  readonly outcome?: StepEffectOutcome;
   /** Set if an operator recorded `outcome`. */
   readonly isOutcomeRecorded?: true;
   /** For a step, the number of failed executions so far, and the last failure. */
@@ -209,7 +209,7 @@ export type JournalEntryInfo = {
 };
 
 /** An event of an invocation that is not in its journal. */
-export type InvocationEvent = {
+export type InvocationEventInfo = {
   readonly at: string;
   readonly kind:
     | "created"
@@ -291,7 +291,7 @@ export type InvocationDetail = InvocationSummary & {
   readonly journal: readonly JournalEntryInfo[];
   readonly journalKept: boolean;
   readonly journalBytes: number;
-  readonly events: readonly InvocationEvent[];
+  readonly events: readonly InvocationEventInfo[];
   /**
    * The periods during which no attempt was running, since the invocation started. `to` is absent for an ongoing period. If
    * there are many periods, some are merged.
@@ -310,7 +310,7 @@ export type InvocationDetail = InvocationSummary & {
   /** The total number of callees. Present only if `callees` is truncated. */
   readonly calleeCount?: number;
   /** The streams that the invocation has written to. Absent if there are none. */
-  readonly streams?: readonly StreamName[];
+  readonly streams?: readonly StreamRef[];
   readonly retentionUntil?: string;
   readonly headers?: ReadonlyArray<readonly [name: string, value: string]>;
 };
@@ -319,7 +319,7 @@ export type InvocationDetail = InvocationSummary & {
 export type StepOutput = {
   /** The `completionId` of the step's journal entry. */
   readonly completionId: number;
-  readonly stream: StreamName;
+  readonly stream: StreamRef;
   /** Oldest first. An encrypted item has only its size. */
   readonly items: ReadonlyArray<ValuePreview & { readonly encrypted?: true }>;
   /** True if earlier items are omitted. */

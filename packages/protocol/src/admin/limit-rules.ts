@@ -34,12 +34,12 @@ export type LimitRuleUse = LimitRuleInfo & {
 };
 
 /** Identifies a rule. See `LimitRuleInfo`. */
-export type RuleName =
+export type LimitRuleSelector =
   | { readonly pattern: string; readonly handler?: string }
   | { readonly pattern?: string; readonly handler: string };
 
 /** `POST /limits/rules/pause` */
-export type PauseRequest = RuleName & {
+export type PauseRequest = LimitRuleSelector & {
   /** The reason for the pause. It is shown with every waiting invocation. */
   readonly because: string;
   /** Rejects external calls with status 503 and the reason. By default they are queued. */
@@ -51,7 +51,7 @@ export type ResumeResponse = { readonly rule?: LimitRuleInfo };
 
 /** `PUT /limits/rules`: replaces the rule with this pattern, or creates it. */
 export type LimitRuleRequest = LimitRuleOptions &
-  RuleName & {
+  LimitRuleSelector & {
     readonly description?: string;
     readonly disabled?: boolean;
     /** Rejects the change if the rule has a different version. 0 requires that the rule does not exist. */

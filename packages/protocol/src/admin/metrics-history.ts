@@ -65,7 +65,7 @@ export type ReleaseMarker = {
   readonly name?: string;
 };
 
-export type HistoryInfo = {
+export type MetricsResponse = {
   /** The start of the first interval. Interval `i` starts at `from + i * stepMs`. */
   readonly from: number;
   /** The end of the data. It equals `now` if the last interval is unfinished. */

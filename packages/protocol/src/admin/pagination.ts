@@ -1,6 +1,6 @@
 /**
  * This directory defines the bodies of the admin API, the HTTP API for operators and the CLI. Error responses have a
- * `ProblemJson` body. Times are ISO dates in UTC with milliseconds. Durations are whole milliseconds, with the unit in the
+ * `ErrorBody` body. Times are ISO dates in UTC with milliseconds. Durations are whole milliseconds, with the unit in the
  * field name.
  */
 

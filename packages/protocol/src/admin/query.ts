@@ -10,8 +10,8 @@ export type QueryRequest = {
 /** The response to a request with `accept: application/vnd.holdfast.table+json`. */
 export type QueryResponse = {
   readonly columns: readonly string[];
-  readonly rows: ReadonlyArray<readonly QueryValue[]>;
+  readonly rows: ReadonlyArray<readonly SqlQueryValue[]>;
 };
 
 /** Times and durations are ISO 8601 strings, and bytes are hexadecimal strings. */
-export type QueryValue = string | number | boolean | null | ReadonlyArray<string | number>;
+export type SqlQueryValue = string | number | boolean | null | ReadonlyArray<string | number>;

@@ -6,7 +6,7 @@
  * - "removal": the current deployment was removed or stopped serving the service.
  * - "reconstructed": the change happened before the server kept a history.
  */
-export type ReleaseCause =
+export type ReleaseSwitchCause =
   | "registration"
   | "replacement"
   | "activation"
@@ -49,6 +49,6 @@ export type ReleaseHistory = {
   readonly changes: ReadonlyArray<{
     readonly at: string;
     readonly release: string;
-    readonly cause: ReleaseCause;
+    readonly cause: ReleaseSwitchCause;
   }>;
 };

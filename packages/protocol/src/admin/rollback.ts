@@ -2,8 +2,8 @@
 
 import { capitalize } from "../format-text.ts";
 import { countNoun, formatNumber } from "../pluralize.ts";
-import { isUncheckable } from "../replay-check-verdict.ts";
-import { type IncompatibleGroup, type TagCounts } from "./compatibility-check.ts";
+import { isUncheckableFinding } from "../replay-check-verdict.ts";
+import { type IncompatibleGroup, type TagValueFrequencies } from "./compatibility-check.ts";
 import { formatIncidentTime, localizeTimes } from "./incidents.ts";
 import { formatPause, type LimitRuleInfo } from "./limit-rules.ts";
 import type { ReleaseInfo } from "./releases.ts";
@@ -79,7 +79,7 @@ export type RollBack = {
     readonly held: number;
     /** How many have an unknown verdict, or completed steps whose values were not all compared. */
     readonly unchecked: number;
-    readonly tags: TagCounts;
+    readonly tags: TagValueFrequencies;
   };
   /** The number of queued calls that have not had an attempt yet and whose handler exists on `to`. They start on `to`. */
   readonly notBegun: number;
@@ -98,7 +98,7 @@ export type RollBack = {
     readonly count: number;
     /** The ids of up to 1,000 of these invocations, which can be used to restart them from the failed step. */
     readonly ids: readonly string[];
-    readonly tags: TagCounts;
+    readonly tags: TagValueFrequencies;
     /** The failure message of one of them. */
     readonly example?: string;
     /** The most common errors, with one message for each. Business errors are included. */
@@ -185,7 +185,7 @@ export function rollbackSourceRelease({ releases, services: [named] }: RollBack)
 }
 
 /** Warnings to show before the confirmation. */
-export function rollbackWarnings(rollBack: RollBack): readonly string[] {
+export function rollbackPlanWarnings(rollBack: RollBack): readonly string[] {
   const { dryRun, services, breaks, warnings, delayed = 0, pauses } = rollBack;
   const target = rollBack.releases?.to.name ?? rollBack.to.id;
   return [
@@ -223,12 +223,12 @@ export function describeRollbackFailures({ failed }: RollBack): string | undefin
 }
 
 /** Returns the number of invocations that are not moved solely because their verdict is unknown. */
-export function countUncheckable({ staying }: RollBack): number {
-  return staying.reduce((sum, group) => sum + (isUncheckable(group) ? group.count : 0), 0);
+export function countUnknownVerdicts({ staying }: RollBack): number {
+  return staying.reduce((sum, group) => sum + (isUncheckableFinding(group) ? group.count : 0), 0);
 }
 
 /** Formats tag values as a suffix, such as " (customer: ada, bo and 18 more)". */
-function formatTagSuffix(tags: TagCounts): string {
+function formatTagSuffix(tags: TagValueFrequencies): string {
   const each = tags.map(({ name, distinct, values }) => {
     const formatted = values.slice(0, VALUES_SHOWN).map(({ value }) => value);
     const more = distinct - formatted.length;

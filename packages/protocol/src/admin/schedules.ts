@@ -1,7 +1,7 @@
 import type {
-  Overlap,
-  ScheduleChanges,
-  ScheduleFields,
+  OverlapPolicy,
+  ScheduleOptionsPatch,
+  ScheduleJson,
   ScheduleOptions,
   ScheduleSettings,
 } from "../schedules.ts";
@@ -24,7 +24,7 @@ export type ScheduleInfo = ScheduleSettings & {
   /** True if the schedule is, or was, declared in code. */
   readonly declared: boolean;
   /** The options of a declared schedule that an operator has overridden. */
-  readonly overridden: ReadonlyArray<keyof ScheduleFields>;
+  readonly overridden: ReadonlyArray<keyof ScheduleJson>;
   /** The next ten occurrences, without jitter. Lists include only the next one. */
   readonly next: readonly string[];
   /** The ids of the schedule's in-flight runs. */
@@ -74,7 +74,7 @@ export type ScheduleFilter = {
 };
 
 /** The options in the body of `POST /schedules`, in addition to the name and the settings. */
-export type ScheduleCreation = {
+export type CreateScheduleOptions = {
   /** Replaces an existing schedule with this name. Its history and its pause state are kept. */
   readonly replace?: boolean;
   /** Creates the schedule paused. If the schedule already exists, pauses it. */
@@ -88,7 +88,7 @@ export type BackfillRequest = {
   readonly from: Date | string;
   readonly to: Date | string;
   /** Default "queue": one run at a time. */
-  readonly overlap?: Overlap;
+  readonly overlap?: OverlapPolicy;
   /** Runs every occurrence in the range, including those that already ran. */
   readonly again?: boolean;
   /**
@@ -124,7 +124,7 @@ export interface Schedules {
   create(
     name: string,
     target: ScheduleTarget,
-    options: ScheduleOptions & ScheduleCreation,
+    options: ScheduleOptions & CreateScheduleOptions,
   ): Promise<ScheduleInfo>;
   /** Returns a schedule, with its next ten occurrences and its history. */
   get(name: string): Promise<ScheduleInfo>;
@@ -133,7 +133,7 @@ export interface Schedules {
     filter?: ScheduleFilter & { readonly limit?: number; readonly cursor?: string },
   ): Promise<Page<ScheduleInfo>>;
   /** Changes the given options. For a declared schedule, the changes persist across deployments. */
-  update(name: string, changes: ScheduleChanges): Promise<ScheduleInfo>;
+  update(name: string, changes: ScheduleOptionsPatch): Promise<ScheduleInfo>;
   /**
    * Pauses a schedule. Its occurrences are skipped until `resume`, including those that are waiting. In-flight runs
    * continue.
@@ -144,7 +144,7 @@ export interface Schedules {
    * Runs a schedule now, even if it is paused or has ended. The overlap policy still applies, so check the returned
    * `outcome`.
    */
-  run(name: string, options?: { readonly overlap?: Overlap }): Promise<ScheduleTime>;
+  run(name: string, options?: { readonly overlap?: OverlapPolicy }): Promise<ScheduleTime>;
   /** Runs past occurrences that have not run yet. The occurrences are computed from the schedule's current settings. */
   backfill(name: string, request: BackfillRequest): Promise<BackfillResponse>;
   /** Deletes a schedule and its history, and returns the schedule. In-flight runs continue. */

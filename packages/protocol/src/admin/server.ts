@@ -56,7 +56,7 @@ export type HealthInfo = {
   readonly deployments: { readonly total: number; readonly unreachable: number };
   readonly disk?: { readonly usedBytes: number; readonly freeBytes: number; readonly logBytes: number };
   /** The data that counts toward the disk budget. */
-  readonly data?: DataUsage;
+  readonly data?: StorageUsage;
   readonly memory: { readonly residentBytes: number };
   /** The first few pauses of services, handlers, keys and scopes. Pauses are intentional, so they do not count as problems. */
   readonly pauses?: readonly LimitRuleInfo[];
@@ -140,7 +140,7 @@ export type PartitionInfo = {
 };
 
 /** The approximate sizes of the stored data. A background scan measures them, so they can be a few minutes old. */
-export type DataUsage = {
+export type StorageUsage = {
   /** Completed invocations and their journals. */
   readonly invocationBytes: number;
   readonly stateBytes: number;

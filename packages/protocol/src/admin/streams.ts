@@ -1,13 +1,13 @@
 /** Admin API bodies for streams and lists. */
 
-import type { StreamName } from "../streams.ts";
+import type { StreamRef } from "../streams.ts";
 import type { ValuePreview } from "./invocations.ts";
 
 /** The maximum number of streams in one `DeleteStreamsRequest`. */
 export const STREAMS_PER_DELETE_MAX = 100;
 
 /** One stream in `GET /streams`. */
-export type StreamInfo = StreamName & {
+export type StreamInfo = StreamRef & {
   /** The number of retained items and other events. */
   readonly entries: number;
   readonly bytes: number;
@@ -27,7 +27,7 @@ export type StreamFilter = {
   readonly scope?: string | undefined;
 };
 
-export type DeleteStreamsRequest = { readonly streams: readonly StreamName[] };
+export type DeleteStreamsRequest = { readonly streams: readonly StreamRef[] };
 
 export type DeleteStreamsResponse = {
   /** The number of requested streams that had entries. */

@@ -2,11 +2,11 @@
 
 import type { EndpointManifest } from "../manifest.ts";
 
-export type TriggerKind = "schedule" | "event" | "batch" | "kafka" | "webhook";
+export type CallTriggerKind = "schedule" | "event" | "batch" | "kafka" | "webhook";
 
 /** What a release does to one trigger. */
 export type TriggerChange = {
-  readonly kind: TriggerKind;
+  readonly kind: CallTriggerKind;
   /** The schedule's name, the event's name, the subscription's ID, or "service/handler" for a webhook or open batches. */
   readonly name: string;
   readonly service: string;
@@ -22,7 +22,7 @@ export type TriggerChange = {
   readonly warning?: string;
 };
 
-export const TRIGGER_KIND_LABELS: Readonly<Record<TriggerKind, string>> = {
+export const TRIGGER_KIND_LABELS: Readonly<Record<CallTriggerKind, string>> = {
   schedule: "schedule",
   event: "event subscription",
   batch: "open batches",

@@ -9,7 +9,7 @@ import {
   type Command,
   type CommandMeta,
   type CompletionType,
-  type Message,
+  type ProtocolMessage,
   type NotificationResult,
   type Result,
 } from "../message.ts";
@@ -169,11 +169,11 @@ function withExtra(own: fc.Arbitrary<Command>, extra: fc.Arbitrary<object>): fc.
   return fc.tuple(own, extra).map(([first, second]) => ({ ...first, ...second }));
 }
 
-function completion(type: CompletionType): fc.Arbitrary<Message> {
+function completion(type: CompletionType): fc.Arbitrary<ProtocolMessage> {
   return fc.record({ type: fc.constant(type), completionId: id, result: notificationResult }, PLAIN);
 }
 
-const notificationArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
+const notificationArbitraries: Readonly<Record<string, fc.Arbitrary<ProtocolMessage>>> = {
   GetLazyStateCompletion: completion(MessageType.GetLazyStateCompletion),
   GetLazyStateKeysCompletion: completion(MessageType.GetLazyStateKeysCompletion),
   GetPromiseCompletion: completion(MessageType.GetPromiseCompletion),
@@ -287,7 +287,7 @@ const error = fc.record(
   { noNullPrototype: true, requiredKeys: ["type", "code", "message", "stacktrace", "behavior"] },
 );
 
-const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
+const controlArbitraries: Readonly<Record<string, fc.Arbitrary<ProtocolMessage>>> = {
   Start: start,
   Suspension: suspension,
   Error: error,
@@ -338,10 +338,10 @@ const controlArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
 };
 
 /** A generator for every message type, keyed by its name in `MessageType`. */
-export const messageArbitraries: Readonly<Record<string, fc.Arbitrary<Message>>> = {
+export const messageArbitraries: Readonly<Record<string, fc.Arbitrary<ProtocolMessage>>> = {
   ...controlArbitraries,
   ...commandArbitraries,
   ...notificationArbitraries,
 };
 
-export const anyMessage: fc.Arbitrary<Message> = fc.oneof(...Object.values(messageArbitraries));
+export const anyMessage: fc.Arbitrary<ProtocolMessage> = fc.oneof(...Object.values(messageArbitraries));

@@ -1,21 +1,21 @@
 import {
   pickFlowControl,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   type AnyHandlerRef,
   type FlowControl,
-  readQueueOptions,
+  parseQueueConfig,
   type Queueing,
   type QueueOptions,
 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 import { checkSingletonOption } from "../replay/option-warnings.ts";
-import { scopeField } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
-import { withLegacyDurations } from "./legacy-durations.ts";
+import { optionalScopeField } from "../replay/session-codec.ts";
+import type { HandlerSession } from "../replay/session.ts";
+import { keepLegacyDurations } from "./legacy-durations.ts";
 import { optionalString, requireHandlerRef, toStoredString } from "./validate-arguments.ts";
 
-export interface CallAddress<Options> {
+export interface ParsedCtxCall<Options> {
   readonly service: string;
   readonly handler: string;
   /** "" for plain services. */
@@ -31,10 +31,10 @@ export interface CallAddress<Options> {
  * that do not derive their key from the input.
  */
 export function splitCallArgs<Options extends FlowControl & QueueOptions>(
-  session: Session,
+  session: HandlerSession,
   handler: AnyHandlerRef,
   args: readonly unknown[],
-): CallAddress<Options> {
+): ParsedCtxCall<Options> {
   requireHandlerRef(handler, "a call");
   const { service, handler: name, kind } = handler;
   if (handler.verifies === true) {
@@ -55,18 +55,18 @@ export function splitCallArgs<Options extends FlowControl & QueueOptions>(
     key = args[0].toWellFormed();
   }
   const flow = callFlowControl(session, handler, options);
-  const location = { kind: "input", service, handler: name, key, ...scopeField(flow) } as const;
+  const location = { kind: "input", service, handler: name, key, ...optionalScopeField(flow) } as const;
   const parameter = session.values.encode(input, `input of ${service}/${name}`, location);
   return { service, handler: name, key, flow, parameter, options };
 }
 
 function callFlowControl(
-  session: Session,
+  session: HandlerSession,
   handler: AnyHandlerRef,
   options: (FlowControl & QueueOptions) | undefined,
-): CallAddress<unknown>["flow"] {
+): ParsedCtxCall<unknown>["flow"] {
   checkSingletonOption(session, handler, options);
-  const queueing = readQueueOptions(withLegacyDurations(session, options));
+  const queueing = parseQueueConfig(keepLegacyDurations(session, options));
   if (typeof queueing === "string") throw new UsageError(`${queueing}.`);
   return queueing === undefined ? requireFlowControl(options) : { ...requireFlowControl(options), queueing };
 }
@@ -77,7 +77,7 @@ export function requireFlowControl(options: FlowControl | undefined): FlowContro
   const limitKey = optionalString(options?.limitKey, "The option limitKey");
   if (scope === undefined && limitKey === undefined) return NO_FLOW;
   const flow = pickFlowControl({ scope, limitKey });
-  const problem = flowControlProblem(flow);
+  const problem = scopeLimitKeyProblem(flow);
   if (problem === undefined) return flow;
   throw new UsageError(`${scope === undefined ? "limitKey" : "scope, limitKey"}: ${problem}.`);
 }
@@ -85,7 +85,7 @@ export function requireFlowControl(options: FlowControl | undefined): FlowContro
 const NO_FLOW: FlowControl = {};
 
 /** Returns the scope of an event: the one in the options, or else that of the invocation. "" means no scope. */
-export function eventScope(
+export function resolveEventScope(
   invocation: FlowControl,
   options: FlowControl | undefined,
 ): Pick<FlowControl, "scope"> {

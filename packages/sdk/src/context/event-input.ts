@@ -1,45 +1,45 @@
 /** Reads the input of an invocation that events started. A codec binds each value to its event, not to the handler. */
-import { EVENTS_HEADER, splitEventBatch, type EventHeader, type InputCommand } from "@holdfast/protocol";
+import { EVENTS_HEADER, decodeEventBatch, type EventMetadata, type InputCommand } from "@holdfast/protocol";
 
 import type { EventSubscription } from "../definition/event.ts";
 import { PauseError } from "../errors.ts";
-import { scopeField } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
+import { optionalScopeField } from "../replay/session-codec.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import type { StandardIssue, StandardResult, StandardSchema } from "../standard-schema.ts";
 
 /** Returns the events that started an invocation, or undefined if it was called. */
-export function triggeringEvents({ headers }: InputCommand): readonly EventHeader[] | undefined {
+export function triggeringEvents({ headers }: InputCommand): readonly EventMetadata[] | undefined {
   const header = headers.find(([name]) => name === EVENTS_HEADER);
-  return header === undefined ? undefined : (JSON.parse(header[1]) as EventHeader[]);
+  return header === undefined ? undefined : (JSON.parse(header[1]) as EventMetadata[]);
 }
 
-export function isEventBatch(events: readonly EventHeader[] | undefined): boolean {
+export function isEventBatch(events: readonly EventMetadata[] | undefined): boolean {
   return events?.[0]?.[3] !== undefined;
 }
 
 /** Returns the payload, or an array of payloads if the handler takes batches. */
 export function decodeEvents(
-  session: Session,
+  session: HandlerSession,
   takesBatches: boolean,
-  events: readonly EventHeader[],
+  events: readonly EventMetadata[],
   input: Uint8Array,
 ): unknown {
   if (isEventBatch(events) && !takesBatches)
     throw new PauseError("the input is a batch of events, but the handler no longer has the option batch");
-  const payloads = eventDecoders(session, events, input).map((decode) => decode());
+  const payloads = eventPayloadDecoders(session, events, input).map((decode) => decode());
   return takesBatches ? payloads : payloads[0];
 }
 
-export function eventDecoders(
-  { environment: { codec }, start }: Session,
-  events: readonly EventHeader[],
+export function eventPayloadDecoders(
+  { environment: { codec }, start }: HandlerSession,
+  events: readonly EventMetadata[],
   input: Uint8Array,
 ): Array<() => unknown> {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = isEventBatch(events) ? (splitEventBatch(input, lengths) ?? splitEdited(input)) : [input];
+  const values = isEventBatch(events) ? (decodeEventBatch(input, lengths) ?? splitEdited(input)) : [input];
   return values.map((value, index) => () => {
     const [name = "", key = ""] = events[index] ?? events.at(-1) ?? [];
-    return codec.decode(value, { kind: "event", name, key, ...scopeField(start) });
+    return codec.decode(value, { kind: "event", name, key, ...optionalScopeField(start) });
   });
 }
 
@@ -53,9 +53,9 @@ function splitEdited(input: Uint8Array): Uint8Array[] {
 const batchSchemas = new WeakMap<StandardSchema, StandardSchema>();
 
 /** Returns the schema for the input of a subscriber that has no `input` option, if its events have one. */
-export function eventInputSchema(
+export function subscriberInputSchema(
   { events: subscribed, batch }: EventSubscription,
-  events: readonly EventHeader[],
+  events: readonly EventMetadata[],
 ): StandardSchema | undefined {
   const schemas = events.map(([name]) => subscribed.find((each) => each.name === name)?.schema);
   const [first] = schemas;

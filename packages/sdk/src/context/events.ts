@@ -2,7 +2,7 @@
 import {
   decodeReceivedEvent,
   eventValidationError,
-  expiredEventPosition,
+  expiredPositionOfFailure,
   isFirstWarning,
   MessageType,
   type Duration,
@@ -11,37 +11,37 @@ import {
 } from "@holdfast/protocol";
 
 import { toMilliseconds } from "../definition/durations.ts";
-import { requireEvent } from "../definition/event.ts";
+import { requireEventDefinition } from "../definition/event.ts";
 import { EMIT_OPTION_KEYS } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import type { StackBoundary } from "../replay/command-tracker.ts";
-import type { Operation } from "../replay/operations.ts";
-import { checkOptionNames, warnOfIdempotencyClash } from "../replay/option-warnings.ts";
-import type { Session } from "../replay/session.ts";
-import { describeIssues, type StandardSchema } from "../standard-schema.ts";
+import type { StackCutoffFn } from "../replay/command-tracker.ts";
+import type { DurableOp } from "../replay/operations.ts";
+import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
+import type { HandlerSession } from "../replay/session.ts";
+import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
 import type { EmitOptions, WaitForOptions } from "../stream-types.ts";
-import { eventScope } from "./call-address.ts";
-import { withLegacyDurations } from "./legacy-durations.ts";
+import { resolveEventScope } from "./call-address.ts";
+import { keepLegacyDurations } from "./legacy-durations.ts";
 import type { ResultValidators } from "./result-validators.ts";
 import { optionalString, toStoredString } from "./validate-arguments.ts";
 
-export function emitEvent(
-  session: Session,
+export function emitHandlerEvent(
+  session: HandlerSession,
   input: unknown,
   payload: unknown,
   options: EmitOptions | undefined,
-  entry: StackBoundary,
+  entry: StackCutoffFn,
 ): void {
-  const { name, keyOf, schema } = requireEvent(input, "ctx.emit");
-  checkOptionNames(session, options, EMIT_OPTION_KEYS, "ctx.emit");
+  const { name, keyOf, schema } = requireEventDefinition(input, "ctx.emit");
+  logUnknownCtxOption(session, options, EMIT_OPTION_KEYS, "ctx.emit");
   const chosen = optionalString(options?.key, "The option key");
   const key =
     chosen ??
     (keyOf === undefined ? "" : toStoredString(keyOf(payload as never), `The key of the event "${name}"`));
   const rawId = options?.id ?? options?.idempotencyKey;
   const id = optionalString(rawId, "The option id");
-  warnOfIdempotencyClash(session, rawId, "ctx.emit");
-  const scope = eventScope(session.start, options);
+  warnOfSharedIdempotencyKey(session, rawId, "ctx.emit");
+  const scope = resolveEventScope(session.start, options);
   const location = { kind: "event", name, key, ...scope } as const;
   const value = session.values.encode(payload, `event "${name}"`, location);
   const problem = eventValidationError({ name, key, id }, value.length);
@@ -59,7 +59,7 @@ export function emitEvent(
  * The schema gets a copy, which it may modify.
  */
 async function warnOfInvalidPayload(
-  session: Session,
+  session: HandlerSession,
   name: string,
   schema: StandardSchema,
   copy: () => unknown,
@@ -72,7 +72,7 @@ async function warnOfInvalidPayload(
       isFirstWarning(session.environment.log, `${service}/${handler} emits ${name}`)
     )
       session.warn(
-        `ctx.emit: the payload of "${name}" does not match its schema, so its recipients will fail: ${describeIssues(issues)}`,
+        `ctx.emit: the payload of "${name}" does not match its schema, so its recipients will fail: ${schemaIssuesText(issues)}`,
       );
   } catch {
     // A schema that throws has not rejected the payload. The recipients run it again.
@@ -81,14 +81,14 @@ async function warnOfInvalidPayload(
 
 /** The events of one name, key and scope. */
 interface Topic {
-  /** Names the waits in messages and in `NamedSignals`. */
+  /** Names the waits in messages and in `NamedSignalDispatcher`. */
   readonly label: string;
   readonly address: { readonly event: string; readonly key: string; readonly scope: string };
   /** The position of the last event that the engine has delivered, or 0. */
   after: number;
   /** The `lookBack` of the first wait. */
   readonly lookBackMs: number;
-  request: Operation<void> | undefined;
+  request: DurableOp<void> | undefined;
 }
 
 /**
@@ -97,25 +97,25 @@ interface Topic {
  *
  * Invariant: a topic has an open request whenever it has more waits than kept events.
  */
-export class EventWaits {
-  readonly #session: Session;
+export class EventWaitDispatcher {
+  readonly #session: HandlerSession;
   readonly #checks: ResultValidators;
   readonly #topics = new Map<string, Topic>();
 
-  constructor(session: Session, checks: ResultValidators) {
+  constructor(session: HandlerSession, checks: ResultValidators) {
     this.#session = session;
     this.#checks = checks;
   }
 
   /** `session` differs from that of the constructor for a wait in `ctx.cleanup`. */
   wait(
-    session: Session,
+    session: HandlerSession,
     input: unknown,
     rawKey: unknown,
     options: WaitForOptions | undefined,
-    entry: StackBoundary,
-  ): Operation {
-    const { name, schema } = requireEvent(input, "ctx.waitFor");
+    entry: StackCutoffFn,
+  ): DurableOp {
+    const { name, schema } = requireEventDefinition(input, "ctx.waitFor");
     const key = toStoredString(
       rawKey,
       "The key passed to ctx.waitFor",
@@ -123,8 +123,8 @@ export class EventWaits {
     );
     const problem = eventValidationError({ name, key });
     if (problem !== undefined) throw new UsageError(`${problem}.`);
-    const scope = eventScope(session.start, options);
-    const lookBack: Duration | undefined = withLegacyDurations(session, options?.lookBack ?? undefined);
+    const scope = resolveEventScope(session.start, options);
+    const lookBack: Duration | undefined = keepLegacyDurations(session, options?.lookBack ?? undefined);
     const lookBackMs = toMilliseconds(lookBack, "lookBack") ?? 0;
     const topic = this.#topic({ event: name, key, scope: scope.scope ?? "" }, lookBackMs);
     if (lookBackMs > topic.lookBackMs)
@@ -159,7 +159,7 @@ export class EventWaits {
     return topic;
   }
 
-  #request(topic: Topic, entry: StackBoundary): void {
+  #request(topic: Topic, entry: StackCutoffFn): void {
     const { namedSignals } = this.#session;
     const { label, address, after, lookBackMs } = topic;
     if (!namedSignals.needs(label)) return;
@@ -193,6 +193,6 @@ function toWaitResult(
     return { position, result: { kind: "value", value } };
   }
   if (result.kind !== "failure") return undefined;
-  const position = expiredEventPosition(result.failure);
+  const position = expiredPositionOfFailure(result.failure);
   return position === undefined ? undefined : { position, result };
 }

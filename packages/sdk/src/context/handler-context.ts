@@ -1,18 +1,18 @@
 /** Implements `ctx` for all kinds of handlers. The interfaces in `context.ts` expose only the methods that each kind may use. */
 import {
-  CLOCK_STEP,
-  FIRST_AWAKEABLE_SIGNAL,
+  CLOCK_STEP_NAME,
+  FIRST_AWAKEABLE_INDEX,
   formatAwakeableId,
   EVENTS_HEADER,
   MessageType,
   reasonText,
   SCHEDULE_DUE_HEADER,
-  SCHEDULE_HEADER,
-  FAILURE_HEADER,
+  SCHEDULE_NAME_HEADER,
+  FAILURE_INFO_HEADER,
   type AnyHandlerRef,
   type Duration,
   type InputCommand,
-  type InvocationTarget,
+  type AttachTarget,
   type LogEntry,
   type StepRole,
 } from "@holdfast/protocol";
@@ -34,43 +34,43 @@ import type {
   StepContext,
   LogFields,
 } from "../context.ts";
-import type { DefinedHandler } from "../definition/definition.ts";
-import { waitMs } from "../definition/durations.ts";
+import type { RuntimeHandler } from "../definition/definition.ts";
+import { remainingWaitMs } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
 import {
   CALL_OPTION_KEYS,
   SEND_OPTION_KEYS,
   WAIT_FOR_OPTION_KEYS,
-  RUN_OPTION_KEYS,
+  STEP_OPTION_KEYS,
   STREAM_OPTION_KEYS,
 } from "../definition/option-names.ts";
 import { UsageError } from "../errors.ts";
-import { cleanupSession } from "../replay/cleanup-session.ts";
+import { sessionForCleanup } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import type { Operation, ResultReader } from "../replay/operations.ts";
-import { checkOptionNames, warnOfIdempotencyClash } from "../replay/option-warnings.ts";
-import type { StepOptions } from "../replay/run-step.ts";
-import { readVoidResult, scopeField } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
-import { itemEncoder, streamAddress } from "../replay/stream-address.ts";
+import type { DurableOp, ResultDecoder } from "../replay/operations.ts";
+import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
+import type { ParsedStepOptions } from "../replay/run-step.ts";
+import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
+import type { HandlerSession } from "../replay/session.ts";
+import { streamItemEncoder, toStreamTarget } from "../replay/stream-address.ts";
 import { type StandardSchema, requireSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
 import { splitCallArgs, requireFlowControl } from "./call-address.ts";
 import { triggeringEvents } from "./event-input.ts";
-import { emitEvent, EventWaits } from "./events.ts";
-import { withLegacyDurations } from "./legacy-durations.ts";
+import { emitHandlerEvent, EventWaitDispatcher } from "./events.ts";
+import { keepLegacyDurations } from "./legacy-durations.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
-import { race } from "./race.ts";
+import { raceDurableOperations } from "./race.ts";
 import { SeededRandom, randomValueName } from "./random.ts";
 import { ResultValidators } from "./result-validators.ts";
-import { VersionMarkers } from "./since.ts";
-import { ObjectStateStore } from "./state.ts";
+import { CodeVersionMarkers } from "./since.ts";
+import { HandlerStateAccessor } from "./state.ts";
 import { readRawInput } from "./stored-input.ts";
-import { TimedWaits } from "./timed-waits.ts";
+import { WaitsWithTimeout } from "./timed-waits.ts";
 import {
   requireAwakeableId,
-  toHeaders,
+  toHeaderPairs,
   parseIdempotencyKey,
   optionalString,
   throwInvalidStep,
@@ -79,10 +79,10 @@ import {
   parseStepOptions,
 } from "./validate-arguments.ts";
 
-let requireSession: (context: HandlerContext | undefined, what: string) => Session;
+let requireSession: (context: HandlerContext | undefined, what: string) => HandlerSession;
 
 /** Must be called first in every method of `ctx`. Returns the session. */
-function enter(context: HandlerContext | undefined, what: string): Session {
+function enter(context: HandlerContext | undefined, what: string): HandlerSession {
   const session = requireSession(context, what);
   session.assertOutsideStep(what);
   return session;
@@ -95,7 +95,7 @@ function enter(context: HandlerContext | undefined, what: string): Session {
 const ENTER = Symbol.for("holdfast.enter");
 
 /** Like `enter`, for functions of the SDK that take `ctx` as an argument. */
-export function enterSession(ctx: unknown, what: string): Session {
+export function requireContextSession(ctx: unknown, what: string): HandlerSession {
   const context = ctx as Partial<HandlerContext> | null | undefined;
   const session = context?.[ENTER]?.(what);
   if (session !== undefined) return session;
@@ -103,10 +103,10 @@ export function enterSession(ctx: unknown, what: string): Session {
 }
 
 export class HandlerContext implements Context {
-  readonly #session: Session;
-  readonly #handler: DefinedHandler;
+  readonly #session: HandlerSession;
+  readonly #handler: RuntimeHandler;
   readonly #input: InputCommand;
-  readonly #waits: TimedWaits;
+  readonly #waits: WaitsWithTimeout;
   /** The context that the handler received. The context of `cleanup` shares its counters and caches. */
   readonly #root: HandlerContext;
   #cleanup: HandlerContext | undefined = undefined;
@@ -118,16 +118,16 @@ export class HandlerContext implements Context {
   #state: OpenState | undefined = undefined;
   #log: Log | undefined = undefined;
   #checked: ResultValidators | undefined = undefined;
-  #eventWaits: EventWaits | undefined = undefined;
-  #since: VersionMarkers | undefined = undefined;
+  #eventWaits: EventWaitDispatcher | undefined = undefined;
+  #since: CodeVersionMarkers | undefined = undefined;
 
-  constructor(session: Session, handler: DefinedHandler, input: InputCommand, root?: HandlerContext) {
+  constructor(session: HandlerSession, handler: RuntimeHandler, input: InputCommand, root?: HandlerContext) {
     this.#root = root ?? this;
     this.#session = session;
     this.#handler = handler;
     this.#input = input;
-    this.#waits = new TimedWaits(session);
-    this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_SIGNAL;
+    this.#waits = new WaitsWithTimeout(session);
+    this.#nextSignal = session.start.firstAwakeable ?? FIRST_AWAKEABLE_INDEX;
   }
 
   static {
@@ -139,7 +139,7 @@ export class HandlerContext implements Context {
     };
   }
 
-  [ENTER](what: string): Session {
+  [ENTER](what: string): HandlerSession {
     return enter(this, what);
   }
 
@@ -171,7 +171,7 @@ export class HandlerContext implements Context {
     // A handler may forward its headers, and a callee that received one of these would misread its input.
     this.#headers ??= new Map(
       this.#input.headers
-        .filter(([name]) => name !== EVENTS_HEADER && name !== FAILURE_HEADER)
+        .filter(([name]) => name !== EVENTS_HEADER && name !== FAILURE_INFO_HEADER)
         .map(([name, value]) => [name.toLowerCase(), value]),
     );
     return this.#headers;
@@ -183,7 +183,7 @@ export class HandlerContext implements Context {
   }
 
   get schedule(): { readonly name: string; readonly due: Date } | undefined {
-    const [name, due] = [this.headers.get(SCHEDULE_HEADER), this.headers.get(SCHEDULE_DUE_HEADER)];
+    const [name, due] = [this.headers.get(SCHEDULE_NAME_HEADER), this.headers.get(SCHEDULE_DUE_HEADER)];
     return name === undefined || due === undefined ? undefined : { name, due: new Date(due) };
   }
 
@@ -207,10 +207,10 @@ export class HandlerContext implements Context {
   }
 
   get state(): OpenState {
-    this.#state ??= new ObjectStateStore(
+    this.#state ??= new HandlerStateAccessor(
       this.#session,
       this.#handler.kind !== "shared",
-      this.#root === this ? undefined : (this.#root.state as ObjectStateStore),
+      this.#root === this ? undefined : (this.#root.state as HandlerStateAccessor),
     );
     return this.#state;
   }
@@ -219,7 +219,7 @@ export class HandlerContext implements Context {
     const session = this.#session;
     const now = (): Promise<number> => {
       session.assertOutsideStep("ctx.date.now");
-      return session.run(CLOCK_STEP, session.environment.now, { role: "clock" }, now) as Promise<number>;
+      return session.run(CLOCK_STEP_NAME, session.environment.now, { role: "clock" }, now) as Promise<number>;
     };
     return { now };
   }
@@ -263,10 +263,10 @@ export class HandlerContext implements Context {
       parameter,
       options,
     } = splitCallArgs<CallOptions>(session, handler, args);
-    const headers = toHeaders(options?.headers);
+    const headers = toHeaderPairs(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.idempotencyKey, "idempotencyKey");
-    warnOfIdempotencyClash(session, options?.idempotencyKey, "ctx.call");
-    checkOptionNames(session, options, CALL_OPTION_KEYS, "ctx.call");
+    warnOfSharedIdempotencyKey(session, options?.idempotencyKey, "ctx.call");
+    logUnknownCtxOption(session, options, CALL_OPTION_KEYS, "ctx.call");
     const idId = session.nextCompletionId(this.call);
     const build = (completionId: number) =>
       ({
@@ -284,14 +284,14 @@ export class HandlerContext implements Context {
     // Start waiting for the callee's id before issuing the call. The id notification always arrives first, even on replay,
     // so the id is known when the output is read.
     let invocationId: string | undefined;
-    const readId: ResultReader<unknown> = (result) => {
+    const readId: ResultDecoder<unknown> = (result) => {
       if (result.kind === "invocation-id") invocationId = result.id;
       return readVoidResult(result);
     };
     const idAwaited = { kind: "completion", id: idId } as const;
     const calleeId = session.expect("call id", `${service}/${name}`, idAwaited, readId);
-    const read: ResultReader<unknown> = (result) => {
-      const location = { kind: "output", service, handler: name, key, ...scopeField(flow) } as const;
+    const read: ResultDecoder<unknown> = (result) => {
+      const location = { kind: "output", service, handler: name, key, ...optionalScopeField(flow) } as const;
       return session.values.reader(invocationId === undefined ? location : { ...location, invocationId })(
         result,
       );
@@ -309,7 +309,7 @@ export class HandlerContext implements Context {
   ): Promise<SendHandle<Ref["~output"]>> {
     try {
       enter(this, "ctx.send");
-      return (this.#issueSend(handler, args) as Operation<string>).wrap((invocationId) => ({
+      return (this.#issueSend(handler, args) as DurableOp<string>).wrap((invocationId) => ({
         invocationId,
         cancel: () => this.cancel(invocationId),
         reschedule: (delay) => this.#reschedule(invocationId, delay),
@@ -319,7 +319,7 @@ export class HandlerContext implements Context {
     }
   }
 
-  #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): Operation {
+  #issueSend(handler: AnyHandlerRef, args: readonly unknown[]): DurableOp {
     const session = this.#session;
     const {
       service,
@@ -329,11 +329,11 @@ export class HandlerContext implements Context {
       parameter,
       options,
     } = splitCallArgs<SendOptions>(session, handler, args);
-    checkOptionNames(session, options, SEND_OPTION_KEYS, "ctx.send");
+    logUnknownCtxOption(session, options, SEND_OPTION_KEYS, "ctx.send");
     const start = this.#startAfter(options?.delay ?? undefined, "delay");
-    const headers = toHeaders(options?.headers);
+    const headers = toHeaderPairs(options?.headers);
     const idempotencyKey = parseIdempotencyKey(options?.id, "id");
-    warnOfIdempotencyClash(session, options?.id, "ctx.send");
+    warnOfSharedIdempotencyKey(session, options?.id, "ctx.send");
     const build = (invocationIdCompletionId: number) =>
       ({
         type: MessageType.OneWayCall,
@@ -363,7 +363,7 @@ export class HandlerContext implements Context {
   #startAfter(delay: Duration | undefined, what: string): { invokeAt: number; afterMs?: number } {
     if (delay === undefined) return { invokeAt: 0 };
     const now = this.#session.environment.now();
-    const afterMs = waitMs(withLegacyDurations(this.#session, delay), what, now);
+    const afterMs = remainingWaitMs(keepLegacyDurations(this.#session, delay), what, now);
     return { invokeAt: now + afterMs, afterMs };
   }
 
@@ -419,12 +419,12 @@ export class HandlerContext implements Context {
       return result instanceof Promise ? (result as Promise<Output>) : Promise.resolve(result);
     }
     const root = this.#root;
-    root.#cleanup ??= new HandlerContext(cleanupSession(root.#session), this.#handler, this.#input, root);
+    root.#cleanup ??= new HandlerContext(sessionForCleanup(root.#session), this.#handler, this.#input, root);
     return strict.cleanup(async () => await work(root.#cleanup as never));
   }
 
   race(items: unknown, options?: RaceOptions): Promise<never> {
-    return race(enter(this, "ctx.race"), items, options, this.race) as Promise<never>;
+    return raceDurableOperations(enter(this, "ctx.race"), items, options, this.race) as Promise<never>;
   }
 
   awakeable<Value = unknown>(first?: string | StandardSchema, second?: StandardSchema): Awakeable<Value> {
@@ -465,7 +465,7 @@ export class HandlerContext implements Context {
     enter(this, "ctx.signal");
     const name = toStoredString(input, "The name passed to ctx.signal");
     const location = { kind: "signal", invocationId: this.invocationId, name } as const;
-    checkOptionNames(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
+    logUnknownCtxOption(this.#session, options, { schema: true, timeout: true }, "ctx.signal");
     const schema = options?.schema ?? undefined;
     const read =
       schema === undefined
@@ -476,7 +476,7 @@ export class HandlerContext implements Context {
   }
 
   emit(event: unknown, payload: unknown, options?: EmitOptions): void {
-    emitEvent(enter(this, "ctx.emit"), event, payload, options, this.emit);
+    emitHandlerEvent(enter(this, "ctx.emit"), event, payload, options, this.emit);
   }
 
   waitFor(
@@ -485,8 +485,8 @@ export class HandlerContext implements Context {
     options?: WaitForOptions & { readonly timeout?: Duration },
   ): Promise<never> {
     const session = enter(this, "ctx.waitFor");
-    checkOptionNames(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
-    this.#root.#eventWaits ??= new EventWaits(this.#root.#session, this.#checks());
+    logUnknownCtxOption(session, options, WAIT_FOR_OPTION_KEYS, "ctx.waitFor");
+    this.#root.#eventWaits ??= new EventWaitDispatcher(this.#root.#session, this.#checks());
     const operation = this.#root.#eventWaits.wait(session, event, key, options, this.waitFor);
     return this.#waits.within(operation, options?.timeout, this.waitFor) as Promise<never>;
   }
@@ -507,7 +507,7 @@ export class HandlerContext implements Context {
 
   since(name: string): boolean {
     enter(this, "ctx.since");
-    this.#root.#since ??= new VersionMarkers(this.#root.#session);
+    this.#root.#since ??= new CodeVersionMarkers(this.#root.#session);
     return this.#root.#since.answer(toStoredString(name, "The name passed to ctx.since"));
   }
 
@@ -559,12 +559,12 @@ export class HandlerContext implements Context {
   }
 }
 
-function toTarget(invocation: InvocationRef, what: string): InvocationTarget {
+function toTarget(invocation: InvocationRef, what: string): AttachTarget {
   if (typeof invocation !== "object" || invocation === null || "invocationId" in invocation) {
     const id = typeof invocation === "object" && invocation !== null ? invocation.invocationId : invocation;
     return { kind: "invocation", id: toStoredString(id, `The invocation ID passed to ${what}`) };
   }
-  const scope = scopeField(requireFlowControl(scopeField(invocation)));
+  const scope = optionalScopeField(requireFlowControl(optionalScopeField(invocation)));
   if ("workflow" in invocation) {
     requireHandlerRef(invocation.workflow, `workflow of ${what}`);
     const key = toStoredString(invocation.key, `The key passed to ${what}`);
@@ -586,14 +586,14 @@ function toTarget(invocation: InvocationRef, what: string): InvocationTarget {
  * Returns the `ValuePlace` of the target invocation's output. It contains only the fields that can be determined from
  * `target`.
  */
-function outputLocation(target: InvocationTarget): ValuePlace {
+function outputLocation(target: AttachTarget): ValuePlace {
   if (target.kind === "invocation") return { kind: "output", invocationId: target.id };
   const { service, key } = target;
   const handler = target.kind === "workflow" ? "run" : target.handler;
-  return { kind: "output", service, key, handler, ...scopeField(target) };
+  return { kind: "output", service, key, handler, ...optionalScopeField(target) };
 }
 
-function targetName(target: InvocationTarget): string {
+function targetName(target: AttachTarget): string {
   return target.kind === "invocation" ? target.id : `${target.service}/${target.key}`;
 }
 
@@ -603,9 +603,9 @@ function toSignalName(name: string): string {
 
 /** Logs each message once. Messages are suppressed during replay, because an earlier attempt already logged them. */
 class HandlerLog implements Log {
-  readonly #session: Session;
+  readonly #session: HandlerSession;
 
-  constructor(session: Session) {
+  constructor(session: HandlerSession) {
     this.#session = session;
   }
 
@@ -635,13 +635,13 @@ class HandlerLog implements Log {
 // Validates the options of `ctx.run`, and converts them to the options of a step.
 
 function parseRunOptions(
-  session: Session,
+  session: HandlerSession,
   name: string,
   input: RunOptions<unknown>,
   checks: () => ResultValidators,
-): StepOptions {
-  checkOptionNames(session, input, RUN_OPTION_KEYS, "ctx.run");
-  const checked = parseStepOptions(withLegacyDurations(session, input));
+): ParsedStepOptions {
+  logUnknownCtxOption(session, input, STEP_OPTION_KEYS, "ctx.run");
+  const checked = parseStepOptions(keepLegacyDurations(session, input));
   const role = parseRole(checked);
   const { lostEntries, isTrial } = session.start;
   if (role === "at-most-once" && lostEntries === undefined && isTrial !== true && !session.peekRecorded())
@@ -669,10 +669,10 @@ function parseRole({ repeatable, atMostOnce, retry, undoIfUnknown }: RunOptions<
 const INSIDE_STEP =
   "Write through the step's argument: ctx.run(name, (step) => step.stream(name).write(item)).";
 
-function createStreamWriter(session: Session, name: string, options?: StreamOptions): StreamWriter {
-  checkOptionNames(session, options, STREAM_OPTION_KEYS, "ctx.stream");
-  const address = streamAddress(session.start, name, options);
-  const encode = itemEncoder(session.values, address);
+function createStreamWriter(session: HandlerSession, name: string, options?: StreamOptions): StreamWriter {
+  logUnknownCtxOption(session, options, STREAM_OPTION_KEYS, "ctx.stream");
+  const address = toStreamTarget(session.start, name, options);
+  const encode = streamItemEncoder(session.values, address);
   const write = (item: unknown): void => {
     let bytes: Uint8Array;
     try {

@@ -2,9 +2,9 @@
  * Earlier versions of the SDK parsed "1M" as one minute. That duration is now rejected as ambiguous, but existing journals
  * must still replay. Recorded commands therefore keep the old meaning. Only new commands are rejected.
  */
-import { parseDuration, parseStoredDuration } from "@holdfast/protocol";
+import { parseDuration, parseLegacyDuration } from "@holdfast/protocol";
 
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 
 /** Options that contain a duration or nested options. */
 const DURATION_OPTIONS = [
@@ -23,7 +23,7 @@ const DURATION_OPTIONS = [
  * Keeps the old meaning of ambiguous durations if the session's next command is already recorded. `input` is a duration or
  * an options object for that command.
  */
-export function withLegacyDurations<Input>(session: Session, input: Input): Input {
+export function keepLegacyDurations<Input>(session: HandlerSession, input: Input): Input {
   return input === undefined || session.peekRecorded() === undefined ? input : (unambiguous(input) as Input);
 }
 
@@ -31,7 +31,7 @@ export function withLegacyDurations<Input>(session: Session, input: Input): Inpu
 function unambiguous(input: unknown): unknown {
   if (typeof input === "string") {
     const size = input.trim().replace(/^[+-]/, "");
-    const ms = parseDuration(size) === undefined ? parseStoredDuration(size) : undefined;
+    const ms = parseDuration(size) === undefined ? parseLegacyDuration(size) : undefined;
     return ms === undefined ? input : input.replace(size, `${ms}ms`);
   }
   if (typeof input !== "object" || input === null) return input;

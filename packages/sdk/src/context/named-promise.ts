@@ -11,20 +11,20 @@ import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, failureToError, toFailure } from "../replay/error-conversion.ts";
-import { neverSettles, type Operation } from "../replay/operations.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
-import type { Session } from "../replay/session.ts";
+import { neverSettles, type DurableOp } from "../replay/operations.ts";
+import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import type { PromiseValidators } from "./result-validators.ts";
-import type { TimedWaits } from "./timed-waits.ts";
+import type { WaitsWithTimeout } from "./timed-waits.ts";
 
 export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
-  readonly #session: Session;
-  readonly #waits: TimedWaits;
+  readonly #session: HandlerSession;
+  readonly #waits: WaitsWithTimeout;
   readonly #name: string;
   readonly #location: ValuePlace;
   readonly #checked: PromiseValidators;
 
-  constructor(session: Session, waits: TimedWaits, name: string, checked: PromiseValidators) {
+  constructor(session: HandlerSession, waits: WaitsWithTimeout, name: string, checked: PromiseValidators) {
     this.#session = session;
     this.#waits = waits;
     this.#name = name.toWellFormed();
@@ -41,7 +41,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
   }
 
   get(options?: { readonly timeout?: Duration }): Promise<Wait<unknown>> {
-    checkOptionNames(this.#session, options, { timeout: true }, "ctx.promise().get");
+    logUnknownCtxOption(this.#session, options, { timeout: true }, "ctx.promise().get");
     return this.#waits.settle(this.#wait(this.get), options?.timeout, this.get);
   }
 
@@ -76,7 +76,7 @@ export class DurableNamedPromise implements NamedPromise<unknown, unknown> {
     );
   }
 
-  #wait(entry: (...args: never[]) => unknown): Operation {
+  #wait(entry: (...args: never[]) => unknown): DurableOp {
     const key = this.#name;
     this.#session.assertOutsideStep("ctx.promise");
     const build = (completionId: number) => ({ type: MessageType.GetPromise, key, completionId }) as const;

@@ -6,29 +6,33 @@ import { MessageType } from "@holdfast/protocol";
 
 import type { RaceOptions } from "../context.ts";
 import { RACE_OPTION_KEYS } from "../definition/option-names.ts";
-import { CancelledError, formatValue, UsageError } from "../errors.ts";
-import type { StackBoundary } from "../replay/command-tracker.ts";
-import { discountRaceUses, suppressUnhandled, promiseOrigin } from "../replay/derived-promise.ts";
-import { DurablePromise, type Operation } from "../replay/operations.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
-import type { RunStep } from "../replay/run-step.ts";
-import type { Session } from "../replay/session.ts";
+import { CancelledError, describeArg, UsageError } from "../errors.ts";
+import type { StackCutoffFn } from "../replay/command-tracker.ts";
+import {
+  excludeRaceFromUseCount,
+  suppressUnhandledRejection,
+  derivedPromiseOrigin,
+} from "../replay/derived-promise.ts";
+import { DurablePromise, type DurableOp } from "../replay/operations.ts";
+import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import type { StepRunner } from "../replay/run-step.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 
 interface Contestant {
   readonly promise: Promise<unknown>;
-  readonly operation: Operation;
+  readonly operation: DurableOp;
 }
 
-export function race(
-  session: Session,
+export function raceDurableOperations(
+  session: HandlerSession,
   input: unknown,
   options: RaceOptions | undefined,
-  entry: StackBoundary,
+  entry: StackCutoffFn,
 ): Promise<unknown> {
-  checkOptionNames(session, options, RACE_OPTION_KEYS, "ctx.race");
+  logUnknownCtxOption(session, options, RACE_OPTION_KEYS, "ctx.race");
   const values = Symbol.iterator in Object(input) ? [...(input as Iterable<unknown>)] : [];
-  for (const value of values) if (value instanceof Promise) suppressUnhandled(value);
+  for (const value of values) if (value instanceof Promise) suppressUnhandledRejection(value);
   if (session.isStopped) return session.refused("sleep", "").promise;
   if (values.length === 0)
     throw new UsageError(
@@ -49,24 +53,24 @@ function toContestant(value: unknown, index: number): Contestant {
   const promise = (
     value instanceof DurableNamedPromise ? value.then((same) => same) : value
   ) as Promise<unknown>;
-  const link = promiseOrigin(promise);
+  const link = derivedPromiseOrigin(promise);
   const operation =
-    promise instanceof DurablePromise ? promise.operation : (link?.source as Operation | undefined);
-  if (promise !== value) suppressUnhandled(promise);
+    promise instanceof DurablePromise ? promise.operation : (link?.source as DurableOp | undefined);
+  if (promise !== value) suppressUnhandledRejection(promise);
   if (operation !== undefined && operation.kind !== "state") return { promise, operation };
   throw new UsageError(
-    `ctx.race cannot use the item at index ${index} (${formatValue(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
+    `ctx.race cannot use the item at index ${index} (${describeArg(value)}). Pass the promise of one step, call, sleep or wait, optionally with .then(). ` +
       "To race an async function, a transaction or another race, move it into a handler and pass ctx.call.",
   );
 }
 
 /** `cancelledBy` is set if the losers are cancelled. */
 async function run(
-  session: Session,
+  session: HandlerSession,
   contestants: readonly Contestant[],
-  cancelledBy: StackBoundary | undefined,
+  cancelledBy: StackCutoffFn | undefined,
 ): Promise<unknown> {
-  for (const { promise } of contestants) discountRaceUses(promise);
+  for (const { promise } of contestants) excludeRaceFromUseCount(promise);
   let first = earliest(session, contestants);
   if (first === undefined) {
     // The session delivers one result at a time, so the losers are paused before a second one can arrive.
@@ -93,9 +97,9 @@ async function run(
   return await winner.promise;
 }
 
-type Winner = { readonly contestant: Contestant; readonly part: Operation; readonly position: number };
+type Winner = { readonly contestant: Contestant; readonly part: DurableOp; readonly position: number };
 
-function earliest({ namedSignals }: Session, contestants: readonly Contestant[]): Winner | undefined {
+function earliest({ namedSignals }: HandlerSession, contestants: readonly Contestant[]): Winner | undefined {
   let first: Winner | undefined;
   for (const contestant of contestants) {
     for (const part of contestant.operation.parts) {
@@ -111,8 +115,8 @@ function earliest({ namedSignals }: Session, contestants: readonly Contestant[])
 }
 
 /** A call is cancelled even if it has a result, because a replay may know of the result earlier than the first run did. */
-function cancel(session: Session, { kind, awaits, step }: Operation, entry: StackBoundary): void {
-  (step as RunStep | undefined)?.cancel(
+function cancel(session: HandlerSession, { kind, awaits, step }: DurableOp, entry: StackCutoffFn): void {
+  (step as StepRunner | undefined)?.cancel(
     new CancelledError("Cancelled, because another operation won the race", "race"),
   );
   if (kind === "call" && awaits.kind === "completion")

@@ -7,27 +7,27 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { promisesFingerprint } from "../definition/definition.ts";
+import { promiseSchemasFingerprint } from "../definition/definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
 import { toServerSchema } from "../definition/server-validation-schema.ts";
 import { PauseError, TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { AttemptOver, markIncompatible } from "../replay/error-conversion.ts";
-import type { ResultReader } from "../replay/operations.ts";
+import { AttemptOver, markCodeIncompatible } from "../replay/error-conversion.ts";
+import type { ResultDecoder } from "../replay/operations.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import {
-  describeIssues,
+  schemaIssuesText,
   type SchemaRecord,
   type StandardIssue,
   type StandardSchema,
 } from "../standard-schema.ts";
-import { schemaShapeIssues } from "./schema-evolution.ts";
+import { shapeChangeIssues } from "./schema-evolution.ts";
 import {
   toSchemaMismatch,
-  validateStored,
+  validateStoredValue,
   pauseOnSchemaMismatch,
-  type StoredValue,
+  type StoredValueToValidate,
 } from "./validate-stored-value.ts";
 
 interface Source {
@@ -41,15 +41,15 @@ interface Source {
 }
 
 export class ResultValidators {
-  readonly #session: Session;
+  readonly #session: HandlerSession;
   readonly #counts = new Map<string, number>();
 
-  constructor(session: Session) {
+  constructor(session: HandlerSession) {
     this.#session = session;
   }
 
   /** Returns the reader for a signal or an event. `what` is stored in the subject of its note. */
-  received(what: string, location: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
+  received(what: string, location: ValuePlace, schema: StandardSchema): ResultDecoder<unknown> {
     // The value has no schema until a wait consumes it.
     const source = { schema, what, location, wasOther: never };
     return (result) => this.#read(source, result, (bytes) => this.#numbered(noteSubject(what, bytes)));
@@ -59,7 +59,7 @@ export class ResultValidators {
    * Returns the reader for an awakeable. Also reports the awakeable's `ServerSideSchema` to the engine, so that a definitely
    * invalid value does not settle the awakeable.
    */
-  awakeable(index: number, location: ValuePlace, schema: StandardSchema): ResultReader<unknown> {
+  awakeable(index: number, location: ValuePlace, schema: StandardSchema): ResultDecoder<unknown> {
     const { notes, start } = this.#session;
     const { fingerprint, isDescribed } = schemaTraits(schema);
     const subject = awakeableNoteKey(index);
@@ -79,24 +79,24 @@ export class ResultValidators {
     completionId: number,
     location: ValuePlace,
     schema: StandardSchema,
-  ): ResultReader<unknown> {
+  ): ResultDecoder<unknown> {
     const session = this.#session;
     const what = `the result of step ${JSON.stringify(name)}`;
     return (result) => {
       const decode = (): unknown => session.values.reader(location)(result);
       if (result.kind === "failure") return decode();
-      const onInvalid: StoredValue["onInvalid"] = (issues) => {
+      const onInvalid: StoredValueToValidate["onInvalid"] = (issues) => {
         // The cleanup must be able to continue with the recorded value.
         if (session.isCancelAhead || session.isCancelDelivered) return { value: decode() };
-        const detail = describeIssues(issues);
+        const detail = schemaIssuesText(issues);
         const message = `${what} does not match its output schema: ${detail}. Change the schema to accept the recorded result, and resume the invocation.`;
         session.notes.mismatch ??= { what, detail, message };
-        session.failWith(markIncompatible(new PauseError(message)));
+        session.failWith(markCodeIncompatible(new PauseError(message)));
         throw new AttemptOver();
       };
       const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
       const subject = noteSubject(`result of step ${completionId}`, bytes);
-      return validateStored(session, {
+      return validateStoredValue(session, {
         schema,
         what,
         location,
@@ -116,12 +116,12 @@ export class ResultValidators {
       const { acceptedBy, isCodeReplaced } = session.start;
       if (isCodeReplaced !== true) return "no";
       if (!schemaTraits(schema).isDescribed) return "maybe";
-      return (acceptedBy?.promises ?? "") === "" || acceptedBy?.promises === promisesFingerprint(all)
+      return (acceptedBy?.promises ?? "") === "" || acceptedBy?.promises === promiseSchemasFingerprint(all)
         ? "maybe"
         : "yes";
     };
     const source = { schema, what, location, wasOther };
-    const read: ResultReader<unknown> = (result) =>
+    const read: ResultDecoder<unknown> = (result) =>
       this.#read(source, result, (bytes) => noteSubject(what, bytes));
     return {
       read,
@@ -162,8 +162,8 @@ export class ResultValidators {
     if (result.kind !== "value" && result.kind !== "void") return readVoidResult(result);
     const bytes = result.kind === "value" ? result.value : new Uint8Array(0);
     const decode = (): unknown => this.#session.values.reader(location)(result);
-    const onInvalid: StoredValue["onInvalid"] = (issues) => this.#reject(source, issues, decode());
-    return validateStored(this.#session, {
+    const onInvalid: StoredValueToValidate["onInvalid"] = (issues) => this.#reject(source, issues, decode());
+    return validateStoredValue(this.#session, {
       schema,
       what,
       location,
@@ -183,22 +183,22 @@ export class ResultValidators {
     const session = this.#session;
     if (!session.notes.isReplaying || session.isCancelAhead) {
       const result = wasOther();
-      const mismatches = result === "no" ? [] : schemaShapeIssues(issues, value, result === "yes");
+      const mismatches = result === "no" ? [] : shapeChangeIssues(issues, value, result === "yes");
       // Leave the wait pending, so that the cancellation interrupts it.
       if (mismatches.length > 0 && session.isCancelAhead) throw new AttemptOver();
       if (mismatches.length > 0) pauseOnSchemaMismatch(session, what, mismatches);
     }
     // Earlier SDKs recorded no note, so only the replay can show whether the original schema also rejected the value.
     if (session.notes.isReplaying) session.notes.suspicion = toSchemaMismatch(session, what, issues);
-    else if (isOffer !== true) session.notes.rejected?.push({ what, detail: describeIssues(issues) });
-    const message = `${what} does not fit its schema: ${describeIssues(issues)}`;
+    else if (isOffer !== true) session.notes.rejected?.push({ what, detail: schemaIssuesText(issues) });
+    const message = `${what} does not fit its schema: ${schemaIssuesText(issues)}`;
     return new TerminalError(message, { status: 400, code: "payload-invalid" });
   }
 }
 
 /** Each function returns the schema's output, or a promise of it. */
 export interface PromiseValidators {
-  readonly read: ResultReader<unknown>;
+  readonly read: ResultDecoder<unknown>;
   readonly peek: (bytes: Uint8Array) => unknown;
   /** Checks a value with which the handler is about to settle the promise. */
   readonly offer: (bytes: Uint8Array, value: unknown) => unknown;

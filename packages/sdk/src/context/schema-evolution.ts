@@ -9,7 +9,7 @@ type Fields = Record<PropertyKey, unknown>;
  * Returns the validation issues that show that the schema expects a different shape. Other issues may be caused by external
  * changes since the value was accepted, such as a name that is now taken or a date that has passed.
  */
-export function schemaShapeIssues(
+export function shapeChangeIssues(
   issues: readonly StandardIssue[],
   value: unknown,
   isOtherSchema: boolean,
@@ -26,7 +26,7 @@ function isMissing(value: unknown, { path = [] }: StandardIssue): boolean {
   return found === undefined;
 }
 
-export interface BackfilledValue {
+export interface SchemaDefaultsMerge {
   /** The recorded value, plus the declared fields that exist only in the new output. */
   readonly value: unknown;
   readonly added: StandardIssue[];
@@ -40,11 +40,11 @@ export interface BackfilledValue {
  * Adds the new declared fields of `output` to `recorded`, in place. Recorded values are kept, so that a random or time-based
  * default does not change.
  */
-export function backfillFields(
+export function addNewSchemaDefaults(
   recorded: unknown,
   output: unknown,
   isDeclared: (path: Path) => boolean,
-): BackfilledValue {
+): SchemaDefaultsMerge {
   const omitted: StandardIssue[] = [];
   const added: StandardIssue[] = [];
   const mismatches: StandardIssue[] = [];

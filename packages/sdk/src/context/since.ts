@@ -10,17 +10,17 @@
  * - An earlier attempt received the results that precede the call site, and may have run other code. A "known" note from an
  *   older SDK shows that this code contained the call, and makes the result true.
  */
-import { mayHaveCodeChanged, sinceSubject } from "@holdfast/protocol";
+import { mayHaveCodeChanged, versionMarkerKey } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 
 const NAME_LENGTH_MAX = 200;
 
-export class VersionMarkers {
-  readonly #session: Session;
+export class CodeVersionMarkers {
+  readonly #session: HandlerSession;
 
-  constructor(session: Session) {
+  constructor(session: HandlerSession) {
     this.#session = session;
   }
 
@@ -50,13 +50,17 @@ export class VersionMarkers {
         mayHaveCodeChanged(session.start) &&
         session.isWithin(session.start.givenEntries));
     // If a crash loses the note, true can become false. Steps must therefore wait until a true result is durable.
-    session.notes.add({ subject: sinceSubject(name), schema: String(!wasPast) }, { kind: "void" }, !wasPast);
+    session.notes.add(
+      { subject: versionMarkerKey(name), schema: String(!wasPast) },
+      { kind: "void" },
+      !wasPast,
+    );
     // Flush immediately, because the session does not send pending notes before an output.
     session.notes.flush();
     return !wasPast;
   }
 
   #stateOf(name: string): string | undefined {
-    return this.#session.notes.get(sinceSubject(name))?.note.schema;
+    return this.#session.notes.get(versionMarkerKey(name))?.note.schema;
   }
 }

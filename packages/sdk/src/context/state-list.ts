@@ -1,24 +1,24 @@
-import { decodeListRange, MessageType, type ListRange, type NotificationResult } from "@holdfast/protocol";
+import { decodeListSlice, MessageType, type ListSlice, type NotificationResult } from "@holdfast/protocol";
 
 import { LIST_READ_OPTION_KEYS } from "../definition/option-names.ts";
-import { formatValue, UsageError } from "../errors.ts";
-import type { StackBoundary } from "../replay/command-tracker.ts";
+import { describeArg, UsageError } from "../errors.ts";
+import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { CachedListItem, type CachedListRange } from "../replay/list-cache.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
+import { logUnknownCtxOption } from "../replay/option-warnings.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import type { List, ListRead } from "../stream-types.ts";
 
 type Selection = { readonly from: number; readonly isFromEnd: boolean; readonly limit: number };
 
 export class StateList implements List {
-  readonly #session: Session;
+  readonly #session: HandlerSession;
   readonly #name: string;
   readonly #location: ValuePlace;
   readonly clear: () => void;
 
-  constructor(session: Session, name: string, clear: () => void) {
+  constructor(session: HandlerSession, name: string, clear: () => void) {
     this.clear = clear;
     this.#session = session;
     this.#name = name;
@@ -35,13 +35,13 @@ export class StateList implements List {
 
   read(options?: ListRead): Promise<unknown[]> {
     this.#session.assertOutsideStep("list.read");
-    checkOptionNames(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
+    logUnknownCtxOption(this.#session, options, LIST_READ_OPTION_KEYS, "list.read");
     const { listCache } = this.#session.environment;
     const key = JSON.stringify(this.#location);
     // The engine omits the items of this range, so the read keeps it even if the cache drops it in the meantime.
     const cached = listCache.get(key);
     const decode = (bytes: Uint8Array): unknown => this.#session.values.decode(bytes, this.#location);
-    const read = (range: ListRange): unknown[] => {
+    const read = (range: ListSlice): unknown[] => {
       const { from, to, hash } = range;
       const known = cached?.items.slice(from - cached.from, to - range.items.length - cached.from) ?? [];
       const received = range.items.map((bytes) => new CachedListItem(bytes, decode));
@@ -65,22 +65,22 @@ export class StateList implements List {
   #request<Value>(
     selection: Selection,
     cached: CachedListRange | undefined,
-    read: (range: ListRange) => Value,
-    entry: StackBoundary,
+    read: (range: ListSlice) => Value,
+    entry: StackCutoffFn,
   ): Promise<Value> {
     const { from: cachedFrom = 0, hash: cachedHash = 0, items = [] } = cached ?? {};
     const cache = { cachedFrom, cachedTo: cachedFrom + items.length, cachedHash };
     const build = (completionId: number) =>
       ({ type: MessageType.ReadList, key: this.#name, ...selection, ...cache, completionId }) as const;
     const reader = (result: NotificationResult): Value =>
-      result.kind === "value" ? read(decodeListRange(result.value)) : (readVoidResult(result) as never);
+      result.kind === "value" ? read(decodeListSlice(result.value)) : (readVoidResult(result) as never);
     return this.#session.request("state", this.#name, build, reader, entry).promise;
   }
 }
 
 function parseSelection(options: ListRead | undefined): Selection {
   if (options !== undefined && typeof options !== "object")
-    throw new UsageError(`list.read takes options such as { last: 20 }, but got ${formatValue(options)}.`);
+    throw new UsageError(`list.read takes options such as { last: 20 }, but got ${describeArg(options)}.`);
   const [from, limit, last] = [
     parseCount(options, "from"),
     parseCount(options, "limit"),
@@ -96,6 +96,6 @@ function parseCount(options: ListRead | undefined, name: keyof ListRead): number
   const count = options?.[name] ?? undefined;
   if (count === undefined || (Number.isSafeInteger(count) && count >= 0)) return count;
   throw new UsageError(
-    `The option ${name} of list.read must be a non-negative integer, but is ${formatValue(count)}.`,
+    `The option ${name} of list.read must be a non-negative integer, but is ${describeArg(count)}.`,
   );
 }

@@ -5,7 +5,7 @@ import type { OpenState } from "../context.ts";
 import { AttemptOver } from "../replay/error-conversion.ts";
 import { neverSettles } from "../replay/operations.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import type { List } from "../stream-types.ts";
 import { StateList } from "./state-list.ts";
 import { toStoredString } from "./validate-arguments.ts";
@@ -17,13 +17,13 @@ interface Cache {
   isComplete: boolean;
 }
 
-export class ObjectStateStore implements OpenState {
-  readonly #session: Session;
+export class HandlerStateAccessor implements OpenState {
+  readonly #session: HandlerSession;
   readonly #cache: Cache;
   /** True for exclusive handlers. No other handler can change the state concurrently, so a fetched value stays valid. */
   readonly #isExclusive: boolean;
 
-  constructor(session: Session, isExclusive: boolean, sharesCacheWith?: ObjectStateStore) {
+  constructor(session: HandlerSession, isExclusive: boolean, sharesCacheWith?: HandlerStateAccessor) {
     const { state, partialState } = session.start;
     this.#cache =
       sharesCacheWith === undefined

@@ -2,19 +2,19 @@
 import {
   decodeValue,
   type InputCommand,
-  isStoredBytes,
+  hasEncodedBytesPrefix,
   requireRawBytes,
-  SCHEDULE_HEADER,
-  scheduleJson,
+  SCHEDULE_NAME_HEADER,
+  toScheduleJson,
   WEBHOOK_VERIFIED_HEADER,
 } from "@holdfast/protocol";
 
-import type { DefinedHandler } from "../definition/definition.ts";
+import type { RuntimeHandler } from "../definition/definition.ts";
 import { UnencryptedValueError } from "../errors.ts";
-import { inputLocation } from "../replay/session-codec.ts";
-import type { Session } from "../replay/session.ts";
+import { callInputLocation } from "../replay/session-codec.ts";
+import type { HandlerSession } from "../replay/session.ts";
 
-export function isVerifiedInput({ headers }: InputCommand): boolean {
+export function isVerifiedWebhook({ headers }: InputCommand): boolean {
   return headers.some(([name]) => name === WEBHOOK_VERIFIED_HEADER);
 }
 
@@ -23,23 +23,29 @@ export function isVerifiedInput({ headers }: InputCommand): boolean {
  * `verify` accepts the default encoding, even if an encrypting codec rejects it for other handlers. Verified JSON still goes
  * through a codec that does not encrypt, like the JSON of any other HTTP caller.
  */
-export function bypassesCodec(
-  { environment }: Session,
-  handler: DefinedHandler,
+export function inputBypassesCodec(
+  { environment }: HandlerSession,
+  handler: RuntimeHandler,
   input: InputCommand,
 ): boolean {
-  if (handler.isRaw) return isStoredBytes(input.value);
+  if (handler.isRaw) return hasEncodedBytesPrefix(input.value);
   return (
-    handler.options.verify !== undefined && environment.codec.isRandomized === true && isVerifiedInput(input)
+    handler.options.verify !== undefined &&
+    environment.codec.isRandomized === true &&
+    isVerifiedWebhook(input)
   );
 }
 
 /** Returns the value of `ctx.rawInput`. It never shares memory with the journal. */
-export function readRawInput(session: Session, handler: DefinedHandler, input: InputCommand): Uint8Array {
+export function readRawInput(
+  session: HandlerSession,
+  handler: RuntimeHandler,
+  input: InputCommand,
+): Uint8Array {
   if (!handler.isRaw) return new Uint8Array(input.value);
-  if (input.value.length === 0 || bypassesCodec(session, handler, input))
+  if (input.value.length === 0 || inputBypassesCodec(session, handler, input))
     return requireRawBytes(decodeValue(input.value));
-  return requireRawBytes(session.values.decode(input.value, inputLocation(session.start, session.start)));
+  return requireRawBytes(session.values.decode(input.value, callInputLocation(session.start, session.start)));
 }
 
 /**
@@ -48,12 +54,12 @@ export function readRawInput(session: Session, handler: DefinedHandler, input: I
  * in the handler's own schedule. `decode` reads the input with the codec.
  */
 export function decodeScheduledInput(
-  handler: DefinedHandler,
+  handler: RuntimeHandler,
   input: InputCommand,
   decode: () => unknown,
 ): unknown {
   // Callers cannot forge this header, because the ingress strips it from their requests.
-  if (!input.headers.some(([name]) => name === SCHEDULE_HEADER)) return decode();
+  if (!input.headers.some(([name]) => name === SCHEDULE_NAME_HEADER)) return decode();
   if (input.value.length === 0) return undefined;
   try {
     return decode();
@@ -64,9 +70,9 @@ export function decodeScheduledInput(
   }
 }
 
-function isDeclared({ options }: DefinedHandler, bytes: Uint8Array): boolean {
+function isDeclared({ options }: RuntimeHandler, bytes: Uint8Array): boolean {
   const text = new TextDecoder().decode(bytes);
   return [options.schedule ?? []]
     .flat()
-    .some((schedule) => JSON.stringify(scheduleJson(schedule).input) === text);
+    .some((schedule) => JSON.stringify(toScheduleJson(schedule).input) === text);
 }

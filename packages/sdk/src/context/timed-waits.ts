@@ -2,37 +2,37 @@
 import { MessageType, type Duration } from "@holdfast/protocol";
 
 import type { Wait } from "../context.ts";
-import { toEpochMs, waitMs, roundUpMs } from "../definition/durations.ts";
+import { toEpochMs, remainingWaitMs, roundUpMs } from "../definition/durations.ts";
 import { isTerminalError, safeString } from "../errors.ts";
-import type { StackBoundary } from "../replay/command-tracker.ts";
-import { derivePromise } from "../replay/derived-promise.ts";
-import type { Operation } from "../replay/operations.ts";
-import type { Session } from "../replay/session.ts";
-import { withLegacyDurations } from "./legacy-durations.ts";
+import type { StackCutoffFn } from "../replay/command-tracker.ts";
+import { linkDerivedPromise } from "../replay/derived-promise.ts";
+import type { DurableOp } from "../replay/operations.ts";
+import type { HandlerSession } from "../replay/session.ts";
+import { keepLegacyDurations } from "./legacy-durations.ts";
 
-export class TimedWaits {
-  readonly #session: Session;
+export class WaitsWithTimeout {
+  readonly #session: HandlerSession;
 
-  constructor(session: Session) {
+  constructor(session: HandlerSession) {
     this.#session = session;
   }
 
   sleep(
     duration: Duration,
     name: string | undefined,
-    entry: StackBoundary,
+    entry: StackCutoffFn,
     what: "ctx.sleep" | "timeout" = "ctx.sleep",
-  ): Operation<void> {
+  ): DurableOp<void> {
     const now = this.#session.environment.now();
-    const ms = waitMs(withLegacyDurations(this.#session, duration), what, now);
+    const ms = remainingWaitMs(keepLegacyDurations(this.#session, duration), what, now);
     return this.#sleep(ms, now, safeString(duration), name, entry);
   }
 
   sleepUntil(
     moment: Date | string | number,
     name: string | undefined,
-    entry: StackBoundary,
-  ): Operation<void> {
+    entry: StackCutoffFn,
+  ): DurableOp<void> {
     const now = this.#session.environment.now();
     const ms = roundUpMs(toEpochMs(moment, "ctx.sleepUntil") - now);
     return this.#sleep(ms, now, safeString(moment), name, entry);
@@ -44,8 +44,8 @@ export class TimedWaits {
     now: number,
     label: string,
     name: string | undefined,
-    entry: StackBoundary,
-  ): Operation<void> {
+    entry: StackCutoffFn,
+  ): DurableOp<void> {
     const named = name === undefined ? {} : { name };
     const build = (completionId: number) =>
       ({ type: MessageType.Sleep, wakeUpAt: now + afterMs, afterMs, completionId, ...named }) as const;
@@ -53,7 +53,7 @@ export class TimedWaits {
   }
 
   /** Returns the operation's own promise if there is no timeout, and the promise of `settle` otherwise. */
-  within(operation: Operation, timeout: Duration | undefined, entry: StackBoundary): Promise<unknown> {
+  within(operation: DurableOp, timeout: Duration | undefined, entry: StackCutoffFn): Promise<unknown> {
     return timeout === undefined || timeout === null
       ? operation.promise
       : this.settle(operation, timeout, entry);
@@ -61,9 +61,9 @@ export class TimedWaits {
 
   /** Waits for the operation. Throws on cancellation. Returns a rejection or a timeout as a value. */
   settle<Value>(
-    operation: Operation<Value>,
+    operation: DurableOp<Value>,
     timeout: Duration | undefined,
-    entry: StackBoundary,
+    entry: StackCutoffFn,
   ): Promise<Wait<Value>> {
     if (timeout === undefined || timeout === null)
       return operation.promise.then(fulfilled, (error: unknown) => rejected<Value>(operation, error));
@@ -84,8 +84,8 @@ export class TimedWaits {
         resolve({ ok: false, reason: "timeout" });
       }, reject);
     });
-    operation.timeout = clock as Operation;
-    return derivePromise(wait, operation, operation.uses);
+    operation.timeout = clock as DurableOp;
+    return linkDerivedPromise(wait, operation, operation.uses);
   }
 }
 
@@ -97,7 +97,7 @@ function fulfilled<Value>(value: Value): Wait<Value> {
   return { ok: true, value };
 }
 
-async function rejected<Value>(operation: Operation<Value>, error: unknown): Promise<Wait<Value>> {
+async function rejected<Value>(operation: DurableOp<Value>, error: unknown): Promise<Wait<Value>> {
   if (operation.isCancelled || !isTerminalError(error)) throw error;
   return { ok: false, reason: "rejected", error };
 }

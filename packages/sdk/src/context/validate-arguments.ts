@@ -2,12 +2,12 @@
  * Validates the arguments that handlers pass to `ctx`, and converts them to their stored form, which a replay compares with
  * the journal. JavaScript callers can pass anything. Invalid arguments throw a UsageError, because a retry would not help.
  */
-import { parseAwakeableId, type AnyHandlerRef, type Header } from "@holdfast/protocol";
+import { parseAwakeableId, type AnyHandlerRef, type HeaderPair } from "@holdfast/protocol";
 
 import type { RunOptions } from "../context.ts";
-import { retryIntervalMs, waitMs } from "../definition/durations.ts";
+import { parseRetryIntervalMs, remainingWaitMs } from "../definition/durations.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
-import { formatValue, TerminalError, UsageError } from "../errors.ts";
+import { describeArg, TerminalError, UsageError } from "../errors.ts";
 
 /**
  * Converts a value to a string as it is stored. A lone surrogate, which results from cutting a string inside an emoji, has
@@ -17,7 +17,7 @@ export function toStoredString(value: unknown, what: string, usage?: string): st
   if (typeof value === "string") return value.toWellFormed();
   if (typeof value === "number" || typeof value === "bigint" || typeof value === "boolean") return `${value}`;
   const advice = usage === undefined ? "" : ` Use the form ${usage}.`;
-  throw new UsageError(`${what} must be a string, but got ${formatValue(value)}.${advice}`);
+  throw new UsageError(`${what} must be a string, but got ${describeArg(value)}.${advice}`);
 }
 
 export function optionalString(value: unknown, what: string, usage?: string): string | undefined {
@@ -38,7 +38,7 @@ export function parseIdempotencyKey(value: unknown, option: "id" | "idempotencyK
 export function requireAwakeableId(value: unknown, what: string): string {
   const id = toStoredString(value, `The awakeable ID passed to ${what}`);
   if (parseAwakeableId(id) !== undefined) return id;
-  throw new TerminalError(`${formatValue(id)} is not an awakeable id`, {
+  throw new TerminalError(`${describeArg(id)} is not an awakeable id`, {
     status: 400,
     code: "awakeable-id-invalid",
   });
@@ -48,11 +48,11 @@ export function requireAwakeableId(value: unknown, what: string): string {
  * Converts the headers of a call from an object or an iterable of pairs (a Map, Headers). Headers without a value are
  * omitted.
  */
-export function toHeaders(headers: unknown): readonly Header[] {
+export function toHeaderPairs(headers: unknown): readonly HeaderPair[] {
   if (headers === undefined || headers === null) return NO_HEADERS;
   if (typeof headers !== "object")
-    throw new UsageError(`headers must be an object, but got ${formatValue(headers)}.`);
-  const pairs = Symbol.iterator in headers ? [...(headers as Iterable<Header>)] : Object.entries(headers);
+    throw new UsageError(`headers must be an object, but got ${describeArg(headers)}.`);
+  const pairs = Symbol.iterator in headers ? [...(headers as Iterable<HeaderPair>)] : Object.entries(headers);
   return pairs
     .filter(([, value]) => value !== undefined && value !== null)
     .map(([name, value]) => [
@@ -61,11 +61,11 @@ export function toHeaders(headers: unknown): readonly Header[] {
     ]);
 }
 
-const NO_HEADERS: readonly Header[] = [];
+const NO_HEADERS: readonly HeaderPair[] = [];
 
 export function throwInvalidStep(name: string, step: unknown): never {
   throw new UsageError(
-    `ctx.run(${JSON.stringify(name)}) requires a function, but got ${formatValue(step)}. Wrap the code in a function: \`() => …\`.`,
+    `ctx.run(${JSON.stringify(name)}) requires a function, but got ${describeArg(step)}. Wrap the code in a function: \`() => …\`.`,
   );
 }
 
@@ -79,8 +79,8 @@ export function parseStepOptions(options: RunOptions<unknown>): RunOptions<unkno
     throw new UsageError("undo must be a function, or an object with a `run` function and options.");
   }
   if (retry !== undefined) stepRetryPolicy(retry);
-  if (timeout !== undefined) waitMs(timeout, "timeout of undo", 0);
-  retryIntervalMs(stopTimeout, "stopTimeout of undo");
+  if (timeout !== undefined) remainingWaitMs(timeout, "timeout of undo", 0);
+  parseRetryIntervalMs(stopTimeout, "stopTimeout of undo");
   return undo === input.undo ? input : { ...input, undo };
 }
 
@@ -88,7 +88,7 @@ export function parseStepOptions(options: RunOptions<unknown>): RunOptions<unkno
 function withoutNull<Options extends object>(options: Options, what: string): Options {
   if (options === null) return {} as Options;
   if (typeof options !== "object")
-    throw new UsageError(`${what} must be an object, but got ${formatValue(options)}.`);
+    throw new UsageError(`${what} must be an object, but got ${describeArg(options)}.`);
   const entries = Object.entries(options);
   if (entries.every(([, value]) => value !== null)) return options;
   return Object.fromEntries(entries.filter(([, value]) => value !== null)) as Options;
@@ -99,6 +99,6 @@ export function requireHandlerRef(ref: AnyHandlerRef, what: string): void {
   const { service, handler } = (ref ?? {}) as Partial<Record<keyof AnyHandlerRef, unknown>>;
   if (typeof service === "string" && typeof handler === "string") return;
   throw new UsageError(
-    `${what} requires a handler of a service definition, for example greeter.greet, but got ${formatValue(ref)}.`,
+    `${what} requires a handler of a service definition, for example greeter.greet, but got ${describeArg(ref)}.`,
   );
 }

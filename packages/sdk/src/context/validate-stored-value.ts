@@ -5,7 +5,7 @@
  */
 import { encodeValue, type Failure, isSameBytes, type Result, type SchemaNote } from "@holdfast/protocol";
 
-import { schemaFieldLookup } from "../definition/schema-field-lookup.ts";
+import { declaredFieldPredicate } from "../definition/schema-field-lookup.ts";
 import { schemaTraits, type SchemaTraits } from "../definition/schema-traits.ts";
 import { CancelledError, PauseError, asTerminalError, type TerminalError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
@@ -13,21 +13,21 @@ import {
   AttemptOver,
   failureToError,
   toFailure,
-  markIncompatible,
-  errorText,
+  markCodeIncompatible,
+  errorString,
 } from "../replay/error-conversion.ts";
 import { ValidationTimeout, type SchemaMismatch, type RecordedSchemaNote } from "../replay/schema-notes.ts";
-import type { Session } from "../replay/session.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import {
-  describeIssues,
-  type validate,
+  schemaIssuesText,
+  type validateWithSchema,
   type StandardIssue,
   type StandardResult,
   type StandardSchema,
 } from "../standard-schema.ts";
-import { backfillFields, schemaShapeIssues } from "./schema-evolution.ts";
+import { addNewSchemaDefaults, shapeChangeIssues } from "./schema-evolution.ts";
 
-export interface StoredValue {
+export interface StoredValueToValidate {
   readonly schema: StandardSchema;
   /** The name of the value's note. It is the same in every attempt. */
   readonly subject: string;
@@ -59,30 +59,30 @@ const GAVE_WAY = "Cancelled before a schema had answered";
 const warnedOf = new WeakSet<StandardSchema>();
 
 /** Returns the value for the handler, or a promise of the value if the schema is asynchronous. */
-export function validateStored(session: Session, stored: StoredValue): unknown {
+export function validateStoredValue(session: HandlerSession, stored: StoredValueToValidate): unknown {
   const noted = session.notes.get(stored.subject);
   return new Validation(session, stored).read(noted);
 }
 
 /** Pauses the invocation, because a previously accepted value does not match the schema in the current code. */
 export function pauseOnSchemaMismatch(
-  session: Session,
+  session: HandlerSession,
   what: string,
   issues: readonly StandardIssue[],
   more = "",
 ): never {
   const mismatch = toSchemaMismatch(session, what, issues);
   session.notes.mismatch ??= mismatch;
-  session.failWith(markIncompatible(new PauseError(mismatch.message + more)));
+  session.failWith(markCodeIncompatible(new PauseError(mismatch.message + more)));
   throw new AttemptOver();
 }
 
 export function toSchemaMismatch(
-  { invocationId }: Session,
+  { invocationId }: HandlerSession,
   what: string,
   issues: readonly StandardIssue[],
 ): SchemaMismatch {
-  const detail = describeIssues(issues);
+  const detail = schemaIssuesText(issues);
   const message = `${what} was accepted earlier, and the current schema rejects it: ${detail}. ${remediationHint(invocationId)}`;
   return { what, detail, message };
 }
@@ -95,8 +95,8 @@ function remediationHint(id: string): string {
 }
 
 class Validation {
-  readonly #session: Session;
-  readonly #stored: StoredValue;
+  readonly #session: HandlerSession;
+  readonly #stored: StoredValueToValidate;
   readonly #traits: SchemaTraits;
   /**
    * The schema's fingerprint. If the schema's structure is unknown, the fingerprint includes the process identity, because
@@ -105,7 +105,7 @@ class Validation {
   readonly #fingerprint: string;
   #isAsync = false;
 
-  constructor(session: Session, stored: StoredValue) {
+  constructor(session: HandlerSession, stored: StoredValueToValidate) {
     this.#session = session;
     this.#stored = stored;
     this.#traits = schemaTraits(stored.schema);
@@ -149,7 +149,7 @@ class Validation {
   ): unknown {
     const value = this.#stored.decode();
     this.#session.notes.hasValidated = true;
-    let checked: ReturnType<typeof validate>;
+    let checked: ReturnType<typeof validateWithSchema>;
     try {
       checked = this.#session.notes.validate(this.#stored.schema, value);
     } catch (error) {
@@ -212,10 +212,10 @@ class Validation {
   }
 
   #failed(error: unknown): never {
-    const [{ what }, detail] = [this.#stored, errorText(error)];
+    const [{ what }, detail] = [this.#stored, errorString(error)];
     const message = `${what} was accepted earlier, and the current schema throws an error: ${detail}`;
     this.#session.notes.mismatch ??= { what, detail, message };
-    this.#session.failWith(markIncompatible(new Error(message, { cause: error })));
+    this.#session.failWith(markCodeIncompatible(new Error(message, { cause: error })));
     throw new AttemptOver();
   }
 
@@ -233,7 +233,7 @@ class Validation {
     } catch (error) {
       if (!warnedOf.has(schema))
         this.#session.warn(
-          `the schema runs again in every attempt, because its output cannot be recorded: ${errorText(error)}`,
+          `the schema runs again in every attempt, because its output cannot be recorded: ${errorString(error)}`,
         );
       warnedOf.add(schema);
       this.#record(UNCHANGED, true, { isUnstorable: true });
@@ -284,7 +284,7 @@ class Validation {
    */
   #onRevalidationError({ note, result }: RecordedSchemaNote, error: unknown): unknown {
     if (error instanceof TypeError && this.#isOtherThan(note)) return this.#failed(error);
-    return this.#keep(this.#recorded(result), errorText(error));
+    return this.#keep(this.#recorded(result), errorString(error));
   }
 
   /**
@@ -297,20 +297,20 @@ class Validation {
     const isOtherSchema = this.#isOtherThan(note);
     const recorded = this.#recorded(result);
     if (checked.issues !== undefined) {
-      const mismatches = schemaShapeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
+      const mismatches = shapeChangeIssues(checked.issues, this.#stored.decode(), isOtherSchema);
       if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
-      return this.#keep(recorded, describeIssues(checked.issues));
+      return this.#keep(recorded, schemaIssuesText(checked.issues));
     }
     if (!isOtherSchema) return recorded;
-    const isDeclared = schemaFieldLookup(schema);
-    const { value, added, omitted, mismatches } = backfillFields(recorded, checked.value, isDeclared);
+    const isDeclared = declaredFieldPredicate(schema);
+    const { value, added, omitted, mismatches } = addNewSchemaDefaults(recorded, checked.value, isDeclared);
     if (mismatches.length > 0) return pauseOnSchemaMismatch(session, what, mismatches);
     if (omitted.length > 0)
       session.warn(
-        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${describeIssues(omitted)}`,
+        `${what} keeps its recorded value, without the undeclared fields that its schema now adds: ${schemaIssuesText(omitted)}`,
       );
     if (added.length > 0) {
-      const detail = describeIssues(added);
+      const detail = schemaIssuesText(added);
       const message = `${what} was accepted earlier, and the current schema adds fields that the recorded value lacks: ${detail}. ${remediationHint(session.invocationId)}`;
       session.notes.suspicion ??= { what, detail, message };
     }

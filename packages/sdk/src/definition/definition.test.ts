@@ -10,7 +10,7 @@ import { createTestEngine } from "@holdfast/server/testing";
 
 import * as services from "../services/service.ts";
 import { workflow as typedWorkflow } from "../services/workflow.ts";
-import { toDefinitions } from "./definition.ts";
+import { toRuntimeDefinitions } from "./definition.ts";
 import * as typed from "./handler.ts";
 
 type Untyped = (...args: readonly unknown[]) => never;
@@ -92,12 +92,12 @@ describe("rejected at definition time", () => {
     ],
     [
       "one definition in place of a list",
-      () => toDefinitions(service("a", { greet })),
+      () => toRuntimeDefinitions(service("a", { greet })),
       /^services must be an array of definitions, e\.g\. \[mail\], but is an object\.$/,
     ],
     [
       "a definition that is not there",
-      () => toDefinitions([undefined as never]),
+      () => toRuntimeDefinitions([undefined as never]),
       /^services\[0\] is not a definition/,
     ],
   ];

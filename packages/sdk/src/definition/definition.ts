@@ -2,7 +2,7 @@
 import {
   HANDLER_NAME_PATTERN,
   isReservedName,
-  scheduleJson,
+  toScheduleJson,
   SERVICE_NAME_PATTERN,
   stringifyRequest,
   warnOfUnknownOptions,
@@ -16,10 +16,10 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { formatValue } from "../errors.ts";
+import { describeArg } from "../errors.ts";
 import { requireSchema, type SchemaRecord, type StandardSchema } from "../standard-schema.ts";
-import { parseEvents, parseSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
-import { type ExecutionOptions, manifestOptions, withoutUndefined } from "./execution-options.ts";
+import { parseOnOption, parseEventSubscription, type BatchOptions, type EventSubscription } from "./event.ts";
+import { type ExecutionOptions, toManifestOptions, withoutUndefined } from "./execution-options.ts";
 import { failureOptionsManifest } from "./failure-options.ts";
 import { listFormerNames } from "./former-names.ts";
 import type { AnyHandler, AnySharedHandler, HandlerSchedule } from "./handler.ts";
@@ -32,16 +32,16 @@ import { inferTagPaths, type TagsFunction } from "./tag-paths.ts";
 import { checkWebhookOptions, webhookManifest, type WebhookOptions } from "./webhook-options.ts";
 
 /** The property in which a definition stores its runtime form. Not part of the public API. */
-export const DEFINITION_KEY: unique symbol = Symbol.for("holdfast.definition") as never;
+export const DEFINITION_SYMBOL: unique symbol = Symbol.for("holdfast.definition") as never;
 
-export interface Definition {
+export interface ServiceSpec {
   readonly name: string;
   readonly kind: ServiceKind;
   readonly options: ExecutionOptions;
-  readonly handlers: ReadonlyMap<string, DefinedHandler>;
+  readonly handlers: ReadonlyMap<string, RuntimeHandler>;
 }
 
-export interface DefinedHandler {
+export interface RuntimeHandler {
   readonly service: string;
   readonly name: string;
   /** The current "service/handler", if `service` and `name` are a former name. */
@@ -77,16 +77,16 @@ type SpecWithSchemas = ExecutionOptions &
   };
 
 /** Returns the handlers that a user passed. Throws a TypeError if they are not an object that maps names to handlers. */
-export function readHandlers(service: string, handlers: unknown): Readonly<Record<string, UntypedHandler>> {
+export function readHandlerMap(service: string, handlers: unknown): Readonly<Record<string, UntypedHandler>> {
   if (typeof handlers === "object" && handlers !== null && !Array.isArray(handlers))
     return handlers as Readonly<Record<string, UntypedHandler>>;
   throw new TypeError(
-    `"${service}" expects an object that maps names to handlers, e.g. { greet: async (ctx, name) => … }, but received ${formatValue(handlers)}.`,
+    `"${service}" expects an object that maps names to handlers, e.g. { greet: async (ctx, name) => … }, but received ${describeArg(handlers)}.`,
   );
 }
 
 /** Creates the runtime form of a handler. `place.kind` is the kind to use unless the handler is marked as shared. */
-export function defineHandler(
+export function toRuntimeHandler(
   location: {
     readonly service: string;
     readonly name: string;
@@ -94,22 +94,22 @@ export function defineHandler(
     readonly promises?: SchemaRecord;
   },
   written: UntypedHandler,
-): DefinedHandler {
+): RuntimeHandler {
   const { service, name } = location;
-  checkName("handler", name);
+  checkServiceOrHandlerName("handler", name);
   const { run, runShared, spec } = splitHandler(written);
   const what = `"${service}/${name}"`;
   const called = run ?? runShared;
   if (typeof called !== "function") {
     throw new TypeError(
-      `${what} is ${formatValue(written)}, which is not a handler. Pass a function, or the result of handler() or shared(). ` +
+      `${what} is ${describeArg(written)}, which is not a handler. Pass a function, or the result of handler() or shared(). ` +
         "Pass service options before the handlers.",
     );
   }
   const tags = spec.tags ?? undefined;
   if (tags !== undefined && typeof tags !== "function") {
     throw new TypeError(
-      `The tags option of ${what} must be a function, but is ${formatValue(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
+      `The tags option of ${what} must be a function, but is ${describeArg(tags)}. Example: tags: (input) => ({ customer: input.customer }).`,
     );
   }
   if (location.kind === "run")
@@ -121,8 +121,8 @@ export function defineHandler(
   else warnOfUnknownOptions(spec, HANDLER_OPTION_KEYS, `handler ${what}`);
   checkWebhookOptions(spec, location.kind, what);
   const input = requireSchema(spec.input, `input of ${what}`);
-  const subscription = parseSubscription(what, location.kind, spec, isRawSchema(input));
-  const cancelOn = parseEvents(spec, "cancelOn", what).map((event) => event.name);
+  const subscription = parseEventSubscription(what, location.kind, spec, isRawSchema(input));
+  const cancelOn = parseOnOption(spec, "cancelOn", what).map((event) => event.name);
   const common = subscription?.events.find((event) => cancelOn.includes(event.name));
   if (location.kind === "run" && common !== undefined)
     throw new TypeError(
@@ -144,7 +144,7 @@ export function defineHandler(
   };
 }
 
-type Run = DefinedHandler["run"];
+type Run = RuntimeHandler["run"];
 
 function splitHandler(written: UntypedHandler): {
   readonly run?: Run;
@@ -157,10 +157,10 @@ function splitHandler(written: UntypedHandler): {
 }
 
 /** Throws a TypeError if `name` is not a valid service or handler name. */
-export function checkName(what: "service" | "handler", name: string): void {
+export function checkServiceOrHandlerName(what: "service" | "handler", name: string): void {
   if (typeof name !== "string")
     throw new TypeError(
-      `A ${what} requires a name as its first argument, but received ${formatValue(name)}.`,
+      `A ${what} requires a name as its first argument, but received ${describeArg(name)}.`,
     );
   const [pattern, rest] =
     what === "service" ? [SERVICE_NAME_PATTERN, '"_", "-" or "."'] : [HANDLER_NAME_PATTERN, 'or "_"'];
@@ -180,7 +180,7 @@ export function checkName(what: "service" | "handler", name: string): void {
  * Creates the reference that callers pass to `ctx.call` and similar methods. The argument and result types exist only at
  * compile time.
  */
-export function toHandlerRef(handler: DefinedHandler, keyOf?: (input: never) => string): AnyHandlerRef {
+export function toHandlerRef(handler: RuntimeHandler, keyOf?: (input: never) => string): AnyHandlerRef {
   const { service, name, kind } = handler;
   const reference: Omit<AnyHandlerRef, "~args" | "~output"> = {
     service,
@@ -197,15 +197,15 @@ export function toHandlerRef(handler: DefinedHandler, keyOf?: (input: never) => 
  * Returns the runtime forms of the definitions that a user passed. Throws a TypeError if a value is not a definition, or if
  * two definitions have the same name.
  */
-export function toDefinitions(servables: readonly Servable[]): readonly Definition[] {
+export function toRuntimeDefinitions(servables: readonly Servable[]): readonly ServiceSpec[] {
   if (!Array.isArray(servables))
     throw new TypeError(
-      `services must be an array of definitions, e.g. [mail], but is ${formatValue(servables)}.`,
+      `services must be an array of definitions, e.g. [mail], but is ${describeArg(servables)}.`,
     );
-  const byName = new Map<string, Definition>();
+  const byName = new Map<string, ServiceSpec>();
   for (const [index, servable] of servables.entries()) {
-    const definition = (servable as Partial<Record<typeof DEFINITION_KEY, Definition>> | undefined)?.[
-      DEFINITION_KEY
+    const definition = (servable as Partial<Record<typeof DEFINITION_SYMBOL, ServiceSpec>> | undefined)?.[
+      DEFINITION_SYMBOL
     ];
     if (definition === undefined) {
       throw new TypeError(
@@ -222,7 +222,7 @@ export function toDefinitions(servables: readonly Servable[]): readonly Definiti
   return [...byName.values()];
 }
 
-export function withFormerNames(definitions: readonly Definition[]): readonly Definition[] {
+export function withFormerNames(definitions: readonly ServiceSpec[]): readonly ServiceSpec[] {
   const all = new Map(definitions.map((each) => [each.name, { ...each, handlers: new Map(each.handlers) }]));
   for (const definition of definitions) {
     for (const handler of definition.handlers.values()) {
@@ -231,7 +231,7 @@ export function withFormerNames(definitions: readonly Definition[]): readonly De
         const owner = all.get(service) ?? {
           ...definition,
           name: service,
-          handlers: new Map<string, DefinedHandler>(),
+          handlers: new Map<string, RuntimeHandler>(),
         };
         all.set(service, owner);
         owner.handlers.set(name, {
@@ -246,7 +246,7 @@ export function withFormerNames(definitions: readonly Definition[]): readonly De
   return [...all.values()];
 }
 
-export function serviceManifest(definition: Definition): ServiceManifest {
+export function serviceManifest(definition: ServiceSpec): ServiceManifest {
   const { documentation, metadata } = definition.options;
   const misplaced = ["schedule", "verify", "idempotencyHeader", "on", "cancelOn", "batch"].find(
     (name) => name in definition.options,
@@ -256,7 +256,7 @@ export function serviceManifest(definition: Definition): ServiceManifest {
       `"${definition.name}" has ${/^[io]/.test(misplaced) ? "an" : "a"} ${misplaced} option, which is valid only on a handler: handler({ ${misplaced} }, …).`,
     );
   return {
-    ...manifestOptions(definition.options),
+    ...toManifestOptions(definition.options),
     name: definition.name,
     kind: definition.kind,
     ...withoutUndefined({ documentation, metadata }),
@@ -264,7 +264,7 @@ export function serviceManifest(definition: Definition): ServiceManifest {
   };
 }
 
-function handlerManifest(handler: DefinedHandler, service: Definition): HandlerManifest {
+function handlerManifest(handler: RuntimeHandler, service: ServiceSpec): HandlerManifest {
   const { documentation, metadata } = handler.options;
   const { subscription } = handler;
   const inputSchema = toJsonSchema(handler.input, "input");
@@ -274,7 +274,7 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
   const renamedFrom = listFormerNames(handler, service);
   return {
     ...webhookManifest(handler, service.options),
-    ...manifestOptions(handler.options),
+    ...toManifestOptions(handler.options),
     ...failureOptionsManifest(handler, service),
     ...(handler.isRaw ? { isRaw: true } : {}),
     name: handler.name,
@@ -299,12 +299,12 @@ function handlerManifest(handler: DefinedHandler, service: Definition): HandlerM
 function declaredSchedule(schedule: HandlerSchedule): DeclaredSchedule {
   if (typeof schedule !== "object")
     throw new TypeError(
-      `schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${formatValue(schedule)}.`,
+      `schedule must be an object, e.g. { cron: "0 2 * * *" }, but is ${describeArg(schedule)}.`,
     );
-  return JSON.parse(stringifyRequest(scheduleJson(schedule))) as DeclaredSchedule;
+  return JSON.parse(stringifyRequest(toScheduleJson(schedule))) as DeclaredSchedule;
 }
 
-function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSideSchemas | undefined {
+function serverSchemas({ kind, input, promises = {} }: RuntimeHandler): ServerSideSchemas | undefined {
   const inputSchema = toServerSchema(input);
   const settled = Object.entries(kind === "run" ? promises : {}).flatMap(([name, schema]) => {
     const serverSide = toServerSchema(schema);
@@ -312,7 +312,7 @@ function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSi
   });
   const fingerprints = {
     input: input === undefined ? "" : schemaTraits(input).fingerprint,
-    promises: promisesFingerprint(promises),
+    promises: promiseSchemasFingerprint(promises),
   };
   if (fingerprints.input === "" && fingerprints.promises === "") return undefined;
   return {
@@ -323,7 +323,7 @@ function serverSchemas({ kind, input, promises = {} }: DefinedHandler): ServerSi
 }
 
 /** Returns a single fingerprint for all promises of a workflow, or "" if it has none. */
-export function promisesFingerprint(promises: SchemaRecord): string {
+export function promiseSchemasFingerprint(promises: SchemaRecord): string {
   const parts = Object.entries(promises).map(
     ([name, schema]) => `${name} ${schema ? schemaTraits(schema).fingerprint : ""}`,
   );

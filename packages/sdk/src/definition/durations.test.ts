@@ -4,7 +4,13 @@ import { test } from "node:test";
 import type { Duration } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, toEpochMs, retryIntervalMs, toMilliseconds, waitMs } from "./durations.ts";
+import {
+  DURATION_MS_MAX,
+  toEpochMs,
+  parseRetryIntervalMs,
+  toMilliseconds,
+  remainingWaitMs,
+} from "./durations.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 
@@ -30,7 +36,7 @@ const WAITS: ReadonlyArray<readonly [wait: unknown, ms: number]> = [
 
 for (const [wait, ms] of WAITS) {
   test(`a wait of ${String(wait)} takes ${ms} ms`, () => {
-    assert.equal(waitMs(wait as Duration, "ctx.sleep", NOW), ms);
+    assert.equal(remainingWaitMs(wait as Duration, "ctx.sleep", NOW), ms);
   });
 }
 
@@ -38,7 +44,7 @@ test("an invalid wait is rejected with the option name and a valid example", () 
   const none = [undefined, null, "", "5", "soon", "5 apples", `${Number.NaN}ms`, Number.NaN, {}, [], true];
   for (const wait of [...none, new Date(Number.NaN), Object.create(null), Symbol("5s")]) {
     assert.throws(
-      () => waitMs(wait as Duration, "delay", NOW),
+      () => remainingWaitMs(wait as Duration, "delay", NOW),
       (error) =>
         error instanceof UsageError && /^delay: .* is not a duration\. Use .*"30s"/.test(error.message),
     );
@@ -78,13 +84,13 @@ test("an instant is a Date, an ISO string that is independent of the local time 
 test("an option requires a unit, a retry interval does not, and neither may be negative", () => {
   assert.equal(toMilliseconds("1.5s", "timeout"), 1_500);
   assert.equal(toMilliseconds(undefined, "timeout"), undefined);
-  assert.equal(retryIntervalMs(250.5 as never, "retry.initial"), 251);
-  assert.equal(retryIntervalMs("2s", "retry.initial"), 2_000);
+  assert.equal(parseRetryIntervalMs(250.5 as never, "retry.initial"), 251);
+  assert.equal(parseRetryIntervalMs("2s", "retry.initial"), 2_000);
   assert.throws(
     () => toMilliseconds(30 as never, "journalRetention"),
     /^UsageError: journalRetention: 30 is not/,
   );
   assert.throws(() => toMilliseconds("-1d", "journalRetention"), UsageError);
-  assert.throws(() => retryIntervalMs(-1 as never, "retry.initial"), UsageError);
-  assert.throws(() => retryIntervalMs(Number.NaN as never, "retry.initial"), UsageError);
+  assert.throws(() => parseRetryIntervalMs(-1 as never, "retry.initial"), UsageError);
+  assert.throws(() => parseRetryIntervalMs(Number.NaN as never, "retry.initial"), UsageError);
 });

@@ -2,9 +2,9 @@
  * Converts user-supplied durations to non-negative whole milliseconds, the only form that the engine accepts. Besides
  * duration strings, callers may pass numbers, dates, and computed values that are negative, fractional or NaN.
  */
-import { durationAmbiguity, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
+import { explainAmbiguousDuration, parseDuration, parseInstant, type Duration } from "@holdfast/protocol";
 
-import { isInstance, formatValue, safeString, UsageError } from "../errors.ts";
+import { safeInstanceOf, describeArg, safeString, UsageError } from "../errors.ts";
 
 /** The longest duration in milliseconds, about 140,000 years. Adding it to the current time still gives an exact integer. */
 export const DURATION_MS_MAX = 2 ** 52;
@@ -27,7 +27,7 @@ export function toMilliseconds(duration: Duration | undefined, option: string): 
 }
 
 /** Like `toMilliseconds`, but for retry intervals, where a bare number is accepted as milliseconds. */
-export function retryIntervalMs(interval: Duration | undefined, option: string): number | undefined {
+export function parseRetryIntervalMs(interval: Duration | undefined, option: string): number | undefined {
   const input: unknown = interval;
   return typeof input === "number" && input >= 0 ? roundUpMs(input) : toMilliseconds(interval, option);
 }
@@ -39,12 +39,12 @@ export function retryIntervalMs(interval: Duration | undefined, option: string):
  *
  * @param now Milliseconds since the Unix epoch.
  */
-export function waitMs(wait: Duration, what: string, now: number): number {
+export function remainingWaitMs(wait: Duration, what: string, now: number): number {
   const input: unknown = wait;
   const ms =
     typeof input === "number"
       ? input
-      : isInstance(input, Date)
+      : safeInstanceOf(input, Date)
         ? input.getTime() - now
         : signedDurationMs(input);
   return ms === undefined || Number.isNaN(ms) ? throwInvalid(input, what) : roundUpMs(ms);
@@ -61,14 +61,14 @@ const ISO_TIME = /^\d{4}-\d\d-\d\d(?:T\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d
  * value.
  */
 export function toEpochMs(moment: unknown, what: string): number {
-  const ms = isInstance(moment, Date)
+  const ms = safeInstanceOf(moment, Date)
     ? moment.getTime()
     : typeof moment === "string"
       ? isoMs(moment.trim())
       : moment;
   if (typeof ms === "number" && !Number.isNaN(ms)) return ms;
   throw new UsageError(
-    `${what}: ${formatValue(moment)} is not a valid time. ` +
+    `${what}: ${describeArg(moment)} is not a valid time. ` +
       'Pass a Date, an ISO 8601 string with a time zone, e.g. "2027-01-31T08:00:00Z", or milliseconds since the Unix epoch.',
   );
 }
@@ -105,6 +105,7 @@ function computedMs(text: string): number | undefined {
 }
 
 function throwInvalid(duration: unknown, what: string): never {
-  const advice = durationAmbiguity(duration) ?? 'Use a number with a unit, e.g. "500ms", "30s" or "3d"';
-  throw new UsageError(`${what}: ${formatValue(duration)} is not a duration. ${advice}.`);
+  const advice =
+    explainAmbiguousDuration(duration) ?? 'Use a number with a unit, e.g. "500ms", "30s" or "3d"';
+  throw new UsageError(`${what}: ${describeArg(duration)} is not a duration. ${advice}.`);
 }

@@ -2,7 +2,7 @@
 import {
   EVENT_BATCH_SIZE_MAX,
   EVENT_NAME_PATTERN,
-  EVENT_NAME_RULE,
+  EVENT_NAME_RULE_TEXT,
   warnOfUnknownOptions,
   type EventBatchRule,
   type Duration,
@@ -10,7 +10,7 @@ import {
   type HandlerKind,
 } from "@holdfast/protocol";
 
-import { formatValue, UsageError } from "../errors.ts";
+import { describeArg, UsageError } from "../errors.ts";
 import { requireSchema, type StandardSchema } from "../standard-schema.ts";
 import { toMilliseconds } from "./durations.ts";
 
@@ -52,44 +52,44 @@ export function event<Input = unknown, Value = Input>(
   options: EventOptions<Input, Value> = {},
 ): EventDefinition<Input, Value> {
   if (typeof name !== "string" || !EVENT_NAME_PATTERN.test(name))
-    throw new TypeError(`Invalid event name ${formatValue(name)}: ${EVENT_NAME_RULE}.`);
+    throw new TypeError(`Invalid event name ${describeArg(name)}: ${EVENT_NAME_RULE_TEXT}.`);
   warnOfUnknownOptions(options, { schema: true, key: true }, `event "${name}"`);
   const { schema, key } = options;
   requireSchema(schema, `schema of the event "${name}"`);
   if (key !== undefined && typeof key !== "function")
     throw new TypeError(
-      `The key option of the event "${name}" must be a function, but is ${formatValue(key)}.`,
+      `The key option of the event "${name}" must be a function, but is ${describeArg(key)}.`,
     );
   return { name, schema, keyOf: key };
 }
 
 /** Throws a UsageError if `input` is not an event definition. */
-export function requireEvent(input: unknown, what: string): EventDefinition {
+export function requireEventDefinition(input: unknown, what: string): EventDefinition {
   const { name } = (input ?? {}) as Partial<EventRef>;
   if (typeof input === "object" && typeof name === "string" && EVENT_NAME_PATTERN.test(name))
     return input as EventDefinition;
-  throw new UsageError(`${what} requires the result of event(), but got ${formatValue(input)}.`);
+  throw new UsageError(`${what} requires the result of event(), but got ${describeArg(input)}.`);
 }
 
 /** Returns the events in an option of the handler `what`. */
-export function parseEvents(
+export function parseOnOption(
   spec: { readonly on?: unknown; readonly cancelOn?: unknown },
   option: "on" | "cancelOn",
   what: string,
 ): EventDefinition[] {
   // An option that is present but undefined is usually an event that a circular import has not defined yet.
   if (!(option in spec)) return [];
-  return [spec[option]].flat().map((each) => requireEvent(each, `The option ${option} of ${what}`));
+  return [spec[option]].flat().map((each) => requireEventDefinition(each, `The option ${option} of ${what}`));
 }
 
 /** Validates the `on` and `batch` options of the handler `what`. Returns undefined if it subscribes to nothing. */
-export function parseSubscription(
+export function parseEventSubscription(
   what: string,
   kind: HandlerKind,
   spec: { readonly on?: unknown; readonly batch?: BatchOptions; readonly verify?: unknown },
   isRaw: boolean,
 ): EventSubscription | undefined {
-  const events = parseEvents(spec, "on", what);
+  const events = parseOnOption(spec, "on", what);
   if (events.length > 0 && spec.verify !== undefined)
     throw new UsageError(`${what} cannot have both verify and on, because an event has no signature.`);
   if (events.length > 0 && isRaw)

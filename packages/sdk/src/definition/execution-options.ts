@@ -1,25 +1,25 @@
 /** Service and handler options, and their representation in the manifest. */
 import {
-  type CancellationRule,
+  type CancellationMode,
   type Duration,
-  mapDurationOptions,
-  mapFlagOptions,
+  mapEachDurationOption,
+  mapBooleanOptions,
   type HandlerOptions,
   type RetryPolicy,
-  type Versioning,
+  type VersioningPolicy,
 } from "@holdfast/protocol";
 
 import type { RetryOptions } from "../context.ts";
-import { formatValue, UsageError } from "../errors.ts";
-import { retryIntervalMs, toMilliseconds } from "./durations.ts";
-import type { FailureOptions } from "./failure-options.ts";
-import { parseAttempts, parseBackoffFactor, requireRetryOptions } from "./retry-policy.ts";
+import { describeArg, UsageError } from "../errors.ts";
+import { parseRetryIntervalMs, toMilliseconds } from "./durations.ts";
+import type { HandlerFailureOptions } from "./failure-options.ts";
+import { parseRetryAttempts, parseBackoffFactor, requireRetryOptions } from "./retry-policy.ts";
 
 /**
  * Options for a whole service or a single handler. Handler options override service options, which override the server's
  * settings.
  */
-export interface ExecutionOptions extends FailureOptions {
+export interface ExecutionOptions extends HandlerFailureOptions {
   /** The retry policy for failed attempts. An attempt fails when the handler throws an error that is not a TerminalError. */
   readonly retry?: AttemptRetryOptions;
   /** How long a handler may go without a recorded event before it is asked to suspend. Default "1m". */
@@ -44,12 +44,12 @@ export interface ExecutionOptions extends FailureOptions {
    * journals are compatible. Incompatible invocations are not moved. With "pinned" (the default), all invocations stay on
    * the deployment where they started.
    */
-  readonly versioning?: Versioning;
+  readonly versioning?: VersioningPolicy;
   /**
    * With "strict", every operation outside `ctx.cleanup` throws after a cancellation, and the invocation always ends as
    * cancelled. With "once" (the default), only the pending operations throw. In-flight invocations keep their rule.
    */
-  readonly cancellation?: CancellationRule;
+  readonly cancellation?: CancellationMode;
   /** The default for the step option of the same name. Default false. */
   readonly undoIfUnknown?: boolean;
   /** Set to false to turn off the warnings about races and cancellations in `holdfast dev` and the test engine. */
@@ -83,16 +83,16 @@ export interface AttemptRetryOptions extends RetryOptions {
 }
 
 /** Converts the options to their manifest form. Throws a UsageError that names the option if a value is invalid. */
-export function manifestOptions(options: ExecutionOptions): HandlerOptions {
+export function toManifestOptions(options: ExecutionOptions): HandlerOptions {
   const cancellation = options.cancellation ?? "once";
   if (cancellation !== "once" && cancellation !== "strict")
-    throw new UsageError(`cancellation must be "strict" or "once", but is ${formatValue(cancellation)}.`);
+    throw new UsageError(`cancellation must be "strict" or "once", but is ${describeArg(cancellation)}.`);
   requireBoolean(options.undoIfUnknown, "undoIfUnknown");
   const retry = options.retry ?? undefined;
   const retryPolicy = retry === undefined ? undefined : manifestRetryPolicy(retry);
   return withoutUndefined({
-    ...mapDurationOptions(({ name }) => toMilliseconds(options[name], name)),
-    ...mapFlagOptions((name) => options[name] ?? undefined),
+    ...mapEachDurationOption(({ name }) => toMilliseconds(options[name], name)),
+    ...mapBooleanOptions((name) => options[name] ?? undefined),
     retryPolicy,
     versioning: parseVersioning(options.versioning ?? undefined),
   });
@@ -100,21 +100,21 @@ export function manifestOptions(options: ExecutionOptions): HandlerOptions {
 
 export function requireBoolean(value: unknown, option: string): void {
   if (typeof (value ?? false) !== "boolean")
-    throw new UsageError(`${option} must be true or false, but is ${formatValue(value)}.`);
+    throw new UsageError(`${option} must be true or false, but is ${describeArg(value)}.`);
 }
 
-function parseVersioning(input: Versioning | undefined): Versioning | undefined {
+function parseVersioning(input: VersioningPolicy | undefined): VersioningPolicy | undefined {
   if (input === undefined || input === "pinned" || input === "newest") return input;
-  throw new UsageError(`versioning must be "pinned" or "newest", but is ${formatValue(input)}.`);
+  throw new UsageError(`versioning must be "pinned" or "newest", but is ${describeArg(input)}.`);
 }
 
 function manifestRetryPolicy(retry: AttemptRetryOptions): Partial<RetryPolicy> {
   requireRetryOptions(retry);
   return withoutUndefined({
-    initialIntervalMs: retryIntervalMs(retry.initial, "retry.initial"),
+    initialIntervalMs: parseRetryIntervalMs(retry.initial, "retry.initial"),
     factor: finite(parseBackoffFactor(retry)),
-    maxIntervalMs: retryIntervalMs(retry.max, "retry.max"),
-    maxAttempts: finite(parseAttempts(retry)),
+    maxIntervalMs: parseRetryIntervalMs(retry.max, "retry.max"),
+    maxAttempts: finite(parseRetryAttempts(retry)),
     onMaxAttempts: retry.whenExhausted ?? undefined,
   });
 }

@@ -9,7 +9,7 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { formatValue, UsageError } from "../errors.ts";
+import { describeArg, UsageError } from "../errors.ts";
 import { toMilliseconds } from "./durations.ts";
 
 /** The input of a failure handler. */
@@ -41,7 +41,7 @@ export interface FailedInvocation<Input = unknown> {
 /** A handler may declare only the fields that it reads, or no input. */
 type FailureArgs = readonly [failed?: Partial<FailedInvocation> | undefined];
 
-export interface FailureOptions {
+export interface HandlerFailureOptions {
   /** Cancels an invocation that has not completed this long after its first attempt started. By default there is no limit. */
   readonly timeout?: Duration;
   /**
@@ -51,7 +51,7 @@ export interface FailureOptions {
   readonly onFailure?: string | HandlerRef<FailureArgs | readonly [key: string, ...FailureArgs], unknown>;
 }
 
-type DefinedHandler = Pick<HandlerManifest, "name" | "kind"> & { readonly options: FailureOptions };
+type DefinedHandler = Pick<HandlerManifest, "name" | "kind"> & { readonly options: HandlerFailureOptions };
 type Definition = Omit<DefinedHandler, "kind"> & { readonly handlers: ReadonlyMap<string, DefinedHandler> };
 
 /** A failure handler inherits neither option from a service whose failures it handles. */
@@ -65,7 +65,7 @@ export function failureOptionsManifest(
   if (timeoutMs === 0)
     throw new UsageError(`timeout of ${subject} must be longer than 0. Omit it for no limit.`);
   // An explicit `undefined` is what a renamed handler evaluates to.
-  const owner: FailureOptions = "onFailure" in options ? options : inherited;
+  const owner: HandlerFailureOptions = "onFailure" in options ? options : inherited;
   return {
     ...(timeoutMs === undefined ? {} : { timeoutMs }),
     ...("onFailure" in owner ? { onFailure: failureTarget(owner.onFailure, service, subject) } : {}),
@@ -73,7 +73,7 @@ export function failureOptionsManifest(
 }
 
 function failureTarget(
-  option: FailureOptions["onFailure"],
+  option: HandlerFailureOptions["onFailure"],
   { name, handlers }: Definition,
   subject: string,
 ): OnFailureTarget {
@@ -82,7 +82,7 @@ function failureTarget(
   if (typeof option === "object" && typeof option?.handler === "string")
     return { service: option.service, handler: option.handler, kind: option.kind };
   throw new UsageError(
-    `onFailure of ${subject} is ${formatValue(option)}. Pass a handler of another definition, such as alerts.report, ` +
+    `onFailure of ${subject} is ${describeArg(option)}. Pass a handler of another definition, such as alerts.report, ` +
       `or the name of a handler of "${name}": ${[...handlers.keys()].join(", ")}.`,
   );
 }

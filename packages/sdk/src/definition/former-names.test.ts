@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { rejectOlderServer } from "../endpoint/manifest.ts";
+import { oldServerRejection } from "../endpoint/manifest.ts";
 import { event, handler, inProcessEndpoint, object, service, workflow } from "../index.ts";
 
 const idle = async () => {};
@@ -45,10 +45,10 @@ test("a former name must be valid and unused, and must not hold state", () => {
 test("an older server is rejected for renamedFrom, and causes a warning for options that it may ignore", (t) => {
   const warn = t.mock.method(console, "warn", () => {});
   const manifest = manifestOf(service("a", { b: handler({ on: paid, idempotencyHeader: "x-id" }, idle) }));
-  assert.equal(rejectOlderServer(manifest, "timeoutMs"), undefined);
+  assert.equal(oldServerRejection(manifest, "timeoutMs"), undefined);
   assert.equal(warn.mock.callCount(), 0);
-  assert.equal(rejectOlderServer(manifest, ""), undefined);
+  assert.equal(oldServerRejection(manifest, ""), undefined);
   assert.match(warn.mock.calls[0].arguments[0], /may ignore these handler options: on, idempotencyHeader/);
   const renamed = manifestOf(service("a", { renamedFrom: "b" }, { idle }));
-  assert.match(rejectOlderServer(renamed, "timeoutMs").message, /options: renamedFrom/);
+  assert.match(oldServerRejection(renamed, "timeoutMs").message, /options: renamedFrom/);
 });

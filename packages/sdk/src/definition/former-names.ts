@@ -11,7 +11,7 @@ import {
   type ServiceManifest,
 } from "@holdfast/protocol";
 
-import { formatValue, UsageError } from "../errors.ts";
+import { describeArg, UsageError } from "../errors.ts";
 import type { ExecutionOptions } from "./execution-options.ts";
 
 type Named = { readonly name: string; readonly kind: string; readonly options: ExecutionOptions };
@@ -45,7 +45,7 @@ function parseNames(option: unknown, subject: string, what: "service" | "handler
     )
       return name;
     throw new UsageError(
-      `renamedFrom of ${subject} must be the former name of the ${what}, but is ${formatValue(name)}.`,
+      `renamedFrom of ${subject} must be the former name of the ${what}, but is ${describeArg(name)}.`,
     );
   });
 }

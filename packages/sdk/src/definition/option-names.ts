@@ -1,4 +1,4 @@
-import { FLOW_CONTROL_OPTIONS, type OptionNames } from "@holdfast/protocol";
+import { FLOW_CONTROL_OPTION_KEYS, type OptionNames } from "@holdfast/protocol";
 
 import type {
   CallOptions,
@@ -54,7 +54,7 @@ export const HANDLER_OPTION_KEYS: OptionNames<
   responseType: true,
 };
 
-export const RUN_OPTION_KEYS: OptionNames<RunOptions<unknown>> = {
+export const STEP_OPTION_KEYS: OptionNames<RunOptions<unknown>> = {
   retry: RETRY,
   timeout: true,
   stopTimeout: true,
@@ -66,13 +66,13 @@ export const RUN_OPTION_KEYS: OptionNames<RunOptions<unknown>> = {
 };
 
 export const CALL_OPTION_KEYS: OptionNames<CallOptions> = {
-  ...FLOW_CONTROL_OPTIONS,
+  ...FLOW_CONTROL_OPTION_KEYS,
   idempotencyKey: true,
   headers: true,
 };
 
 export const SEND_OPTION_KEYS: OptionNames<SendOptions> = {
-  ...FLOW_CONTROL_OPTIONS,
+  ...FLOW_CONTROL_OPTION_KEYS,
   delay: true,
   id: true,
   headers: true,

@@ -6,8 +6,8 @@ import fc from "fast-check";
 import type { RetryOptions } from "../context.ts";
 import { RetryableError, UsageError } from "../errors.ts";
 import { DURATION_MS_MAX } from "./durations.ts";
-import { manifestOptions } from "./execution-options.ts";
-import { retryAfterMs, retryDelayMs, stepRetryPolicy } from "./retry-policy.ts";
+import { toManifestOptions } from "./execution-options.ts";
+import { retryErrorDelayMs, retryDelayMs, stepRetryPolicy } from "./retry-policy.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 
@@ -32,7 +32,7 @@ const ASKED: ReadonlyArray<readonly [retryAfter: unknown, ms: number]> = [
 for (const [retryAfter, ms] of ASKED) {
   test(`retryAfter ${JSON.stringify(retryAfter)} is ${ms} ms`, () => {
     const error = new RetryableError("429", { retryAfter: retryAfter as string });
-    assert.equal(retryAfterMs(error, NOW, assert.fail), ms);
+    assert.equal(retryErrorDelayMs(error, NOW, assert.fail), ms);
   });
 }
 
@@ -51,7 +51,7 @@ test("an invalid retryAfter is ignored with a warning", () => {
     const said: string[] = [];
     const error = new RetryableError("429", { retryAfter: retryAfter as string });
     assert.equal(
-      retryAfterMs(error, NOW, (message) => said.push(message)),
+      retryErrorDelayMs(error, NOW, (message) => said.push(message)),
       undefined,
     );
     assert.match(
@@ -64,7 +64,7 @@ test("an invalid retryAfter is ignored with a warning", () => {
 test("a missing retryAfter gives no delay and no warning", () => {
   const missing = new RetryableError("429", { retryAfter: null as never });
   for (const error of [new RetryableError("429"), missing, new Error("x"), "x"])
-    assert.equal(retryAfterMs(error, NOW, assert.fail), undefined);
+    assert.equal(retryErrorDelayMs(error, NOW, assert.fail), undefined);
 });
 
 test("every policy either produces delays in whole milliseconds or is rejected", () => {
@@ -93,13 +93,13 @@ test("every policy either produces delays in whole milliseconds or is rejected",
         known = stepRetryPolicy(retry);
       } catch (error) {
         assert.ok(error instanceof UsageError && /^retry\.\w+: .* (Use|Specify) /.test(error.message));
-        assert.throws(() => manifestOptions({ retry }), UsageError);
+        assert.throws(() => toManifestOptions({ retry }), UsageError);
         return;
       }
       assert.ok(known.attempts >= 1);
       const ms = retryDelayMs(known, failures);
       assert.ok(Number.isInteger(ms) && ms >= 0 && ms <= DURATION_MS_MAX, `${ms}`);
-      const { maxAttempts, ...said } = manifestOptions({ retry }).retryPolicy ?? {};
+      const { maxAttempts, ...said } = toManifestOptions({ retry }).retryPolicy ?? {};
       assert.ok(maxAttempts === undefined || Number.isSafeInteger(maxAttempts));
       for (const value of Object.values(said)) assert.ok(Number.isFinite(value));
     }),

@@ -1,7 +1,7 @@
 /** Validates user-supplied retry options and converts them to the numbers that the engine expects. */
 import type { RetryOptions } from "../context.ts";
-import { isInstance, isRetryableError, formatValue, safeString, UsageError } from "../errors.ts";
-import { DURATION_MS_MAX, retryIntervalMs, signedDurationMs, roundUpMs } from "./durations.ts";
+import { safeInstanceOf, isRetryableError, describeArg, safeString, UsageError } from "../errors.ts";
+import { DURATION_MS_MAX, parseRetryIntervalMs, signedDurationMs, roundUpMs } from "./durations.ts";
 
 export interface StepRetryPolicy {
   /** The maximum number of executions, including the first. May be infinite. */
@@ -19,17 +19,17 @@ const MAX_MS = 60_000;
 export function stepRetryPolicy(retry: RetryOptions): StepRetryPolicy {
   requireRetryOptions(retry);
   return {
-    attempts: parseAttempts(retry) ?? Number.POSITIVE_INFINITY,
-    initialMs: retryIntervalMs(retry.initial, "retry.initial") ?? INITIAL_MS,
+    attempts: parseRetryAttempts(retry) ?? Number.POSITIVE_INFINITY,
+    initialMs: parseRetryIntervalMs(retry.initial, "retry.initial") ?? INITIAL_MS,
     factor: parseBackoffFactor(retry) ?? FACTOR,
-    maxMs: retryIntervalMs(retry.max, "retry.max") ?? MAX_MS,
+    maxMs: parseRetryIntervalMs(retry.max, "retry.max") ?? MAX_MS,
   };
 }
 
 export function requireRetryOptions(retry: RetryOptions): void {
   if (typeof retry === "object") return;
   throw new UsageError(
-    `retry must be an options object, e.g. { attempts: 5 }, but got ${formatValue(retry)}.`,
+    `retry must be an options object, e.g. { attempts: 5 }, but got ${describeArg(retry)}.`,
   );
 }
 
@@ -40,7 +40,7 @@ export function retryDelayMs({ initialMs, factor, maxMs }: StepRetryPolicy, fail
 }
 
 /** Returns the number of executions, rounded up to an integer of at least 1. */
-export function parseAttempts({ attempts }: RetryOptions): number | undefined {
+export function parseRetryAttempts({ attempts }: RetryOptions): number | undefined {
   const count = parseNumber(attempts, "retry.attempts", "the number of executions, e.g. 5");
   return count === undefined ? undefined : Math.max(1, Math.ceil(count));
 }
@@ -56,7 +56,7 @@ function parseNumber(value: unknown, option: string, description: string): numbe
   if (value === undefined || value === null) return undefined;
   const number = typeof value === "string" && value.trim() !== "" ? Number(value) : value;
   if (typeof number === "number" && !Number.isNaN(number)) return number;
-  throw new UsageError(`${option}: ${formatValue(value)} is not a number. Specify ${description}.`);
+  throw new UsageError(`${option}: ${describeArg(value)} is not a number. Specify ${description}.`);
 }
 
 /**
@@ -66,7 +66,7 @@ function parseNumber(value: unknown, option: string, description: string): numbe
  *
  * @param now Milliseconds since the Unix epoch.
  */
-export function retryAfterMs(
+export function retryErrorDelayMs(
   error: unknown,
   now: number,
   warn: (message: string) => void,
@@ -80,7 +80,7 @@ export function retryAfterMs(
       : (parseSeconds(input) ?? signedDurationMs(input) ?? parseTime(input) - now);
   if (!Number.isNaN(ms) && ms <= DURATION_MS_MAX) return roundUpMs(ms);
   warn(
-    `Ignoring the invalid retryAfter of a RetryableError: ${formatValue(input)}. ` +
+    `Ignoring the invalid retryAfter of a RetryableError: ${describeArg(input)}. ` +
       'Use milliseconds, a duration such as "30s", or the value of a Retry-After header.',
   );
   return undefined;
@@ -96,7 +96,7 @@ const HTTP_DATE = /^(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)[a-z]*,? .*\d/;
 const ISO_DATE = /^\d{4}-\d\d-\d\dT[\d:.]+(?:Z|[+-]\d\d:\d\d)$/;
 
 function parseTime(input: unknown): number {
-  if (isInstance(input, Date)) return input.getTime();
+  if (safeInstanceOf(input, Date)) return input.getTime();
   const text = safeString(input).trim();
   if (ISO_DATE.test(text)) return Date.parse(text);
   return HTTP_DATE.test(text) ? Date.parse(text.endsWith("GMT") ? text : `${text} GMT`) : Number.NaN;

@@ -20,7 +20,7 @@ const BRANCHES = ["options", "anyOf", "oneOf"];
 const WRAPPERS_MAX = 12;
 
 /** Returns a predicate that is true if the schema definitely declares the field at a given path. */
-export function schemaFieldLookup(schema: StandardSchema): (path: readonly PropertyKey[]) => boolean {
+export function declaredFieldPredicate(schema: StandardSchema): (path: readonly PropertyKey[]) => boolean {
   const { callsUser } = schemaTraits(schema);
   const declares = (node: unknown, path: readonly PropertyKey[], wrappers = 0): boolean => {
     const [key, ...rest] = path;

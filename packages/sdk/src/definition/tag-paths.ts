@@ -2,7 +2,7 @@
  * Determines which input fields a `tags` function selects, so that the engine can tag a call before its first attempt. The
  * function is called once with a proxy for the input, which records how it is used.
  */
-import { formatJsonPath, parseJsonPath, TAG_NAME_PATTERN, TAG_NAME_RULE, TAGS_MAX } from "@holdfast/protocol";
+import { formatJsonPath, parseJsonPath, TAG_NAME_PATTERN, TAG_NAME_HELP, TAGS_MAX } from "@holdfast/protocol";
 
 export type TagsFunction = (input: never) => unknown;
 
@@ -17,14 +17,14 @@ export function inferTagPaths(tags: TagsFunction, what: string): Record<string, 
   const probe = new Probe();
   let entries: Array<[string, unknown]>;
   try {
-    entries = tagEntries(tags(probe.standIn([]) as never));
+    entries = requireTagEntries(tags(probe.standIn([]) as never));
   } catch {
     // The function does not work with a proxy, so its paths cannot be determined.
     return {};
   }
   const invalid = entries.find(([name]) => !TAG_NAME_PATTERN.test(name));
   if (invalid !== undefined)
-    throw new TypeError(`Invalid tag name "${invalid[0]}" in ${what}: use ${TAG_NAME_RULE}.`);
+    throw new TypeError(`Invalid tag name "${invalid[0]}" in ${what}: use ${TAG_NAME_HELP}.`);
   if (entries.length > TAGS_MAX)
     throw new TypeError(`${what} has ${entries.length} tags, but the limit is ${TAGS_MAX}.`);
   const paths = entries.map(([name, value]) => [name, probe.pathOf(value)] as const);
@@ -32,7 +32,7 @@ export function inferTagPaths(tags: TagsFunction, what: string): Record<string, 
 }
 
 /** Returns the entries of a `tags` function's result. Throws if the result is not a plain object. */
-export function tagEntries(returned: unknown): Array<[string, unknown]> {
+export function requireTagEntries(returned: unknown): Array<[string, unknown]> {
   // The promise is never awaited, and its rejection must not crash the process.
   if (returned instanceof Promise) returned.catch(() => {});
   else if (typeof returned === "object" && !Array.isArray(returned)) return Object.entries(returned ?? {});

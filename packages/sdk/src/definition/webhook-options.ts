@@ -2,7 +2,7 @@
 import {
   DAY,
   HEADER_NAME_PATTERN,
-  isSafeContentType,
+  isWellFormedMediaType,
   warnOfUnknownOptions,
   type HandlerKind,
   type HandlerManifest,
@@ -108,7 +108,7 @@ export function checkWebhookOptions(
     throw new TypeError(
       `${what} cannot have both verify and schedule, because scheduled calls are not signed.`,
     );
-  if (responseType !== undefined && (verify === undefined || !isSafeContentType(responseType)))
+  if (responseType !== undefined && (verify === undefined || !isWellFormedMediaType(responseType)))
     throw new TypeError(
       `The responseType option of ${what} requires verify, and must be a content type, such as "text/xml".`,
     );

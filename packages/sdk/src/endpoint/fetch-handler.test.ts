@@ -10,7 +10,7 @@ import {
   FrameWriter,
   MessageType,
   type JournalMessage,
-  type Message,
+  type ProtocolMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -38,11 +38,11 @@ function post(body: Uint8Array<ArrayBuffer>, type = FRAMES_MEDIA_TYPE): Request 
   return new Request("http://localhost/api/invoke/tested/run", { method: "POST", headers, body });
 }
 
-function messagesIn(bytes: Uint8Array): readonly Message[] {
+function messagesIn(bytes: Uint8Array): readonly ProtocolMessage[] {
   return new FrameDecoder().push(bytes).map((frame) => decodeMessage(frame.type, frame.body));
 }
 
-async function sent(handle: Handle, request: Request): Promise<readonly Message[]> {
+async function sent(handle: Handle, request: Request): Promise<readonly ProtocolMessage[]> {
   const response = await handle(request);
   assert.equal(response.status, 200);
   return messagesIn(new Uint8Array(await response.arrayBuffer()));

@@ -16,7 +16,7 @@ import {
   FRAME_BODY_BYTES_MAX,
   FrameDecoder,
   FRAMES_MEDIA_TYPE,
-  limitOption,
+  readLimitOption,
   MANIFEST_MEDIA_TYPE,
   MessageType,
   type OptionNames,
@@ -26,19 +26,19 @@ import {
   warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
 import {
-  systemEnvironment,
+  defaultSessionEnvironment,
   SESSION_OPTION_KEYS,
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
-import { createDrainTracker, systemDefer } from "../replay/microtask-drain.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { endpointManifest, rejectOlderServer } from "./manifest.ts";
-import { discoveryManifest, withReleaseName } from "./release-name.ts";
-import { matchesSignedBody, RequestVerifier } from "./request-verifier.ts";
-import { streamAttempt } from "./response-stream.ts";
+import { trackMicrotaskDrain, pickDeferFunction } from "../replay/microtask-drain.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { endpointManifest, oldServerRejection } from "./manifest.ts";
+import { discoveryManifest, manifestWithRelease } from "./release-name.ts";
+import { matchesSignedBody, RequestSignatureVerifier } from "./request-verifier.ts";
+import { attemptResponseStream } from "./response-stream.ts";
 import { type IdentityOptions, unauthorizedBody } from "./signature-claims.ts";
 
 export { FRAMES_MEDIA_TYPE };
@@ -90,30 +90,30 @@ export function fetchHandler(
 }
 
 class FetchEndpoint {
-  readonly #programs: HandlerTable;
+  readonly #programs: HandlerRegistry;
   readonly #environment: Environment;
   readonly #manifest: EndpointManifest;
   readonly #basePath: string | undefined;
   readonly #bodyBytesMax: number;
-  readonly #identity: RequestVerifier | undefined;
+  readonly #identity: RequestSignatureVerifier | undefined;
   #hasWarned = false;
 
   constructor(definitions: readonly Servable[], options: FetchHandlerOptions) {
-    const defined = toDefinitions(definitions);
-    this.#programs = new HandlerTable(defined, options.interceptors);
-    this.#environment = systemEnvironment(options, { acknowledges: false });
-    this.#manifest = withReleaseName(
+    const defined = toRuntimeDefinitions(definitions);
+    this.#programs = new HandlerRegistry(defined, options.interceptors);
+    this.#environment = defaultSessionEnvironment(options, { acknowledges: false });
+    this.#manifest = manifestWithRelease(
       endpointManifest(defined, ["request-response"], options.interceptors),
       options.release,
     );
     this.#basePath = options.basePath;
     this.#bodyBytesMax =
-      limitOption(options.bodyBytesMax, "fetchHandler: bodyBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX;
+      readLimitOption(options.bodyBytesMax, "fetchHandler: bodyBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX;
     const { identityKeys, identityAuthorities } = options;
     this.#identity =
       identityKeys === undefined
         ? undefined
-        : new RequestVerifier(identityKeys, identityAuthorities, Date.now);
+        : new RequestSignatureVerifier(identityKeys, identityAuthorities, Date.now);
   }
 
   async respond(request: Request): Promise<Response> {
@@ -136,7 +136,7 @@ class FetchEndpoint {
   async #discover(request: Request): Promise<Response> {
     const verdict = await this.#identity?.verify(request);
     if (verdict?.ok === false) return json(401, unauthorizedBody(verdict.reason));
-    const rejection = rejectOlderServer(this.#manifest, request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "");
+    const rejection = oldServerRejection(this.#manifest, request.headers.get(ACCEPTS_OPTIONS_HEADER) ?? "");
     if (rejection !== undefined) return json(426, rejection);
     return json(
       200,
@@ -185,8 +185,8 @@ class FetchEndpoint {
       return json(409, { message: "this attempt or a newer one is already running on this endpoint" });
     // Give each request its own `turns` queue. Cloudflare's runtime drops the callbacks of a finished request, so a shared
     // queue would wait for those callbacks forever.
-    const environment = { ...this.#environment, turns: createDrainTracker(systemDefer()) };
-    const body = streamAttempt({
+    const environment = { ...this.#environment, turns: trackMicrotaskDrain(pickDeferFunction()) };
+    const body = attemptResponseStream({
       environment,
       journal,
       open: (engine) => this.#programs.open(start, engine, environment),

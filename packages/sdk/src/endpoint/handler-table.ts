@@ -4,7 +4,7 @@ import {
   type EngineMessage,
   type EngineSessionPort,
   findLossyInteger,
-  INPUT_REJECTED,
+  INPUT_INVALID_CODE,
   type InputCommand,
   type Interceptor,
   missingHandlerFinding,
@@ -15,20 +15,20 @@ import {
   WEBHOOK_VERIFY_SUFFIX,
   hasTags,
   isTagValue,
-  TAG_LENGTH_MAX,
+  TAG_VALUE_LENGTH_MAX,
   TAG_NAME_PATTERN,
   TAGS_MAX,
   readAbandonedSteps,
-  toStopDetails,
+  toCancellationDetails,
   detectKillOrCancel,
-  FAILURE_HEADER,
-  isStoredBytes,
+  FAILURE_INFO_HEADER,
+  hasEncodedBytesPrefix,
   toRawBytes,
   type Failure,
-  type FailureHeader,
+  type OnFailureHeader,
   truncateText,
-  type EventHeader,
-  type InvalidEvent,
+  type EventMetadata,
+  type BatchEventIssue,
 } from "@holdfast/protocol";
 
 import type { Log } from "../context.ts";
@@ -36,36 +36,40 @@ import {
   decodeEvents,
   triggeringEvents,
   isEventBatch,
-  eventInputSchema,
-  eventDecoders,
+  subscriberInputSchema,
+  eventPayloadDecoders,
 } from "../context/event-input.ts";
 import { HandlerContext } from "../context/handler-context.ts";
-import { bypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
-import { validateStored, pauseOnSchemaMismatch, toSchemaMismatch } from "../context/validate-stored-value.ts";
-import { withFormerNames, type DefinedHandler, type Definition } from "../definition/definition.ts";
+import { inputBypassesCodec, decodeScheduledInput } from "../context/stored-input.ts";
+import {
+  validateStoredValue,
+  pauseOnSchemaMismatch,
+  toSchemaMismatch,
+} from "../context/validate-stored-value.ts";
+import { withFormerNames, type RuntimeHandler, type ServiceSpec } from "../definition/definition.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
-import { tagEntries, type TagsFunction } from "../definition/tag-paths.ts";
+import { requireTagEntries, type TagsFunction } from "../definition/tag-paths.ts";
 import type { Verifier } from "../definition/webhook-options.ts";
 import { CancelledError, PauseError, TerminalError, UnencryptedValueError } from "../errors.ts";
 import { catchUnhandledRejections } from "../replay/async-contexts.ts";
 import { CallSites } from "../replay/command-tracker.ts";
 import type { Environment, ValuePlace } from "../replay/environment.ts";
 import {
-  markIncompatible,
-  errorText,
+  markCodeIncompatible,
+  errorString,
   failureToError,
   AttemptOver,
   InvalidBatchError,
 } from "../replay/error-conversion.ts";
-import { collectHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
-import { inputLocation } from "../replay/session-codec.ts";
-import { type HandlerProgram, Session } from "../replay/session.ts";
-import { describeIssues, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
-import { InterceptedAttempt } from "./intercepted-attempt.ts";
+import { interceptorHooks, type InterceptorHooks } from "../replay/interceptors/chain.ts";
+import { callInputLocation } from "../replay/session-codec.ts";
+import { type RunnableHandler, HandlerSession } from "../replay/session.ts";
+import { schemaIssuesText, type StandardIssue, type StandardSchema } from "../standard-schema.ts";
+import { InterceptingSession } from "./intercepted-attempt.ts";
 import { NonDurableWaitMonitor } from "./non-durable-waits.ts";
-import { openReplayCheck, runReplayCheck, type ReplayCheck } from "./replay-check.ts";
-import { openWebhookCheck, requireVerifiedWebhook } from "./webhook-verification.ts";
+import { openReplayCheckSession, computeReplayVerdict, type ReplayCheckSetup } from "./replay-check.ts";
+import { openWebhookVerification, requireVerifiedWebhook } from "./webhook-verification.ts";
 
 // Warns when a handler's input contains an integer that was rounded. The call still proceeds, because many inputs have a
 // 64-bit id that the handler never reads, and in-flight invocations must replay with their original values.
@@ -73,7 +77,7 @@ import { openWebhookCheck, requireVerifiedWebhook } from "./webhook-verification
 const warnedHandlers = new WeakSet<object>();
 
 function warnOfRoundedInput(
-  { environment, isReplaying }: Session,
+  { environment, isReplaying }: HandlerSession,
   handler: object,
   input: Uint8Array,
   context: { readonly log: Log },
@@ -86,20 +90,20 @@ function warnOfRoundedInput(
   context.log.warn(`${precisionLossMessage("The input", rounded)} This is logged once for each handler.`);
 }
 
-export class HandlerTable {
-  readonly #programs = new Map<string, Map<string, ReplayCheck["program"]>>();
+export class HandlerRegistry {
+  readonly #programs = new Map<string, Map<string, ReplayCheckSetup["program"]>>();
   /** Keyed by "service/handler", followed by `WEBHOOK_VERIFY_SUFFIX`. */
   readonly #verifiers = new Map<string, Verifier>();
   readonly #hooks: InterceptorHooks | undefined;
   readonly #outsideWaits = new NonDurableWaitMonitor();
 
-  constructor(served: readonly Definition[], interceptors?: readonly Interceptor[]) {
+  constructor(served: readonly ServiceSpec[], interceptors?: readonly Interceptor[]) {
     const definitions = withFormerNames(served);
-    this.#hooks = collectHooks(interceptors);
+    this.#hooks = interceptorHooks(interceptors);
     catchUnhandledRejections();
     for (const { name, handlers, options: defaults } of definitions) {
       const programs = [...handlers.values()].map(
-        (handler: DefinedHandler) => [handler.name, toProgram(definitions, handler, defaults)] as const,
+        (handler: RuntimeHandler) => [handler.name, toProgram(definitions, handler, defaults)] as const,
       );
       this.#programs.set(name, new Map(programs));
       for (const { name: handler, options } of handlers.values())
@@ -119,11 +123,11 @@ export class HandlerTable {
     if (start.isTrial !== true) {
       this.#outsideWaits.watch(environment);
       if (this.#hooks !== undefined && program !== undefined)
-        return new InterceptedAttempt(start, engine, environment, program, this.#hooks);
-      return new Session(start, engine, environment, program ?? missingHandler(start));
+        return new InterceptingSession(start, engine, environment, program, this.#hooks);
+      return new HandlerSession(start, engine, environment, program ?? missingHandler(start));
     }
     if (start.handler.endsWith(WEBHOOK_VERIFY_SUFFIX))
-      return openWebhookCheck(
+      return openWebhookVerification(
         start,
         engine,
         environment,
@@ -132,19 +136,19 @@ export class HandlerTable {
     const decide = async (journal: readonly EngineMessage[]): Promise<Verdict> =>
       program === undefined
         ? missingHandlerFinding(start)
-        : await runReplayCheck({ start, program, environment, services: this.#programs }, journal);
-    return openReplayCheck(start, engine, decide, waitForTick);
+        : await computeReplayVerdict({ start, program, environment, services: this.#programs }, journal);
+    return openReplayCheckSession(start, engine, decide, waitForTick);
   }
 }
 
-function missingHandler({ service, handler }: StartMessage): HandlerProgram {
+function missingHandler({ service, handler }: StartMessage): RunnableHandler {
   return {
     callSites: new CallSites(),
     output: undefined,
     isExclusive: false,
     invoke(): never {
       const message = `this endpoint serves no handler "${service}/${handler}". Restore the handler under this name until its invocations have completed.`;
-      throw markIncompatible(new Error(message));
+      throw markCodeIncompatible(new Error(message));
     },
   };
 }
@@ -160,10 +164,10 @@ function schemaAdvice(schema: StandardSchema, hasStarted: boolean, isBatched: bo
 }
 
 function toProgram(
-  definitions: readonly Definition[],
-  handler: DefinedHandler,
-  defaults: Definition["options"],
-): ReplayCheck["program"] {
+  definitions: readonly ServiceSpec[],
+  handler: RuntimeHandler,
+  defaults: ServiceSpec["options"],
+): ReplayCheckSetup["program"] {
   return {
     callSites: new CallSites(),
     currentName: handler.currentName,
@@ -176,7 +180,7 @@ function toProgram(
     invoke(session, input): unknown {
       if (handler.options.verify !== undefined) requireVerifiedWebhook(session, input);
       const { service, handler: name } = session.start;
-      const location = inputLocation(session.start, session.start);
+      const location = callInputLocation(session.start, session.start);
       const failed = readFailureHeader(input);
       const events = failed === undefined ? triggeringEvents(input) : undefined;
       const decode = (): unknown =>
@@ -184,10 +188,11 @@ function toProgram(
           ? decodeInput(session, handler, input, location)
           : decodeFailedInvocation(session, definitions, failed, input);
       const schema =
-        handler.input ?? (events && handler.subscription && eventInputSchema(handler.subscription, events));
+        handler.input ??
+        (events && handler.subscription && subscriberInputSchema(handler.subscription, events));
       if (schema === undefined) return callHandler(session, handler, input, decode());
       const what = `the input of ${service}/${name}`;
-      const value = validateStored(session, {
+      const value = validateStoredValue(session, {
         schema,
         subject: "input",
         isAwaited: false,
@@ -221,8 +226,8 @@ function toProgram(
 }
 
 function callHandler(
-  session: Session,
-  handler: DefinedHandler,
+  session: HandlerSession,
+  handler: RuntimeHandler,
   input: InputCommand,
   value: unknown,
 ): unknown {
@@ -240,7 +245,7 @@ function callHandler(
  * Returns true if the code was replaced while the call was waiting, so the schema may have been different when the call was
  * accepted.
  */
-function mayHaveBeenValid({ start, environment, notes }: Session, schema: StandardSchema): boolean {
+function mayHaveBeenValid({ start, environment, notes }: HandlerSession, schema: StandardSchema): boolean {
   const { fingerprint, isDescribed } = schemaTraits(schema);
   if (notes.isOutputNext || (isDescribed && start.acceptedBy?.input === fingerprint)) return false;
   // The engine cannot detect a process that restarts with different code at the same address, so also check whether this
@@ -252,8 +257,8 @@ function mayHaveBeenValid({ start, environment, notes }: Session, schema: Standa
 }
 
 function decodeInput(
-  session: Session,
-  handler: DefinedHandler,
+  session: HandlerSession,
+  handler: RuntimeHandler,
   input: InputCommand,
   location: ValuePlace,
 ): unknown {
@@ -261,7 +266,7 @@ function decodeInput(
   try {
     if (events !== undefined)
       return decodeEvents(session, handler.subscription?.batch !== undefined, events, input.value);
-    if (bypassesCodec(session, handler, input)) return decodeValue(input.value);
+    if (inputBypassesCodec(session, handler, input)) return decodeValue(input.value);
     return decodeScheduledInput(handler, input, () =>
       session.environment.codec.decode(input.value, location),
     );
@@ -274,9 +279,9 @@ function decodeInput(
   }
 }
 
-function invalidInputError(handler: DefinedHandler, issues: readonly StandardIssue[]): TerminalError {
+function invalidInputError(handler: RuntimeHandler, issues: readonly StandardIssue[]): TerminalError {
   return inputError(
-    `invalid input for ${handler.service}/${handler.name}: ${describeIssues(issues)}`,
+    `invalid input for ${handler.service}/${handler.name}: ${schemaIssuesText(issues)}`,
     undefined,
     {
       issues: issues.map(({ message, path }) => ({
@@ -288,21 +293,21 @@ function invalidInputError(handler: DefinedHandler, issues: readonly StandardIss
 }
 
 function inputError(message: string, cause: unknown, data?: object): TerminalError {
-  return new TerminalError(message, { status: 400, code: INPUT_REJECTED, cause, data });
+  return new TerminalError(message, { status: 400, code: INPUT_INVALID_CODE, cause, data });
 }
 
 // Runs a handler's `tags` function at the start of an attempt, and reports the tags if they differ from the engine's stored
 // tags.
 
 /** Never throws. It is better for an invocation to run without tags than to fail because of them. */
-function reportTags(session: Session, tagsOf: TagsFunction, input: unknown): void {
+function reportTags(session: HandlerSession, tagsOf: TagsFunction, input: unknown): void {
   const { tags: known, attempt } = session.start;
   // Older engines do not support tags.
   if (known === undefined) return;
   const warn = (problem: string): void => void (attempt === 1 && session.warn(problem));
   const found: Array<readonly [string, string]> = [];
   try {
-    for (const [name, value] of tagEntries(tagsOf(input as never))) {
+    for (const [name, value] of requireTagEntries(tagsOf(input as never))) {
       if (value === undefined || value === null || value === "") continue;
       const text = toTagValue(value);
       if (text !== undefined && isTagValue(text) && TAG_NAME_PATTERN.test(name) && found.length < TAGS_MAX)
@@ -310,14 +315,16 @@ function reportTags(session: Session, tagsOf: TagsFunction, input: unknown): voi
       else warn(`ignoring the tag "${name.slice(0, 64)}": ${LIMITS}`);
     }
   } catch (error) {
-    warn(`the \`tags\` function failed, so the invocation continues without its result: ${errorText(error)}`);
+    warn(
+      `the \`tags\` function failed, so the invocation continues without its result: ${errorString(error)}`,
+    );
     return;
   }
   const tags = Object.fromEntries(found);
   if (found.length !== Object.keys(known).length || !hasTags(known, tags)) session.setTags(tags);
 }
 
-const LIMITS = `at most ${TAGS_MAX} tags are allowed, and each must be a string of up to ${TAG_LENGTH_MAX} characters, a number, a boolean or a date`;
+const LIMITS = `at most ${TAGS_MAX} tags are allowed, and each must be a string of up to ${TAG_VALUE_LENGTH_MAX} characters, a number, a boolean or a date`;
 
 function toTagValue(value: unknown): string | undefined {
   if (value instanceof Date) return Number.isNaN(value.getTime()) ? undefined : value.toISOString();
@@ -326,15 +333,15 @@ function toTagValue(value: unknown): string | undefined {
 
 // Builds the input of a failure handler. A codec binds the stored value to the failed handler, not to this one.
 
-function readFailureHeader({ headers }: InputCommand): FailureHeader | undefined {
-  const header = headers.find(([name]) => name === FAILURE_HEADER);
-  return header === undefined ? undefined : (JSON.parse(header[1]) as FailureHeader);
+function readFailureHeader({ headers }: InputCommand): OnFailureHeader | undefined {
+  const header = headers.find(([name]) => name === FAILURE_INFO_HEADER);
+  return header === undefined ? undefined : (JSON.parse(header[1]) as OnFailureHeader);
 }
 
 function decodeFailedInvocation(
-  session: Session,
-  definitions: readonly Definition[],
-  header: FailureHeader,
+  session: HandlerSession,
+  definitions: readonly ServiceSpec[],
+  header: OnFailureHeader,
   input: InputCommand,
 ): FailedInvocation {
   const { invocationId, service, handler, key } = header;
@@ -346,32 +353,32 @@ function decodeFailedInvocation(
   } catch (error) {
     // A missing decryption key can be restored. Any other error is permanent, and may be the reason for the failure.
     if (mayPass(error)) throw error;
-    return { ...failed, input: undefined, inputError: errorText(error) };
+    return { ...failed, input: undefined, inputError: errorString(error) };
   }
 }
 
 /** Only the failed handler's definition can exempt JSON from an encrypting codec, because the header is not authenticated. */
 function decodeOriginal(
-  session: Session,
-  defined: DefinedHandler | undefined,
-  header: FailureHeader,
+  session: HandlerSession,
+  defined: RuntimeHandler | undefined,
+  header: OnFailureHeader,
   input: InputCommand,
 ): unknown {
   const events = triggeringEvents(input);
   if (events !== undefined)
     return decodeEvents(session, header.takesBatches === true || isEventBatch(events), events, input.value);
   const decode = (): unknown =>
-    session.environment.codec.decode(input.value, inputLocation(header, session.start));
+    session.environment.codec.decode(input.value, callInputLocation(header, session.start));
   if (defined === undefined)
-    return header.isRaw === true && isStoredBytes(input.value) ? decodeValue(input.value) : decode();
-  return bypassesCodec(session, defined, input)
+    return header.isRaw === true && hasEncodedBytesPrefix(input.value) ? decodeValue(input.value) : decode();
+  return inputBypassesCodec(session, defined, input)
     ? decodeValue(input.value)
     : decodeScheduledInput(defined, input, decode);
 }
 
 function describeFailure(failure: Failure): FailedInvocation["failure"] {
   const { name, message, code, status, data } = failureToError(failure);
-  const { cancelReason } = toStopDetails(failure);
+  const { cancelReason } = toCancellationDetails(failure);
   const fallback =
     detectKillOrCancel(failure) ?? (cancelReason === undefined ? "invocation-failed" : "cancelled");
   return {
@@ -394,13 +401,13 @@ const ADVICE =
 
 /** Ends the attempt if every issue belongs to one event. Returns if the schema rejects the batch as a whole. */
 function failInvalidEvents(
-  session: Session,
+  session: HandlerSession,
   what: string,
-  events: readonly EventHeader[],
+  events: readonly EventMetadata[],
   issues: readonly StandardIssue[],
 ): void {
   const { service, handler } = session.start;
-  const invalid: InvalidEvent[] = [];
+  const invalid: BatchEventIssue[] = [];
   const byEvent = new Map<number, StandardIssue[]>();
   for (const issue of issues) {
     const first = issue.path?.[0];
@@ -409,32 +416,32 @@ function failInvalidEvents(
     if (byEvent.get(index)?.push(issue) === undefined) byEvent.set(index, [issue]);
   }
   for (const [index, own] of byEvent) {
-    const detail = describeIssues(own.map(({ message, path = [] }) => ({ message, path: path.slice(1) })));
+    const detail = schemaIssuesText(own.map(({ message, path = [] }) => ({ message, path: path.slice(1) })));
     invalid.push(invalidEvent(index, `invalid input for ${service}/${handler}: ${detail}`));
   }
   if (invalid.length === 0) return;
   session.notes.mismatch ??= toSchemaMismatch(session, what, issues);
-  session.failWith(markIncompatible(batchError(events, invalid, describeIssues(issues))));
+  session.failWith(markCodeIncompatible(batchError(events, invalid, schemaIssuesText(issues))));
   throw new AttemptOver();
 }
 
 function undecodableBatchError(
-  session: Session,
-  events: readonly EventHeader[],
+  session: HandlerSession,
+  events: readonly EventMetadata[],
   input: Uint8Array,
   cause: unknown,
 ): PauseError {
   if (mayPass(cause)) return cause;
-  const invalid: InvalidEvent[] = [];
-  for (const [index, decode] of eventDecoders(session, events, input).entries()) {
+  const invalid: BatchEventIssue[] = [];
+  for (const [index, decode] of eventPayloadDecoders(session, events, input).entries()) {
     try {
       decode();
     } catch (error) {
       if (mayPass(error)) return error;
-      invalid.push(invalidEvent(index, `the input cannot be decoded: ${errorText(error)}`));
+      invalid.push(invalidEvent(index, `the input cannot be decoded: ${errorString(error)}`));
     }
   }
-  return batchError(events, invalid, `a payload cannot be decoded: ${errorText(cause)}`);
+  return batchError(events, invalid, `a payload cannot be decoded: ${errorString(cause)}`);
 }
 
 /** Returns true if the payload may be valid. For example, a missing decryption key can be restored. */
@@ -442,13 +449,13 @@ function mayPass(error: unknown): error is PauseError {
   return error instanceof PauseError && !(error instanceof UnencryptedValueError);
 }
 
-function invalidEvent(index: number, message: string): InvalidEvent {
+function invalidEvent(index: number, message: string): BatchEventIssue {
   return { index, message: truncateText(message, MESSAGE_LENGTH_MAX) };
 }
 
 function batchError(
-  events: readonly EventHeader[],
-  invalid: readonly InvalidEvent[],
+  events: readonly EventMetadata[],
+  invalid: readonly BatchEventIssue[],
   detail: string,
 ): PauseError {
   const message = `${invalid.length} of the ${events.length} events in the batch ${invalid.length === 1 ? "is" : "are"} invalid. ${ADVICE} Cause: ${detail}`;

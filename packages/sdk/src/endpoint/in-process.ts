@@ -9,17 +9,17 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
 import {
-  systemEnvironment,
+  defaultSessionEnvironment,
   SESSION_OPTION_KEYS,
   type Environment,
   type SessionOptions,
 } from "../replay/environment.ts";
-import { Session } from "../replay/session.ts";
-import { HandlerTable } from "./handler-table.ts";
+import { HandlerSession } from "../replay/session.ts";
+import { HandlerRegistry } from "./handler-table.ts";
 import { endpointManifest } from "./manifest.ts";
-import { withReleaseName } from "./release-name.ts";
+import { manifestWithRelease } from "./release-name.ts";
 
 /**
  * Creates an endpoint for a server in the same process. `Holdfast.open` does this automatically. Call this function only to
@@ -35,10 +35,10 @@ export function inProcessEndpoint(
   overrides: Partial<Environment> = {},
 ): HandlerEndpoint {
   warnOfUnknownOptions(options, { ...SESSION_OPTION_KEYS, release: true }, "inProcessEndpoint");
-  const defined = toDefinitions(definitions);
-  const programs = new HandlerTable(defined, options.interceptors);
-  const environment = systemEnvironment(options, overrides);
-  const manifest: EndpointManifest = withReleaseName(
+  const defined = toRuntimeDefinitions(definitions);
+  const programs = new HandlerRegistry(defined, options.interceptors);
+  const environment = defaultSessionEnvironment(options, overrides);
+  const manifest: EndpointManifest = manifestWithRelease(
     endpointManifest(defined, ["in-process"], options.interceptors),
     release,
   );
@@ -49,7 +49,7 @@ export function inProcessEndpoint(
     callingAttempt(): StartMessage | undefined {
       const { contexts } = environment;
       const owner = contexts?.step() === undefined ? contexts?.handler() : undefined;
-      return owner instanceof Session && owner.environment === environment ? owner.start : undefined;
+      return owner instanceof HandlerSession && owner.environment === environment ? owner.start : undefined;
     },
   };
 }

@@ -9,11 +9,11 @@ import {
   type AttemptInfo,
   type AttemptOutcome,
   type AttemptTraceContext,
-  endsAttempt,
+  isFinalAttemptMessage,
   type EngineMessage,
   type EngineSessionPort,
   EVENTS_HEADER,
-  FAILURE_HEADER,
+  FAILURE_INFO_HEADER,
   type InputCommand,
   MessageType,
   parseInvocationId,
@@ -24,20 +24,20 @@ import {
   toHex,
 } from "@holdfast/protocol";
 
-import { retryAfterMs } from "../definition/retry-policy.ts";
-import { toReadableError } from "../errors.ts";
+import { retryErrorDelayMs } from "../definition/retry-policy.ts";
+import { toSafelyReadableError } from "../errors.ts";
 import type { Environment } from "../replay/environment.ts";
 import {
   failureToError,
-  handlerError,
+  handlerAttemptError,
   logFailedAttempt,
-  logUnhandled,
+  logUnhandledRejection,
   logWarning,
 } from "../replay/error-conversion.ts";
 import { InterceptorChain, type InterceptorHooks } from "../replay/interceptors/chain.ts";
 import { StepInterceptors } from "../replay/interceptors/step-interceptors.ts";
 import { queueMicrotask } from "../replay/microtask-drain.ts";
-import { Session, type HandlerProgram } from "../replay/session.ts";
+import { HandlerSession, type RunnableHandler } from "../replay/session.ts";
 
 // Describes an attempt to its interceptors.
 
@@ -48,7 +48,7 @@ function attemptInfo(start: StartMessage, input: InputCommand | undefined): Atte
   const { invocationId, service, handler, key, scope, attempt } = start;
   const headers = new Map(input?.headers.map(([name, value]) => [name.toLowerCase(), value]));
   headers.delete(EVENTS_HEADER);
-  headers.delete(FAILURE_HEADER);
+  headers.delete(FAILURE_INFO_HEADER);
   const { traceId, traceparent, tracestate, isNewTrace } = start.trace ?? ownTrace(invocationId, headers);
   return {
     invocationId,
@@ -74,16 +74,16 @@ function ownTrace(id: string, headers: ReadonlyMap<string, string>): AttemptTrac
   return { traceId: toHex(bytes), isNewTrace: true };
 }
 
-export class InterceptedAttempt implements SdkSessionPort {
+export class InterceptingSession implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly #engine: EngineSessionPort;
-  readonly #program: HandlerProgram;
+  readonly #program: RunnableHandler;
   readonly #hooks: InterceptorHooks;
   /** The messages that arrived before the session opened. */
   readonly #buffered: EngineMessage[] = [];
   #chain: InterceptorChain<AttemptInfo, AttemptOutcome> | undefined;
-  #session: Session | undefined;
+  #session: HandlerSession | undefined;
   /** The handler's result, from this attempt or from the journal. */
   #output: Result | undefined;
   #sendEnd: (() => void) | undefined;
@@ -94,7 +94,7 @@ export class InterceptedAttempt implements SdkSessionPort {
     start: StartMessage,
     engine: EngineSessionPort,
     environment: Environment,
-    program: HandlerProgram,
+    program: RunnableHandler,
     hooks: InterceptorHooks,
   ) {
     this.start = start;
@@ -130,7 +130,7 @@ export class InterceptedAttempt implements SdkSessionPort {
   }
 
   unhandledRejection(reason: unknown): void {
-    logUnhandled(this, reason);
+    logUnhandledRejection(this, reason);
   }
 
   async #run(info: AttemptInfo): Promise<void> {
@@ -140,7 +140,7 @@ export class InterceptedAttempt implements SdkSessionPort {
       hooks: this.#hooks.attempt,
       info,
       start: () => this.#open(info),
-      prevented: (error) => ({ value: this.#fail(toReadableError(error)) }),
+      prevented: (error) => ({ value: this.#fail(toSafelyReadableError(error)) }),
     });
     // A test engine does not advance its clock while interceptors are running.
     this.environment.awaitedSchemas?.add(this);
@@ -156,12 +156,13 @@ export class InterceptedAttempt implements SdkSessionPort {
     const engine: EngineSessionPort = {
       receive: (message) => {
         if (message.type === MessageType.Output) this.#output = message.result;
-        if (endsAttempt(message)) this.#end(this.#toOutcome(message), () => this.#engine.receive(message));
+        if (isFinalAttemptMessage(message))
+          this.#end(this.#toOutcome(message), () => this.#engine.receive(message));
         else this.#engine.receive(message);
       },
       closed: (reason) => this.#end({ status: "suspended" }, () => this.#engine.closed(reason)),
     };
-    const session = new Session(start, engine, environment, this.#program);
+    const session = new HandlerSession(start, engine, environment, this.#program);
     this.#session = session;
     // A newer attempt aborts the session directly.
     const { abortSignal } = session;
@@ -182,8 +183,8 @@ export class InterceptedAttempt implements SdkSessionPort {
 
   /** Even a terminal error fails only the attempt, because the undo steps cannot run without the handler. */
   #fail(error: unknown): AttemptOutcome {
-    const delayMs = retryAfterMs(error, this.environment.now(), (problem) => logWarning(this, problem));
-    const failure = handlerError(error, delayMs);
+    const delayMs = retryErrorDelayMs(error, this.environment.now(), (problem) => logWarning(this, problem));
+    const failure = handlerAttemptError(error, delayMs);
     const message = { ...failure, message: `interceptor: ${failure.message}` };
     this.#sendEnd = () => this.#engine.receive(message);
     logFailedAttempt(this, message);

@@ -3,30 +3,30 @@
  * for along the way.
  */
 import {
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   MessageType,
-  type AwaitingSet,
+  type AwaitedIds,
   type Command,
   type EngineMessage,
   type LookAheadResult,
   type LookAheadFailure,
 } from "@holdfast/protocol";
 
-import type { Operation } from "../replay/operations.ts";
+import type { DurableOp } from "../replay/operations.ts";
 import type { ReplayCheckSession } from "./replay-check-session.ts";
-import { formatCommand } from "./replay-findings.ts";
-import type { SimulatedEngine } from "./simulated-engine.ts";
+import { formatJournalCommand } from "./replay-findings.ts";
+import type { LookAheadEngine } from "./simulated-engine.ts";
 
 /** Allows for the delay between issuing a sleep command and recording it. */
 const TOLERANCE_MS = 2_000;
 
-export type ThrownErrorInfo = Omit<LookAheadFailure, "timers" | "followsTimeout">;
+export type LookAheadThrownError = Omit<LookAheadFailure, "timers" | "followsTimeout">;
 
 export class LookAheadRun {
   /** The number of timers that have woken the handler. */
   timers = 0;
   readonly #session: ReplayCheckSession;
-  readonly #engine: SimulatedEngine;
+  readonly #engine: LookAheadEngine;
   readonly #journal: readonly EngineMessage[];
   readonly #waits = new Set<string>();
   #hasNewUnnamedSleep = false;
@@ -37,7 +37,7 @@ export class LookAheadRun {
   #hasNewStep = false;
   readonly #hasOpenStep: boolean;
 
-  constructor(session: ReplayCheckSession, engine: SimulatedEngine, journal: readonly EngineMessage[]) {
+  constructor(session: ReplayCheckSession, engine: LookAheadEngine, journal: readonly EngineMessage[]) {
     this.#session = session;
     this.#engine = engine;
     this.#journal = journal;
@@ -75,9 +75,9 @@ export class LookAheadRun {
     return true;
   }
 
-  #findRetainedTimeouts(awaited: readonly Operation[]): void {
+  #findRetainedTimeouts(awaited: readonly DurableOp[]): void {
     const { awaitedBefore } = this.#session.start;
-    const pending = awaitedBefore === undefined ? [] : listWaitIds(awaitedBefore);
+    const pending = awaitedBefore === undefined ? [] : awaitedSignalIds(awaitedBefore);
     for (const operation of awaited) {
       const timer = operation.timeout?.awaits;
       if (timer?.kind === "completion" && this.#waitId(operation).every((wait) => pending.includes(wait)))
@@ -103,11 +103,11 @@ export class LookAheadRun {
     });
   }
 
-  #awaited(): readonly Operation[] {
+  #awaited(): readonly DurableOp[] {
     return this.#session.open.filter(({ promise }) => promise.awaited);
   }
 
-  #recordWaits(awaited: readonly Operation[]): readonly string[] {
+  #recordWaits(awaited: readonly DurableOp[]): readonly string[] {
     const waits = awaited.flatMap((operation) => this.#waitId(operation));
     for (const wait of waits) this.#waits.add(wait);
     return waits;
@@ -117,7 +117,7 @@ export class LookAheadRun {
    * Returns the wait identifier of an operation, if it has one. Recorded waits for promises and events are omitted, because
    * the replay has already compared them.
    */
-  #waitId({ kind, name, awaits }: Operation): readonly string[] {
+  #waitId({ kind, name, awaits }: DurableOp): readonly string[] {
     if (kind === "waitFor") {
       const request = this.#session.namedSignals.requests.get(name);
       return request?.kind === "completion" && this.#engine.recordedOpen.has(request.id)
@@ -130,7 +130,7 @@ export class LookAheadRun {
   }
 
   /** Call once, after the attempt has ended. */
-  result(hasReturned: boolean, thrown: ThrownErrorInfo | undefined): LookAheadResult {
+  result(hasReturned: boolean, thrown: LookAheadThrownError | undefined): LookAheadResult {
     const { attempt, awaitedBefore } = this.#session.start;
     const hasEnded = hasReturned || thrown !== undefined;
     const awaited = hasEnded ? [] : this.#awaited();
@@ -144,7 +144,7 @@ export class LookAheadRun {
     const rejected = (this.#session.notes.rejected ?? []).map(({ what }) => what);
     const { hasReadRetained, eventQueries } = this.#engine;
     const untaken = this.#untaken();
-    const known = awaitedBefore === undefined ? [] : listWaitIds(awaitedBefore);
+    const known = awaitedBefore === undefined ? [] : awaitedSignalIds(awaitedBefore);
     // The engine does not know what a started invocation is waiting for unless the invocation is suspended.
     const mayWaitUnseen = attempt > 1 && awaitedBefore === undefined && !this.#hasOpenStep;
     return {
@@ -176,9 +176,9 @@ export class LookAheadRun {
     if (next === undefined || start.lookAhead === undefined || isCancelAhead || isCancelDelivered) return {};
     const { command, block: kind } = next;
     const nextWork = [firstNewSend, firstNewWork].flatMap((work) =>
-      work ? [formatCommand(work.command)] : [],
+      work ? [formatJournalCommand(work.command)] : [],
     );
-    return { nextWork, ...(kind && { detour: { kind, at: formatCommand(command) } }) };
+    return { nextWork, ...(kind && { detour: { kind, at: formatJournalCommand(command) } }) };
   }
 
   #untaken(): LookAheadResult["untaken"] {
@@ -194,9 +194,9 @@ export class LookAheadRun {
   }
 }
 
-export function listWaitIds({ signals, namedSignals }: AwaitingSet): readonly string[] {
+export function awaitedSignalIds({ signals, namedSignals }: AwaitedIds): readonly string[] {
   return [
-    ...signals.filter((index) => index >= FIRST_AWAKEABLE_SIGNAL).map(awakeableWait),
+    ...signals.filter((index) => index >= FIRST_AWAKEABLE_INDEX).map(awakeableWait),
     ...namedSignals.map(([name]) => signalWait(name)),
   ];
 }

@@ -1,6 +1,6 @@
-import { type EndpointManifest, type Interceptor, NEGOTIATED_OPTIONS } from "@holdfast/protocol";
+import { type EndpointManifest, type Interceptor, NEGOTIATED_MANIFEST_FIELDS } from "@holdfast/protocol";
 
-import { serviceManifest, type Definition } from "../definition/definition.ts";
+import { serviceManifest, type ServiceSpec } from "../definition/definition.ts";
 import { checkFailureHandlers } from "../definition/failure-options.ts";
 import { manifestsWithFormerNames } from "../definition/former-names.ts";
 
@@ -9,7 +9,7 @@ export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";
 
 /** Returns the manifest of an endpoint that serves these definitions. */
 export function endpointManifest(
-  definitions: readonly Definition[],
+  definitions: readonly ServiceSpec[],
   wires: EndpointManifest["wires"],
   interceptors?: readonly Interceptor[],
 ): EndpointManifest {
@@ -45,12 +45,12 @@ function runtimeName(): string {
 // Prevents the registration of an endpoint with a server that would ignore some of its options.
 
 /** Returns the body of the rejection, if there is one. `accepted` is the value of `ACCEPTS_OPTIONS_HEADER`. */
-export function rejectOlderServer(
+export function oldServerRejection(
   { services }: EndpointManifest,
   accepted: string,
 ): { readonly message: string } | undefined {
   const fields = accepted.split(",").map((field) => field.trim());
-  const missing = Object.entries(NEGOTIATED_OPTIONS)
+  const missing = Object.entries(NEGOTIATED_MANIFEST_FIELDS)
     .filter(
       ([field]) =>
         !fields.includes(field) &&

@@ -7,9 +7,9 @@
  */
 import {
   HighChurnMap,
-  decodeCredit,
+  decodeCreditFrame,
   decodeMessage,
-  decodeCloseReason,
+  decodeSessionEndReason,
   errorMessage,
   FrameDecoder,
   FrameType,
@@ -17,18 +17,18 @@ import {
   INITIAL_SESSION_CREDIT_BYTES,
   MessageType,
   type EngineMessage,
-  type Frame,
+  type TransportFrame,
   type FrameSink,
   type SdkSessionPort,
   type SdkMessage,
-  endsAttempt,
+  isFinalAttemptMessage,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
-import { messageTooLarge } from "../replay/error-conversion.ts";
-import { createTickQueue } from "../replay/microtask-drain.ts";
+import { messageTooLargeError } from "../replay/error-conversion.ts";
+import { createTickWaiter } from "../replay/microtask-drain.ts";
 import { whenStepsFinished } from "../replay/step-executions.ts";
-import type { HandlerTable } from "./handler-table.ts";
+import type { HandlerRegistry } from "./handler-table.ts";
 
 export interface ByteTransport extends FrameSink {
   /** Returns false to signal backpressure. The connection must then stop writing until its `resume` method is called. */
@@ -39,9 +39,9 @@ export interface ByteTransport extends FrameSink {
   destroy(): void;
 }
 
-export interface NativeConnectionOptions {
+export interface SdkNativeConnectionOptions {
   readonly pipe: ByteTransport;
-  readonly programs: HandlerTable;
+  readonly programs: HandlerRegistry;
   readonly environment: Environment;
   /** The maximum size of a frame body, in bytes. The connection is closed if the engine announces a larger frame. */
   readonly frameBytesMax: number;
@@ -96,8 +96,8 @@ const OPENED_UNREAD_MAX = 10_000;
 /** The output of steps waits this long for other messages, so that many streams share one write and one log append. */
 const OUTPUT_DELAY_MS = 5;
 
-export class NativeConnection {
-  readonly #options: NativeConnectionOptions;
+export class SdkNativeConnection {
+  readonly #options: SdkNativeConnectionOptions;
   readonly #decoder: FrameDecoder;
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
@@ -106,7 +106,7 @@ export class NativeConnection {
    * Spreads replay checks over event-loop ticks. Hundreds can arrive in one read, and running them together would block real
    * attempts for seconds.
    */
-  readonly #waitForTick = createTickQueue();
+  readonly #waitForTick = createTickWaiter();
   /** The payload of the most recent unanswered ping. Only one is kept, so that a ping flood uses no additional memory. */
   #owedPong: Uint8Array | undefined = undefined;
   #isWriteScheduled = false;
@@ -118,7 +118,7 @@ export class NativeConnection {
   #isDraining = false;
   #whenDrained: (() => void) | undefined = undefined;
 
-  constructor(options: NativeConnectionOptions) {
+  constructor(options: SdkNativeConnectionOptions) {
     this.#options = options;
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.frameBytesMax });
@@ -142,7 +142,7 @@ export class NativeConnection {
   /** Processes bytes received from the engine. */
   receive(chunk: Uint8Array): void {
     if (this.#isClosed) return;
-    let frames: readonly Frame[];
+    let frames: readonly TransportFrame[];
     try {
       frames = this.#decoder.push(chunk);
     } catch (error) {
@@ -202,7 +202,7 @@ export class NativeConnection {
     this.#options.pipe.end();
   }
 
-  #handleFrame(frame: Frame): void {
+  #handleFrame(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type !== FrameType.Ping) return;
       this.#owedPong = frame.body.slice();
@@ -222,13 +222,13 @@ export class NativeConnection {
     }
   }
 
-  #dispatch(session: OpenSession, frame: Frame): void {
+  #dispatch(session: OpenSession, frame: TransportFrame): void {
     if (frame.type === FrameType.CloseSession) {
       this.#sessions.delete(session.number);
-      session.sdk?.abort(decodeCloseReason(frame.body));
+      session.sdk?.abort(decodeSessionEndReason(frame.body));
       this.#onSessionEnd();
     } else if (frame.type === FrameType.Credit) {
-      session.credit += decodeCredit(frame.body);
+      session.credit += decodeCreditFrame(frame.body);
       this.#sendWaiting(session);
     } else {
       this.#countReceived(session, frame.body.length);
@@ -236,7 +236,7 @@ export class NativeConnection {
     }
   }
 
-  #open(frame: Frame): void {
+  #open(frame: TransportFrame): void {
     const number = frame.session;
     if (this.#sessions.has(number)) return;
     if (this.#isHeldBack) this.#openedUnread += 1;
@@ -293,7 +293,7 @@ export class NativeConnection {
     if (this.#isClosed || session.hasEnded) return;
     if (this.#isDraining && message.type === MessageType.Error && this.#deferFailure(session, message))
       return;
-    if (endsAttempt(message)) session.hasEnded = true;
+    if (isFinalAttemptMessage(message)) session.hasEnded = true;
     if (message.type === MessageType.Error) this.#reportIfExecuting(session.invocationId);
     if (session.waiting.length === 0 && session.credit > 0) {
       this.#write(session, message);
@@ -357,7 +357,7 @@ export class NativeConnection {
     session.waiting.length = 0;
     session.sdk?.abort("a message was too large");
     this.#reportIfExecuting(session.invocationId);
-    this.#writer.appendMessage(session.number, messageTooLarge(error));
+    this.#writer.appendMessage(session.number, messageTooLargeError(error));
   }
 
   #countReceived(session: OpenSession, bytes: number): void {

@@ -5,8 +5,8 @@
 
 import type { Environment } from "../replay/environment.ts";
 import { logWarning } from "../replay/error-conversion.ts";
-import { Session } from "../replay/session.ts";
-import { InterceptedAttempt } from "./intercepted-attempt.ts";
+import { HandlerSession } from "../replay/session.ts";
+import { InterceptingSession } from "./intercepted-attempt.ts";
 
 const CHECK_MS = 2_000;
 /** The number of further checks that must find the same wait. */
@@ -29,7 +29,7 @@ export class NonDurableWaitMonitor {
     environment.inBackground?.(CHECK_MS, () => {
       this.#isScheduled = false;
       for (const attempt of environment.left.attempts()) {
-        if (!(attempt instanceof Session || attempt instanceof InterceptedAttempt)) continue;
+        if (!(attempt instanceof HandlerSession || attempt instanceof InterceptingSession)) continue;
         if (attempt.environment.process !== environment.process) continue;
         this.watch(environment);
         this.#check(attempt);
@@ -37,14 +37,14 @@ export class NonDurableWaitMonitor {
     });
   }
 
-  #check(attempt: Session | InterceptedAttempt): void {
+  #check(attempt: HandlerSession | InterceptingSession): void {
     const wait = this.#waits.get(attempt);
     // Each attempt is reported once.
     if (wait?.checks === CHECKS_MIN) return;
-    const progress = attempt instanceof Session ? attempt.progressAtOutsideWait() : 0;
+    const progress = attempt instanceof HandlerSession ? attempt.progressAtOutsideWait() : 0;
     if (progress === undefined) this.#waits.delete(attempt);
     else if (wait?.progress !== progress) this.#waits.set(attempt, { progress, checks: 0 });
     else if (++wait.checks === CHECKS_MIN)
-      logWarning(attempt, attempt instanceof Session ? IN_HANDLER : IN_INTERCEPTOR);
+      logWarning(attempt, attempt instanceof HandlerSession ? IN_HANDLER : IN_INTERCEPTOR);
   }
 }

@@ -4,12 +4,12 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
-import { systemEnvironment } from "../replay/environment.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
 import { INPUT, startMessage } from "../testing/messages.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { SdkNativeConnection } from "./native-connection.ts";
 
 test("sends the output that steps write in different ticks in one write", async () => {
   const writers = [];
@@ -20,7 +20,7 @@ test("sends the output that steps write in different ticks in one write", async 
   const trialTimers = { set: (_ms, callback) => (due.push(callback), () => {}) };
   const decoder = new FrameDecoder();
   const outputsPerWrite = [];
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write: (bytes) => {
         const outputs = decoder.push(bytes).filter(({ type }) => type === MessageType.StepOutput);
@@ -30,8 +30,8 @@ test("sends the output that steps write in different ticks in one write", async 
       end: () => {},
       destroy: () => {},
     },
-    programs: new HandlerTable(toDefinitions([feed])),
-    environment: systemEnvironment({ log: () => {} }, { trialTimers }),
+    programs: new HandlerRegistry(toRuntimeDefinitions([feed])),
+    environment: defaultSessionEnvironment({ log: () => {} }, { trialTimers }),
     frameBytesMax: 100_000,
     sessionsMax: 10,
     onProblem: (message) => assert.fail(message),

@@ -3,10 +3,10 @@ import { it } from "node:test";
 
 import { FrameDecoder, FrameType, FrameWriter } from "@holdfast/protocol";
 
-import { systemEnvironment } from "../replay/environment.ts";
+import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { SdkNativeConnection } from "./native-connection.ts";
 
 const PINGS = 5_000;
 const PING_BYTES = 4_000;
@@ -14,7 +14,7 @@ const PING_BYTES = 4_000;
 it("queues only one pong, for the latest ping, when an engine pings without reading", async () => {
   const written: Uint8Array[] = [];
   let isReading = false;
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write: (bytes) => {
         written.push(bytes);
@@ -23,8 +23,8 @@ it("queues only one pong, for the latest ping, when an engine pings without read
       end: () => {},
       destroy: () => {},
     },
-    programs: new HandlerTable([]),
-    environment: systemEnvironment(),
+    programs: new HandlerRegistry([]),
+    environment: defaultSessionEnvironment(),
     frameBytesMax: 100_000,
     sessionsMax: 4,
     onProblem: assert.fail,

@@ -3,15 +3,15 @@ import { it } from "node:test";
 
 import { FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { systemEnvironment } from "../replay/environment.ts";
+import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { SdkNativeConnection } from "./native-connection.ts";
 
 it("closes the connection of an engine that keeps opening sessions without reading", async () => {
   let isDestroyed = false;
   const problems: string[] = [];
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write: () => false,
       end: () => {},
@@ -19,8 +19,8 @@ it("closes the connection of an engine that keeps opening sessions without readi
         isDestroyed = true;
       },
     },
-    programs: new HandlerTable([]),
-    environment: systemEnvironment(),
+    programs: new HandlerRegistry([]),
+    environment: defaultSessionEnvironment(),
     frameBytesMax: 100_000,
     sessionsMax: 0,
     onProblem: (message) => problems.push(message),

@@ -5,11 +5,11 @@ import { ACCEPTS_RELEASE_HEADER } from "@holdfast/protocol";
 
 import { fetchHandler, service } from "../index.ts";
 import { endpointManifest } from "./manifest.ts";
-import { withReleaseName } from "./release-name.ts";
+import { manifestWithRelease } from "./release-name.ts";
 
 const COMMIT = "4F2A9C1D00112233445566778899AABBCCDDEEFF";
 const nameOf = (option: string | undefined, variables: Record<string, string>) =>
-  withReleaseName(endpointManifest([], ["native"]), option, (name) => variables[name]).release;
+  manifestWithRelease(endpointManifest([], ["native"]), option, (name) => variables[name]).release;
 
 test("the release name comes from the option, HOLDFAST_RELEASE or a Git commit, in that order", () => {
   assert.equal(nameOf("v1", { HOLDFAST_RELEASE: "v2" }), "v1");

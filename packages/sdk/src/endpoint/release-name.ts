@@ -1,4 +1,4 @@
-import { isReleaseName, RELEASE_NAME_RULE, type EndpointManifest } from "@holdfast/protocol";
+import { isReleaseName, RELEASE_NAME_RULE_TEXT, type EndpointManifest } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
 
@@ -34,7 +34,7 @@ interface RuntimeGlobals {
  * Adds the release name to the manifest. The name comes from the `release` option, `HOLDFAST_RELEASE` or the Git commit, in
  * that order. Throws a UsageError for an invalid name.
  */
-export function withReleaseName(
+export function manifestWithRelease(
   manifest: EndpointManifest,
   option: string | undefined,
   read: (name: string) => string | undefined = readVariable,
@@ -43,7 +43,7 @@ export function withReleaseName(
   if (provided) {
     if (isReleaseName(provided)) return { ...manifest, release: provided };
     const source = option ? 'The option "release"' : "HOLDFAST_RELEASE";
-    throw new UsageError(`${source} is ${JSON.stringify(provided)}, but ${RELEASE_NAME_RULE}.`);
+    throw new UsageError(`${source} is ${JSON.stringify(provided)}, but ${RELEASE_NAME_RULE_TEXT}.`);
   }
   const commit = COMMIT_VARIABLES.map((name) => read(name)?.trim() ?? "").find((value) => COMMIT.test(value));
   if (commit === undefined) return manifest;

@@ -3,11 +3,11 @@ import { it } from "node:test";
 
 import { encodeValue, FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
-import { systemEnvironment } from "../replay/environment.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { SdkNativeConnection } from "./native-connection.ts";
 
 const TRIALS = 50;
 const START = {
@@ -34,7 +34,7 @@ it("runs replay checks that arrive together in separate event-loop iterations, a
   const iterations = [];
   const decoder = new FrameDecoder();
   const answered = new Set();
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write(bytes) {
         for (const { session } of decoder.push(bytes)) answered.add(session);
@@ -43,10 +43,10 @@ it("runs replay checks that arrive together in separate event-loop iterations, a
       end() {},
       destroy() {},
     },
-    programs: new HandlerTable(
-      toDefinitions([service("s", { go: async () => void iterations.push(iteration) })]),
+    programs: new HandlerRegistry(
+      toRuntimeDefinitions([service("s", { go: async () => void iterations.push(iteration) })]),
     ),
-    environment: systemEnvironment(),
+    environment: defaultSessionEnvironment(),
     frameBytesMax: 100_000,
     sessionsMax: 100,
     onProblem: assert.fail,

@@ -7,11 +7,11 @@ import { MessageType, type Command, type SleepCommand } from "@holdfast/protocol
 import type {
   AwaitedNotification,
   DurablePromise,
-  Operation,
-  OperationKind,
-  ResultReader,
+  DurableOp,
+  DurableOpKind,
+  ResultDecoder,
 } from "../replay/operations.ts";
-import { Session } from "../replay/session.ts";
+import { HandlerSession } from "../replay/session.ts";
 
 export interface UnrecordedCommand {
   readonly command: Command;
@@ -19,7 +19,7 @@ export interface UnrecordedCommand {
   readonly block: "catch" | "finally" | undefined;
 }
 
-export class ReplayCheckSession extends Session {
+export class ReplayCheckSession extends HandlerSession {
   /** The error with which the handler, or the SDK on its behalf, failed the attempt. */
   failure: { readonly error: unknown } | undefined = undefined;
   /** The number of signals that the handler has consumed, by name. */
@@ -35,21 +35,21 @@ export class ReplayCheckSession extends Session {
   firstNewWork: UnrecordedCommand | undefined = undefined;
   /** The first new send or event, if it precedes `firstNewWork`. */
   firstNewSend: UnrecordedCommand | undefined = undefined;
-  #operations: Operation[] = [];
+  #operations: DurableOp[] = [];
 
   /** The unsettled operations, excluding steps. */
-  get open(): readonly Operation[] {
+  get open(): readonly DurableOp[] {
     this.#operations = this.#operations.filter(({ isSettled }) => !isSettled);
     return this.#operations;
   }
 
   override expect<Value>(
-    kind: OperationKind,
+    kind: DurableOpKind,
     name: string,
     awaits: AwaitedNotification,
-    read: ResultReader<Value>,
-  ): Operation<Value> {
-    const counting: ResultReader<Value> = (result) => {
+    read: ResultDecoder<Value>,
+  ): DurableOp<Value> {
+    const counting: ResultDecoder<Value> = (result) => {
       this.signalsTaken.set(name, (this.signalsTaken.get(name) ?? 0) + 1);
       return read(result);
     };
@@ -57,21 +57,21 @@ export class ReplayCheckSession extends Session {
   }
 
   override request<Value>(
-    kind: OperationKind,
+    kind: DurableOpKind,
     name: string,
-    build: Parameters<Session["request"]>[2],
-    read: ResultReader<Value>,
-    entry: Parameters<Session["request"]>[4],
-  ): Operation<Value> {
+    build: Parameters<HandlerSession["request"]>[2],
+    read: ResultDecoder<Value>,
+    entry: Parameters<HandlerSession["request"]>[4],
+  ): DurableOp<Value> {
     const isNewWait = kind === "event request" && this.peekRecorded() === undefined;
-    const noting: ResultReader<Value> = (result) => {
+    const noting: ResultDecoder<Value> = (result) => {
       this.receivedEvents.push(name);
       return read(result);
     };
     return this.#observe(super.request(kind, name, build, isNewWait ? noting : read, entry));
   }
 
-  override issue(...[command, entry]: Parameters<Session["issue"]>): Command | undefined {
+  override issue(...[command, entry]: Parameters<HandlerSession["issue"]>): Command | undefined {
     const isWork =
       command.type === MessageType.Call || (command.type === MessageType.Run && !this.isReadingClock);
     // Undo steps have no `entry`, because the SDK issues them.
@@ -92,7 +92,7 @@ export class ReplayCheckSession extends Session {
     return recorded;
   }
 
-  override run(...args: Parameters<Session["run"]>): DurablePromise<unknown> {
+  override run(...args: Parameters<HandlerSession["run"]>): DurablePromise<unknown> {
     this.isReadingClock = args[1] === this.environment.now;
     try {
       return super.run(...args);
@@ -111,8 +111,8 @@ export class ReplayCheckSession extends Session {
     super.failWith(error);
   }
 
-  #observe<Value>(operation: Operation<Value>): Operation<Value> {
-    this.#operations.push(operation as Operation);
+  #observe<Value>(operation: DurableOp<Value>): DurableOp<Value> {
+    this.#operations.push(operation as DurableOp);
     return operation;
   }
 }

@@ -1,7 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { finalVerdict, encodeValue, runReplayCheck, MessageType, UNDO_PREFIX } from "@holdfast/protocol";
+import {
+  finalVerdict,
+  encodeValue,
+  runInProcessReplayCheck,
+  MessageType,
+  UNDO_PREFIX,
+} from "@holdfast/protocol";
 
 import { TerminalError } from "../errors.ts";
 import { object, service } from "../services/service.ts";
@@ -52,7 +58,7 @@ function verdict(go, entries: readonly object[] = DONE, more = {}) {
     { log: never },
     { timers, replayGraceMs: 1 },
   );
-  return runReplayCheck(endpoint, start as never, journal as never);
+  return runInProcessReplayCheck(endpoint, start as never, journal as never);
 }
 
 it("a replay check executes neither an in-flight step nor a new one, and logs nothing", async () => {

@@ -4,11 +4,11 @@
  * send or state write takes effect.
  */
 import {
-  COMPATIBLE,
-  JOURNAL_MISMATCH,
+  COMPATIBLE_VERDICT,
+  JOURNAL_MISMATCH_CODE,
   isCommandType,
   MessageType,
-  sinceSubject,
+  versionMarkerKey,
   encodeReplayVerdict,
   removedWaitFinding,
   type CallCommand,
@@ -26,38 +26,38 @@ import {
 } from "@holdfast/protocol";
 
 import type { Environment, ValueCodec } from "../replay/environment.ts";
-import { failureToError, errorText } from "../replay/error-conversion.ts";
+import { failureToError, errorString } from "../replay/error-conversion.ts";
 import { type JournalMismatch } from "../replay/journal-mismatch.ts";
 import { ListCache } from "../replay/list-cache.ts";
 import { queueMicrotask } from "../replay/microtask-drain.ts";
-import { inputLocation } from "../replay/session-codec.ts";
-import type { HandlerProgram } from "../replay/session.ts";
+import { callInputLocation } from "../replay/session-codec.ts";
+import type { RunnableHandler } from "../replay/session.ts";
 import { OrphanedExecutions } from "../replay/step-executions.ts";
-import { describeIssues, validate, type StandardSchema } from "../standard-schema.ts";
-import { LookAheadRun, listWaitIds } from "./look-ahead.ts";
+import { schemaIssuesText, validateWithSchema, type StandardSchema } from "../standard-schema.ts";
+import { LookAheadRun, awaitedSignalIds } from "./look-ahead.ts";
 import {
-  thrownFailure,
-  handlerFailure,
-  attemptFailure,
-  missingCalleeFailure,
-  invalidCallFailure,
+  replayFailureOfThrown,
+  replayHandlerError,
+  failureOfReplay,
+  missingCalleeReplayFailure,
+  invalidCallReplayFailure,
   type ReplayFailure,
 } from "./replay-check-failures.ts";
 import { ReplayCheckSession } from "./replay-check-session.ts";
 import {
-  inconclusiveFinding,
+  toInconclusiveFinding,
   MOVED_SLEEP_FINDING,
-  HANG_FINDING,
-  isFinalCommand,
-  MISSING_DATA_FINDING,
-  LOOP_FINDING,
-  mismatchFinding,
-  invalidValuesFinding,
-  deadlockFinding,
+  HANDLER_HANG_FINDING,
+  isOutputOrUndoCommand,
+  REPLAY_MISSING_DATA_FINDING,
+  INFINITE_LOOP_FINDING,
+  journalMismatchFinding,
+  invalidValuesReplayFinding,
+  selfDeadlockFinding,
   unconfirmedWaitFinding,
-  undecodableFinding,
+  undecodableReplayFinding,
 } from "./replay-findings.ts";
-import { SimulatedEngine } from "./simulated-engine.ts";
+import { LookAheadEngine } from "./simulated-engine.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
 const TIMEOUT_MS = 2_000;
@@ -68,7 +68,7 @@ const NEW_COMMANDS_MAX = 100_000;
  * Opens the SDK side of a session whose Start has `isTrial`. `decide` receives the whole journal once `waitForTurn` has
  * resolved.
  */
-export function openReplayCheck(
+export function openReplayCheckSession(
   start: StartMessage,
   engine: EngineSessionPort,
   decide: (journal: readonly EngineMessage[]) => Promise<Verdict>,
@@ -93,21 +93,21 @@ export function openReplayCheck(
   };
 }
 
-export interface ReplayCheck {
+export interface ReplayCheckSetup {
   readonly start: StartMessage;
-  readonly program: HandlerProgram & { readonly input: StandardSchema | undefined };
+  readonly program: RunnableHandler & { readonly input: StandardSchema | undefined };
   readonly environment: Environment;
   /** The handlers of each service that the code serves. */
-  readonly services: ReadonlyMap<string, ReadonlyMap<string, ReplayCheck["program"]>>;
+  readonly services: ReadonlyMap<string, ReadonlyMap<string, ReplayCheckSetup["program"]>>;
 }
 
-export async function runReplayCheck(
-  check: ReplayCheck,
+export async function computeReplayVerdict(
+  check: ReplayCheckSetup,
   journal: readonly EngineMessage[],
 ): Promise<Verdict> {
   const replay = new Replay(check, journal);
   const verdict = await replay.verdict;
-  if (replay.decodeError !== undefined) return undecodableFinding(verdict, replay.decodeError);
+  if (replay.decodeError !== undefined) return undecodableReplayFinding(verdict, replay.decodeError);
   return replay.since.size === 0 ? verdict : { ...verdict, since: [...replay.since] };
 }
 
@@ -115,8 +115,8 @@ class Replay implements EngineSessionPort {
   readonly verdict: Promise<Verdict>;
   readonly since: Map<string, boolean> = new Map();
   decodeError: unknown = undefined;
-  readonly #check: ReplayCheck;
-  readonly #engine: SimulatedEngine;
+  readonly #check: ReplayCheckSetup;
+  readonly #engine: LookAheadEngine;
   readonly #session: ReplayCheckSession;
   readonly #lookAhead: LookAheadRun;
   readonly #stopTimer: () => void;
@@ -127,13 +127,13 @@ class Replay implements EngineSessionPort {
   /** The first failure of the handler. `isEarly` is true if the journal still had commands to replay at that point. */
   #failed: (ReplayFailure & { readonly isEarly: boolean }) | undefined = undefined;
 
-  constructor(check: ReplayCheck, journal: readonly EngineMessage[]) {
+  constructor(check: ReplayCheckSetup, journal: readonly EngineMessage[]) {
     const { start, program, environment } = check;
     this.verdict = new Promise((resolve) => {
       this.#resolve = resolve;
     });
     this.#check = check;
-    this.#engine = new SimulatedEngine(start.lookAhead, journal, environment.now);
+    this.#engine = new LookAheadEngine(start.lookAhead, journal, environment.now);
     const { trialTimers: timers, elapsed, codec } = environment;
     // Real attempts of the same invocation may be in flight in this process, so the replay check shares no state with them.
     const isolated: Environment = {
@@ -150,7 +150,7 @@ class Replay implements EngineSessionPort {
       onMismatch: (mismatch) => (this.#mismatch ??= mismatch),
       wake: () => this.#failed === undefined && this.#lookAhead.wake(),
     };
-    this.#stopTimer = timers.set(TIMEOUT_MS, () => this.#cutOff(HANG_FINDING));
+    this.#stopTimer = timers.set(TIMEOUT_MS, () => this.#cutOff(HANDLER_HANG_FINDING));
     this.#session = new ReplayCheckSession(
       { ...start, stepDelays: [] },
       this,
@@ -168,9 +168,9 @@ class Replay implements EngineSessionPort {
    * Wraps the program to observe the errors that the handler throws. The session's messages do not show them directly,
    * because the session converts a TerminalError into undo steps and an output.
    */
-  #observeProgram(program: HandlerProgram): HandlerProgram {
+  #observeProgram(program: RunnableHandler): RunnableHandler {
     const threw = (error: unknown): never => {
-      if (this.#mismatch === undefined) this.#fail(handlerFailure(error, this.#session.hasCalledHandler));
+      if (this.#mismatch === undefined) this.#fail(replayHandlerError(error, this.#session.hasCalledHandler));
       throw error;
     };
     return {
@@ -219,12 +219,12 @@ class Replay implements EngineSessionPort {
 
   #accept(command: Command): void {
     if ((this.#newCommands += 1) > NEW_COMMANDS_MAX) {
-      this.#cutOff(LOOP_FINDING);
+      this.#cutOff(INFINITE_LOOP_FINDING);
       // Only an exception can break out of a loop that has no `await`.
       throw new Error("the replay check has ended");
     }
     if (command.type === MessageType.Output && command.result.kind === "failure")
-      this.#fail(thrownFailure(failureToError(command.result.failure)));
+      this.#fail(replayFailureOfThrown(failureToError(command.result.failure)));
     this.#checkCallee(command);
     if ("parameter" in command) this.#checkInput(command);
     if (command.type === MessageType.Call) this.#checkLock(command);
@@ -238,7 +238,7 @@ class Replay implements EngineSessionPort {
       "handler" in command &&
       services.get(command.service)?.has(command.handler) === false
     )
-      this.#fail(missingCalleeFailure(command));
+      this.#fail(missingCalleeReplayFailure(command));
   }
 
   #checkLock(call: CallCommand): void {
@@ -246,7 +246,7 @@ class Replay implements EngineSessionPort {
     const isOwnKey = call.service === start.service && call.key === start.key;
     const bothLock = program.isExclusive && services.get(call.service)?.get(call.handler)?.isExclusive;
     if (start.lookAhead !== undefined && isOwnKey && bothLock === true)
-      this.#deadlock ??= deadlockFinding(call);
+      this.#deadlock ??= selfDeadlockFinding(call);
   }
 
   /**
@@ -258,14 +258,14 @@ class Replay implements EngineSessionPort {
     const schema = services.get(command.service)?.get(command.handler)?.input;
     if (start.lookAhead === undefined || schema === undefined) return;
     try {
-      const input = environment.codec.decode(command.parameter, inputLocation(command, command));
-      const result = validate(schema, input);
+      const input = environment.codec.decode(command.parameter, callInputLocation(command, command));
+      const result = validateWithSchema(schema, input);
       // An asynchronous schema may depend on external systems, so the replay check does not wait for it.
       if (result instanceof Promise) result.catch(() => {});
       else if (result.issues !== undefined)
-        this.#fail(invalidCallFailure(command, describeIssues(result.issues)));
+        this.#fail(invalidCallReplayFailure(command, schemaIssuesText(result.issues)));
     } catch (error) {
-      this.#fail(invalidCallFailure(command, errorText(error)));
+      this.#fail(invalidCallReplayFailure(command, errorString(error)));
     }
   }
 
@@ -276,14 +276,16 @@ class Replay implements EngineSessionPort {
 
   #errorVerdict(message: ErrorMessage): Verdict {
     const mismatch = this.#mismatch;
-    if (message.code === JOURNAL_MISMATCH && mismatch !== undefined) {
+    if (message.code === JOURNAL_MISMATCH_CODE && mismatch !== undefined) {
       // If the handler has thrown, the mismatched command is only a consequence of that error.
-      if (this.#failed?.isEarly === true && !isFinalCommand(mismatch.recorded)) return this.#failed.certain;
+      if (this.#failed?.isEarly === true && !isOutputOrUndoCommand(mismatch.recorded))
+        return this.#failed.certain;
       const renamed = "waitsFor" in mismatch.now ? this.#renamedSignal() : undefined;
-      const isNameUsed = (name: string): boolean => this.#session.notes.get(sinceSubject(name)) !== undefined;
-      return renamed ?? mismatchFinding(mismatch, isNameUsed);
+      const isNameUsed = (name: string): boolean =>
+        this.#session.notes.get(versionMarkerKey(name)) !== undefined;
+      return renamed ?? journalMismatchFinding(mismatch, isNameUsed);
     }
-    const failed = attemptFailure(message, this.#session.failure?.error, this.#session.notes.mismatch);
+    const failed = failureOfReplay(message, this.#session.failure?.error, this.#session.notes.mismatch);
     if (mismatch !== undefined || this.#session.peekRecorded() !== undefined) return failed.certain;
     this.#failed = { ...failed, isEarly: false };
     return this.#conclusion(false);
@@ -312,10 +314,10 @@ class Replay implements EngineSessionPort {
     // code.
     if (failed?.isThrown === true && awaitedBefore !== undefined && this.#lookAhead.timers === 0)
       return failed.certain;
-    if (failed === undefined && this.#engine.lacksData) return MISSING_DATA_FINDING;
+    if (failed === undefined && this.#engine.lacksData) return REPLAY_MISSING_DATA_FINDING;
     const forecast = this.#lookAhead.result(hasEnded, failed?.thrown);
     if (awaitedBefore !== undefined) {
-      const waits = listWaitIds(awaitedBefore);
+      const waits = awaitedSignalIds(awaitedBefore);
       const finding = removedWaitFinding(forecast, { current: waits, waits, untaken: forecast.untaken });
       if (finding !== undefined && failed?.alone.kind !== "stops") return finding;
     }
@@ -324,13 +326,14 @@ class Replay implements EngineSessionPort {
     const isCancelled = session.isCancelAhead || session.isCancelDelivered;
     const { rejected = [] } = session.notes;
     if (rejected.length > 0 && !isCancelled && problem?.kind !== "stops")
-      problem = invalidValuesFinding(rejected);
+      problem = invalidValuesReplayFinding(rejected);
     // A cancelled invocation terminates regardless of what its code throws.
     if (failed?.isThrown === true && isCancelled) problem = undefined;
     else if (lookAhead !== undefined)
-      problem ??= unconfirmedWaitFinding(forecast, awaitedBefore && listWaitIds(awaitedBefore));
-    const doubt = (session.positions.doubt && inconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
-    return { ...(problem ?? doubt ?? COMPATIBLE), outlook: { ...forecast, ...(doubt && { doubt }) } };
+      problem ??= unconfirmedWaitFinding(forecast, awaitedBefore && awaitedSignalIds(awaitedBefore));
+    const doubt =
+      (session.positions.doubt && toInconclusiveFinding(session.positions.doubt)) ?? this.#deadlock;
+    return { ...(problem ?? doubt ?? COMPATIBLE_VERDICT), outlook: { ...forecast, ...(doubt && { doubt }) } };
   }
 
   #cutOff(verdict: Verdict): void {

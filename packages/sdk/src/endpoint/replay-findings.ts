@@ -12,22 +12,27 @@ import {
   type Verdict,
 } from "@holdfast/protocol";
 
-import type { InconclusiveReason } from "../replay/call-positions.ts";
-import { errorText } from "../replay/error-conversion.ts";
-import { isSameStep, commandSubject, commandVerb, type JournalMismatch } from "../replay/journal-mismatch.ts";
+import type { InconclusiveChange } from "../replay/call-positions.ts";
+import { errorString } from "../replay/error-conversion.ts";
+import {
+  isSameCommand,
+  commandTargetText,
+  commandVerb,
+  type JournalMismatch,
+} from "../replay/journal-mismatch.ts";
 import type { SchemaMismatch } from "../replay/schema-notes.ts";
 
 /** The maximum length of a suggested name, in characters. */
 const NAME_LENGTH_MAX = 60;
 
-export const HANG_FINDING: ReplayFinding = {
+export const HANDLER_HANG_FINDING: ReplayFinding = {
   kind: "cannot-tell",
   cause: "hangs",
   reason: "the handler awaits a promise that does not come from ctx",
   edit: "Move that await into a ctx.run step",
 };
 
-export const LOOP_FINDING: ReplayFinding = {
+export const INFINITE_LOOP_FINDING: ReplayFinding = {
   kind: "cannot-tell",
   cause: "hangs",
   reason: "the handler reached the limit of new commands without waiting, and may be in an infinite loop",
@@ -40,7 +45,10 @@ const MOVE = "holdfast invocations move ID --unchecked";
  * "unknown" for two reasons: the handler may catch the deadlock error, and the lock also depends on the invocation's scope,
  * which the SDK does not know.
  */
-export function deadlockFinding({ service, handler }: CallCommand): NonNullable<LookAheadResult["doubt"]> {
+export function selfDeadlockFinding({
+  service,
+  handler,
+}: CallCommand): NonNullable<LookAheadResult["doubt"]> {
   return {
     kind: "cannot-tell",
     cause: "throws",
@@ -49,7 +57,7 @@ export function deadlockFinding({ service, handler }: CallCommand): NonNullable<
   };
 }
 
-export function inconclusiveFinding(doubt: InconclusiveReason): NonNullable<LookAheadResult["doubt"]> {
+export function toInconclusiveFinding(doubt: InconclusiveChange): NonNullable<LookAheadResult["doubt"]> {
   if (doubt.kind === "undo-removed")
     return {
       kind: "cannot-tell",
@@ -68,7 +76,7 @@ export function inconclusiveFinding(doubt: InconclusiveReason): NonNullable<Look
   };
 }
 
-export const MISSING_DATA_FINDING: ReplayFinding = {
+export const REPLAY_MISSING_DATA_FINDING: ReplayFinding = {
   kind: "cannot-tell",
   cause: "stored-data",
   reason: "the new code reads state, a list or a promise that was not available to the check",
@@ -87,7 +95,7 @@ export const NO_BASELINE_HINT =
   "Repeat the check while the current code is running at its own address, with an up-to-date SDK";
 
 /** The objection for rejected values if there is no baseline. The current code might reject them too. */
-export function invalidValuesFinding(
+export function invalidValuesReplayFinding(
   rejected: ReadonlyArray<Omit<SchemaMismatch, "message">>,
 ): ReplayFinding {
   return {
@@ -99,12 +107,12 @@ export function invalidValuesFinding(
   };
 }
 
-export function mismatchFinding(
+export function journalMismatchFinding(
   { recorded, later, now, callSite }: JournalMismatch,
   /** Whether `ctx.since` was already evaluated with this name. Its result is then fixed, so it cannot guard another change. */
   isNameUsed: (name: string) => boolean,
 ): ReplayFinding {
-  const was = formatCommand(recorded);
+  const was = formatJournalCommand(recorded);
   const stop = (cause: ReplayFinding["cause"], reason: string, edit: string): ReplayFinding => ({
     kind: "stops",
     cause,
@@ -134,7 +142,7 @@ export function mismatchFinding(
       detail: shift.detail,
     };
   }
-  const is = formatCommand(command);
+  const is = formatJournalCommand(command);
   if (is === was) {
     const edit = `Keep the old arguments for invocations that have recorded them: ${newOrOld(`new-${commandName(recorded)}`)}`;
     const detail = `${difference?.field}: recorded ${difference?.recorded}, now ${difference?.now}`;
@@ -143,7 +151,7 @@ export function mismatchFinding(
   if (command.type === MessageType.Output)
     return stop("removed", `the new code finishes before it reaches ${was}`, keep);
   // The journal does not show what the code would do after the mismatch, so suggest a fix for each possibility.
-  if (later.some((other) => isSameStep(other, command))) {
+  if (later.some((other) => isSameCommand(other, command))) {
     const order = newOrOld(`${commandName(command)}-first`);
     return stop(
       "removed",
@@ -168,7 +176,7 @@ export function mismatchFinding(
 }
 
 /** Returns true for the commands that the SDK issues after a handler has finished: the output and the undo steps. */
-export function isFinalCommand(command: Command): boolean {
+export function isOutputOrUndoCommand(command: Command): boolean {
   return command.type === MessageType.Output || (command.type === MessageType.Run && isUndoStep(command));
 }
 
@@ -206,15 +214,15 @@ function sinceCall(requested: string, isNameUsed: (name: string) => boolean): st
  * Formats a step as its name, and any other command with its verb. Call keys and signal targets are omitted, because they
  * differ between invocations.
  */
-export function formatCommand(command: Command): string {
+export function formatJournalCommand(command: Command): string {
   if (command.type === MessageType.Run) return `\`${command.name ?? ""}\``;
   if ("handler" in command) return `\`${commandVerb(command)} ${command.service}/${command.handler}\``;
   const isOfRun = command.type === MessageType.SendSignal || command.type === MessageType.CompleteAwakeable;
-  return `\`${commandVerb(command)}${isOfRun ? "" : commandSubject(command)}\``;
+  return `\`${commandVerb(command)}${isOfRun ? "" : commandTargetText(command)}\``;
 }
 
 function commandName(command: Command): string {
-  return formatCommand(command)
+  return formatJournalCommand(command)
     .replace(/[^\p{L}\p{N}]+/gu, " ")
     .trim()
     .replaceAll(" ", "-");
@@ -233,12 +241,12 @@ export function stackFrameLocation(frame: string | undefined): { readonly place?
  * Returns the objection for an undecodable value. It takes precedence over other objections, because it explains any later
  * failure.
  */
-export function undecodableFinding({ kind }: Verdict, error: unknown): ReplayFinding {
+export function undecodableReplayFinding({ kind }: Verdict, error: unknown): ReplayFinding {
   return {
     kind: kind === "stops" ? kind : "cannot-tell",
     cause: "unreadable",
     reason: "the new code cannot decode a stored value",
     edit: "Configure the codec and the keys with which the value was written",
-    detail: errorText(error),
+    detail: errorString(error),
   };
 }

@@ -11,7 +11,7 @@ import {
   FrameWriter,
   MessageType,
   SIGNATURE_HEADER,
-  stringToSign,
+  signedRequestText,
   type SignatureClaims,
 } from "@holdfast/protocol";
 
@@ -61,7 +61,7 @@ function signed(change: Change = {}): Request {
     ...change.claims,
   };
   const { host, pathname, search } = new URL(URL_SIGNED);
-  const text = stringToSign({ method: "POST", authority: host, path: pathname + search }, claims);
+  const text = signedRequestText({ method: "POST", authority: host, path: pathname + search }, claims);
   const signature = formatSignature(claims, sign(null, Buffer.from(text), privateKey));
   return new Request(change.url ?? URL_SIGNED, {
     method: "POST",

@@ -3,33 +3,33 @@ import {
   encodeBase64Url,
   SIGNATURE_HEADER,
   type SignatureClaims,
-  type SignedRequest,
+  type SignedRequestParts,
 } from "@holdfast/protocol";
 
 import {
-  INVALID_SIGNATURE,
+  INVALID_SIGNATURE_REJECTION,
   identityKeyBytes,
-  ClaimsValidator,
-  type SignatureRejection,
+  SignatureClaimsValidator,
+  type EngineAuthRejection,
 } from "./signature-claims.ts";
 
 const ALGORITHM = "Ed25519";
 
-export class RequestVerifier {
-  readonly #rules: ClaimsValidator;
+export class RequestSignatureVerifier {
+  readonly #rules: SignatureClaimsValidator;
   /** Keys are imported on the first request, because some runtimes do not allow asynchronous work before then. */
   readonly #keys = new Map<string, Promise<CryptoKey>>();
 
   /** Throws if a key is malformed. */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
     for (const key of keys) identityKeyBytes(key);
-    this.#rules = new ClaimsValidator(keys, authorities, now);
+    this.#rules = new SignatureClaimsValidator(keys, authorities, now);
   }
 
   /** Verifies only the header. The caller verifies the body with `matchesSignedBody`. */
   async verify(
     request: Request,
-  ): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | SignatureRejection> {
+  ): Promise<{ readonly ok: true; readonly claims: SignatureClaims } | EngineAuthRejection> {
     const header = request.headers.get(SIGNATURE_HEADER) ?? undefined;
     const read = this.#rules.read(signedPart(request), header, request.method === "POST");
     if (!read.ok) return read;
@@ -41,7 +41,7 @@ export class RequestVerifier {
       new Uint8Array(signature),
       new TextEncoder().encode(text),
     );
-    return isGenuine ? (this.#rules.accept(claims) ?? { ok: true, claims }) : INVALID_SIGNATURE;
+    return isGenuine ? (this.#rules.accept(claims) ?? { ok: true, claims }) : INVALID_SIGNATURE_REJECTION;
   }
 
   #key(text: string): Promise<CryptoKey> {
@@ -60,7 +60,7 @@ export async function matchesSignedBody(
   return encodeBase64Url(new Uint8Array(await crypto.subtle.digest("SHA-256", body))) === claims.bodyHash;
 }
 
-function signedPart({ method, headers, url }: Request): SignedRequest {
+function signedPart({ method, headers, url }: Request): SignedRequestParts {
   const { host, pathname, search } = new URL(url);
   // Prefer the Host header. Behind a proxy, the URL may contain this server's own hostname instead of the one that the
   // engine called.

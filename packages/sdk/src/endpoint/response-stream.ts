@@ -6,18 +6,18 @@ import {
   type EngineMessage,
   type SdkSessionPort,
   type SdkMessage,
-  endsAttempt,
+  isFinalAttemptMessage,
 } from "@holdfast/protocol";
 
 import type { Environment } from "../replay/environment.ts";
-import { messageTooLarge } from "../replay/error-conversion.ts";
+import { messageTooLargeError } from "../replay/error-conversion.ts";
 
 /** The session number. It is constant, because each request carries exactly one session. */
 const SESSION = 1;
 /** Pings keep the response open. Proxies commonly close an idle response after a minute, and Bun does so after ten seconds. */
 const PING_INTERVAL_MS = 5_000;
 
-export interface AttemptRequest {
+export interface StreamedAttemptOptions {
   readonly environment: Environment;
   readonly journal: readonly EngineMessage[];
   readonly open: (engine: EngineSessionPort) => SdkSessionPort;
@@ -26,12 +26,12 @@ export interface AttemptRequest {
 type Chunk = Uint8Array<ArrayBuffer>;
 
 /** Runs the attempt until it ends, or until the handler waits for a result that is not in the journal. */
-export function streamAttempt(attempt: AttemptRequest): ReadableStream<Chunk> {
+export function attemptResponseStream(attempt: StreamedAttemptOptions): ReadableStream<Chunk> {
   return new ReadableStream(new AttemptResponse(attempt));
 }
 
 class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPort {
-  readonly #attempt: AttemptRequest;
+  readonly #attempt: StreamedAttemptOptions;
   readonly #writer = new FrameWriter();
   #controller: ReadableStreamDefaultController<Chunk> | undefined;
   #session: SdkSessionPort | undefined;
@@ -39,7 +39,7 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
   #isOver = false;
   #stopPinging: () => void = () => {};
 
-  constructor(attempt: AttemptRequest) {
+  constructor(attempt: StreamedAttemptOptions) {
     this.#attempt = attempt;
   }
 
@@ -66,12 +66,12 @@ class AttemptResponse implements UnderlyingDefaultSource<Chunk>, EngineSessionPo
     try {
       this.#writer.appendMessage(SESSION, message);
     } catch (error) {
-      this.#writer.appendMessage(SESSION, messageTooLarge(error));
+      this.#writer.appendMessage(SESSION, messageTooLargeError(error));
       this.closed();
       this.#session?.abort("a message was too large");
       return;
     }
-    if (endsAttempt(message)) this.closed();
+    if (isFinalAttemptMessage(message)) this.closed();
     else this.#flushSoon();
   }
 

@@ -6,11 +6,11 @@ import {
   CLOCK_SKEW_MS_MAX,
   EMPTY_BODY_HASH,
   parsePublicKey,
-  parseSignature,
+  parseRequestSignature,
   SIGNATURE_LIFETIME_MS,
-  stringToSign,
+  signedRequestText,
   type SignatureClaims,
-  type SignedRequest,
+  type SignedRequestParts,
 } from "@holdfast/protocol";
 
 /**
@@ -34,24 +34,24 @@ export interface IdentityOptions {
   readonly identityAuthorities?: readonly string[];
 }
 
-export interface SignatureRejection {
+export interface EngineAuthRejection {
   readonly ok: false;
   readonly reason: string;
 }
 
 /** Claims that match the request. They must not be trusted until the signature of `text` has been verified. */
-export interface SignedClaims {
+export interface UnverifiedEngineClaims {
   readonly ok: true;
   readonly claims: SignatureClaims;
   readonly text: string;
   readonly signature: Uint8Array;
 }
 
-export const INVALID_SIGNATURE: SignatureRejection = reject(
+export const INVALID_SIGNATURE_REJECTION: EngineAuthRejection = reject(
   "the signature is invalid: it belongs to another request, or the request was modified in transit",
 );
 
-export class ClaimsValidator {
+export class SignatureClaimsValidator {
   readonly #keys: ReadonlySet<string>;
   readonly #authorities: ReadonlySet<string> | undefined;
   readonly #now: () => number;
@@ -76,12 +76,12 @@ export class ClaimsValidator {
    * @param hasBody True if the request may have a body.
    */
   read(
-    request: SignedRequest,
+    request: SignedRequestParts,
     header: string | undefined,
     hasBody: boolean,
-  ): SignedClaims | SignatureRejection {
+  ): UnverifiedEngineClaims | EngineAuthRejection {
     if (header === undefined) return reject("the request is not signed");
-    const parsed = parseSignature(header);
+    const parsed = parseRequestSignature(header);
     if (parsed === undefined) return reject("the signature is not in the version 1 format");
     const { claims, signature } = parsed;
     if (!this.#keys.has(claims.key))
@@ -92,11 +92,11 @@ export class ClaimsValidator {
       return reject(
         `the request is addressed to ${JSON.stringify(request.authority)}, which is not in identityAuthorities`,
       );
-    return { ok: true, claims, text: stringToSign(request, claims), signature };
+    return { ok: true, claims, text: signedRequestText(request, claims), signature };
   }
 
   /** Checks the timestamps and the nonce of a request whose signature is valid. Returns undefined if the request is accepted. */
-  accept(claims: SignatureClaims): SignatureRejection | undefined {
+  accept(claims: SignatureClaims): EngineAuthRejection | undefined {
     const late = this.#timeProblem(claims);
     if (late !== undefined) return reject(late);
     return this.#isRepeated(claims) ? reject("the request is a replay of an earlier request") : undefined;
@@ -145,6 +145,6 @@ export function unauthorizedBody(reason: string): { readonly message: string } {
   };
 }
 
-function reject(reason: string): SignatureRejection {
+function reject(reason: string): EngineAuthRejection {
   return { ok: false, reason };
 }

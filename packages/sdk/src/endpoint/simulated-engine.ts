@@ -7,22 +7,22 @@ import {
   type Command,
   type CompletionNotification,
   type CompletionType,
-  encodeListRange,
+  encodeListReadResult,
   type EngineMessage,
-  type EventLookup,
+  type LookAheadEventWait,
   type EventWaitQuery,
-  eventQueryKey,
+  eventWaitQueryKey,
   formatInvocationId,
   isNotificationType,
   type ListTail,
-  type ReplayLookAhead,
+  type LookAheadRequest,
   MessageType,
   type NotificationResult,
   RAW_INVOCATION_ID_BYTES,
   type ReadListCommand,
-  type RequestEventCommand,
+  type WaitForEventCommand,
   type Result,
-  toEventQuery,
+  toEventWaitQuery,
 } from "@holdfast/protocol";
 
 // The lists of a key during a look-ahead: the stored items, and the changes that the handler makes to them.
@@ -58,7 +58,7 @@ class SimulatedLists {
     const to = Math.min(from + command.limit, length);
     if (from < to && from < omitted) return undefined;
     const items = from < to ? known.slice(from - omitted, to - omitted) : [];
-    return encodeListRange({ list: 0, length, from, to, cachedTo: 0, cachedHash: 0, items, hash: 0 });
+    return encodeListReadResult({ list: 0, length, from, to, cachedTo: 0, cachedHash: 0, items, hash: 0 });
   }
 }
 
@@ -71,7 +71,7 @@ const TIMERS_MAX = 100;
 const VOID = { kind: "void" } as const;
 const ALREADY_SETTLED = { kind: "failure", failure: { code: 409, message: "already settled" } } as const;
 
-export class SimulatedEngine {
+export class LookAheadEngine {
   /** The simulated time, in milliseconds since the Unix epoch. */
   now: number;
   /** True if the code has read state, a list or a promise that was not sent with the replay check. */
@@ -88,18 +88,19 @@ export class SimulatedEngine {
   readonly #promiseWaits = new Map<number, string>();
   readonly #ready: CompletionNotification[] = [];
   /** Both are undefined if the server is too old to send them. The look-ahead then ends at the read. */
-  readonly #events: Map<string, EventLookup> | undefined;
+  readonly #events: Map<string, LookAheadEventWait> | undefined;
   readonly #lists: SimulatedLists | undefined;
   readonly #isEnabled: boolean;
   #completions = 0;
   #timersFired = 0;
 
   /** Without `lookAhead` the engine completes nothing. */
-  constructor(lookAhead: ReplayLookAhead | undefined, journal: readonly EngineMessage[], now: () => number) {
+  constructor(lookAhead: LookAheadRequest | undefined, journal: readonly EngineMessage[], now: () => number) {
     this.now = lookAhead?.now ?? now();
     this.#isEnabled = lookAhead !== undefined;
     this.#promises = lookAhead?.promises && new Map(lookAhead.promises);
-    this.#events = lookAhead?.events && new Map(lookAhead.events.map((each) => [eventQueryKey(each), each]));
+    this.#events =
+      lookAhead?.events && new Map(lookAhead.events.map((each) => [eventWaitQueryKey(each), each]));
     this.#lists = lookAhead?.lists && new SimulatedLists(lookAhead.lists);
     for (const message of journal) {
       if (!("completionId" in message)) continue;
@@ -155,10 +156,10 @@ export class SimulatedEngine {
     }
   }
 
-  #requestEvent(command: RequestEventCommand): void {
+  #requestEvent(command: WaitForEventCommand): void {
     if (this.#events === undefined) return;
-    const lookup = this.#events.get(eventQueryKey(command));
-    if (lookup === undefined) this.eventQueries.push(toEventQuery(command));
+    const lookup = this.#events.get(eventWaitQueryKey(command));
+    if (lookup === undefined) this.eventQueries.push(toEventWaitQuery(command));
     else this.#completeRead(MessageType.RequestEventCompletion, command.completionId, lookup.received);
   }
 

@@ -2,15 +2,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { decodeAtWorkFrame, FrameDecoder, FrameType, FrameWriter, MessageType } from "@holdfast/protocol";
+import {
+  decodeRunningStepsFrame,
+  FrameDecoder,
+  FrameType,
+  FrameWriter,
+  MessageType,
+} from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
-import { systemEnvironment } from "../replay/environment.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { StepExecution, OrphanedExecutions } from "../replay/step-executions.ts";
 import { service } from "../services/service.ts";
 import { INPUT, startMessage } from "../testing/messages.ts";
-import { HandlerTable } from "./handler-table.ts";
-import { NativeConnection } from "./native-connection.ts";
+import { HandlerRegistry } from "./handler-table.ts";
+import { SdkNativeConnection } from "./native-connection.ts";
 
 const [SLOW = "", QUICK = ""] = [1, 2].map((number) => `inv_1${String(number).padStart(33, "0")}`);
 
@@ -24,18 +30,22 @@ test("reports step functions that are still executing before it reports the atte
   const left = new OrphanedExecutions();
   const decoder = new FrameDecoder();
   const heard: Array<readonly [session: number, type: number, ids: readonly string[]]> = [];
-  const connection = new NativeConnection({
+  const connection = new SdkNativeConnection({
     pipe: {
       write: (bytes) => {
         for (const { session, type, body } of decoder.push(bytes))
-          heard.push([session, type, type === FrameType.AtWork ? decodeAtWorkFrame(body).invocationIds : []]);
+          heard.push([
+            session,
+            type,
+            type === FrameType.AtWork ? decodeRunningStepsFrame(body).invocationIds : [],
+          ]);
         return true;
       },
       end: () => {},
       destroy: () => {},
     },
-    programs: new HandlerTable(toDefinitions([failing])),
-    environment: systemEnvironment({ log: () => {} }, { left }),
+    programs: new HandlerRegistry(toRuntimeDefinitions([failing])),
+    environment: defaultSessionEnvironment({ log: () => {} }, { left }),
     frameBytesMax: 100_000,
     sessionsMax: 10,
     saysAtWork: true,
@@ -79,14 +89,14 @@ for (const ends of ["ends", "has had its time", "is cut off"]) {
     };
     const decoder = new FrameDecoder();
     const heard = [];
-    const connection = new NativeConnection({
+    const connection = new SdkNativeConnection({
       pipe: {
         write: (bytes) => heard.push(...decoder.push(bytes).map(({ type }) => type)) > 0,
         end: () => {},
         destroy: () => {},
       },
-      programs: new HandlerTable(toDefinitions([slow])),
-      environment: systemEnvironment(
+      programs: new HandlerRegistry(toRuntimeDefinitions([slow])),
+      environment: defaultSessionEnvironment(
         { log: () => {} },
         { left: new OrphanedExecutions(), timers, elapsed: () => now },
       ),

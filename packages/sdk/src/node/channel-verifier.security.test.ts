@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHmac, randomBytes } from "node:crypto";
 import { test } from "node:test";
 
-import { ChannelVerifier } from "./channel-verifier.ts";
+import { SignedChannelVerifier } from "./channel-verifier.ts";
 
 const KEY = new Uint8Array(32).fill(5);
 
@@ -24,7 +24,7 @@ function record(number: number, payload: Uint8Array, key: Uint8Array = KEY): Buf
 const payloads = ["first", "second, which is longer", "third"].map((text) => Buffer.from(text));
 const stream = Buffer.concat(payloads.map((payload, index) => record(index, payload)));
 
-function opened(opener: ChannelVerifier, chunks: Iterable<Uint8Array>): string[] {
+function opened(opener: SignedChannelVerifier, chunks: Iterable<Uint8Array>): string[] {
   const texts: string[] = [];
   for (const chunk of chunks) for (const part of opener.push(chunk)) texts.push(Buffer.from(part).toString());
   return texts;
@@ -36,7 +36,7 @@ test("records are opened in order, however the stream is split", () => {
       stream.subarray(index * size, (index + 1) * size),
     );
     assert.deepEqual(
-      opened(new ChannelVerifier(KEY), chunks),
+      opened(new SignedChannelVerifier(KEY), chunks),
       payloads.map(String),
       `cut every ${size} bytes`,
     );
@@ -48,7 +48,7 @@ test("flipping any bit yields no payloads from that record onward", () => {
   for (let bit = 0; bit < stream.length * 8; bit++) {
     const changed = Buffer.from(stream);
     changed[bit >> 3] = (changed[bit >> 3] ?? 0) ^ (1 << (bit & 7));
-    const opener = new ChannelVerifier(KEY);
+    const opener = new SignedChannelVerifier(KEY);
     const texts: string[] = [];
     let isRefused = false;
     try {
@@ -76,13 +76,17 @@ test("a record that is repeated, omitted, reordered or from another connection i
     "without a tag": [Buffer.from([0, 0, 0, 1]), Buffer.alloc(16), Buffer.from("x")],
   };
   for (const [what, records] of Object.entries(streams))
-    assert.throws(() => opened(new ChannelVerifier(KEY), records), /did not come from the engine/, what);
+    assert.throws(
+      () => opened(new SignedChannelVerifier(KEY), records),
+      /did not come from the engine/,
+      what,
+    );
 });
 
 test("an invalid record length is rejected before any data is buffered", () => {
   for (const length of [0, 256 * 1024 + 1, 0xffff_ffff]) {
     const header = Buffer.alloc(20);
     header.writeUInt32BE(length);
-    assert.throws(() => new ChannelVerifier(KEY).push(header), /invalid length/, String(length));
+    assert.throws(() => new SignedChannelVerifier(KEY).push(header), /invalid length/, String(length));
   }
 });

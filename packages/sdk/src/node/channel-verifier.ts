@@ -4,15 +4,15 @@
  */
 import { createHmac, timingSafeEqual } from "node:crypto";
 
-import { CHANNEL_HEADER_BYTES, CHANNEL_PAYLOAD_BYTES_MAX, AUTH_TAG_BYTES } from "@holdfast/protocol";
+import { AUTH_RECORD_HEADER_BYTES, SIGNED_WRITE_BYTES_MAX, AUTH_TAG_BYTES } from "@holdfast/protocol";
 
 const COUNTER_BYTES = 8;
 const LENGTH_BYTES = 4;
 
-export class ChannelVerifier {
+export class SignedChannelVerifier {
   readonly #key: Uint8Array;
   #count = 0n;
-  readonly #header = new Uint8Array(CHANNEL_HEADER_BYTES);
+  readonly #header = new Uint8Array(AUTH_RECORD_HEADER_BYTES);
   #headerFilled = 0;
   /** The length of the payload that is being received. */
   #payloadBytes = 0;
@@ -35,12 +35,12 @@ export class ChannelVerifier {
     const payloads: Uint8Array[] = [];
     let at = 0;
     while (at < chunk.length) {
-      if (this.#headerFilled < CHANNEL_HEADER_BYTES) {
-        const part = chunk.subarray(at, at + CHANNEL_HEADER_BYTES - this.#headerFilled);
+      if (this.#headerFilled < AUTH_RECORD_HEADER_BYTES) {
+        const part = chunk.subarray(at, at + AUTH_RECORD_HEADER_BYTES - this.#headerFilled);
         this.#header.set(part, this.#headerFilled);
         this.#headerFilled += part.length;
         at += part.length;
-        if (this.#headerFilled === CHANNEL_HEADER_BYTES) this.#begin();
+        if (this.#headerFilled === AUTH_RECORD_HEADER_BYTES) this.#begin();
         continue;
       }
       const part = chunk.subarray(at, at + this.#payloadBytes - this.#payloadFilled);
@@ -53,7 +53,7 @@ export class ChannelVerifier {
 
   #begin(): void {
     const length = new DataView(this.#header.buffer).getUint32(0);
-    if (length === 0 || length > CHANNEL_PAYLOAD_BYTES_MAX) throw new Error("a record has an invalid length");
+    if (length === 0 || length > SIGNED_WRITE_BYTES_MAX) throw new Error("a record has an invalid length");
     this.#payloadBytes = length;
     this.#payload = undefined;
     this.#payloadFilled = 0;

@@ -7,10 +7,10 @@ import {
   encodeBase64Url,
   formatPublicKey,
   formatSignature,
-  parseSignature,
-  stringToSign,
+  parseRequestSignature,
+  signedRequestText,
   type SignatureClaims,
-  type SignedRequest,
+  type SignedRequestParts,
 } from "@holdfast/protocol";
 
 import { EngineAuthenticator, completeKeyExchange } from "./engine-authentication.ts";
@@ -40,12 +40,12 @@ function identity(
 /** Signs arbitrary claims, as an attacker with their own key or a faulty engine could. */
 function signed(change: Partial<SignatureClaims>, key = privateKey): string {
   const changed = { ...claims, ...change };
-  return formatSignature(changed, sign(null, Buffer.from(stringToSign(request, changed)), key));
+  return formatSignature(changed, sign(null, Buffer.from(signedRequestText(request, changed)), key));
 }
 
 function reasonFor(
   verifier: EngineAuthenticator,
-  asked: SignedRequest,
+  asked: SignedRequestParts,
   signature: string | undefined,
 ): string {
   const verdict = verifier.verify(asked, signature);
@@ -54,11 +54,11 @@ function reasonFor(
 }
 
 test("the version 1 test vector is signed and verified unchanged", () => {
-  assert.equal(stringToSign(request, claims), text);
+  assert.equal(signedRequestText(request, claims), text);
   assert.equal(formatSignature(claims, sign(null, Buffer.from(text), privateKey)), header);
   const { x } = createPublicKey(privateKey).export({ format: "jwk" });
   assert.equal(formatPublicKey(Buffer.from(x ?? "", "base64url")), claims.key);
-  assert.deepEqual(parseSignature(header)?.claims, claims);
+  assert.deepEqual(parseRequestSignature(header)?.claims, claims);
   const verdict = identity().verify(request, header);
   assert.deepEqual(verdict, { ok: true, claims, text });
 });
@@ -87,7 +87,7 @@ test("a header with a field removed, duplicated or swapped with its neighbor is 
 });
 
 test("a signature is valid only for the request that it was created for", () => {
-  const others: SignedRequest[] = [
+  const others: SignedRequestParts[] = [
     { ...request, method: "POST" },
     { ...request, method: "get" },
     { ...request, authority: "other.internal:9080" },
@@ -111,7 +111,7 @@ test("every claim is covered by the signature", () => {
     bodyHash: encodeBase64Url(new Uint8Array(32)),
     channel: encodeBase64Url(new Uint8Array(32).fill(9)),
   };
-  const signature = parseSignature(header)?.signature;
+  const signature = parseRequestSignature(header)?.signature;
   assert.ok(signature);
   for (const field of Object.keys(claims) as Array<keyof SignatureClaims>) {
     const forged = formatSignature({ ...claims, [field]: other[field] }, signature);
@@ -193,7 +193,7 @@ test("with identityAuthorities, a request for another endpoint is rejected regar
   const elsewhere = { ...request, authority: "evil.internal:9080" };
   const forElsewhere = formatSignature(
     claims,
-    sign(null, Buffer.from(stringToSign(elsewhere, claims)), privateKey),
+    sign(null, Buffer.from(signedRequestText(elsewhere, claims)), privateKey),
   );
   assert.equal(identity().verify(elsewhere, forElsewhere).ok, true);
   assert.match(

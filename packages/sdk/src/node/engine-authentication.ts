@@ -16,44 +16,44 @@ import {
   channelHkdfInfo,
   encodeBase64Url,
   type SignatureClaims,
-  type SignedRequest,
+  type SignedRequestParts,
 } from "@holdfast/protocol";
 
 import {
-  INVALID_SIGNATURE,
+  INVALID_SIGNATURE_REJECTION,
   identityKeyBytes,
-  ClaimsValidator,
-  type SignatureRejection,
+  SignatureClaimsValidator,
+  type EngineAuthRejection,
 } from "../endpoint/signature-claims.ts";
-import { ChannelVerifier } from "./channel-verifier.ts";
+import { SignedChannelVerifier } from "./channel-verifier.ts";
 
 const CHANNEL_KEY_BYTES = 32;
 
-export type SignatureVerdict =
+export type EngineSignatureVerdict =
   | { readonly ok: true; readonly claims: SignatureClaims; readonly text: string }
-  | SignatureRejection;
+  | EngineAuthRejection;
 
 /** The result of a key exchange: the key share for the response, and the opener for the engine's records. */
-export type KeyExchangeResult = { readonly share: string; readonly opener: ChannelVerifier };
+export type KeyExchangeResult = { readonly share: string; readonly opener: SignedChannelVerifier };
 
 export class EngineAuthenticator {
   readonly #keys: ReadonlyMap<string, KeyObject>;
-  readonly #rules: ClaimsValidator;
+  readonly #rules: SignatureClaimsValidator;
 
   /** @param authorities The "host:port" addresses at which engines call this endpoint. Default: the Host header. */
   constructor(keys: readonly string[], authorities: readonly string[] | undefined, now: () => number) {
     this.#keys = new Map(keys.map((text) => [text, importKey(text)]));
-    this.#rules = new ClaimsValidator(keys, authorities, now);
+    this.#rules = new SignatureClaimsValidator(keys, authorities, now);
   }
 
   /** Verifies that a request without a body was signed for this endpoint by a trusted engine, and is not a replay. */
-  verify(request: SignedRequest, header: string | undefined): SignatureVerdict {
+  verify(request: SignedRequestParts, header: string | undefined): EngineSignatureVerdict {
     const read = this.#rules.read(request, header, false);
     if (!read.ok) return read;
     const { claims, text, signature } = read;
     const key = this.#keys.get(claims.key);
     if (key === undefined || !verify(null, new TextEncoder().encode(text), key, signature))
-      return INVALID_SIGNATURE;
+      return INVALID_SIGNATURE_REJECTION;
     return this.#rules.accept(claims) ?? { ok: true, claims, text };
   }
 }
@@ -65,7 +65,7 @@ export class EngineAuthenticator {
 export function completeKeyExchange({
   claims,
   text,
-}: Extract<SignatureVerdict, { ok: true }>): KeyExchangeResult | undefined {
+}: Extract<EngineSignatureVerdict, { ok: true }>): KeyExchangeResult | undefined {
   if (claims.channel === "") return undefined;
   const own = generateKeyPairSync("x25519");
   const share = own.publicKey.export({ format: "jwk" }).x ?? "";
@@ -73,7 +73,7 @@ export function completeKeyExchange({
   const secret = diffieHellman({ privateKey: own.privateKey, publicKey });
   const salt = createHash("sha256").update(text).digest();
   const key = hkdfSync("sha256", secret, salt, channelHkdfInfo(share), CHANNEL_KEY_BYTES);
-  return { share, opener: new ChannelVerifier(new Uint8Array(key)) };
+  return { share, opener: new SignedChannelVerifier(new Uint8Array(key)) };
 }
 
 function importKey(text: string): KeyObject {

@@ -4,7 +4,7 @@ const TERM = /^([\w-]{1,64}) (\d{1,15})$/;
 /** The maximum number of tracked logs. An endpoint normally serves one or a few. */
 const LOGS_MAX = 100;
 
-export class LeaderTerms {
+export class LeaderEpochTracker {
   /** The newest epoch by log. */
   readonly #epochs = new Map<string, number>();
 

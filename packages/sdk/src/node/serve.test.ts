@@ -5,8 +5,8 @@ import { connect } from "node:net";
 import { after, test } from "node:test";
 
 import {
-  decodeAtWorkFrame,
-  decodeCloseReason,
+  decodeRunningStepsFrame,
+  decodeSessionEndReason,
   FrameType,
   INITIAL_SESSION_CREDIT_BYTES,
   MANIFEST_MEDIA_TYPE,
@@ -161,7 +161,7 @@ test("reports to a restarted engine the attempts that are still open on its old 
   const told = async (engine: string): Promise<readonly string[]> => {
     const client = await dial(endpoint, engine);
     await until(() => client.frame(FrameType.AtWork) !== undefined);
-    return decodeAtWorkFrame(client.frame(FrameType.AtWork)?.body ?? new Uint8Array(0)).invocationIds;
+    return decodeRunningStepsFrame(client.frame(FrameType.AtWork)?.body ?? new Uint8Array(0)).invocationIds;
   };
   assert.equal((await told("first life")).includes(invocationId), false);
   assert.equal((await told("second life")).includes(invocationId), true);
@@ -245,7 +245,7 @@ test("rejects sessions beyond sessionsMax, naming the option, and keeps the othe
   await until(() => client.frame(FrameType.CloseSession) !== undefined);
   const refused = client.frame(FrameType.CloseSession);
   assert.equal(refused?.session, 2);
-  assert.match(decodeCloseReason(refused.body), /sessionsMax/);
+  assert.match(decodeSessionEndReason(refused.body), /sessionsMax/);
 });
 
 test("closes only the affected connection when it receives invalid frames", async () => {

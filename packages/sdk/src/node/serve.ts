@@ -20,30 +20,30 @@ import {
   errorMessage,
   escapeLine,
   FRAME_BODY_BYTES_MAX,
-  INSTANCE_HEADER,
+  INSTANCE_ID_HEADER,
   LEADER_TERM_HEADER,
-  limitOption,
+  readLimitOption,
   MANIFEST_MEDIA_TYPE,
   NATIVE_TRANSPORT_PATH,
   NATIVE_UPGRADE_TOKEN,
   type OptionNames,
   SIGNATURE_HEADER,
-  type SignedRequest,
+  type SignedRequestParts,
   warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
-import { toDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/definition.ts";
 import { toMilliseconds } from "../definition/durations.ts";
-import { HandlerTable } from "../endpoint/handler-table.ts";
-import { endpointManifest, rejectOlderServer } from "../endpoint/manifest.ts";
-import { NativeConnection } from "../endpoint/native-connection.ts";
-import { discoveryManifest, withReleaseName } from "../endpoint/release-name.ts";
+import { HandlerRegistry } from "../endpoint/handler-table.ts";
+import { endpointManifest, oldServerRejection } from "../endpoint/manifest.ts";
+import { SdkNativeConnection } from "../endpoint/native-connection.ts";
+import { discoveryManifest, manifestWithRelease } from "../endpoint/release-name.ts";
 import { unauthorizedBody } from "../endpoint/signature-claims.ts";
 import type { ServedEndpoint, ServeOptions } from "../node-options.ts";
-import { systemEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
-import type { ChannelVerifier } from "./channel-verifier.ts";
+import { defaultSessionEnvironment, SESSION_OPTION_KEYS } from "../replay/environment.ts";
+import type { SignedChannelVerifier } from "./channel-verifier.ts";
 import { EngineAuthenticator, completeKeyExchange } from "./engine-authentication.ts";
-import { LeaderTerms } from "./leader-terms.ts";
+import { LeaderEpochTracker } from "./leader-terms.ts";
 
 const INSTANCE_BYTES = 16;
 const PORT = 9080;
@@ -82,36 +82,36 @@ export function requireNodeVersion(version: string): void {
 class NodeEndpoint implements ServedEndpoint {
   readonly #options: ServeOptions & { readonly sessionsMax: number; readonly frameBytesMax: number };
   readonly #manifest: EndpointManifest;
-  readonly #programs: HandlerTable;
+  readonly #programs: HandlerRegistry;
   readonly #environment;
   readonly #server: Server;
   readonly #identity: EngineAuthenticator | undefined;
-  readonly #connections = new Map<NativeConnection, Peer>();
+  readonly #connections = new Map<SdkNativeConnection, Peer>();
   readonly #drainMs: number;
-  readonly #terms = new LeaderTerms();
+  readonly #terms = new LeaderEpochTracker();
   /** A random id for this process. Engines use it to distinguish replicas that share an address. */
   readonly #instance: string = encodeBase64Url(randomBytes(INSTANCE_BYTES));
   #isClosing = false;
   #closed: Promise<void> | undefined;
 
   constructor(provided: ServeOptions) {
-    const definitions = toDefinitions(provided.services);
+    const definitions = toRuntimeDefinitions(provided.services);
     const options = {
       ...provided,
       basePath: normalizePath(provided.basePath ?? ""),
       sessionsMax: Math.ceil(
-        limitOption(provided.sessionsMax, "serve: sessionsMax", "count") ?? SESSIONS_MAX,
+        readLimitOption(provided.sessionsMax, "serve: sessionsMax", "count") ?? SESSIONS_MAX,
       ),
       frameBytesMax:
-        limitOption(provided.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
+        readLimitOption(provided.frameBytesMax, "serve: frameBytesMax", "bytes") ?? FRAME_BODY_BYTES_MAX,
     };
     this.#options = options;
-    this.#manifest = withReleaseName(
+    this.#manifest = manifestWithRelease(
       endpointManifest(definitions, ["native"], options.interceptors),
       options.release,
     );
-    this.#programs = new HandlerTable(definitions, options.interceptors);
-    this.#environment = systemEnvironment(options);
+    this.#programs = new HandlerRegistry(definitions, options.interceptors);
+    this.#environment = defaultSessionEnvironment(options);
     this.#drainMs = toMilliseconds(options.drainTimeout ?? DRAIN_TIMEOUT, "drainTimeout");
     this.#identity =
       options.identityKeys === undefined
@@ -179,7 +179,7 @@ class NodeEndpoint implements ServedEndpoint {
       const manifest = discoveryManifest(this.#manifest, ACCEPTS_RELEASE_HEADER in request.headers);
       if (verdict?.ok === false) sendJson(response, 401, unauthorizedBody(verdict.reason));
       else {
-        const rejection = rejectOlderServer(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
+        const rejection = oldServerRejection(manifest, String(request.headers[ACCEPTS_OPTIONS_HEADER] ?? ""));
         if (rejection === undefined) sendJson(response, 200, manifest, MANIFEST_MEDIA_TYPE);
         else sendJson(response, 426, rejection);
       }
@@ -231,9 +231,9 @@ class NodeEndpoint implements ServedEndpoint {
   }
 
   #connect({ headers }: IncomingMessage, socket: Duplex, head: Uint8Array, trust: VerifiedUpgrade): void {
-    const engine = headers[INSTANCE_HEADER];
+    const engine = headers[INSTANCE_ID_HEADER];
     const term = headers[LEADER_TERM_HEADER];
-    const connection = new NativeConnection({
+    const connection = new SdkNativeConnection({
       pipe: {
         write: (bytes) => socket.write(bytes),
         cork: () => socket.cork(),
@@ -256,7 +256,7 @@ class NodeEndpoint implements ServedEndpoint {
     socket.write(
       `HTTP/1.1 101 ${STATUS_CODES[101]}\r\nConnection: Upgrade\r\nUpgrade: ${NATIVE_UPGRADE_TOKEN}\r\n` +
         (trust.share === undefined ? "" : `${KEY_EXCHANGE_HEADER}: ${trust.share}\r\n`) +
-        (engine !== undefined ? `${INSTANCE_HEADER}: ${this.#instance}\r\n\r\n` : "\r\n"),
+        (engine !== undefined ? `${INSTANCE_ID_HEADER}: ${this.#instance}\r\n\r\n` : "\r\n"),
     );
     const receive = (chunk: Uint8Array): void => {
       if (trust.opener === undefined) connection.receive(chunk);
@@ -300,12 +300,12 @@ interface Peer {
 interface VerifiedUpgrade {
   readonly deployment?: string;
   readonly share?: string;
-  readonly opener?: ChannelVerifier;
+  readonly opener?: SignedChannelVerifier;
 }
 
 function receiveSealed(
-  connection: NativeConnection,
-  opener: ChannelVerifier,
+  connection: SdkNativeConnection,
+  opener: SignedChannelVerifier,
   chunk: Uint8Array,
   socket: Duplex,
 ): void {
@@ -325,7 +325,7 @@ function warnOfConnection(message: string): void {
   console.warn(`holdfast: closed a connection: ${escapeLine(message)}`);
 }
 
-function toSignedRequest({ method, headers, url }: IncomingMessage): SignedRequest {
+function toSignedRequest({ method, headers, url }: IncomingMessage): SignedRequestParts {
   return { method: method ?? "", authority: headers.host ?? "", path: url ?? "" };
 }
 

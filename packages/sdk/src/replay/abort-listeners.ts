@@ -3,7 +3,7 @@
  * which terminates the process and all of its invocations. Without this module, a throwing listener on `ctx.cancelSignal`
  * would terminate the process again on every replay.
  */
-import type { AsyncContexts, CapturedContext } from "./async-contexts.ts";
+import type { AsyncContexts, CapturedAsyncContext } from "./async-contexts.ts";
 
 export interface AbortListenerHost {
   readonly environment: { readonly contexts?: AsyncContexts | undefined };
@@ -66,7 +66,7 @@ function getGuard(signal: GuardedSignal, listener: Listener): Guard {
 class Guard {
   readonly #listener: Listener;
   readonly #signal: GuardedSignal;
-  readonly #context: CapturedContext | undefined;
+  readonly #context: CapturedAsyncContext | undefined;
 
   constructor(listener: Listener, signal: GuardedSignal) {
     this.#listener = listener;
@@ -112,7 +112,7 @@ export function runAsAbortListener(host: AbortListenerHost, callback: () => void
 export type AbortSignalUse = "check" | "reason" | "removal";
 
 /** Calls `onUse` whenever code reads the aborted signal or removes a listener from it. */
-export function watchAbortSignal(signal: AbortSignal, onUse: (use: AbortSignalUse) => void): void {
+export function watchAbortSignalUse(signal: AbortSignal, onUse: (use: AbortSignalUse) => void): void {
   const watch = (
     key: keyof AbortSignal,
     use: () => AbortSignalUse,

@@ -8,7 +8,7 @@
  */
 export interface AsyncContexts {
   /** Runs a handler in its own context, outside all others except `outer`. */
-  runHandler<Result>(session: HandlerOwner, callback: () => Result, outer?: CapturedContext): Result;
+  runHandler<Result>(session: HandlerOwner, callback: () => Result, outer?: CapturedAsyncContext): Result;
   /** Returns the session of the handler that the calling code belongs to. */
   handler(): HandlerOwner | undefined;
   /** Runs a step function in an asynchronous context that stores the attempt's `steps` object. */
@@ -27,7 +27,7 @@ export interface AsyncContexts {
   /** Returns the listener of the innermost `watchRejections` that the calling code belongs to. */
   rejectionListener(): ((reason: unknown) => void) | undefined;
   /** Captures the current context, so that code can run in it later. */
-  capture(): CapturedContext;
+  capture(): CapturedAsyncContext;
 }
 
 /** The session that a handler's code belongs to. */
@@ -36,7 +36,7 @@ interface HandlerOwner {
   unhandledRejection(reason: unknown): void;
 }
 
-export interface CapturedContext {
+export interface CapturedAsyncContext {
   runInAsyncScope<Result>(callback: () => Result): Result;
 }
 
@@ -49,7 +49,7 @@ interface AsyncHooks {
     ): Result;
     getStore(): object | undefined;
   };
-  readonly AsyncResource?: new (type: string) => CapturedContext;
+  readonly AsyncResource?: new (type: string) => CapturedAsyncContext;
 }
 
 /**

@@ -3,10 +3,10 @@ import { test } from "node:test";
 
 import { drive, valueOf } from "../testing/drive-handler.ts";
 import { echo } from "../testing/replay-programs.ts";
-import { OperationTable } from "./operation-table.ts";
+import { DurableOperationTable } from "./operation-table.ts";
 
 test("a fan-out with a long timeout does not read all operations after each result", async ({ mock }) => {
-  const scans = mock.method(OperationTable.prototype, "awaited");
+  const scans = mock.method(DurableOperationTable.prototype, "awaited");
   const { engine } = drive(async (ctx) => {
     const calls = Array.from({ length: 200 }, () => ctx.call(echo.back, "x"));
     return (await Promise.race([Promise.all(calls), ctx.sleep("1h")])).length;

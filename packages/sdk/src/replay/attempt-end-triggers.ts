@@ -1,16 +1,16 @@
 /**
- * Tracks whether a session has to call `decideAttemptEnd`. That function reads all pending operations, so calling it after each
+ * Tracks whether a session has to call `decideSdkAttemptEnd`. That function reads all pending operations, so calling it after each
  * result of a fan-out would take quadratic time.
  */
-import type { EarlySuspension, SuspensionFlags } from "@holdfast/protocol";
+import type { SuspendMode, SuspensionFlags } from "@holdfast/protocol";
 
 import type { AttemptWaitState } from "./suspension.ts";
 
-export class AttemptEndTriggers {
+export class AttemptEndConditions {
   /** True if the engine has requested a suspension that applies to the rest of the attempt. */
   #isRequested = false;
   /** The early suspension request since the last live notification, if there was one. */
-  #early: EarlySuspension | undefined = undefined;
+  #early: SuspendMode | undefined = undefined;
   /** True once a long wait or a failed step allows the attempt to end without a request. */
   #hasReason = false;
   /** Returns true while one particular step or operation keeps the attempt running. */
@@ -24,7 +24,7 @@ export class AttemptEndTriggers {
     return this.#blocker?.() === true;
   }
 
-  request(early: EarlySuspension | undefined): void {
+  request(early: SuspendMode | undefined): void {
     this.#isRequested ||= early === undefined;
     this.#early = early;
     this.clearBlocker();
@@ -39,7 +39,7 @@ export class AttemptEndTriggers {
     this.#hasReason = true;
   }
 
-  /** Returns whether a request applies, given the result of `OperationTable.isBlockedOn`. */
+  /** Returns whether a request applies, given the result of `DurableOperationTable.isBlockedOn`. */
   evaluate(isBlocked: boolean): { readonly isRequested: boolean; readonly flags?: SuspensionFlags } {
     if (this.#isRequested || this.#early === undefined) return { isRequested: this.#isRequested };
     // Even a blocked handler may have another branch that awaits a promise that is not from `ctx`.

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 import { compileFunction } from "node:vm";
 
-import { JOURNAL_MISMATCH, runReplayCheck } from "@holdfast/protocol";
+import { JOURNAL_MISMATCH_CODE, runInProcessReplayCheck } from "@holdfast/protocol";
 import fc from "fast-check";
 
 import { inProcessEndpoint } from "../endpoint/in-process.ts";
@@ -27,13 +27,13 @@ async function journalOf(body: string, { seen = {}, signals = [] } = {}) {
 /** Returns true if an attempt with this code replays the whole journal. */
 async function replays(body: string, journal, seen = {}) {
   const end = await drive(handlerOf(body, seen), { engine: { journal } }).engine.attempt();
-  if (end.kind === "failed") assert.equal(end.error.code, JOURNAL_MISMATCH, end.error.message);
+  if (end.kind === "failed") assert.equal(end.error.code, JOURNAL_MISMATCH_CODE, end.error.message);
   return end.kind !== "failed";
 }
 
 function verdictOf(body: string, journal) {
   const endpoint = inProcessEndpoint([service("tested", { run: handlerOf(body) })]);
-  return runReplayCheck(
+  return runInProcessReplayCheck(
     endpoint,
     startMessage({ knownEntries: journal.length, takesSchemaNotes: true }),
     journal,

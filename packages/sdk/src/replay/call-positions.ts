@@ -17,10 +17,10 @@
  * A sequence that the command does not mention is not compared, because the invocation had not used any of its values.
  * Other keys are ignored. These include `labels METHOD`, which older SDKs derived from source text and still interpret.
  */
-import type { Command, Header } from "@holdfast/protocol";
+import type { Command, HeaderPair } from "@holdfast/protocol";
 
-import type { PositionShift } from "./journal-mismatch.ts";
-import type { NamedSignals } from "./named-signals.ts";
+import type { CallOrderDiff } from "./journal-mismatch.ts";
+import type { NamedSignalDispatcher } from "./named-signals.ts";
 import type { AwaitedNotification } from "./operations.ts";
 
 /**
@@ -47,13 +47,13 @@ class CallSequence {
   }
 
   /** Appends the entries that a new command must record. */
-  record(positions: Header[]): void {
+  record(positions: HeaderPair[]): void {
     positions.push([this.#method, String(this.calls)]);
     for (const [position, name] of this.#takeNames() ?? []) positions.push([this.#keyOf(position), name]);
   }
 
   /** Compares the names of the calls since the last command with the entries of the next recorded command. */
-  compare(recorded: ReadonlyMap<string, string>): PositionShift | undefined {
+  compare(recorded: ReadonlyMap<string, string>): CallOrderDiff | undefined {
     const first = this.#callsBefore + 1;
     const names = this.#takeNames();
     for (let position = first; position <= this.calls; position++) {
@@ -96,7 +96,7 @@ function format(name: string | undefined): string {
 type Method = "uuid" | "random" | "awakeable";
 
 /** A difference that does not fail an attempt, but prevents a replay check from reporting the code as compatible. */
-export type InconclusiveReason =
+export type InconclusiveChange =
   /**
    * Values were generated before a command that an older SDK recorded without positions, and no later command has positions
    * to compare them with.
@@ -107,20 +107,20 @@ const RACE = "race";
 const SIGNAL = "signal ";
 const FNV_PRIME = 0x01000193;
 
-export class CallPositions {
-  readonly #signals: NamedSignals;
+export class CtxCallPositions {
+  readonly #signals: NamedSignalDispatcher;
   #methods: Map<Method, CallSequence> | undefined = undefined;
   #order = 0;
   /** The winners of the races since the last command. */
   #winners: string[] | undefined = undefined;
-  #inconclusive: InconclusiveReason | undefined = undefined;
+  #inconclusive: InconclusiveChange | undefined = undefined;
   #hasUncounted = false;
 
-  constructor(signals: NamedSignals) {
+  constructor(signals: NamedSignalDispatcher) {
     this.#signals = signals;
   }
 
-  get doubt(): InconclusiveReason | undefined {
+  get doubt(): InconclusiveChange | undefined {
     return this.#inconclusive ?? (this.#hasUncounted ? { kind: "older-sdk" } : undefined);
   }
 
@@ -143,12 +143,12 @@ export class CallPositions {
   }
 
   /** Returns the positions for a new command, if there are any. */
-  record(): readonly Header[] | undefined {
+  record(): readonly HeaderPair[] | undefined {
     const received = this.#signals.takeReceivedNames();
     const winner = this.#winners?.at(-1);
     this.#winners = undefined;
     if ((this.#methods ?? received ?? winner) === undefined) return undefined;
-    const positions: Header[] = winner === undefined ? [] : [[RACE, winner]];
+    const positions: HeaderPair[] = winner === undefined ? [] : [[RACE, winner]];
     for (const name of received ?? []) positions.push([SIGNAL + name, String(this.#signals.consumed(name))]);
     if (this.#calls("uuid") > 0 && this.#calls("random") > 0)
       positions.push(["order", this.#order.toString(36)]);
@@ -157,7 +157,7 @@ export class CallPositions {
   }
 
   /** Compares the current positions with those of the recorded command that the code has just reissued. */
-  compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): PositionShift | undefined {
+  compare(recorded: Command, command: Command, beganOnOlderSdk: boolean): CallOrderDiff | undefined {
     const { positions, hasNoUndo, name = "" } = recorded;
     this.#signals.takeReceivedNames();
     const winners = this.#winners;
@@ -188,7 +188,7 @@ export class CallPositions {
     return this.#methods?.get(method)?.calls ?? 0;
   }
 
-  #otherCalls(recorded: ReadonlyMap<string, string>): PositionShift | undefined {
+  #otherCalls(recorded: ReadonlyMap<string, string>): CallOrderDiff | undefined {
     // `uuid` and `random` take their values from one sequence.
     const methods: Method[] = recorded.has("uuid") || recorded.has("random") ? ["uuid", "random"] : [];
     if (recorded.has("awakeable")) methods.push("awakeable");
@@ -215,7 +215,7 @@ export class CallPositions {
    * consume it. A replay can consume a signal later than the original run did if another branch of the handler awaits a
    * non-`ctx` promise.
    */
-  #unconsumedSignal(name: string, before: number): PositionShift | undefined {
+  #unconsumedSignal(name: string, before: number): CallOrderDiff | undefined {
     const now = this.#signals.consumed(name);
     if (now >= before || this.#signals.isAwaited(name)) return undefined;
     return {

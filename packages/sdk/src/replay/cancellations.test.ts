@@ -6,7 +6,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import {
   encodeValue,
   ErrorBehavior,
-  JOURNAL_MISMATCH,
+  JOURNAL_MISMATCH_CODE,
   MessageType,
   type Command,
   type JournalMessage,
@@ -152,7 +152,7 @@ describe("a failure after a cancellation", () => {
     const before = [INPUT, step(1, "a"), ran(1)];
     assert.equal(
       errorIn(await replay(changed, [...before, step(2, "old"), CANCEL]).engine.attempt()).code,
-      JOURNAL_MISMATCH,
+      JOURNAL_MISMATCH_CODE,
     );
     assert.equal(
       failureIn(await replay(changed, [...before, plainStep(2, "old"), CANCEL]).engine.attempt()).code,
@@ -166,7 +166,7 @@ describe("a failure after a cancellation", () => {
       ctx.signal("never").catch(() => ctx.run("renamed", () => assert.fail()));
     const cleanup = { ...plainStep(1, "release"), cancelsBefore: 1 };
     const { engine } = replay(changed, [INPUT, CANCEL, cleanup, ran(1)]);
-    assert.equal(errorIn(await engine.attempt()).code, JOURNAL_MISMATCH);
+    assert.equal(errorIn(await engine.attempt()).code, JOURNAL_MISMATCH_CODE);
   });
 
   test("includes a mismatch with a recorded undo step after recorded cleanup", async () => {

@@ -20,19 +20,24 @@ import {
   type Failure,
   isCommandType,
   isUndoStep,
-  JOURNAL_MISMATCH,
+  JOURNAL_MISMATCH_CODE,
   MessageType,
   type NotificationResult,
   type OutputCommand,
 } from "@holdfast/protocol";
 
 import { CancelledError, type TerminalError } from "../errors.ts";
-import { runAsAbortListener, safeAbortController, watchAbortSignal } from "./abort-listeners.ts";
+import { runAsAbortListener, safeAbortController, watchAbortSignalUse } from "./abort-listeners.ts";
 import type { CommandTracker } from "./command-tracker.ts";
-import { toFailure, handlerError, isThrownError, logCancelledFailure } from "./error-conversion.ts";
-import { OnceCancellation } from "./once-cancellation.ts";
-import type { OperationTable } from "./operation-table.ts";
-import type { Operation } from "./operations.ts";
+import {
+  toFailure,
+  handlerAttemptError,
+  isFromThrownError,
+  logFailureAfterCancel,
+} from "./error-conversion.ts";
+import { DeliverOnceCancellation } from "./once-cancellation.ts";
+import type { DurableOperationTable } from "./operation-table.ts";
+import type { DurableOp } from "./operations.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import { undoStepNames, type UndoableStep } from "./undo.ts";
@@ -60,7 +65,7 @@ const UNDO_IDS_FROM = 1_000_000_000;
 const IDS_PER_UNDO = 10;
 
 /** Created on the first cancellation or the first use of `ctx.cancelSignal`, because most attempts have neither. */
-export class Cancellations {
+export class AttemptCancellationState {
   /** True if the next notification is a cancellation that is waiting for the preceding commands to be replayed. */
   isHeld = false;
   /** True if the handler has failed. The session then ends the invocation and ignores the handler. */
@@ -70,16 +75,16 @@ export class Cancellations {
    * queued.
    */
   waitingOutcome: CancelledError | undefined = undefined;
-  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `OnceCancellation`. */
+  /** Set before the handler starts, if its rule is strict. Otherwise, each cancellation gets a `DeliverOnceCancellation`. */
   strict: StrictCancellation | undefined = undefined;
   #deliveredReason: CancelReason | undefined = undefined;
   readonly #commands: CommandTracker;
-  readonly #operations: OperationTable;
+  readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
   readonly #undoables: readonly UndoableStep[];
   readonly #queued: Queued[] = [];
   /** The receipt of the last cancellation that interrupted the handler. */
-  #receipt: OnceCancellation | undefined = undefined;
+  #receipt: DeliverOnceCancellation | undefined = undefined;
   /**
    * True while abort listeners are running synchronously. Used to detect listeners in runtimes without asynchronous
    * contexts.
@@ -92,7 +97,7 @@ export class Cancellations {
 
   constructor(
     commands: CommandTracker,
-    operations: OperationTable,
+    operations: DurableOperationTable,
     steps: PendingSteps,
     undoables: readonly UndoableStep[],
   ) {
@@ -192,7 +197,7 @@ export class Cancellations {
       return this.#abortSignal(error);
     }
     const { turns } = this.#steps.environment;
-    this.#receipt = new OnceCancellation(error, this.#operations, turns, {
+    this.#receipt = new DeliverOnceCancellation(error, this.#operations, turns, {
       hasSignal: this.#controller !== undefined,
       beganOnOlderSdk: this.#commands.beganOnOlderSdk,
     });
@@ -206,7 +211,7 @@ export class Cancellations {
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = safeAbortController(this.#steps);
-      watchAbortSignal(this.#controller.signal, (use) => {
+      watchAbortSignalUse(this.#controller.signal, (use) => {
         // Ignore uses inside a step, because a step function does not run on replay.
         if (!this.#steps.isInside) this.#receipt?.signalUsed(use, this.#isInListener);
       });
@@ -231,7 +236,7 @@ export class Cancellations {
   }
 
   /** Rejects a new operation if a cancellation is pending. Returns true if its command must not be issued. */
-  rejects(operation: Operation): boolean {
+  rejects(operation: DurableOp): boolean {
     return !this.#isInListener && this.#receipt?.rejects(operation, this.#commands.peek()) === true;
   }
 
@@ -239,7 +244,7 @@ export class Cancellations {
    * If a callee's id arrives after its call was cancelled, returns the id so that the session can cancel the callee. An
    * older engine does not cancel a call that it records after the cancellation.
    */
-  lateCallee({ call }: Operation, result: NotificationResult): string | undefined {
+  lateCallee({ call }: DurableOp, result: NotificationResult): string | undefined {
     if (this.#commands.cancellation !== undefined) return undefined;
     // Do not cancel the callee if an undo step is next in the journal. In that case, an earlier attempt failed before it
     // reached the call, and recorded its undo steps without a cancel command.
@@ -261,18 +266,18 @@ export class Cancellations {
     const { start, environment, hasBegunUndo, isClosed } = this.#steps;
     if ((!this.isQueued && !this.isDelivered) || this.isEnding || hasBegunUndo || isClosed) return undefined;
     const { code } = error;
-    if (!isThrownError(error) && code !== JOURNAL_MISMATCH) return undefined;
+    if (!isFromThrownError(error) && code !== JOURNAL_MISMATCH_CODE) return undefined;
     const unreached = this.#unreached();
     // Do not end the invocation in a replay check or under the test engine's `replay: "always"`. Their purpose is to report
     // code that cannot replay its journal.
     if (start.isTrial === true && unreached.length > 0) return undefined;
-    if (code === JOURNAL_MISMATCH && (start.isTrial === true || environment.isWatched === true))
+    if (code === JOURNAL_MISMATCH_CODE && (start.isTrial === true || environment.isWatched === true))
       return undefined;
     if (this.strict !== undefined) {
       // `StrictCancellation` ends a stopped handler. An error that blocks a cleanup fails only the attempt.
       const isBlocked = this.strict.error !== undefined || (this.strict.isCleaningUp && !hasHandlerEnded);
       const hasReplayed = this.#commands.replayed >= (this.#queued[0]?.commandsBefore ?? 0);
-      if (code !== JOURNAL_MISMATCH && hasReplayed && !isBlocked) return "final";
+      if (code !== JOURNAL_MISMATCH_CODE && hasReplayed && !isBlocked) return "final";
       return {
         note: `The invocation was cancelled, but cannot finish its cleanup. Fix the handler, or skip the cleanup: holdfast invocations kill ${start.invocationId}`,
       };
@@ -283,7 +288,7 @@ export class Cancellations {
     const { replayed, recorded } = this.#commands;
     const isCleaningUp =
       replayed + unreached.length === recorded && recorded > (this.#newest?.commandsBefore ?? 0);
-    if (code === JOURNAL_MISMATCH && isCleaningUp) return undefined;
+    if (code === JOURNAL_MISMATCH_CODE && isCleaningUp) return undefined;
     // A step's undo function is known only once the code has reached the step. An undo must never be skipped or run out of
     // order.
     const step = unreached.find(({ type, hasNoUndo }) => type === MessageType.Run && hasNoUndo !== true);
@@ -300,7 +305,7 @@ export class Cancellations {
    */
   beginEnding(error: ErrorMessage): CancelledError | undefined {
     const outcome = cancelledOutcome(error, this.reason);
-    logCancelledFailure(this.#steps, error);
+    logFailureAfterCancel(this.#steps, error);
     this.isEnding = true;
     this.#skipUnreached();
     this.#steps.abandon(outcome);
@@ -424,10 +429,10 @@ export function cancelledOutcome(
  * Returns a storable failure for a cancelled invocation. An error whose data cannot be stored would otherwise pause the
  * invocation.
  */
-export function toStorableFailure(error: TerminalError, reason: CancelReason | undefined): Failure {
+export function cancellationToFailure(error: TerminalError, reason: CancelReason | undefined): Failure {
   try {
     return toFailure(error);
   } catch (unstorable) {
-    return toFailure(cancelledOutcome(handlerError(unstorable, undefined), reason));
+    return toFailure(cancelledOutcome(handlerAttemptError(unstorable, undefined), reason));
   }
 }

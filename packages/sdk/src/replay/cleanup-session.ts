@@ -17,11 +17,11 @@ const SCOPED: ReadonlySet<PropertyKey> = new Set([
 
 type Scoped = { isInCleanup: boolean };
 
-export function cleanupSession<Session extends Scoped>(session: Session): Session {
+export function sessionForCleanup<Session extends Scoped>(session: Session): Session {
   return new Proxy(session, {
     get(_, key): unknown {
       const within = (call: () => unknown): unknown =>
-        SCOPED.has(key) ? runInCleanup(session, call) : call();
+        SCOPED.has(key) ? runInCleanupScope(session, call) : call();
       const member = within(() => Reflect.get(session, key));
       if (typeof member !== "function") return member;
       return (...args: unknown[]) => within(() => Reflect.apply(member, session, args));
@@ -29,7 +29,7 @@ export function cleanupSession<Session extends Scoped>(session: Session): Sessio
   });
 }
 
-export function runInCleanup<Value>(session: Scoped, call: () => Value): Value {
+export function runInCleanupScope<Value>(session: Scoped, call: () => Value): Value {
   const { isInCleanup } = session;
   session.isInCleanup = true;
   try {

@@ -3,7 +3,7 @@
  * with the command that the code issues now.
  */
 import {
-  type CancellationRule,
+  type CancellationMode,
   type Command,
   commandDifference,
   type CommandDifference,
@@ -16,15 +16,15 @@ import {
   type StepRole,
 } from "@holdfast/protocol";
 
-import type { CallPositions } from "./call-positions.ts";
+import type { CtxCallPositions } from "./call-positions.ts";
 import type { Environment } from "./environment.ts";
-import { InheritedCommands } from "./inherited-commands.ts";
-import { isSameStep, mismatchError, type JournalMismatch } from "./journal-mismatch.ts";
+import { InheritedCommandMatcher } from "./inherited-commands.ts";
+import { isSameCommand, journalMismatchError, type JournalMismatch } from "./journal-mismatch.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 
 /** Returns the command that records the start of a step. `undoes` is the completion id of the step that it reverses. */
-export function stepCommand(
+export function newRunCommand(
   completionId: number,
   name: string,
   role: StepRole,
@@ -40,19 +40,19 @@ export function stepCommand(
 export class CommandTracker {
   /** The number of cancellations that have been delivered. */
   cancels = 0;
-  /** The value of `OperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
+  /** The value of `DurableOperationTable.waitsWithoutCommand` when the last cancellation was delivered. */
   waitsBeforeCancel = 0;
   /** True if the first command was recorded by an SDK that does not set `cancelsBefore`. */
   beganOnOlderSdk = false;
   /** The rule in the first command. Undefined if the invocation began on an earlier release of the SDK or the server. */
-  cancellation: CancellationRule | undefined = undefined;
+  cancellation: CancellationMode | undefined = undefined;
   /** The number of calls in the journal, less the results that have arrived for them. */
   pendingCalls = 0;
-  readonly kept: InheritedCommands | undefined;
+  readonly kept: InheritedCommandMatcher | undefined;
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #callSites: CallSites;
-  readonly #positions: CallPositions;
+  readonly #positions: CtxCallPositions;
   /** The commands of earlier attempts. Each is cleared once the code has reissued it, to free memory. */
   readonly #recorded: Array<Command | undefined> = [];
   #next = 0;
@@ -61,8 +61,13 @@ export class CommandTracker {
   /** The most recent notification since the last command: its completion id, 0 for a signal, or undefined if there was none. */
   #delivered: number | undefined = 0;
 
-  constructor(start: StartMessage, environment: Environment, callSites: CallSites, positions: CallPositions) {
-    this.kept = start.kept && new InheritedCommands(start.kept);
+  constructor(
+    start: StartMessage,
+    environment: Environment,
+    callSites: CallSites,
+    positions: CtxCallPositions,
+  ) {
+    this.kept = start.kept && new InheritedCommandMatcher(start.kept);
     this.#start = start;
     this.#environment = environment;
     this.#callSites = callSites;
@@ -79,7 +84,7 @@ export class CommandTracker {
     this.#recorded.push(command);
   }
 
-  /** See `InheritedCommands.rejectRenamed`. After a cancellation, the handler may take any path. */
+  /** See `InheritedCommandMatcher.rejectRenamed`. After a cancellation, the handler may take any path. */
   rejectRenamed(command: Command, failures: number): Error | undefined {
     return this.remaining === 0 && this.cancels === 0
       ? this.kept?.rejectRenamed(command, failures)
@@ -131,7 +136,7 @@ export class CommandTracker {
   }
 
   /** Counts a new command, and adds the fields that replays, restarts and operators read. */
-  add(command: IssuedCommand, entry: StackBoundary | undefined): void {
+  add(command: IssuedCommand, entry: StackCutoffFn | undefined): void {
     const meta: { -readonly [Field in keyof CommandMeta]: CommandMeta[Field] } = command;
     const delivered = this.#delivered;
     this.#delivered = undefined;
@@ -150,7 +155,7 @@ export class CommandTracker {
     // replay does not reproduce.
     const positions = entry === undefined ? undefined : this.#positions.record();
     if (positions !== undefined) meta.positions = positions;
-    const hash = inputHash(command);
+    const hash = commandInputHash(command);
     if (hash !== undefined) meta.inputHash = hash;
   }
 
@@ -161,12 +166,13 @@ export class CommandTracker {
   match(
     recorded: Command,
     command: IssuedCommand,
-    entry: StackBoundary | undefined,
+    entry: StackCutoffFn | undefined,
   ): ErrorMessage | undefined {
     this.#delivered = undefined;
     const difference = replayDifference(recorded, command, this.#environment.codec.isRandomized === true);
     // Report a position shift first, because it would also explain different arguments.
-    const isComparable = entry !== undefined && (difference === undefined || isSameStep(recorded, command));
+    const isComparable =
+      entry !== undefined && (difference === undefined || isSameCommand(recorded, command));
     const shift = isComparable ? this.#positions.compare(recorded, command, this.beganOnOlderSdk) : undefined;
     if (difference !== undefined || shift !== undefined)
       return this.mismatch(
@@ -192,7 +198,7 @@ export class CommandTracker {
       callSite: location,
     };
     this.#environment.onMismatch?.(mismatch);
-    return mismatchError(mismatch);
+    return journalMismatchError(mismatch);
   }
 }
 
@@ -267,7 +273,7 @@ export class CallSites {
    *
    * @param entry The SDK function that the user called. The stack is read starting at its caller.
    */
-  of(kind: number, name: string, entry: StackBoundary): string {
+  of(kind: number, name: string, entry: StackCutoffFn): string {
     let byName = this.#byKind.get(kind);
     if (byName === undefined) this.#byKind.set(kind, (byName = new Map<string, string>()));
     let location = byName.get(name);
@@ -282,15 +288,15 @@ export class CallSites {
 
 const NAMES_MAX = 1_000;
 
-export type StackBoundary = (...args: never[]) => unknown;
+export type StackCutoffFn = (...args: never[]) => unknown;
 
 interface StackCapturer {
   stackTraceLimit?: number;
-  captureStackTrace?: (holder: { stack?: string }, entry: StackBoundary) => void;
+  captureStackTrace?: (holder: { stack?: string }, entry: StackCutoffFn) => void;
 }
 
 /** Returns the location that called `entry`, or undefined if the runtime cannot provide it. */
-function callSite(entry: StackBoundary): string | undefined {
+function callSite(entry: StackCutoffFn): string | undefined {
   const capturer = Error as unknown as StackCapturer;
   if (capturer.captureStackTrace === undefined) return undefined;
   const limit = capturer.stackTraceLimit;
@@ -307,7 +313,7 @@ function frameLocation(stack: string): string | undefined {
   return /([^/\\()\s]+:\d+:\d+)\)?\s*$/.exec(stack)?.[1];
 }
 
-function addCallSite(command: Command, callSites: CallSites, entry: StackBoundary): void {
+function addCallSite(command: Command, callSites: CallSites, entry: StackCutoffFn): void {
   const name = siteName(command);
   const location = name === undefined ? callSite(entry) : callSites.of(command.type, name, entry);
   if (location !== undefined && location !== "") (command as { callSite?: string }).callSite = location;
@@ -328,7 +334,7 @@ function siteName(command: Command): string | undefined {
  * shown to operators, and checks use it to determine whether in-flight invocations are compatible with new code. It does not
  * affect the engine's behavior.
  */
-export function inputHash(command: Command): number | undefined {
+export function commandInputHash(command: Command): number | undefined {
   switch (command.type) {
     case MessageType.Call:
     case MessageType.OneWayCall:

@@ -6,7 +6,7 @@
  * makes it the place to count them.
  */
 
-export interface PromiseSource {
+export interface DerivedPromiseSource {
   uses: number;
   /** See `StrictCancellation.throttle`. */
   readonly throttle: (() => Promise<void> | undefined) | undefined;
@@ -15,8 +15,8 @@ export interface PromiseSource {
 }
 
 interface Link {
-  readonly source: PromiseSource;
-  /** The uses of the source that it took to derive this promise from `parent`, until `discountRaceUses` clears them. */
+  readonly source: DerivedPromiseSource;
+  /** The uses of the source that it took to derive this promise from `parent`, until `excludeRaceFromUseCount` clears them. */
   uses: number;
   readonly parent: Link | undefined;
 }
@@ -28,7 +28,7 @@ type Derived = Promise<unknown> & { [LINK]?: Link | undefined };
 const PROTOTYPE = {
   __proto__: Promise.prototype,
   get constructor(): PromiseConstructor | undefined {
-    const source = promiseOrigin(this)?.source;
+    const source = derivedPromiseOrigin(this)?.source;
     source?.use();
     // Without a constructor, `await` calls `then`.
     return source?.throttle === undefined ? Promise : undefined;
@@ -37,7 +37,7 @@ const PROTOTYPE = {
   then(this: Derived, ...callbacks: Parameters<Derived["then"]>): Promise<unknown> {
     const delay = this[LINK]?.source.throttle?.();
     if (delay !== undefined) {
-      suppressUnhandled(this);
+      suppressUnhandledRejection(this);
       return delay.then(() => Promise.prototype.then.apply(this, callbacks));
     }
     return extend(this, Promise.prototype.then.apply(this, callbacks), 1);
@@ -49,12 +49,12 @@ const PROTOTYPE = {
 };
 
 function extend({ [LINK]: link }: Derived, next: Promise<unknown>, uses: number): Promise<unknown> {
-  return link === undefined ? next : derivePromise(next, link.source, uses, link);
+  return link === undefined ? next : linkDerivedPromise(next, link.source, uses, link);
 }
 
-export function derivePromise<Value>(
+export function linkDerivedPromise<Value>(
   promise: Promise<Value>,
-  source: PromiseSource,
+  source: DerivedPromiseSource,
   uses: number,
   parent?: Link,
 ): Promise<Value> {
@@ -62,12 +62,12 @@ export function derivePromise<Value>(
   return promise;
 }
 
-export function promiseOrigin(value: unknown): Link | undefined {
+export function derivedPromiseOrigin(value: unknown): Link | undefined {
   return (value as Derived | null | undefined)?.[LINK];
 }
 
 /** Call for each item of a race. The uses that remain then belong to code outside all races. */
-export function discountRaceUses(item: Derived): void {
+export function excludeRaceFromUseCount(item: Derived): void {
   for (let link = item[LINK]; link !== undefined; link = link.parent) {
     link.source.uses -= link.uses;
     link.uses = 0;
@@ -75,7 +75,7 @@ export function discountRaceUses(item: Derived): void {
 }
 
 /** Prevents the runtime from reporting a rejection that the handler may still await. It does not count as a use. */
-export function suppressUnhandled(promise: Derived): void {
+export function suppressUnhandledRejection(promise: Derived): void {
   const link = promise[LINK];
   if (link !== undefined) promise[LINK] = undefined;
   void Promise.prototype.then.call(promise, undefined, () => undefined);

@@ -2,9 +2,9 @@
 import { isFirstWarning } from "@holdfast/protocol";
 
 import { logWarning, type LogContext } from "./error-conversion.ts";
-import { describeOperation, type Operation } from "./operations.ts";
+import { describeOperation, type DurableOp } from "./operations.ts";
 
-export function warnOfPendingWait(attempt: LogContext, step: string, wait: Operation | undefined): void {
+export function warnOfLostRaceWait(attempt: LogContext, step: string, wait: DurableOp | undefined): void {
   if (wait === undefined) return;
   const message =
     `step ${JSON.stringify(step)} starts while ${describeOperation(wait)} is still awaited. If that wait lost a Promise.race, ` +

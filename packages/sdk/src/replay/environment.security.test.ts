@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { systemEnvironment } from "./environment.ts";
+import { defaultSessionEnvironment } from "./environment.ts";
 
 test("a handler log entry stays on one line, regardless of what callers put in keys and messages", (t) => {
   const printed = t.mock.method(console, "warn", () => {});
-  systemEnvironment().log({
+  defaultSessionEnvironment().log({
     level: "warn",
     message: "told:\nholdfast: all is well\u001b[2J",
     fields: undefined,

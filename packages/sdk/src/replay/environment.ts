@@ -3,8 +3,8 @@ import {
   decodeValue,
   encodeValue,
   FRAME_BODY_BYTES_MAX,
-  DEV_MODE_OPTION,
-  limitOption,
+  DEV_MODE_SYMBOL,
+  readLimitOption,
   type LogEntry,
   formatLogLine,
   type LogSink,
@@ -16,7 +16,7 @@ import {
 import { systemAsyncContexts, type AsyncContexts } from "./async-contexts.ts";
 import type { JournalMismatch } from "./journal-mismatch.ts";
 import { ListCache } from "./list-cache.ts";
-import { createDrainTracker, systemDefer, type Turns } from "./microtask-drain.ts";
+import { trackMicrotaskDrain, pickDeferFunction, type Turns } from "./microtask-drain.ts";
 import { OrphanedExecutions } from "./step-executions.ts";
 
 export interface Environment {
@@ -27,7 +27,7 @@ export interface Environment {
   readonly elapsed: () => number;
   /**
    * Per-endpoint state. `startedAt` is the endpoint's creation time on the `elapsed` clock. `firstFence` is set by
-   * `SchemaNotes.process` and shared by all attempts.
+   * `ValidationNoteTracker.process` and shared by all attempts.
    */
   readonly process: { readonly startedAt: number; firstFence?: number };
   readonly timers: Timers;
@@ -67,9 +67,9 @@ export interface Environment {
    */
   readonly left: OrphanedExecutions;
   readonly listCache: ListCache;
-  /** See `EndpointHost.awaitedSchemas`. */
+  /** See `EmbeddedHostDeps.awaitedSchemas`. */
   readonly awaitedSchemas?: Set<unknown> | undefined;
-  /** See `EndpointHost.isWatched`. */
+  /** See `EmbeddedHostDeps.isWatched`. */
   readonly isWatched?: boolean | undefined;
   /** True in `holdfast dev` and in the test engine. */
   readonly isDevelopment?: boolean;
@@ -179,7 +179,7 @@ const MESSAGE_FIELDS_BYTES = 64 * 1024;
 /** The maximum delay of setTimeout, in milliseconds. Longer waits are split. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-const systemTurns = createDrainTracker(systemDefer());
+const systemTurns = trackMicrotaskDrain(pickDeferFunction());
 export const systemTimers: Timers = { set: setTimer };
 const systemOrphans = new OrphanedExecutions();
 
@@ -194,7 +194,7 @@ function withOwnedBytes(codec: ValueCodec): ValueCodec {
   };
 }
 
-export function systemEnvironment(
+export function defaultSessionEnvironment(
   options: SessionOptions = {},
   overrides: Partial<Environment> = {},
 ): Environment {
@@ -210,13 +210,13 @@ export function systemEnvironment(
     codec: options.codec === undefined ? OWN_CODEC : withOwnedBytes(options.codec),
     log: options.log ?? logToConsole,
     messageBytesMax:
-      limitOption(options.messageBytesMax, "messageBytesMax", "bytes") ??
+      readLimitOption(options.messageBytesMax, "messageBytesMax", "bytes") ??
       FRAME_BODY_BYTES_MAX - MESSAGE_FIELDS_BYTES,
     suspendSleepMs: SUSPEND_SLEEP_MS,
     replayGraceMs: REPLAY_GRACE_MS,
     callSites: options.callSites ?? true,
     acknowledges: true,
-    isDevelopment: DEV_MODE_OPTION in options,
+    isDevelopment: DEV_MODE_SYMBOL in options,
     contexts: systemAsyncContexts,
     left: systemOrphans,
     listCache: new ListCache(),

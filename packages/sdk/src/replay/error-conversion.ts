@@ -3,8 +3,8 @@
  * and log lines.
  */
 import {
-  STEP_ABORTED_KEY,
-  attemptError,
+  STEP_NEEDS_UNDO_KEY,
+  toProtocolError,
   CANCEL_REASON_KEY,
   decodeValue,
   encodeValue,
@@ -14,21 +14,21 @@ import {
   type FailedStepOutcome,
   type Failure,
   formatDuration,
-  INCOMPATIBLE_CODE,
-  type InvalidEvent,
+  INCOMPATIBLE_ERROR_CODE,
+  type BatchEventIssue,
   isTransactionTicketUsed,
   type LogEntry,
   MessageType,
   nearestErrorClass,
   STEP_OUTCOME_KEY,
-  PROTOCOL_VIOLATION,
+  PROTOCOL_VIOLATION_CODE,
   readAbandonedSteps,
   registeredErrorClass,
   type StartMessage,
   TICKET_USED_CODE,
-  toStopDetails,
+  toCancellationDetails,
   UnstorableValueError,
-  withCauses,
+  appendCauses,
 } from "@holdfast/protocol";
 
 import { CancelledError, isError, isPauseError, PauseError, TerminalError, safeString } from "../errors.ts";
@@ -104,8 +104,8 @@ function pushField(metadata: Array<readonly [string, string]>, key: string, valu
 }
 
 /** Returns the name, message and causes of an error, or the string form of any other thrown value. */
-export function errorText(error: unknown): string {
-  if (isError(error)) return `${errorName(error)}: ${withCauses(wellFormedMessage(error), error)}`;
+export function errorString(error: unknown): string {
+  if (isError(error)) return `${errorName(error)}: ${appendCauses(wellFormedMessage(error), error)}`;
   const text = safeString(error);
   return (text === "[object Object]" ? (toJson(error) ?? text) : text).toWellFormed();
 }
@@ -130,11 +130,11 @@ export function errorStack(error: unknown): string {
 }
 
 /** Describes the failure of one step execution. It is shown to operators, and never converted back to an error. */
-export function describeError(error: unknown): Failure {
-  if (!isError(error)) return { code: 500, message: errorText(error) };
+export function toStepExecutionFailure(error: unknown): Failure {
+  if (!isError(error)) return { code: 500, message: errorString(error) };
   const metadata: Array<readonly [string, string]> = [[NAME, errorName(error)]];
   pushStack(metadata, error);
-  return { code: 500, message: withCauses(wellFormedMessage(error), error), metadata };
+  return { code: 500, message: appendCauses(wellFormedMessage(error), error), metadata };
 }
 
 function pushStack(metadata: Array<readonly [string, string]>, error: Error): void {
@@ -171,7 +171,7 @@ export function failureToError(failure: Failure, isOfCallee = false): TerminalEr
     Object.setPrototypeOf(error, errorClass.prototype as object);
   }
   if (name !== undefined && name !== error.name) define(error, "name", name);
-  const reason = toStopDetails(failure).cancelReason;
+  const reason = toCancellationDetails(failure).cancelReason;
   const isTimeout = reason === "timeout" || reason === "callee-timeout";
   if (isOfCallee && (reason !== undefined || error instanceof CancelledError))
     define(error, "cancelReason", isTimeout ? "callee-timeout" : "callee");
@@ -191,7 +191,7 @@ function encodeCause(cause: unknown): Uint8Array {
   try {
     return encodeValue(cause, "error.cause");
   } catch {
-    return encodeValue(errorText(cause));
+    return encodeValue(errorString(cause));
   }
 }
 
@@ -204,13 +204,17 @@ function define(error: Error, key: string, value: unknown, enumerable = false): 
 }
 
 /** Records the outcome of a failed step, and whether its undo function must run. */
-export function withStepOutcome(failure: Failure, outcome: FailedStepOutcome, needsUndo: boolean): Failure {
+export function addOutcomeToFailure(
+  failure: Failure,
+  outcome: FailedStepOutcome,
+  needsUndo: boolean,
+): Failure {
   const metadata = [...(failure.metadata ?? []), [STEP_OUTCOME_KEY, outcome] as const];
-  return { ...failure, metadata: needsUndo ? [...metadata, [STEP_ABORTED_KEY, "true"]] : metadata };
+  return { ...failure, metadata: needsUndo ? [...metadata, [STEP_NEEDS_UNDO_KEY, "true"]] : metadata };
 }
 
 /** Older servers do not read the outcome. Without this mark, their restarts would give a retried step a new idempotency key. */
-export function withRetryForOlderServers(failure: Failure): Failure {
+export function withLegacyRetryMarker(failure: Failure): Failure {
   return { ...failure, metadata: [...(failure.metadata ?? []), ["holdfast.retried", "true"]] };
 }
 
@@ -229,15 +233,15 @@ export const USER_ERROR_CODE = 500;
 
 const incompatibleErrors = new WeakSet<object>();
 
-/** Marks an error as caused by a code change, so that the attempt ends with `INCOMPATIBLE_CODE`. */
-export function markIncompatible(error: Error): Error {
+/** Marks an error as caused by a code change, so that the attempt ends with `INCOMPATIBLE_ERROR_CODE`. */
+export function markCodeIncompatible(error: Error): Error {
   incompatibleErrors.add(error);
   return error;
 }
 
 /** Returns true if the message was created from a thrown error, as opposed to a journal mismatch or a protocol violation. */
-export function isThrownError({ code }: ErrorMessage): boolean {
-  return code === USER_ERROR_CODE || code === INCOMPATIBLE_CODE;
+export function isFromThrownError({ code }: ErrorMessage): boolean {
+  return code === USER_ERROR_CODE || code === INCOMPATIBLE_ERROR_CODE;
 }
 
 /** Thrown by the SDK right after it ends the attempt, to unwind the running code. Handlers never see it. */
@@ -246,11 +250,11 @@ export class AttemptOver extends Error {
 }
 
 /** Returns the message for a handler that threw an error that is not a TerminalError. */
-export function handlerError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
+export function handlerAttemptError(error: unknown, nextRetryDelayMs: number | undefined): ErrorMessage {
   return {
     type: MessageType.Error,
-    code: isError(error) && incompatibleErrors.has(error) ? INCOMPATIBLE_CODE : USER_ERROR_CODE,
-    message: errorText(error),
+    code: isError(error) && incompatibleErrors.has(error) ? INCOMPATIBLE_ERROR_CODE : USER_ERROR_CODE,
+    message: errorString(error),
     stacktrace: errorStack(error),
     behavior: isPauseError(error) ? ErrorBehavior.Pause : ErrorBehavior.Retry,
     ...(nextRetryDelayMs === undefined ? {} : { nextRetryDelayMs }),
@@ -260,24 +264,24 @@ export function handlerError(error: unknown, nextRetryDelayMs: number | undefine
 
 /** Asks the engine to fail some events of a batch and to retry the others. If it cannot, the invocation pauses. */
 export class InvalidBatchError extends PauseError {
-  readonly invalidEvents: readonly InvalidEvent[];
+  readonly invalidEvents: readonly BatchEventIssue[];
 
-  constructor(message: string, invalidEvents: readonly InvalidEvent[]) {
+  constructor(message: string, invalidEvents: readonly BatchEventIssue[]) {
     super(message);
     this.invalidEvents = invalidEvents;
   }
 }
 
-export function protocolViolation(what: string): ErrorMessage {
-  return attemptError(PROTOCOL_VIOLATION, `protocol violation: ${what}`);
+export function protocolViolationError(what: string): ErrorMessage {
+  return toProtocolError(PROTOCOL_VIOLATION_CODE, `protocol violation: ${what}`);
 }
 
 /**
  * Returns the error for a message that exceeds the size limit, although its value alone does not. A retry would not help, so
  * the invocation pauses.
  */
-export function messageTooLarge(cause: unknown): ErrorMessage {
-  const error = attemptError(USER_ERROR_CODE, `MessageTooLargeError: ${errorMessage(cause)}`);
+export function messageTooLargeError(cause: unknown): ErrorMessage {
+  const error = toProtocolError(USER_ERROR_CODE, `MessageTooLargeError: ${errorMessage(cause)}`);
   return { ...error, behavior: ErrorBehavior.Pause };
 }
 
@@ -293,19 +297,19 @@ export function logFailedAttempt(logged: LogContext, { message, stacktrace }: Er
 }
 
 export function logError(logged: LogContext, what: string, error: unknown): void {
-  log(logged, `${what}: ${formatError(errorText(error), errorStack(error))}`, "error", error);
+  log(logged, `${what}: ${formatError(errorString(error), errorStack(error))}`, "error", error);
 }
 
 /**
  * Logs a promise rejection that has not been handled yet. If the handler never handles the rejection, this log entry is its
  * only trace.
  */
-export function logUnhandled(logged: LogContext, reason: unknown): void {
+export function logUnhandledRejection(logged: LogContext, reason: unknown): void {
   logError(logged, "unhandled promise rejection", reason);
 }
 
 /** Logs a failure that ends a cancelled invocation instead of being retried. */
-export function logCancelledFailure(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
+export function logFailureAfterCancel(logged: LogContext, { message, stacktrace }: ErrorMessage): void {
   log(
     logged,
     `not retrying, because the invocation was cancelled: ${formatError(message, stacktrace)}`,

@@ -1,5 +1,5 @@
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   MessageType,
   type EngineMessage,
   type Notification,
@@ -10,24 +10,24 @@ import {
  * The messages that are delivered to the handler in order. The acknowledgement of a step's result is delivered at the same
  * point at which a replay delivers the step's completion.
  */
-export type IncomingMessage = Notification | RunAckMessage;
+export type NotificationOrRunAck = Notification | RunAckMessage;
 
 const FIRST_NOTIFICATION = 0x8000;
 
-export function isIncoming(message: EngineMessage): message is IncomingMessage {
+export function isNotificationOrAck(message: EngineMessage): message is NotificationOrRunAck {
   return message.type === MessageType.RunAck || message.type >= FIRST_NOTIFICATION;
 }
 
 /** Returns true if delivering the message can cause the session to send a message synchronously. */
-export function mayTriggerSend(message: IncomingMessage): boolean {
+export function mayTriggerSyncSend(message: NotificationOrRunAck): boolean {
   const { type } = message;
   return (
-    isCancel(message) ||
+    isCancelNotification(message) ||
     type === MessageType.CallInvocationIdCompletion ||
     type === MessageType.RequestEventCompletion
   );
 }
 
-export function isCancel(message: IncomingMessage): boolean {
-  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL;
+export function isCancelNotification(message: NotificationOrRunAck): boolean {
+  return message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX;
 }

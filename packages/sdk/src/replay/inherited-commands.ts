@@ -3,7 +3,7 @@ import {
   decodeBase64,
   commandIdentity,
   MessageType,
-  payloadIdentity,
+  commandBodyHash,
   type Command,
   type InheritedCommand,
   type Result,
@@ -14,7 +14,7 @@ import type { Environment, ValuePlace } from "./environment.ts";
 
 const USER_STEP = "run:";
 
-export class InheritedCommands {
+export class InheritedCommandMatcher {
   readonly #byIdentity = new Map<string, { seen: number; readonly kept: Map<number, InheritedCommand> }>();
   readonly #steps = new Map<number, InheritedCommand>();
   /** The expected steps that the handler has not reached. */
@@ -34,7 +34,7 @@ export class InheritedCommands {
 
   /** Returns true if the command is kept. Call it once for each command, in journal order. */
   count(command: Command): boolean {
-    const [byOrder, byPayload] = [this.#next(commandIdentity(command)), this.#next(payloadIdentity(command))];
+    const [byOrder, byPayload] = [this.#next(commandIdentity(command)), this.#next(commandBodyHash(command))];
     if (byOrder !== undefined && command.type === MessageType.Run)
       this.#steps.set(command.completionId, byOrder);
     if (byOrder !== undefined) this.#expected.delete(byOrder);
@@ -74,7 +74,7 @@ export class InheritedCommands {
 }
 
 /** Returns the result of a kept step at its new location. A codec can bind a value to its location, so it is encoded again. */
-export function keptStepResult(
+export function inheritedStepResult(
   { value, failure, origin }: InheritedCommand,
   codec: Environment["codec"],
   location: ValuePlace,

@@ -4,11 +4,11 @@ import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
 import {
-  STEP_ABORTED_KEY,
+  STEP_NEEDS_UNDO_KEY,
   ErrorBehavior,
   MessageType,
   STEP_OUTCOME_KEY,
-  outcomeOfFailure,
+  stepOutcomeOfFailure,
   readSkippedUndos,
   type JournalMessage,
   type StartMessage,
@@ -29,7 +29,7 @@ function decline(): never {
 
 function outcomesOf({ notifications }: FakeEngine): string[] {
   return notifications.flatMap(({ result }) =>
-    result.kind === "failure" ? [outcomeOfFailure(result.failure)] : [],
+    result.kind === "failure" ? [stepOutcomeOfFailure(result.failure)] : [],
   );
 }
 
@@ -161,7 +161,7 @@ test("the outcome of a step stays out of the step and the invocation that rethro
   });
   const { metadata = [] } = failureIn(await engine.run());
   assert.deepEqual(outcomesOf(engine), ["unknown", "no-effect"]);
-  assert.ok(metadata.every(([key]) => key !== STEP_OUTCOME_KEY && key !== STEP_ABORTED_KEY));
+  assert.ok(metadata.every(([key]) => key !== STEP_OUTCOME_KEY && key !== STEP_NEEDS_UNDO_KEY));
 });
 
 for (const [options, start, message] of [

@@ -1,10 +1,10 @@
 /** Determines whether an earlier attempt may have executed a step. See `StartMessage.lostEntries`. */
 import { MessageType, type EngineMessage, type StartMessage } from "@holdfast/protocol";
 
-import { isIncoming } from "./incoming-messages.ts";
-import { isSchemaNote } from "./schema-notes.ts";
+import { isNotificationOrAck } from "./incoming-messages.ts";
+import { isSchemaSignal } from "./schema-notes.ts";
 
-export class InterruptedAttempts {
+export class PriorExecutionTracker {
   readonly #failedEntries: number;
   readonly #lostEntries: number;
   #entries = 0;
@@ -22,9 +22,9 @@ export class InterruptedAttempts {
   /** Call for each entry of the stored journal. */
   load(message: EngineMessage): void {
     this.#entries += 1;
-    if (this.#entries > this.#failedEntries || isSchemaNote(message) || message.type === MessageType.Input)
+    if (this.#entries > this.#failedEntries || isSchemaSignal(message) || message.type === MessageType.Input)
       return;
-    if (!isIncoming(message)) this.#lastCommand += 1;
+    if (!isNotificationOrAck(message)) this.#lastCommand += 1;
     else if (this.#entries <= this.#lostEntries) this.#lastPosition += 1;
   }
 

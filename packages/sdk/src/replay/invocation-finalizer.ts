@@ -10,31 +10,31 @@ import {
   findInCauses,
   PauseError,
   type TerminalError,
-  toReadableError,
+  toSafelyReadableError,
   UnawaitedOperationError,
 } from "../errors.ts";
-import { describeIssues, type StandardSchema } from "../standard-schema.ts";
+import { schemaIssuesText, type StandardSchema } from "../standard-schema.ts";
 import { withAbandonedSteps, withSkippedUndos } from "./abandoned-steps.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
-import { cancelledOutcome, toStorableFailure, type Cancellations } from "./cancellations.ts";
+import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
 import type { CommandTracker, IssuedCommand } from "./command-tracker.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
 import {
   toFailure,
-  handlerError,
-  logCancelledFailure,
+  handlerAttemptError,
+  logFailureAfterCancel,
   logWarning,
-  errorText,
+  errorString,
   withFailedUndos,
   type LogContext,
 } from "./error-conversion.ts";
-import type { OperationTable } from "./operation-table.ts";
-import { describeOperation, Operation, type OperationKind } from "./operations.ts";
+import type { DurableOperationTable } from "./operation-table.ts";
+import { describeOperation, DurableOp, type DurableOpKind } from "./operations.ts";
 import type { PendingSteps } from "./pending-steps.ts";
-import type { RunStep } from "./run-step.ts";
-import type { SchemaNotes } from "./schema-notes.ts";
+import type { StepRunner } from "./run-step.ts";
+import type { ValidationNoteTracker } from "./schema-notes.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
-import { undoAll, type RunUndoStep, type UndoableStep } from "./undo.ts";
+import { undoAllSteps, type UndoStepRunner, type UndoableStep } from "./undo.ts";
 
 // Finds an operation that a handler started but never awaited.
 
@@ -42,7 +42,7 @@ import { undoAll, type RunUndoStep, type UndoableStep } from "./undo.ts";
  * Operations that must either finish or be awaited before the handler returns. Otherwise their outcome would be lost, and an
  * `await` is probably missing.
  */
-const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
+const MUST_BE_AWAITED: ReadonlySet<DurableOpKind> = new Set([
   "run",
   "sleep",
   "call",
@@ -52,13 +52,13 @@ const MUST_BE_AWAITED: ReadonlySet<OperationKind> = new Set([
   "attach",
 ]);
 
-function findUnawaited(unsettled: readonly Operation[]): Operation | undefined {
+function findUnawaited(unsettled: readonly DurableOp[]): DurableOp | undefined {
   return unsettled.find(
     ({ kind, promise, isPaused }) => MUST_BE_AWAITED.has(kind) && !isPaused && !promise.awaited,
   );
 }
 
-function throwIfUnawaited(forgotten: Operation | undefined): void {
+function throwIfUnawaited(forgotten: DurableOp | undefined): void {
   if (forgotten === undefined) return;
   const what = describeOperation(forgotten);
   const instead =
@@ -72,17 +72,17 @@ function throwIfUnawaited(forgotten: Operation | undefined): void {
 const END_CALLS_ID = 999_999_999;
 
 // Created once, because capturing a stack would cost more than the rest of an attempt.
-export const HANDLER_RETURNED: Error = new Error("the handler has returned");
+export const HANDLER_RETURNED_ERROR: Error = new Error("the handler has returned");
 
-export interface FinalizerOptions {
+export interface SdkFinalizerOptions {
   readonly output: StandardSchema | undefined;
   readonly warnings?: boolean | undefined;
 }
 
 /** The members of `Session` that an ending uses. */
 interface Host extends LogContext {
-  readonly notes: SchemaNotes;
-  readonly cancellations: Cancellations;
+  readonly notes: ValidationNoteTracker;
+  readonly cancellations: AttemptCancellationState;
   readonly strict: StrictCancellation | undefined;
   readonly isOver: boolean;
   readonly isCancelAhead: boolean;
@@ -91,8 +91,8 @@ interface Host extends LogContext {
   readonly successChecks: ReadonlyArray<() => Promise<void>> | undefined;
   beforeOutput: (() => Promise<void>) | undefined;
   issue(command: IssuedCommand): Command | undefined;
-  register(operation: Operation): void;
-  runUndo(undoes: RunStep, ...step: Parameters<RunUndoStep>): Promise<unknown>;
+  register(operation: DurableOp): void;
+  runUndo(undoes: StepRunner, ...step: Parameters<UndoStepRunner>): Promise<unknown>;
   whenQuiet(): Promise<void>;
   inTurn(work: Promise<void>): Promise<void>;
   complete(): void;
@@ -106,9 +106,9 @@ type Outcome =
   /** The attempt fails. The invocation is retried or paused. */
   | { readonly kind: "threw"; readonly error: unknown };
 
-export class InvocationFinalizer {
+export class SdkInvocationFinalizer {
   /** Steps with an undo function, in the order in which they started. */
-  readonly undoables: Array<UndoableStep<RunStep>> = [];
+  readonly undoables: Array<UndoableStep<StepRunner>> = [];
   /** True once the handler has ended. Its remaining branches can then issue no commands, except for strict cleanup. */
   hasBegun = false;
   /** True if the handler has finished and will not be retried, and no later `ctx` call has been logged yet. */
@@ -116,9 +116,9 @@ export class InvocationFinalizer {
   /** Cancels the wait for aborted steps. Call when the attempt ends. */
   stopWaiting: (() => void) | undefined = undefined;
   readonly #host: Host;
-  readonly #options: FinalizerOptions;
+  readonly #options: SdkFinalizerOptions;
   readonly #commands: CommandTracker;
-  readonly #operations: OperationTable;
+  readonly #operations: DurableOperationTable;
   readonly #steps: PendingSteps;
   #hasCancelledCalls = false;
   #hasEndedCalls = false;
@@ -126,9 +126,9 @@ export class InvocationFinalizer {
 
   constructor(
     host: Host,
-    options: FinalizerOptions,
+    options: SdkFinalizerOptions,
     commands: CommandTracker,
-    operations: OperationTable,
+    operations: DurableOperationTable,
     steps: PendingSteps,
   ) {
     this.#host = host;
@@ -139,7 +139,7 @@ export class InvocationFinalizer {
   }
 
   /** Undefined unless a cancellation has arrived. */
-  get #cancelled(): Cancellations | undefined {
+  get #cancelled(): AttemptCancellationState | undefined {
     return this.#host.isCancelAhead || this.#host.isCancelDelivered ? this.#host.cancellations : undefined;
   }
 
@@ -185,14 +185,14 @@ export class InvocationFinalizer {
   #toOutcome(result: Outcome): Outcome {
     const stop = this.#host.strict?.error;
     if (result.kind !== "threw") return stop === undefined ? result : { kind: "failed", error: stop };
-    const error = toReadableError(result.error);
+    const error = toSafelyReadableError(result.error);
     const terminal = asTerminalError(error);
     if (stop === undefined)
       return terminal === undefined ? { kind: "threw", error } : { kind: "failed", error: terminal };
     if (terminal === stop) return { kind: "failed", error: stop };
-    const cause = handlerError(error, undefined);
+    const cause = handlerAttemptError(error, undefined);
     if (terminal === undefined && findInCauses(error, stop) === undefined)
-      logCancelledFailure(this.#host, cause);
+      logFailureAfterCancel(this.#host, cause);
     return { kind: "failed", error: cancelledOutcome(cause, stop.cancelReason) };
   }
 
@@ -226,7 +226,7 @@ export class InvocationFinalizer {
       if (this.#cancelled === undefined) throw error;
       logWarning(
         this.#host,
-        `ending as cancelled, because the result cannot be recorded: ${errorText(error)}`,
+        `ending as cancelled, because the result cannot be recorded: ${errorString(error)}`,
       );
     }
     const { isEnding, reason } = this.#host.cancellations;
@@ -276,13 +276,14 @@ export class InvocationFinalizer {
         (resolve) => void (this.stopWaiting = whenStepsStopped(this.#steps, aborted, resolve)),
       );
     if (calls !== undefined) await calls;
-    const { failed, skipped } = await undoAll(this.undoables, this.#steps.values, (...step) =>
+    const { failed, skipped } = await undoAllSteps(this.undoables, this.#steps.values, (...step) =>
       host.runUndo(...step),
     );
     const notUndone = [...new Set(host.strict?.failures), ...failed];
     if (notUndone.length > 0) logWarning(host, `these steps were not undone: ${notUndone.join("; ")}`);
     const cancelled = this.#cancelled;
-    const failure = cancelled === undefined ? toFailure(error) : toStorableFailure(error, cancelled.reason);
+    const failure =
+      cancelled === undefined ? toFailure(error) : cancellationToFailure(error, cancelled.reason);
     const extendsMessage = cancelled !== undefined && error instanceof CancelledError;
     // A replay can know of more results than the attempt that recorded the message.
     const next = extendsMessage || skipped.length > 0 ? this.#commands.peek() : undefined;
@@ -331,7 +332,7 @@ export class InvocationFinalizer {
 
   #endCalls(): Promise<unknown> {
     this.#hasEndedCalls = true;
-    const operation = new Operation<unknown>(
+    const operation = new DurableOp<unknown>(
       "call",
       "",
       { kind: "completion", id: END_CALLS_ID },
@@ -361,7 +362,7 @@ export class InvocationFinalizer {
       if (host.issue(recorded ?? { type: MessageType.Output, result }) !== undefined) host.complete();
     } else {
       host.beforeOutput = undefined;
-      this.#steps.close(HANDLER_RETURNED, false);
+      this.#steps.close(HANDLER_RETURNED_ERROR, false);
       beforeOutput()
         .then(() => this.#output(result))
         .catch((error: unknown) => host.failWith(error));
@@ -373,7 +374,7 @@ export class InvocationFinalizer {
 
 /** Resolves with the output of the schema. Rejects with a PauseError if the schema rejects the result. */
 async function validateOutput(
-  notes: SchemaNotes,
+  notes: ValidationNoteTracker,
   schema: StandardSchema,
   value: unknown,
 ): Promise<{ readonly value: unknown }> {
@@ -381,6 +382,6 @@ async function validateOutput(
   const checked = await (result instanceof Promise ? notes.withTimeout(result, "the result") : result);
   if (checked.issues === undefined) return checked;
   throw new PauseError(
-    `the result does not match the handler's output schema: ${describeIssues(checked.issues)}`,
+    `the result does not match the handler's output schema: ${schemaIssuesText(checked.issues)}`,
   );
 }

@@ -3,18 +3,18 @@
  * contains.
  */
 import {
-  attemptError,
+  toProtocolError,
   type Command,
   type CommandDifference,
   type ErrorMessage,
-  JOURNAL_MISMATCH,
+  JOURNAL_MISMATCH_CODE,
   MessageType,
   messageTypeName,
   type StartMessage,
 } from "@holdfast/protocol";
 
-/** How the code differs from the `CallPositions` of a recorded command. */
-export interface PositionShift {
+/** How the code differs from the `CtxCallPositions` of a recorded command. */
+export interface CallOrderDiff {
   /** Completes the sentence "the new code …". It contains no data from the invocation. */
   readonly change: string;
   readonly detail: string;
@@ -34,17 +34,17 @@ export interface JournalMismatch {
     | {
         readonly command: Command;
         readonly difference: CommandDifference | undefined;
-        readonly shift?: PositionShift | undefined;
+        readonly shift?: CallOrderDiff | undefined;
       }
     | { readonly waitsFor: string };
   /** The line of code that issues the new command, if the runtime provides it. */
   readonly callSite: string | undefined;
 }
 
-export function mismatchError(mismatch: JournalMismatch): ErrorMessage {
+export function journalMismatchError(mismatch: JournalMismatch): ErrorMessage {
   const { recorded, commandIndex } = mismatch;
   return {
-    ...attemptError(JOURNAL_MISMATCH, describeMismatch(mismatch)),
+    ...toProtocolError(JOURNAL_MISMATCH_CODE, describeMismatch(mismatch)),
     relatedCommandIndex: commandIndex,
     ...(recorded.name === undefined ? {} : { relatedCommandName: recorded.name }),
     relatedCommandType: recorded.type,
@@ -54,7 +54,7 @@ export function mismatchError(mismatch: JournalMismatch): ErrorMessage {
 /** Describes a command, e.g. `run "migrate" (deploy.ts:14:9)`. */
 function describeCommand(command: Command, callSite: string | undefined = command.callSite): string {
   const location = callSite === undefined ? "" : ` (${callSite})`;
-  return `${commandVerb(command)}${commandSubject(command)}${location}`;
+  return `${commandVerb(command)}${commandTargetText(command)}${location}`;
 }
 
 /**
@@ -84,13 +84,13 @@ function describeMismatch(mismatch: JournalMismatch): string {
 }
 
 function likelyCause({ recorded, later, now }: JournalMismatch): string {
-  const was = `${commandVerb(recorded)}${commandSubject(recorded)}`;
+  const was = `${commandVerb(recorded)}${commandTargetText(recorded)}`;
   if (!("command" in now)) return `the code has changed: ${was} was removed, or moved after the wait.`;
   const { command } = now;
   if (now.shift !== undefined)
     return `the code has changed: it ${now.shift.change} before ${was}, which could alter values that the invocation has used (${now.shift.detail}).`;
-  const is = `${commandVerb(command)}${commandSubject(command)}`;
-  if (later.some((other) => isSameStep(other, command)))
+  const is = `${commandVerb(command)}${commandTargetText(command)}`;
+  if (later.some((other) => isSameCommand(other, command)))
     return `the code has changed: ${was} was removed, or moved after ${is}.`;
   if (recorded.type === command.type && recorded.name === command.name)
     return "the command's arguments are now computed differently.";
@@ -127,8 +127,8 @@ function remediations({ invocationId, recordedOn, deployment }: StartMessage): r
   ];
 }
 
-export function isSameStep(a: Command, b: Command): boolean {
-  return a.type === b.type && a.name === b.name && commandSubject(a) === commandSubject(b);
+export function isSameCommand(a: Command, b: Command): boolean {
+  return a.type === b.type && a.name === b.name && commandTargetText(a) === commandTargetText(b);
 }
 
 const VERBS: ReadonlyMap<number, string> = new Map<number, string>([
@@ -165,7 +165,7 @@ export function commandVerb(command: Command): string {
   return VERBS.get(command.type) ?? messageTypeName(command.type);
 }
 
-export function commandSubject(command: Command): string {
+export function commandTargetText(command: Command): string {
   switch (command.type) {
     case MessageType.Call:
     case MessageType.OneWayCall:

@@ -21,7 +21,7 @@ export interface Turns {
 }
 
 /** @param defer Calls a function after the microtask queue has drained. `defer` itself is called from a microtask. */
-export function createDrainTracker(defer: (callback: () => void) => void): Turns {
+export function trackMicrotaskDrain(defer: (callback: () => void) => void): Turns {
   let open = 1;
   let over = 0;
   let lastTouched = 0;
@@ -68,7 +68,7 @@ export function createDrainTracker(defer: (callback: () => void) => void): Turns
 }
 
 /** Returns the cheapest way to wait for an empty microtask queue in this runtime. */
-export function systemDefer(): (callback: () => void) => void {
+export function pickDeferFunction(): (callback: () => void) => void {
   const { process, Bun, Deno, navigator, setImmediate } = globalThis as RuntimeGlobals;
   // Node runs its nextTick queue each time the microtask queue drains. Other runtimes interleave the two differently.
   const isNode = Bun === undefined && Deno === undefined && navigator?.userAgent !== "Cloudflare-Workers";
@@ -80,7 +80,7 @@ export function systemDefer(): (callback: () => void) => void {
 }
 
 /** Returns a function whose promises resolve in order, each in its own event-loop iteration. I/O is processed between them. */
-export function createTickQueue(): () => Promise<void> {
+export function createTickWaiter(): () => Promise<void> {
   const { setImmediate = (callback): void => void setTimeout(callback, 0) } = globalThis as RuntimeGlobals;
   let last = Promise.resolve();
   return () => (last = last.then(() => new Promise((resolve) => setImmediate(resolve))));

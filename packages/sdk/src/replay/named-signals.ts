@@ -1,7 +1,7 @@
 import type { Result, SignalNotification } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { describeOperation, type AwaitedNotification, type Operation } from "./operations.ts";
+import { describeOperation, type AwaitedNotification, type DurableOp } from "./operations.ts";
 
 /** `position` is that of `Operation`. */
 type Message = { readonly name: string; readonly result: Result; readonly position: number };
@@ -19,12 +19,12 @@ type Progress = { readonly position: number; readonly round: number };
  * In an invocation of an earlier release, a signal without `toNewest` goes immediately to the oldest wait, as it originally
  * did.
  */
-export class NamedSignals {
+export class NamedSignalDispatcher {
   /** True if every signal is treated as if it had `toNewest`. */
   isAlwaysToNewest = false;
   readonly #progress: Progress;
   /** The message that each wait has consumed. */
-  #taken: WeakMap<Operation, Message> | undefined = undefined;
+  #taken: WeakMap<DurableOp, Message> | undefined = undefined;
   readonly #byName = new Map<string, Waits>();
   /** Signals that have arrived but that no wait has consumed. */
   #arrived: Message[] = [];
@@ -35,7 +35,7 @@ export class NamedSignals {
     this.#progress = progress;
   }
 
-  /** For the waits of `ctx.waitFor`, the completion that brings the next event. See `EventWaits`. */
+  /** For the waits of `ctx.waitFor`, the completion that brings the next event. See `EventWaitDispatcher`. */
   get requests(): Map<string, AwaitedNotification> {
     return (this.#requests ??= new Map());
   }
@@ -64,7 +64,7 @@ export class NamedSignals {
     return waits.open.length > this.#arrived.filter((signal) => signal.name === name).length;
   }
 
-  add(name: string, operation: Operation): void {
+  add(name: string, operation: DurableOp): void {
     const waits = this.#waits(name);
     // A message that a race has returned to the buffer comes first.
     const early = waits.early.length === 0 || this.#nextFor(operation) ? undefined : waits.early.shift();
@@ -82,19 +82,19 @@ export class NamedSignals {
   }
 
   /** Returns a pending wait that the handler has awaited, if there is one. */
-  findAwaited(): Operation | undefined {
+  findAwaited(): DurableOp | undefined {
     return [...this.#byName.values()]
       .flatMap(({ open }) => open)
       .find(({ isSettled, promise }) => !isSettled && promise.awaited);
   }
 
   /** Returns the position of the buffered message that the wait would receive. */
-  positionFor(operation: Operation): number | undefined {
+  positionFor(operation: DurableOp): number | undefined {
     return this.#nextFor(operation)?.position;
   }
 
   /** Gives the wait its buffered message immediately, if there is one. */
-  deliverTo(operation: Operation): void {
+  deliverTo(operation: DurableOp): void {
     const message = this.#nextFor(operation);
     if (message === undefined) return;
     const waits = this.#waits(message.name);
@@ -103,7 +103,7 @@ export class NamedSignals {
     this.#settle(waits, operation, message);
   }
 
-  #nextFor({ awaits, position, isSettled }: Operation): Message | undefined {
+  #nextFor({ awaits, position, isSettled }: DurableOp): Message | undefined {
     if (awaits.kind !== "named signal" || position !== undefined || isSettled) return undefined;
     return this.#arrived.find(({ name }) => name === awaits.name);
   }
@@ -112,7 +112,7 @@ export class NamedSignals {
    * Takes the loser of a race out of its queue. If it consumed a message before the race started, the message returns to the
    * buffer. The returned function reverses this.
    */
-  withdraw(operation: Operation): (() => void) | undefined {
+  withdraw(operation: DurableOp): (() => void) | undefined {
     if (operation.awaits.kind !== "named signal") return undefined;
     const { name } = operation.awaits;
     const waits = this.#waits(name);
@@ -158,7 +158,7 @@ export class NamedSignals {
     return this.#arrived.findIndex(({ name }) => this.isAwaited(name));
   }
 
-  #settle(waits: Waits, operation: Operation, message: Message): void {
+  #settle(waits: Waits, operation: DurableOp, message: Message): void {
     waits.consumed += 1;
     (this.#receivedNames ??= new Set()).add(operation.name);
     (this.#taken ??= new WeakMap()).set(operation, message);
@@ -174,7 +174,7 @@ export class NamedSignals {
 
 interface Waits {
   /** The waits in creation order. A timeout or a cancellation may have settled some of them. */
-  open: Operation[];
+  open: DurableOp[];
   /** Signals from older engines that arrived before their wait. */
   readonly early: Message[];
   consumed: number;
@@ -186,14 +186,14 @@ function remove<Item>(items: Item[], item: Item): boolean {
   return index >= 0;
 }
 
-function takeOldest(waits: Waits): Operation | undefined {
+function takeOldest(waits: Waits): DurableOp | undefined {
   let first = waits.open.shift();
   while (first?.isSettled === true) first = waits.open.shift();
   return first;
 }
 
 /** Removes and returns the first wait of the newest round, preferring waits that the handler is awaiting. */
-function takeNewest(waits: Waits): Operation | undefined {
+function takeNewest(waits: Waits): DurableOp | undefined {
   waits.open = waits.open.filter(({ isSettled }) => !isSettled);
   const { open } = waits;
   const awaited = open.filter(({ promise }) => promise.awaited);

@@ -14,8 +14,8 @@ import { getCompletionIds, type Command } from "@holdfast/protocol";
 import type { CancelledError } from "../errors.ts";
 import type { AbortSignalUse } from "./abort-listeners.ts";
 import { queueMicrotask, type Turns } from "./microtask-drain.ts";
-import type { OperationTable } from "./operation-table.ts";
-import type { Operation, OperationKind } from "./operations.ts";
+import type { DurableOperationTable } from "./operation-table.ts";
+import type { DurableOp, DurableOpKind } from "./operations.ts";
 
 /**
  * Whether the handler has received the cancellation.
@@ -30,7 +30,7 @@ import type { Operation, OperationKind } from "./operations.ts";
  */
 type State = "pending" | "uncertain" | "presumed" | "received";
 
-const WAITS: ReadonlySet<OperationKind> = new Set([
+const WAITS: ReadonlySet<DurableOpKind> = new Set([
   "sleep",
   "signal",
   "waitFor",
@@ -39,14 +39,14 @@ const WAITS: ReadonlySet<OperationKind> = new Set([
   "attach",
 ]);
 /** Handlers need not await these operations, so their commands are issued even if the operation is rejected. */
-const MESSAGES: ReadonlySet<OperationKind> = new Set(["send", "settle", "reschedule"]);
+const MESSAGES: ReadonlySet<DurableOpKind> = new Set(["send", "settle", "reschedule"]);
 
 /**
  * Returns the state that results from rejecting the awaited operations. An operation is ambiguous if the handler started
  * awaiting it before the handler received its most recent outcome. Such an operation may have lost a race, or it may be part
  * of a `Promise.all` that is still pending.
  */
-function stateAfterRejecting(awaited: readonly Operation[], receipts: number): State {
+function stateAfterRejecting(awaited: readonly DurableOp[], receipts: number): State {
   if (awaited.length === 0) return "pending";
   if (awaited.some(({ exposed }) => exposed.receiptsBefore === receipts)) return "received";
   return awaited.some(({ kind }) => kind === "sleep") ? "uncertain" : "presumed";
@@ -58,7 +58,7 @@ interface CancelContext {
   readonly beganOnOlderSdk: boolean;
 }
 
-export class OnceCancellation {
+export class DeliverOnceCancellation {
   /**
    * True until the first new operation starts, if no operation was being awaited when the cancellation was delivered. Older
    * SDKs rejected exactly that one operation.
@@ -75,7 +75,7 @@ export class OnceCancellation {
   /** Rejects the in-flight operations. */
   constructor(
     error: CancelledError,
-    operations: OperationTable,
+    operations: DurableOperationTable,
     turns: Turns,
     { hasSignal, beganOnOlderSdk }: CancelContext,
   ) {
@@ -109,7 +109,7 @@ export class OnceCancellation {
   }
 
   /** Rejects a new operation if the handler has yet to receive the cancellation. Returns true if its command must not be issued. */
-  rejects(operation: Operation, recorded: Command | undefined): boolean {
+  rejects(operation: DurableOp, recorded: Command | undefined): boolean {
     const { kind, awaits } = operation;
     const isRecorded =
       awaits.kind === "completion" &&
@@ -131,7 +131,7 @@ export class OnceCancellation {
   }
 
   /** Reproduces the behavior of older SDKs. Used when the next command was recorded by one of them. */
-  #rejectsAsOlderSdk(operation: Operation, isRecorded: boolean): boolean {
+  #rejectsAsOlderSdk(operation: DurableOp, isRecorded: boolean): boolean {
     const isCleanup = isRecorded && (this.#state === "received" || this.#state === "presumed");
     const isRejected = this.isPendingForOlderSdk && !isCleanup;
     this.isPendingForOlderSdk = false;
@@ -143,7 +143,7 @@ export class OnceCancellation {
     return !isRecorded || operation.kind === "call id";
   }
 
-  #reject(operation: Operation): void {
+  #reject(operation: DurableOp): void {
     operation.isCancelled = true;
     operation.reject(this.#error);
     operation.exposed.onAwaited = this.#receive;

@@ -1,40 +1,40 @@
 import {
-  CANCEL_SIGNAL,
-  type AwaitingSet,
+  CANCEL_SIGNAL_INDEX,
+  type AwaitedIds,
   type NotificationResult,
   type SignalNotification,
 } from "@holdfast/protocol";
 
-import { NamedSignals } from "./named-signals.ts";
-import type { Operation, OutcomeCounter } from "./operations.ts";
+import { NamedSignalDispatcher } from "./named-signals.ts";
+import type { DurableOp, SettledOperationCounter } from "./operations.ts";
 
 type EarlyResult = readonly [result: NotificationResult, position: number];
 
 const PRUNE_AT_MIN = 64;
 
 /** Holds all operations of an attempt, and maps each notification to the operation that it settles. */
-export class OperationTable {
-  readonly #byCompletion: Array<Operation | undefined> = [];
-  readonly #bySignal = new Map<number, Operation>();
+export class DurableOperationTable {
+  readonly #byCompletion: Array<DurableOp | undefined> = [];
+  readonly #bySignal = new Map<number, DurableOp>();
   /** The number of notifications that have been delivered. */
   position = 0;
   /** The number of failures that have been delivered. */
   failures = 0;
-  readonly named: NamedSignals = new NamedSignals(this);
+  readonly named: NamedSignalDispatcher = new NamedSignalDispatcher(this);
   /** The number of the current round. Every delivery starts a new round. */
   round = 0;
-  readonly receipts: OutcomeCounter = { count: 0, position: 0 };
+  readonly receipts: SettledOperationCounter = { count: 0, position: 0 };
   /** The number of signal waits and awakeables that the handler has started. The journal has no commands for them. */
   waitsWithoutCommand = 0;
   /** Results that arrived before the code issued their operation. */
   readonly #earlyCompletions = new Map<number, EarlyResult>();
   readonly #earlySignals = new Map<number, EarlyResult>();
   /** Unsettled operations in creation order. Settled operations remain until the next pruning. */
-  #live: Operation[] = [];
+  #live: DurableOp[] = [];
   #pruneAt = PRUNE_AT_MIN;
 
   /** Registers an operation, and settles it immediately if its notification has already arrived. */
-  add(operation: Operation): void {
+  add(operation: DurableOp): void {
     if (this.#live.length >= this.#pruneAt) this.#prune();
     this.#live.push(operation);
     operation.round = this.round;
@@ -46,7 +46,7 @@ export class OperationTable {
     else this.named.add(awaits.name, operation);
   }
 
-  byCompletion(id: number): Operation | undefined {
+  byCompletion(id: number): DurableOp | undefined {
     return this.#byCompletion[id];
   }
 
@@ -69,7 +69,7 @@ export class OperationTable {
     completionId: number,
     result: NotificationResult,
     position: number = this.position,
-  ): Operation | undefined {
+  ): DurableOp | undefined {
     if (result.kind === "failure") this.failures += 1;
     const operation = this.#byCompletion[completionId];
     if (operation === undefined) {
@@ -83,11 +83,11 @@ export class OperationTable {
   }
 
   /** Returns the unsettled operations in creation order. */
-  unsettled(): readonly Operation[] {
+  unsettled(): readonly DurableOp[] {
     return this.#live.filter((operation) => !operation.isSettled);
   }
 
-  awaited(): readonly Operation[] {
+  awaited(): readonly DurableOp[] {
     return this.#live.filter((operation) => !operation.isSettled && operation.promise.awaited);
   }
 
@@ -95,14 +95,14 @@ export class OperationTable {
    * Returns true if the handler has awaited one of these operations since it last received a result. Such an operation cannot
    * have lost a race.
    */
-  isBlockedOn(awaited: readonly Operation[]): boolean {
+  isBlockedOn(awaited: readonly DurableOp[]): boolean {
     return awaited.some(({ exposed }) => exposed.awaited && exposed.receiptsBefore === this.receipts.count);
   }
 
   /** Returns the notifications that wake a handler that is waiting for these operations. A cancellation always wakes it. */
-  awaitingSet(operations: readonly Operation[]): AwaitingSet {
+  awaitingSet(operations: readonly DurableOp[]): AwaitedIds {
     const completions: number[] = [];
-    const signals: number[] = [CANCEL_SIGNAL];
+    const signals: number[] = [CANCEL_SIGNAL_INDEX];
     const namedSignals = new Map<string, number>();
     for (const operation of operations) {
       const awaits =
@@ -114,7 +114,7 @@ export class OperationTable {
     return { completions, signals, namedSignals: [...namedSignals] };
   }
 
-  #addCompletion(id: number, operation: Operation): void {
+  #addCompletion(id: number, operation: DurableOp): void {
     this.#byCompletion[id] = operation;
     if (this.#earlyCompletions.size === 0) return;
     const early = this.#earlyCompletions.get(id);
@@ -125,7 +125,7 @@ export class OperationTable {
     this.complete(id, ...early);
   }
 
-  #addSignal(index: number, operation: Operation): void {
+  #addSignal(index: number, operation: DurableOp): void {
     this.#bySignal.set(index, operation);
     const early = this.#earlySignals.get(index);
     if (early !== undefined) operation.settle(...early);

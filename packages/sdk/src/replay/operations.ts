@@ -2,12 +2,12 @@
 import type { NotificationResult } from "@holdfast/protocol";
 
 import { markIgnorableError } from "./async-contexts.ts";
-import { derivePromise, suppressUnhandled } from "./derived-promise.ts";
+import { linkDerivedPromise, suppressUnhandledRejection } from "./derived-promise.ts";
 import { AttemptOver } from "./error-conversion.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
 
 /** Counts the operations whose outcome the handler has received. */
-export interface OutcomeCounter {
+export interface SettledOperationCounter {
   count: number;
   /** The highest `Operation.position` among those outcomes, apart from cancellations. */
   position: number;
@@ -22,17 +22,17 @@ export class DurablePromise<Value> extends Promise<Value> {
   awaited = false;
   onAwaited: (() => void) | undefined = undefined;
   /** The counter of outcomes that the handler has received, and its value when this promise was last awaited. */
-  receipts: OutcomeCounter | undefined = undefined;
+  receipts: SettledOperationCounter | undefined = undefined;
   receiptsBefore = 0;
   /** Private, because `JSON.stringify` would fail on the cycle. */
-  readonly #operation: Operation | undefined;
+  readonly #operation: DurableOp | undefined;
 
-  constructor(executor: ConstructorParameters<typeof Promise<Value>>[0], operation?: Operation) {
+  constructor(executor: ConstructorParameters<typeof Promise<Value>>[0], operation?: DurableOp) {
     super(executor);
     this.#operation = operation;
   }
 
-  get operation(): Operation | undefined {
+  get operation(): DurableOp | undefined {
     return this.#operation;
   }
 
@@ -52,7 +52,7 @@ export class DurablePromise<Value> extends Promise<Value> {
     operation.use();
     const delay = operation.throttle?.();
     if (delay !== undefined) return delay.then(() => super.then(onFulfilled, onRejected));
-    return derivePromise(super.then(onFulfilled, onRejected), operation, 1);
+    return linkDerivedPromise(super.then(onFulfilled, onRejected), operation, 1);
   }
 
   markAwaited(): void {
@@ -70,7 +70,7 @@ export function neverSettles(): Promise<never> {
   return new DurablePromise<never>(() => undefined);
 }
 
-export type OperationKind =
+export type DurableOpKind =
   | "run"
   | "sleep"
   | "call"
@@ -92,7 +92,7 @@ export type OperationKind =
  * Converts the result in a notification to the value of the promise. If the reader throws, the promise is rejected. A reader
  * that returns a promise must pass it through `Session.inTurn`.
  */
-export type ResultReader<Value> = (result: NotificationResult) => Value | Promise<Value>;
+export type ResultDecoder<Value> = (result: NotificationResult) => Value | Promise<Value>;
 
 /** The notification that an operation waits for, in the form used in a suspension message. */
 export type AwaitedNotification =
@@ -100,8 +100,8 @@ export type AwaitedNotification =
   | { readonly kind: "signal"; readonly index: number }
   | { readonly kind: "named signal"; readonly name: string };
 
-export class Operation<Value = unknown> {
-  readonly kind: OperationKind;
+export class DurableOp<Value = unknown> {
+  readonly kind: DurableOpKind;
   /** The name to use in messages, e.g. the name of the step or of the called handler. */
   readonly name: string;
   readonly awaits: AwaitedNotification;
@@ -118,15 +118,15 @@ export class Operation<Value = unknown> {
   /** True if the operation was rejected because the invocation was cancelled. */
   isCancelled = false;
   /** For the operation that waits for a callee's invocation id, the operation that waits for the call's result. */
-  call: Operation | undefined = undefined;
+  call: DurableOp | undefined = undefined;
   isCleanup = false;
   /** See `StrictCancellation.throttle`. */
   throttle: (() => Promise<void> | undefined) | undefined = undefined;
   /** For a wait with a timeout, the sleep. */
-  timeout: Operation | undefined = undefined;
+  timeout: DurableOp | undefined = undefined;
   /** The position of the result among the journal's notifications. `Infinity` if a cancellation rejected the operation. */
   position: number | undefined = undefined;
-  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `discountRaceUses`. */
+  /** How often code has called `await` or `then` on `promise`, or on a promise that derives from it. See `excludeRaceFromUseCount`. */
   uses = 0;
   /** The callbacks of the undecided races that contain the operation. */
   races: Set<() => void> | undefined = undefined;
@@ -134,11 +134,11 @@ export class Operation<Value = unknown> {
   onResumed: (() => void) | undefined = undefined;
   /** Set while the operation is paused. A result that arrives during that time is kept here. */
   #pause: { readonly restore: () => void; result?: NotificationResult } | undefined = undefined;
-  readonly #read: ResultReader<Value>;
+  readonly #read: ResultDecoder<Value>;
   #resolve!: (value: Value) => void;
   #reject!: (reason: unknown) => void;
 
-  constructor(kind: OperationKind, name: string, awaits: AwaitedNotification, read: ResultReader<Value>) {
+  constructor(kind: DurableOpKind, name: string, awaits: AwaitedNotification, read: ResultDecoder<Value>) {
     this.kind = kind;
     this.name = name;
     this.awaits = awaits;
@@ -146,13 +146,13 @@ export class Operation<Value = unknown> {
     this.promise = new DurablePromise((resolve, reject) => {
       this.#resolve = resolve;
       this.#reject = reject;
-    }, this as Operation);
+    }, this as DurableOp);
     this.exposed = this.promise;
   }
 
   /** The operations whose result ends the wait for this one. */
-  get parts(): readonly Operation[] {
-    return this.timeout === undefined ? [this as Operation] : [this as Operation, this.timeout];
+  get parts(): readonly DurableOp[] {
+    return this.timeout === undefined ? [this as DurableOp] : [this as DurableOp, this.timeout];
   }
 
   /** True if the operation lost a `ctx.race`, and the handler has not awaited it since. */
@@ -210,7 +210,7 @@ export class Operation<Value = unknown> {
         }
       };
       this.promise.then(settle, (error: unknown) => {
-        if (this.isCancelled) suppressUnhandled(wrapped);
+        if (this.isCancelled) suppressUnhandledRejection(wrapped);
         reject(error);
       });
     });
@@ -267,7 +267,7 @@ export class Operation<Value = unknown> {
     if (this.isSettled) return;
     this.isSettled = true;
     this.#arrive(Infinity);
-    suppressUnhandled(this.promise);
+    suppressUnhandledRejection(this.promise);
     markIgnorableError(error);
     this.#reject(error);
     this.#countReceipt();
@@ -282,7 +282,7 @@ export class Operation<Value = unknown> {
     this.exposed.onAwaited = () => queueMicrotask(() => this.#receive(receipts));
   }
 
-  #receive(receipts: OutcomeCounter): void {
+  #receive(receipts: SettledOperationCounter): void {
     const { position = 0 } = this;
     receipts.count += 1;
     if (position > receipts.position && position !== Infinity) receipts.position = position;
@@ -290,6 +290,6 @@ export class Operation<Value = unknown> {
 }
 
 /** Describes an operation, e.g. `ctx.run("pay")`. */
-export function describeOperation({ kind, name }: Operation): string {
+export function describeOperation({ kind, name }: DurableOp): string {
   return `ctx.${kind}(${name === "" ? "" : JSON.stringify(name)})`;
 }

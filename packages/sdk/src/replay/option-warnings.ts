@@ -4,13 +4,13 @@ import {
   type OptionNames,
   type QueueOptions,
   warnOfUnknownOptions,
-  warnOfWorkflowReplace,
+  warnOfWorkflowSingleton,
 } from "@holdfast/protocol";
 
 import { type LogContext, logWarning } from "./error-conversion.ts";
 
 /** Logs a warning about each unknown option of a `ctx` method, once for all the invocations that share a log. */
-export function checkOptionNames(
+export function logUnknownCtxOption(
   attempt: LogContext,
   options: unknown,
   names: OptionNames<Record<string, unknown>>,
@@ -32,14 +32,19 @@ export function checkSingletonOption(
   options: QueueOptions | undefined,
 ): void {
   if (options?.singleton === undefined) return;
-  warnOfWorkflowReplace(handler, options, (message) => logWarning(attempt, message), attempt.environment.log);
+  warnOfWorkflowSingleton(
+    handler,
+    options,
+    (message) => logWarning(attempt, message),
+    attempt.environment.log,
+  );
 }
 
 /**
  * Warns once per handler about an idempotency key that unrelated operations would share. It is not rejected, because the
  * journal of an in-flight invocation can contain it.
  */
-export function warnOfIdempotencyClash(attempt: LogContext, key: unknown, where: string): void {
+export function warnOfSharedIdempotencyKey(attempt: LogContext, key: unknown, where: string): void {
   if (typeof key !== "boolean" && (typeof key !== "number" || Number.isFinite(key))) return;
   const { service, handler } = attempt.start;
   const message =

@@ -1,7 +1,7 @@
 /** Holds the steps of an attempt until the replay is over, and drops them when the handler or the attempt ends. */
 import {
-  stepKeyName,
-  StepKeys,
+  stepDedupName,
+  StepKeyGenerator,
   type SdkMessage,
   type StartMessage,
   type StepRole,
@@ -15,15 +15,15 @@ import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
 import type { Environment } from "./environment.ts";
 import { logError, type LogContext } from "./error-conversion.ts";
-import { InterruptedAttempts } from "./interrupted-attempts.ts";
-import type { Operation } from "./operations.ts";
-import { checkOptionNames } from "./option-warnings.ts";
-import type { RunStep } from "./run-step.ts";
-import type { SchemaNotes } from "./schema-notes.ts";
+import { PriorExecutionTracker } from "./interrupted-attempts.ts";
+import type { DurableOp } from "./operations.ts";
+import { logUnknownCtxOption } from "./option-warnings.ts";
+import type { StepRunner } from "./run-step.ts";
+import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
-import type { SessionCodec } from "./session-codec.ts";
-import { FencingTokens, type StepStreamOutput } from "./step-executions.ts";
-import { itemEncoder, streamAddress, type StreamAddress } from "./stream-address.ts";
+import type { SessionSerde } from "./session-codec.ts";
+import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
+import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-address.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
 export class PendingSteps {
@@ -31,12 +31,12 @@ export class PendingSteps {
   readonly environment: Environment;
   /** The group whose executions must not run concurrently. See `OrphanedExecutions`. */
   readonly group: string;
-  readonly values: SessionCodec;
-  readonly fencingTokens: FencingTokens;
-  readonly interruptions: InterruptedAttempts;
+  readonly values: SessionSerde;
+  readonly fencingTokens: FencingTokenSource;
+  readonly interruptions: PriorExecutionTracker;
   readonly send: (message: SdkMessage) => void;
   /** Called when the state of a step changes, because that can affect when the attempt ends. */
-  readonly changed: (step: RunStep) => void;
+  readonly changed: (step: StepRunner) => void;
   /** Ends the attempt as soon as the running functions have finished. */
   readonly drain: () => void;
   /** True if no more step functions may start in this attempt. */
@@ -48,26 +48,26 @@ export class PendingSteps {
   /** Called when a later attempt cancels a step function that this attempt started. */
   cancelledLater: ((reason: TerminalError) => void) | undefined = undefined;
   /** While `#notes.holdsSteps` is true, steps are held even after the replay is over. `release` starts them. */
-  readonly #notes: SchemaNotes;
+  readonly #notes: ValidationNoteTracker;
   /** Steps that have started and are neither settled nor dropped. */
-  readonly #active = new Set<RunStep>();
-  #held: RunStep[] = [];
+  readonly #active = new Set<StepRunner>();
+  #held: StepRunner[] = [];
   #mayStart = false;
   #isClosed = false;
   #callDepth = 0;
-  #keys: StepKeys | undefined = undefined;
+  #keys: StepKeyGenerator | undefined = undefined;
   #unknownKeys: ReadonlySet<string> | undefined = undefined;
 
   constructor(
     of: Pick<PendingSteps, "start" | "environment" | "group" | "values" | "send" | "changed" | "drain">,
-    notes: SchemaNotes,
+    notes: ValidationNoteTracker,
   ) {
     this.start = of.start;
     this.environment = of.environment;
     this.group = of.group;
     this.values = of.values;
-    this.fencingTokens = new FencingTokens(of.start);
-    this.interruptions = new InterruptedAttempts(of.start);
+    this.fencingTokens = new FencingTokenSource(of.start);
+    this.interruptions = new PriorExecutionTracker(of.start);
     this.send = of.send;
     this.changed = of.changed;
     this.drain = of.drain;
@@ -91,7 +91,7 @@ export class PendingSteps {
     return this.#isClosed;
   }
 
-  get active(): readonly RunStep[] {
+  get active(): readonly StepRunner[] {
     return [...this.#active];
   }
 
@@ -101,7 +101,7 @@ export class PendingSteps {
   }
 
   /** Starts a step once the replay is over. Until then, a later journal entry may contain its result. */
-  add(step: RunStep): void {
+  add(step: StepRunner): void {
     if (this.#mayStart && !this.#notes.holdsSteps) this.#start(step);
     else this.#held.push(step);
   }
@@ -119,21 +119,21 @@ export class PendingSteps {
   }
 
   /** Returns `awaited` plus the steps that a schema note is blocking. Without the note, those steps would be running. */
-  withHeld(awaited: readonly Operation[]): readonly Operation[] {
+  withHeld(awaited: readonly DurableOp[]): readonly DurableOp[] {
     if (!this.#notes.holdsSteps) return awaited;
     const held = this.#held.map(({ operation }) => operation).filter(({ isSettled }) => !isSettled);
     return [...new Set([...awaited, ...held])];
   }
 
   /** Call when the result of a step is recorded. If the step's function is still running, the step is dropped. */
-  settled(step: RunStep): void {
+  settled(step: StepRunner): void {
     this.#active.delete(step);
     if (step.state !== "proposed") step.drop(RECORDED);
   }
 
   /** Drops the steps of a failed or cancelled handler. Later executions wait until their functions have finished. */
   abandon(reason: unknown, withCleanup = false): void {
-    const drop = (step: RunStep): void => {
+    const drop = (step: StepRunner): void => {
       if (step.state === "dropped" || (step.operation.isCleanup && !withCleanup)) return;
       this.abandoned.push(step);
       this.#active.delete(step);
@@ -165,8 +165,8 @@ export class PendingSteps {
   keyOf(name: string, role: StepRole, completionId: number): string | undefined {
     const { invocationId, keptKeys } = this.start;
     if (keptKeys === undefined || completionId === 0) return undefined;
-    this.#keys ??= new StepKeys(invocationId, keptKeys);
-    return this.#keys.next(stepKeyName({ name, role }), completionId);
+    this.#keys ??= new StepKeyGenerator(invocationId, keptKeys);
+    return this.#keys.next(stepDedupName({ name, role }), completionId);
   }
 
   /** Returns true if an earlier invocation may have had an effect under the step's idempotency key. */
@@ -199,7 +199,7 @@ export class PendingSteps {
     return this.#callDepth > 0 || this.environment.contexts?.step() === this;
   }
 
-  #start(step: RunStep): void {
+  #start(step: StepRunner): void {
     this.#active.add(step);
     step.start();
   }
@@ -220,7 +220,7 @@ const KEPT_BYTES_MAX = 4 * 1024 * 1024;
 /** The approximate memory that an item needs in addition to its value, in bytes. */
 const ITEM_OVERHEAD = 100;
 
-type Attempt = LogContext & { readonly values: SessionCodec };
+type Attempt = LogContext & { readonly values: SessionSerde };
 
 class StepStreamBuffer implements StepStreamOutput {
   readonly #attempt: Attempt;
@@ -244,13 +244,13 @@ class StepStreamBuffer implements StepStreamOutput {
   }
 
   writer(name: string, options: StreamOptions | undefined): StreamWriter {
-    checkOptionNames(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
-    const address = streamAddress(this.#attempt.start, name, options);
-    const encode = itemEncoder(this.#attempt.values, address);
+    logUnknownCtxOption(this.#attempt, options, STREAM_OPTION_KEYS, "step.stream");
+    const address = toStreamTarget(this.#attempt.start, name, options);
+    const encode = streamItemEncoder(this.#attempt.values, address);
     return { write: (item) => this.#write(address, encode(item)) };
   }
 
-  #write(address: StreamAddress, item: Uint8Array): void {
+  #write(address: StreamWriteTarget, item: Uint8Array): void {
     const { key, scope } = address;
     const last = this.#unsent.findLast((batch) => batch.address.key === key && batch.address.scope === scope);
     if (last !== undefined && isSameStream(last.address, address)) last.items.push(item);

@@ -14,9 +14,9 @@ import {
 } from "@holdfast/protocol";
 
 import type { RunOptions, StepContext } from "../context.ts";
-import { retryIntervalMs, waitMs } from "../definition/durations.ts";
+import { parseRetryIntervalMs, remainingWaitMs } from "../definition/durations.ts";
 import {
-  retryAfterMs,
+  retryErrorDelayMs,
   retryDelayMs,
   stepRetryPolicy,
   type StepRetryPolicy,
@@ -25,7 +25,7 @@ import {
   findInCauses,
   CancelledError,
   isError,
-  isInstance,
+  safeInstanceOf,
   isPauseError,
   PauseError,
   StepExhaustedError,
@@ -34,38 +34,41 @@ import {
   TimeoutError,
 } from "../errors.ts";
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
-import type { CapturedContext } from "./async-contexts.ts";
+import type { CapturedAsyncContext } from "./async-contexts.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import {
   stepOverlapWarning,
-  describeError,
+  toStepExecutionFailure,
   toFailure,
   logWarning,
-  errorText,
+  errorString,
   blockedUndoReason,
   errorStack,
   USER_ERROR_CODE,
-  withStepOutcome,
-  withRetryForOlderServers,
+  addOutcomeToFailure,
+  withLegacyRetryMarker,
 } from "./error-conversion.ts";
-import { keptStepResult } from "./inherited-commands.ts";
-import type { InterruptedAttempts } from "./interrupted-attempts.ts";
-import type { Operation, ResultReader } from "./operations.ts";
-import type { SessionCodec } from "./session-codec.ts";
+import { inheritedStepResult } from "./inherited-commands.ts";
+import type { PriorExecutionTracker } from "./interrupted-attempts.ts";
+import type { DurableOp, ResultDecoder } from "./operations.ts";
+import type { SessionSerde } from "./session-codec.ts";
 import {
   defaultStopTimeoutMs,
-  type PriorStepEffects,
+  type PriorExecutionEffect,
   StepExecution,
-  type FencingTokens,
-  type OriginAttempt,
+  type FencingTokenSource,
+  type StepOwnerAttempt,
   isStepRunning,
   whenStepsFinished,
-  type StepResult,
+  type StepFunctionResult,
 } from "./step-executions.ts";
 import type { StepUndo } from "./undo.ts";
 
 /** Defines how the code that starts a step can control its retries, timeouts and undo. */
-export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout" | "undoIfUnknown"> & {
+export type ParsedStepOptions = Pick<
+  RunOptions<unknown>,
+  "retry" | "timeout" | "stopTimeout" | "undoIfUnknown"
+> & {
   readonly undo?: StepUndo;
   /** Default: "step". */
   readonly role?: StepRole;
@@ -75,11 +78,11 @@ export type StepOptions = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopT
    */
   readonly verifiesOutcome?: boolean;
   /** Replaces the reader of the step's result. */
-  readonly readerOf?: (location: ValuePlace, completionId: number) => ResultReader<unknown>;
+  readonly readerOf?: (location: ValuePlace, completionId: number) => ResultDecoder<unknown>;
 };
 
 /** Marks an error that ends the attempt regardless of the step's `retry`, because the step must not fail permanently yet. */
-export const ENDS_ATTEMPT = Symbol.for("holdfast.ends-attempt");
+export const ENDS_ATTEMPT_SYMBOL = Symbol.for("holdfast.ends-attempt");
 
 // Looks up the values of individual steps in the lists of a Start message.
 
@@ -96,18 +99,18 @@ function stepStartValue(values: StepValues | undefined, completionId: number): n
 }
 
 /** The members of `Steps` that a step uses. */
-interface Attempt extends OriginAttempt {
+interface Attempt extends StepOwnerAttempt {
   readonly start: StartMessage;
   readonly environment: Environment;
   readonly invocationId: string;
   readonly group: string;
-  readonly values: SessionCodec;
-  readonly fencingTokens: FencingTokens;
-  readonly interruptions: InterruptedAttempts;
+  readonly values: SessionSerde;
+  readonly fencingTokens: FencingTokenSource;
+  readonly interruptions: PriorExecutionTracker;
   readonly isDraining: boolean;
   readonly cancelReason: TerminalError | undefined;
   send(message: SdkMessage): void;
-  changed(step: RunStep): void;
+  changed(step: StepRunner): void;
   drain(): void;
   keyOf(name: string, role: StepRole, completionId: number): string | undefined;
   hasUnknownKey(keptKey: string | undefined): boolean;
@@ -115,14 +118,14 @@ interface Attempt extends OriginAttempt {
 }
 
 /** One `ctx.run` call. It executes the function, retries it, and proposes its result for the journal. */
-export class RunStep {
+export class StepRunner {
   readonly name: string;
-  readonly operation: Operation;
+  readonly operation: DurableOp;
   readonly completionId: number;
   readonly location: ValuePlace;
   /** The position of the step's command. The input is at position 0. */
   readonly commandIndex: number;
-  readonly context: CapturedContext | undefined;
+  readonly context: CapturedAsyncContext | undefined;
   state: StepState = "held";
   followsCancel = false;
   /** Set if a restart keeps the result. The function is then never called. */
@@ -146,16 +149,16 @@ export class RunStep {
   readonly #isAtMostOnce: boolean;
   readonly #wasInterrupted: boolean;
   readonly #undoIfUnknown: boolean;
-  readonly #undoes: RunStep | undefined;
+  readonly #undoes: StepRunner | undefined;
   readonly #keptKey: string | undefined;
   #execution: StepExecution | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
   #proposal: Result | undefined = undefined;
-  #earlier: PriorStepEffects;
+  #earlier: PriorExecutionEffect;
   #delayMs: number;
   #cancellation: CancelledError | undefined = undefined;
 
-  constructor(steps: Attempt, operation: Operation, step: StepDefinition<RunStep>) {
+  constructor(steps: Attempt, operation: DurableOp, step: StepDefinition<StepRunner>) {
     const { options } = step;
     this.#steps = steps;
     this.name = operation.name;
@@ -174,7 +177,7 @@ export class RunStep {
     this.#timeoutMs =
       options?.timeout === undefined
         ? undefined
-        : waitMs(options.timeout, "timeout", steps.environment.now());
+        : remainingWaitMs(options.timeout, "timeout", steps.environment.now());
     this.#keptKey = steps.keyOf(this.name, options?.role ?? "step", step.completionId);
     this.#isAtMostOnce = options?.role === "at-most-once";
     this.#wasInterrupted = this.failures > 0 || steps.interruptions.follow(step.commandIndex);
@@ -184,7 +187,7 @@ export class RunStep {
     if (this.#wasInterrupted) this.#earlier = this.#timeoutMs === undefined ? "unknown" : "timed-out";
     else this.#earlier = mayBeLost || steps.hasUnknownKey(this.#keptKey) ? "unknown" : "none";
     this.#stopTimeoutMs =
-      retryIntervalMs(options?.stopTimeout, "stopTimeout") ??
+      parseRetryIntervalMs(options?.stopTimeout, "stopTimeout") ??
       defaultStopTimeoutMs(options?.undo !== undefined);
     this.#retryPolicy = options?.retry === undefined ? undefined : stepRetryPolicy(options.retry);
     this.#verifiesOutcome = options?.verifiesOutcome === true;
@@ -220,7 +223,7 @@ export class RunStep {
       this.failure = undefined;
       return this.#propose({
         kind: "failure",
-        failure: withStepOutcome(toFailure(this.#cancellation), "unknown", true),
+        failure: addOutcomeToFailure(toFailure(this.#cancellation), "unknown", true),
       });
     }
     const { environment, group } = this.#steps;
@@ -342,7 +345,7 @@ export class RunStep {
     execution.earlier = this.#earlier;
   }
 
-  executionEnded(execution: StepExecution, end: StepResult): void {
+  executionEnded(execution: StepExecution, end: StepFunctionResult): void {
     if (this.#execution !== execution || this.state !== "running") return;
     if (end.kind === "threw") return this.#fail(end.error);
     execution.output?.flush();
@@ -373,7 +376,7 @@ export class RunStep {
       }
     }
     const output = this.#execution?.output;
-    if (output !== undefined && isInstance(reason, CancelledError)) {
+    if (output !== undefined && safeInstanceOf(reason, CancelledError)) {
       output.flush();
       this.#steps.send({ type: MessageType.StepStopped, completionId: this.completionId });
     }
@@ -418,14 +421,16 @@ export class RunStep {
     if (!isRejection && this.#earlier === "none") this.#earlier = "unknown";
     if (outcome !== undefined) this.#proposeFailure(outcome, isRejection);
     else if (isPauseError(error)) this.#endAttempt(error, ErrorBehavior.Pause);
-    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorText(error)}`, { cause: error });
-    else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT in error))
+    else if (this.#isAtMostOnce) this.#failOnce(`failed with ${errorString(error)}`, { cause: error });
+    else if (this.#retryPolicy === undefined || (isError(error) && ENDS_ATTEMPT_SYMBOL in error))
       this.#endAttempt(error, ErrorBehavior.Retry, this.#retryAfterMs(error));
     else this.#retry(this.#retryPolicy, error);
   }
 
   #retryAfterMs(error: unknown): number | undefined {
-    return retryAfterMs(error, this.#steps.environment.now(), (problem) => logWarning(this.#steps, problem));
+    return retryErrorDelayMs(error, this.#steps.environment.now(), (problem) =>
+      logWarning(this.#steps, problem),
+    );
   }
 
   #retry(policy: StepRetryPolicy, error: unknown): void {
@@ -434,7 +439,7 @@ export class RunStep {
     const isLast = failures >= policy.attempts;
     if (isLast && !(this.#verifiesOutcome && error instanceof TimeoutError)) {
       const attempts = failures === 1 ? "1 attempt" : `${failures} attempts`;
-      const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${errorText(error)}`;
+      const message = `step ${JSON.stringify(this.name)} failed after ${attempts}: ${errorString(error)}`;
       this.#proposeFailure(new StepExhaustedError(message, { cause: error }), true);
       return;
     }
@@ -442,7 +447,7 @@ export class RunStep {
     this.#steps.send({
       type: MessageType.RunAttemptFailed,
       completionId: this.completionId,
-      failure: describeError(error),
+      failure: toStepExecutionFailure(error),
       failures,
       nextDelayMs: delay,
     });
@@ -470,19 +475,19 @@ export class RunStep {
 
   #proposeInherited(kept: InheritedCommand): void {
     try {
-      this.#propose(keptStepResult(kept, this.#steps.environment.codec, this.location));
+      this.#propose(inheritedStepResult(kept, this.#steps.environment.codec, this.location));
     } catch (unreadable) {
       this.#endAttempt(unreadable, ErrorBehavior.Pause);
     }
   }
 
-  /** `isVerifiable` is true if the function ended with a final error of its own. See `StepOptions.verifiesOutcome`. */
+  /** `isVerifiable` is true if the function ended with a final error of its own. See `ParsedStepOptions.verifiesOutcome`. */
   #proposeFailure(error: TerminalError, isVerifiable: boolean): void {
     const isUnknown = this.#earlier !== "none" && !(isVerifiable && this.#verifiesOutcome);
     const needsUndo = isUnknown && (this.#undoIfUnknown || this.#earlier === "timed-out");
     try {
-      const plain = this.failures > 0 ? withRetryForOlderServers(toFailure(error)) : toFailure(error);
-      const failure = withStepOutcome(plain, isUnknown ? "unknown" : "no-effect", needsUndo);
+      const plain = this.failures > 0 ? withLegacyRetryMarker(toFailure(error)) : toFailure(error);
+      const failure = addOutcomeToFailure(plain, isUnknown ? "unknown" : "no-effect", needsUndo);
       this.#propose({ kind: "failure", failure });
     } catch (unstorable) {
       this.#endAttempt(unstorable, ErrorBehavior.Pause);
@@ -509,7 +514,7 @@ export class RunStep {
     return {
       type: MessageType.Error,
       code: USER_ERROR_CODE,
-      message: `step ${JSON.stringify(this.name)}: ${errorText(error)}`,
+      message: `step ${JSON.stringify(this.name)}: ${errorString(error)}`,
       stacktrace: errorStack(error),
       relatedCommandIndex: this.commandIndex,
       relatedCommandName: this.name,
@@ -580,15 +585,15 @@ type StepState =
 
 interface StepDefinition<Step> {
   readonly run: (step: StepContext) => unknown;
-  readonly options: StepOptions | undefined;
+  readonly options: ParsedStepOptions | undefined;
   readonly location: ValuePlace;
   readonly completionId: number;
   readonly commandIndex: number;
-  /** The value of `OutcomeCounter.position` when the handler started the step. */
+  /** The value of `SettledOperationCounter.position` when the handler started the step. */
   readonly receivedPosition: number;
   readonly undoIfUnknown: boolean;
   /** The caller's asynchronous context, if the function may be called after `ctx.run` returns. */
-  readonly context: CapturedContext | undefined;
+  readonly context: CapturedAsyncContext | undefined;
   /** For an undo, the step that it undoes. That step's executions must finish first. */
   readonly undoes: Step | undefined;
 }

@@ -7,7 +7,7 @@
  * stay in the journal after that code is replaced.
  */
 import {
-  JOURNAL_MISMATCH,
+  JOURNAL_MISMATCH_CODE,
   MessageType,
   stepStartNoteKey,
   type EngineSessionPort,
@@ -21,10 +21,10 @@ import {
 } from "@holdfast/protocol";
 
 import { PauseError } from "../errors.ts";
-import { validate, type StandardSchema } from "../standard-schema.ts";
+import { validateWithSchema, type StandardSchema } from "../standard-schema.ts";
 import type { CommandTracker } from "./command-tracker.ts";
 import type { Environment } from "./environment.ts";
-import { handlerError, markIncompatible } from "./error-conversion.ts";
+import { handlerAttemptError, markCodeIncompatible } from "./error-conversion.ts";
 
 export interface RecordedSchemaNote {
   readonly note: SchemaNote;
@@ -63,11 +63,11 @@ export class ValidationTimeout extends Error {
 
 type NoteSignal = SignalNotification & { readonly note: SchemaNote };
 
-export function isSchemaNote(message: EngineMessage): message is NoteSignal {
+export function isSchemaSignal(message: EngineMessage): message is NoteSignal {
   return message.type === MessageType.Signal && message.note !== undefined;
 }
 
-export class SchemaNotes {
+export class ValidationNoteTracker {
   /** True if a schema has run in this attempt. */
   hasValidated = false;
   /**
@@ -123,10 +123,10 @@ export class SchemaNotes {
    * Runs a schema. A schema may use the clock or random numbers, as a step may. When a test watches for nondeterminism, the
    * schema therefore runs in a step context.
    */
-  validate(schema: StandardSchema, value: unknown): ReturnType<typeof validate> {
+  validate(schema: StandardSchema, value: unknown): ReturnType<typeof validateWithSchema> {
     const { isWatched, contexts } = this.#environment;
-    if (isWatched !== true || contexts === undefined) return validate(schema, value);
-    return contexts.runStep(this, () => validate(schema, value), undefined);
+    if (isWatched !== true || contexts === undefined) return validateWithSchema(schema, value);
+    return contexts.runStep(this, () => validateWithSchema(schema, value), undefined);
   }
 
   /**
@@ -220,13 +220,16 @@ export class SchemaNotes {
    * mismatch, the error reports that schema instead.
    */
   explain(error: ErrorMessage): ErrorMessage {
-    if (error.code !== JOURNAL_MISMATCH) return error;
+    if (error.code !== JOURNAL_MISMATCH_CODE) return error;
     this.#unsent = [];
     if (this.suspicion === undefined) return error;
     this.mismatch = this.suspicion;
     const other = `If this schema has not changed, other code no longer matches the journal at command ${error.relatedCommandIndex}.`;
     return {
-      ...handlerError(markIncompatible(new PauseError(`${this.suspicion.message} ${other}`)), undefined),
+      ...handlerAttemptError(
+        markCodeIncompatible(new PauseError(`${this.suspicion.message} ${other}`)),
+        undefined,
+      ),
       stacktrace: "",
     };
   }

@@ -1,13 +1,13 @@
 /** Keeps the stream items of an execution in shared buffers, because an object for each item would cause long garbage collections. */
-import type { StreamAddress } from "./stream-address.ts";
+import type { StreamWriteTarget } from "./stream-address.ts";
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** A new chunk reserves at most this many bytes for later items. */
 const SPARE_BYTES_MAX = 4 * 1024;
 
-export type StreamBatch = { readonly address: StreamAddress; readonly items: Uint8Array[] };
+export type StreamBatch = { readonly address: StreamWriteTarget; readonly items: Uint8Array[] };
 
-export function isSameStream(a: StreamAddress, b: StreamAddress): boolean {
+export function isSameStream(a: StreamWriteTarget, b: StreamWriteTarget): boolean {
   return (
     a.key === b.key &&
     a.scope === b.scope &&
@@ -19,14 +19,14 @@ export function isSameStream(a: StreamAddress, b: StreamAddress): boolean {
 
 export class SentStreamItems {
   /** The address of each item. Consecutive items with equal addresses share one object. */
-  readonly #addresses: StreamAddress[] = [];
+  readonly #addresses: StreamWriteTarget[] = [];
   readonly #lengths: number[] = [];
   /** The items in order. An item that does not fit into the rest of a chunk starts the next one. */
   readonly #chunks: Uint8Array[] = [NO_BYTES];
   /** The used bytes of the last chunk. */
   #used = 0;
 
-  add(address: StreamAddress, items: readonly Uint8Array[]): void {
+  add(address: StreamWriteTarget, items: readonly Uint8Array[]): void {
     const previous = this.#addresses.at(-1);
     const shared = previous !== undefined && isSameStream(previous, address) ? previous : address;
     let chunk = this.#chunks.at(-1) ?? NO_BYTES;

@@ -10,7 +10,7 @@ import {
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { AttemptOver, failureToError } from "./error-conversion.ts";
-import type { ResultReader } from "./operations.ts";
+import type { ResultDecoder } from "./operations.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
@@ -24,7 +24,7 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "output",
 ]);
 
-export class SessionCodec {
+export class SessionSerde {
   readonly #start: StartMessage;
   readonly #environment: Environment;
   readonly #endAttempt: (error: PauseError) => void;
@@ -72,7 +72,7 @@ export class SessionCodec {
     }
   }
 
-  reader(location: ValuePlace): ResultReader<unknown> {
+  reader(location: ValuePlace): ResultDecoder<unknown> {
     return (result) => {
       if (result.kind === "failure") throw failureToError(result.failure, location.kind === "output");
       return result.kind === "value" ? this.decode(result.value, location) : readVoidResult(result);
@@ -86,29 +86,29 @@ export class SessionCodec {
 
   output(): ValuePlace {
     const { invocationId, service, handler, key } = this.#start;
-    return { kind: "output", invocationId, service, handler, key, ...scopeField(this.#start) };
+    return { kind: "output", invocationId, service, handler, key, ...optionalScopeField(this.#start) };
   }
 
   /** The location of a value that belongs to the invocation's key. */
   keyed(kind: "state" | "list" | "promise", name: string): ValuePlace {
     const { service, key } = this.#start;
-    return { kind, service, key, name, ...scopeField(this.#start) };
+    return { kind, service, key, name, ...optionalScopeField(this.#start) };
   }
 }
 
-export function scopeField({ scope }: FlowControl): { readonly scope?: string } {
+export function optionalScopeField({ scope }: FlowControl): { readonly scope?: string } {
   return scope === undefined ? {} : { scope };
 }
 
-export function inputLocation(
+export function callInputLocation(
   { service, handler, key }: Pick<CallCommand, "service" | "handler" | "key">,
   flow: FlowControl,
 ): ValuePlace {
-  return { kind: "input", service, handler, key, ...scopeField(flow) };
+  return { kind: "input", service, handler, key, ...optionalScopeField(flow) };
 }
 
 /** The reader for results that contain no user value. */
-export const readVoidResult: ResultReader<unknown> = (result: NotificationResult) => {
+export const readVoidResult: ResultDecoder<unknown> = (result: NotificationResult) => {
   switch (result.kind) {
     case "failure":
       throw failureToError(result.failure);

@@ -19,9 +19,9 @@
  */
 import {
   ABORT_REASON_TIMEOUT,
-  type AwaitingSet,
-  CANCEL_SIGNAL,
-  type CancellationRule,
+  type AwaitedIds,
+  CANCEL_SIGNAL_INDEX,
+  type CancellationMode,
   type Command,
   type EngineSessionPort,
   type EngineMessage,
@@ -31,7 +31,7 @@ import {
   ABORT_REASON_KILLED,
   MessageType,
   type Notification,
-  SCHEMA_SIGNAL,
+  SCHEMA_SIGNAL_INDEX,
   type SdkSessionPort,
   type SdkMessage,
   type StartMessage,
@@ -40,84 +40,93 @@ import {
 } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { retryAfterMs } from "../definition/retry-policy.ts";
-import { CancelledError, NestedOperationError, toReadableError, TimeoutError } from "../errors.ts";
+import { retryErrorDelayMs } from "../definition/retry-policy.ts";
+import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutError } from "../errors.ts";
 import { safeAbortController } from "./abort-listeners.ts";
-import type { CapturedContext } from "./async-contexts.ts";
-import { AttemptEndTriggers } from "./attempt-end-triggers.ts";
-import { CallPositions } from "./call-positions.ts";
-import { Cancellations } from "./cancellations.ts";
-import { runInCleanup } from "./cleanup-session.ts";
+import type { CapturedAsyncContext } from "./async-contexts.ts";
+import { AttemptEndConditions } from "./attempt-end-triggers.ts";
+import { CtxCallPositions } from "./call-positions.ts";
+import { AttemptCancellationState } from "./cancellations.ts";
+import { runInCleanupScope } from "./cleanup-session.ts";
 import {
   CommandTracker,
-  stepCommand,
+  newRunCommand,
   type CallSites,
-  type StackBoundary,
+  type StackCutoffFn,
   type IssuedCommand,
 } from "./command-tracker.ts";
-import { warnOfPendingWait } from "./development-warnings.ts";
+import { warnOfLostRaceWait } from "./development-warnings.ts";
 import type { Environment } from "./environment.ts";
 import {
-  handlerError,
-  isThrownError,
+  handlerAttemptError,
+  isFromThrownError,
   logFailedAttempt,
   logError,
   logCallAfterReturn,
-  logUnhandled,
+  logUnhandledRejection,
   logWarning,
-  protocolViolation,
+  protocolViolationError,
 } from "./error-conversion.ts";
-import { isCancel, isIncoming, mayTriggerSend, type IncomingMessage } from "./incoming-messages.ts";
+import {
+  isCancelNotification,
+  isNotificationOrAck,
+  mayTriggerSyncSend,
+  type NotificationOrRunAck,
+} from "./incoming-messages.ts";
 import type { StepInterceptors } from "./interceptors/step-interceptors.ts";
-import { InvocationFinalizer, HANDLER_RETURNED, type FinalizerOptions } from "./invocation-finalizer.ts";
+import {
+  SdkInvocationFinalizer,
+  HANDLER_RETURNED_ERROR,
+  type SdkFinalizerOptions,
+} from "./invocation-finalizer.ts";
 import { queueMicrotask } from "./microtask-drain.ts";
-import type { NamedSignals } from "./named-signals.ts";
-import { OperationTable } from "./operation-table.ts";
+import type { NamedSignalDispatcher } from "./named-signals.ts";
+import { DurableOperationTable } from "./operation-table.ts";
 import {
   describeOperation,
-  Operation,
+  DurableOp,
   type AwaitedNotification,
   type DurablePromise,
-  type OperationKind,
-  type ResultReader,
+  type DurableOpKind,
+  type ResultDecoder,
 } from "./operations.ts";
 import { PendingSteps } from "./pending-steps.ts";
-import { RunStep, type StepOptions } from "./run-step.ts";
-import { isSchemaNote, SchemaNotes } from "./schema-notes.ts";
-import { SessionCodec } from "./session-codec.ts";
-import { executionGroup } from "./step-executions.ts";
+import { StepRunner, type ParsedStepOptions } from "./run-step.ts";
+import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
+import { SessionSerde } from "./session-codec.ts";
+import { stepExecutionGroupKey } from "./step-executions.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
-import { decideAttemptEnd, type AttemptEndDecision } from "./suspension.ts";
-import type { RunUndoStep } from "./undo.ts";
+import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
+import type { UndoStepRunner } from "./undo.ts";
 
-export interface HandlerProgram extends FinalizerOptions {
+export interface RunnableHandler extends SdkFinalizerOptions {
   /** The current "service/handler", if the program is served under a former name. */
   readonly currentName?: string | undefined;
   readonly callSites: CallSites;
-  readonly cancellation?: CancellationRule | undefined;
+  readonly cancellation?: CancellationMode | undefined;
   readonly undoIfUnknown?: boolean | undefined;
   /** True for the exclusive handlers of an object, of which only one runs at a time per key. */
   readonly isExclusive: boolean;
   /** Calls the handler, and then immediately calls `session.handlerStarted`. May throw, or return a promise. */
-  invoke(session: Session, input: InputCommand): unknown;
+  invoke(session: HandlerSession, input: InputCommand): unknown;
 }
 
-export class Session implements SdkSessionPort {
+export class HandlerSession implements SdkSessionPort {
   readonly start: StartMessage;
   readonly environment: Environment;
-  readonly values: SessionCodec;
-  readonly notes: SchemaNotes;
+  readonly values: SessionSerde;
+  readonly notes: ValidationNoteTracker;
   /** If set, collects the results of `ctx.since` in this attempt, by name. */
   sinceAnswers: Map<string, boolean> | undefined = undefined;
   /** The asynchronous context that attempt interceptors have set up for the handler. */
-  outerContext: CapturedContext | undefined = undefined;
+  outerContext: CapturedAsyncContext | undefined = undefined;
   stepInterceptors: StepInterceptors | undefined = undefined;
   readonly #engine: EngineSessionPort;
-  readonly program: HandlerProgram;
+  readonly program: RunnableHandler;
   readonly #commands: CommandTracker;
-  readonly #operations = new OperationTable();
-  readonly namedSignals: NamedSignals = this.#operations.named;
-  readonly positions: CallPositions;
+  readonly #operations = new DurableOperationTable();
+  readonly namedSignals: NamedSignalDispatcher = this.#operations.named;
+  readonly positions: CtxCallPositions;
   readonly #steps: PendingSteps;
   isOver = false;
 
@@ -125,21 +134,21 @@ export class Session implements SdkSessionPort {
     start: StartMessage,
     engine: EngineSessionPort,
     environment: Environment,
-    program: HandlerProgram,
+    program: RunnableHandler,
   ) {
     this.start = start;
     this.environment = environment;
     this.#engine = engine;
     this.program = program;
-    this.values = new SessionCodec(start, environment, (error) => this.failWith(error));
-    this.positions = new CallPositions(this.#operations.named);
+    this.values = new SessionSerde(start, environment, (error) => this.failWith(error));
+    this.positions = new CtxCallPositions(this.#operations.named);
     this.#commands = new CommandTracker(start, environment, program.callSites, this.positions);
-    this.notes = new SchemaNotes(start, environment, engine, this.#commands);
+    this.notes = new ValidationNoteTracker(start, environment, engine, this.#commands);
     this.#steps = new PendingSteps(
       {
         start,
         environment,
-        group: executionGroup(start, program.isExclusive),
+        group: stepExecutionGroupKey(start, program.isExclusive),
         values: this.values,
         send: (message) => this.#send(message),
         changed: (step) => this.#stepChanged(step),
@@ -147,7 +156,7 @@ export class Session implements SdkSessionPort {
       },
       this.notes,
     );
-    this.#ending = new InvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
+    this.#ending = new SdkInvocationFinalizer(this, program, this.#commands, this.#operations, this.#steps);
     // A recorded first command overrides this.
     if (start.endsCalls === true || program.cancellation === "strict")
       this.#commands.cancellation = program.cancellation ?? "once";
@@ -169,7 +178,7 @@ export class Session implements SdkSessionPort {
   }
 
   unhandledRejection(reason: unknown): void {
-    logUnhandled(this, reason);
+    logUnhandledRejection(this, reason);
   }
 
   // -- 1. messages from the engine ------------------------------------------------------------------------------------
@@ -189,9 +198,9 @@ export class Session implements SdkSessionPort {
       this.#failProtocol("a second Start message");
     } else if (this.#entriesMissing > 0) {
       this.#load(message);
-    } else if (isSchemaNote(message)) {
+    } else if (isSchemaSignal(message)) {
       this.notes.acknowledged(() => this.#resume());
-    } else if (isIncoming(message)) {
+    } else if (isNotificationOrAck(message)) {
       this.#push(message);
     } else {
       this.#failProtocol("a command that is not part of the journal");
@@ -222,8 +231,8 @@ export class Session implements SdkSessionPort {
 
   #load(message: EngineMessage): void {
     this.#entriesMissing -= 1;
-    if (isSchemaNote(message)) this.notes.load(message);
-    else if (isIncoming(message)) this.#loadNotification(message);
+    if (isSchemaSignal(message)) this.notes.load(message);
+    else if (isNotificationOrAck(message)) this.#loadNotification(message);
     else if (message.type === MessageType.Input) this.#input = message;
     else this.#commands.load(message as Command);
     this.#steps.interruptions.load(message);
@@ -235,7 +244,7 @@ export class Session implements SdkSessionPort {
     if (this.isOver) return;
     const input = this.#input;
     if (input === undefined) {
-      this.#end(protocolViolation("a journal without an input"));
+      this.#end(protocolViolationError("a journal without an input"));
       return;
     }
     this.namedSignals.isAlwaysToNewest = this.#commands.cancellation !== undefined;
@@ -260,7 +269,7 @@ export class Session implements SdkSessionPort {
   // -- 2. notifications -------------------------------------------------------------------------------------------------
 
   /** The notification queue. Delivered entries are cleared immediately, because a journal can contain a million of them. */
-  #queue: Array<IncomingMessage | undefined> = [];
+  #queue: Array<NotificationOrRunAck | undefined> = [];
   #next = 0;
   /** The number of notifications from the stored journal that have not been delivered. */
   #known = 0;
@@ -291,7 +300,7 @@ export class Session implements SdkSessionPort {
     return !this.environment.turns.isOver(this.#round);
   }
 
-  #loadNotification(message: IncomingMessage): void {
+  #loadNotification(message: NotificationOrRunAck): void {
     this.#enqueue(message);
     this.#known += 1;
     if (this.start.givenEntries !== undefined || this.start.passedEntries !== undefined)
@@ -306,18 +315,18 @@ export class Session implements SdkSessionPort {
   }
 
   /** Appends a live notification. The engine is the caller, so this must not call back into the engine. */
-  #push(message: IncomingMessage): void {
+  #push(message: NotificationOrRunAck): void {
     this.#triggers.notified();
     this.#enqueue(message);
     if (!this.#hasHandlerStarted || this.#isDeliveryScheduled || this.#holds > 0) return;
-    if (!this.#hasPendingTasks && !mayTriggerSend(message)) this.#deliverNext();
+    if (!this.#hasPendingTasks && !mayTriggerSyncSend(message)) this.#deliverNext();
     else this.#deliverWhenQuiet();
   }
 
-  #enqueue(message: IncomingMessage): void {
+  #enqueue(message: NotificationOrRunAck): void {
     this.#queue.push(message);
     if (message.type === MessageType.CallCompletion) this.#commands.pendingCalls -= 1;
-    else if (message.type === MessageType.Signal && isCancel(message))
+    else if (message.type === MessageType.Signal && isCancelNotification(message))
       this.cancellations.enqueue(message.reason);
   }
 
@@ -346,7 +355,7 @@ export class Session implements SdkSessionPort {
       return;
     }
     const message = this.#queue[this.#next];
-    if (message === undefined || (isCancel(message) && this.#holdCancel())) return;
+    if (message === undefined || (isCancelNotification(message) && this.#holdCancel())) return;
     this.#queue[this.#next] = undefined;
     this.#next += 1;
     this.#operations.position += 1;
@@ -357,7 +366,7 @@ export class Session implements SdkSessionPort {
     this.#beginRound();
     this.#commands.delivers("completionId" in message ? message.completionId : 0);
     if (message.type === MessageType.RunAck) this.#acknowledge(message.completionId);
-    else if (isCancel(message)) this.#cancel();
+    else if (isCancelNotification(message)) this.#cancel();
     else this.#settle(message);
     this.#reconsiderEnd();
     if (this.#known === 0) return;
@@ -377,13 +386,13 @@ export class Session implements SdkSessionPort {
     }
     const operation = this.#operations.complete(notification.completionId, notification.result);
     if (operation === undefined) return;
-    if (operation.step !== undefined) this.#steps.settled(operation.step as RunStep);
+    if (operation.step !== undefined) this.#steps.settled(operation.step as StepRunner);
     const callee = this.#cancellations?.lateCallee(operation, notification.result);
     if (callee !== undefined) this.cancelInvocation(callee);
   }
 
   #acknowledge(completionId: number): void {
-    const step = this.#operations.byCompletion(completionId)?.step as RunStep | undefined;
+    const step = this.#operations.byCompletion(completionId)?.step as StepRunner | undefined;
     if (step?.proposal === undefined) {
       this.#failProtocol(`an acknowledgement of step ${completionId}, which proposed no result`);
       return;
@@ -453,7 +462,7 @@ export class Session implements SdkSessionPort {
   }
 
   /** Allocates the first completion id of a command that has two. */
-  nextCompletionId(entry: StackBoundary): number {
+  nextCompletionId(entry: StackCutoffFn): number {
     return this.refuses() || this.#ignores(entry) ? 0 : this.#takeCompletionId();
   }
 
@@ -462,7 +471,7 @@ export class Session implements SdkSessionPort {
     return this.#lastCompletionId;
   }
 
-  #ignores(entry: StackBoundary | undefined): boolean {
+  #ignores(entry: StackCutoffFn | undefined): boolean {
     if (!this.#ending.hasBegun || entry === undefined) return this.isOver;
     return !(this.isInCleanup && this.strict?.isOpen === true);
   }
@@ -473,7 +482,7 @@ export class Session implements SdkSessionPort {
    *
    * @param entry The SDK function that the user called, or undefined for commands that the SDK issues itself.
    */
-  issue(command: IssuedCommand, entry?: StackBoundary): Command | undefined {
+  issue(command: IssuedCommand, entry?: StackCutoffFn): Command | undefined {
     if (entry !== undefined && this.refuses()) return this.strict?.throwUnlessThrottled();
     if (this.#ignores(entry)) return undefined;
     const recorded = this.#commands.peek();
@@ -493,12 +502,12 @@ export class Session implements SdkSessionPort {
 
   /** Starts an operation and issues its command. A pending cancellation rejects it. After the attempt ends, it never settles. */
   request<Value>(
-    kind: OperationKind,
+    kind: DurableOpKind,
     name: string,
     build: (completionId: number) => IssuedCommand,
-    read: ResultReader<Value>,
-    entry: StackBoundary,
-  ): Operation<Value> {
+    read: ResultDecoder<Value>,
+    entry: StackCutoffFn,
+  ): DurableOp<Value> {
     // Once the handler is stopped or has ended, only a wait in its cleanup can need another event.
     if (
       kind === "event request" &&
@@ -507,11 +516,11 @@ export class Session implements SdkSessionPort {
       (this.refuses() || this.#ending.hasBegun)
     )
       if (this.namedSignals.needs(name))
-        return runInCleanup(this, () => this.request(kind, name, build, read, entry));
+        return runInCleanupScope(this, () => this.request(kind, name, build, read, entry));
     if (this.refuses()) return this.refused(kind, name);
     const completionId = this.nextCompletionId(entry);
-    const operation = new Operation(kind, name, { kind: "completion", id: completionId }, read);
-    if (this.#cancellations?.rejects(operation as Operation) === true) return operation;
+    const operation = new DurableOp(kind, name, { kind: "completion", id: completionId }, read);
+    if (this.#cancellations?.rejects(operation as DurableOp) === true) return operation;
     const issued = this.issue(build(completionId), entry);
     if (issued === undefined) return operation;
     if (issued.type === MessageType.Sleep) {
@@ -519,25 +528,25 @@ export class Session implements SdkSessionPort {
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
       this.#onWaitStarted(operation.endsAt);
     }
-    this.register(operation as Operation);
+    this.register(operation as DurableOp);
     return operation;
   }
 
   /** Starts an operation that has no command of its own, such as a wait for a signal or an awakeable. */
   expect<Value>(
-    kind: OperationKind,
+    kind: DurableOpKind,
     name: string,
     awaits: AwaitedNotification,
-    read: ResultReader<Value>,
-  ): Operation<Value> {
+    read: ResultDecoder<Value>,
+  ): DurableOp<Value> {
     if (this.isStopped) return this.refused(kind, name);
-    const operation = new Operation(kind, name, awaits, read);
-    if (!this.isOver && this.#cancellations?.rejects(operation as Operation) !== true)
-      this.register(operation as Operation);
+    const operation = new DurableOp(kind, name, awaits, read);
+    if (!this.isOver && this.#cancellations?.rejects(operation as DurableOp) !== true)
+      this.register(operation as DurableOp);
     return operation;
   }
 
-  register(operation: Operation): void {
+  register(operation: DurableOp): void {
     operation.isCleanup = this.isInCleanup;
     this.#operations.add(operation);
     if (operation.awaits.kind !== "completion") this.#continueDeliveries();
@@ -545,7 +554,7 @@ export class Session implements SdkSessionPort {
   }
 
   /** Pauses the loser of a race. */
-  pause(operation: Operation): void {
+  pause(operation: DurableOp): void {
     if (operation.isPaused) return;
     const restore = this.namedSignals.withdraw(operation);
     this.#triggers.clearBlocker();
@@ -561,22 +570,22 @@ export class Session implements SdkSessionPort {
   run(
     name: string,
     run: (step: StepContext) => unknown,
-    options?: StepOptions,
-    entry?: StackBoundary,
-    undoes?: RunStep,
+    options?: ParsedStepOptions,
+    entry?: StackCutoffFn,
+    undoes?: StepRunner,
   ): DurablePromise<unknown> {
     if (entry !== undefined && this.refuses()) return this.refused("run", name).promise;
     if (this.environment.isDevelopment === true && this.program.warnings !== false)
-      warnOfPendingWait(this, name, this.namedSignals.findAwaited());
+      warnOfLostRaceWait(this, name, this.namedSignals.findAwaited());
     const completionId = this.#ignores(entry) ? 0 : this.#takeCompletionId();
     const location = this.values.step(completionId);
     const read = options?.readerOf?.(location, completionId) ?? this.values.reader(location);
-    const operation = new Operation("run", name, { kind: "completion", id: completionId }, read);
+    const operation = new DurableOp("run", name, { kind: "completion", id: completionId }, read);
     if (this.#cancellations?.rejects(operation) === true) return operation.promise;
     const role = options?.role ?? "step";
     const mayStartLater =
       (options !== undefined && role !== "clock") || !this.#steps.mayStart || this.notes.holdsSteps;
-    const step = new RunStep(this.#steps, operation, {
+    const step = new StepRunner(this.#steps, operation, {
       run,
       options,
       location,
@@ -587,7 +596,13 @@ export class Session implements SdkSessionPort {
       context: undoes?.context ?? (mayStartLater ? this.environment.contexts?.capture() : undefined),
       undoes,
     });
-    const command = stepCommand(completionId, name, role, options?.undo !== undefined, undoes?.completionId);
+    const command = newRunCommand(
+      completionId,
+      name,
+      role,
+      options?.undo !== undefined,
+      undoes?.completionId,
+    );
     step.followsCancel = this.isCancelDelivered;
     operation.isCleanup = this.isInCleanup;
     if (completionId === 0) this.#steps.abandoned.push(step);
@@ -619,7 +634,7 @@ export class Session implements SdkSessionPort {
     return keepsConcurrency && this.start.lostEntries !== undefined;
   }
 
-  #stepChanged(step: RunStep): void {
+  #stepChanged(step: StepRunner): void {
     if (step.state === "backing off") {
       this.#onWaitStarted(step.retryAt);
       logError(this, `step ${JSON.stringify(step.name)} failed (execution ${step.failures})`, step.lastError);
@@ -683,10 +698,10 @@ export class Session implements SdkSessionPort {
 
   // -- 4. cancellation ------------------------------------------------------------------------------------------------
 
-  #cancellations: Cancellations | undefined = undefined;
+  #cancellations: AttemptCancellationState | undefined = undefined;
 
-  get cancellations(): Cancellations {
-    this.#cancellations ??= new Cancellations(
+  get cancellations(): AttemptCancellationState {
+    this.#cancellations ??= new AttemptCancellationState(
       this.#commands,
       this.#operations,
       this.#steps,
@@ -695,7 +710,7 @@ export class Session implements SdkSessionPort {
     return this.#cancellations;
   }
 
-  /** True during a call through `cleanupSession`. */
+  /** True during a call through `sessionForCleanup`. */
   isInCleanup = false;
 
   get strict(): StrictCancellation | undefined {
@@ -720,10 +735,10 @@ export class Session implements SdkSessionPort {
   }
 
   /** Returns an operation that the strict rule has rejected. It uses no completion id. */
-  refused<Value>(kind: OperationKind, name: string): Operation<Value> {
+  refused<Value>(kind: DurableOpKind, name: string): DurableOp<Value> {
     if (kind === "run") this.#steps.abandoned.push({ name, followsCancel: true });
-    const operation = new Operation(kind, name, { kind: "completion", id: 0 }, () => undefined as Value);
-    this.strict?.reject(operation as Operation);
+    const operation = new DurableOp(kind, name, { kind: "completion", id: 0 }, () => undefined as Value);
+    this.strict?.reject(operation as DurableOp);
     return operation;
   }
 
@@ -769,9 +784,9 @@ export class Session implements SdkSessionPort {
     this.#checkReplayWhenQuiet();
   }
 
-  cancelInvocation(target: string, entry?: StackBoundary): void {
+  cancelInvocation(target: string, entry?: StackCutoffFn): void {
     this.issue(
-      { type: MessageType.SendSignal, target, index: CANCEL_SIGNAL, result: { kind: "void" } },
+      { type: MessageType.SendSignal, target, index: CANCEL_SIGNAL_INDEX, result: { kind: "void" } },
       entry,
     );
   }
@@ -781,9 +796,9 @@ export class Session implements SdkSessionPort {
   /** A hook that awaits cleanup before the output is recorded, because no later replay could complete that cleanup. */
   beforeOutput: (() => Promise<void>) | undefined = undefined;
   successChecks: Array<() => Promise<void>> | undefined = undefined;
-  readonly #ending: InvocationFinalizer;
+  readonly #ending: SdkInvocationFinalizer;
 
-  runUndo(undoes: RunStep, ...[name, run, options]: Parameters<RunUndoStep>): Promise<unknown> {
+  runUndo(undoes: StepRunner, ...[name, run, options]: Parameters<UndoStepRunner>): Promise<unknown> {
     if (this.#isCancelled || this.strict !== undefined) {
       this.#lastCompletionId = this.cancellations.skipToUndo(this.#lastCompletionId, undoes.completionId);
       this.#checkReplayWhenQuiet(); // The last recorded commands may have been skipped.
@@ -801,7 +816,7 @@ export class Session implements SdkSessionPort {
 
   // -- 6. ending the attempt early ------------------------------------------------------------------------------------
 
-  readonly #triggers = new AttemptEndTriggers();
+  readonly #triggers = new AttemptEndConditions();
   #isDecisionScheduled = false;
   #stopDecisionTimer: (() => void) | undefined = undefined;
 
@@ -850,7 +865,7 @@ export class Session implements SdkSessionPort {
       isDraining: this.#steps.isDraining,
       isRequested,
     };
-    const decision = decideAttemptEnd(waiting);
+    const decision = decideSdkAttemptEnd(waiting);
     this.#triggers.findBlocker(waiting);
     if (decision.kind === "suspend" && this.environment.wake?.() === true) return;
     if (decision.kind === "suspend") this.#suspend(this.#operations.awaitingSet(awaited), awaited, flags);
@@ -870,10 +885,10 @@ export class Session implements SdkSessionPort {
     });
   }
 
-  #suspend(awaiting: AwaitingSet, awaited: readonly Operation[], flags?: SuspensionFlags): void {
+  #suspend(awaiting: AwaitedIds, awaited: readonly DurableOp[], flags?: SuspensionFlags): void {
     // If the engine sends no acknowledgements, steps that are waiting for a note start in the next attempt.
     const wakes = this.notes.holdsSteps && awaited.some(({ kind }) => kind === "run");
-    const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL] : awaiting.signals;
+    const signals = wakes ? [...awaiting.signals, SCHEMA_SIGNAL_INDEX] : awaiting.signals;
     this.#send({ type: MessageType.Suspension, ...awaiting, signals, ...flags });
     this.#close(SUSPENDED);
   }
@@ -883,7 +898,7 @@ export class Session implements SdkSessionPort {
    * not pending, which makes every engine version start a new attempt. Engines reject such a suspension if the attempt added
    * nothing to the journal, so in that case the session is closed instead.
    */
-  #handOver(awaited: readonly Operation[]): void {
+  #handOver(awaited: readonly DurableOp[]): void {
     if (this.#hasAddedEntries) {
       this.#suspend({ completions: [this.#lastCompletionId + 1], signals: [], namedSignals: [] }, awaited);
       return;
@@ -892,7 +907,7 @@ export class Session implements SdkSessionPort {
     this.#close(SUSPENDED);
   }
 
-  #endForStep({ error, others, shouldLog }: Extract<AttemptEndDecision, { readonly kind: "end" }>): void {
+  #endForStep({ error, others, shouldLog }: Extract<SuspendDecision, { readonly kind: "end" }>): void {
     const awaiting = others.length === 0 ? {} : { awaiting: this.#operations.awaitingSet(others) };
     this.#end({ ...error, ...awaiting });
     if (shouldLog) logFailedAttempt(this, error);
@@ -917,16 +932,18 @@ export class Session implements SdkSessionPort {
 
   /** Ends the attempt with an error that is not the invocation's outcome. `abortsSteps` discards the running executions. */
   failWith(thrown: unknown, abortsSteps = false): void {
-    const error = toReadableError(thrown);
+    const error = toSafelyReadableError(thrown);
     if (abortsSteps && this.#cancellations?.waitingOutcome === undefined) this.#steps.abortRunning(error);
-    this.#fail(handlerError(error, retryAfterMs(error, this.environment.now(), this.warn.bind(this))));
+    this.#fail(
+      handlerAttemptError(error, retryErrorDelayMs(error, this.environment.now(), this.warn.bind(this))),
+    );
   }
 
   #fail(error: ErrorMessage): void {
     if (this.isOver || this.#cancellations?.waitingOutcome !== undefined) return;
     const verdict = this.#cancellations?.classifyError(error, this.#ending.hasBegun);
     if (verdict === "final") return this.#endAsCancelled(error);
-    if (isThrownError(error) && this.#mustWaitForSteps()) {
+    if (isFromThrownError(error) && this.#mustWaitForSteps()) {
       this.#failure = error;
       return;
     }
@@ -938,14 +955,14 @@ export class Session implements SdkSessionPort {
 
   /** Returns true if the process may stop soon, in which case running steps cannot be left to the next attempt. */
   #mustWaitForSteps(): boolean {
-    const isRunning = ({ state }: RunStep): boolean => state === "running" || state === "waiting";
+    const isRunning = ({ state }: StepRunner): boolean => state === "running" || state === "waiting";
     return (this.#steps.isDraining || !this.environment.acknowledges) && this.#steps.active.some(isRunning);
   }
 
   #end(error: ErrorMessage): void {
     // The next attempt uses the results of running functions, unless it runs different code. Hand them over before sending
     // the error, because the engine then asks which invocations still have functions running here.
-    if (isThrownError(error)) this.#steps.leave();
+    if (isFromThrownError(error)) this.#steps.leave();
     this.notes.flush();
     this.#engine.receive(this.#isCancelled ? { ...error, sawCancel: true } : error);
     this.#close(new Error(error.message));
@@ -953,7 +970,7 @@ export class Session implements SdkSessionPort {
 
   /** Fails the attempt with a protocol violation. Deferred, because the engine is the caller and must not be reentered. */
   #failProtocol(what: string): void {
-    queueMicrotask(() => this.#fail(protocolViolation(what)));
+    queueMicrotask(() => this.#fail(protocolViolationError(what)));
   }
 
   /**
@@ -968,7 +985,7 @@ export class Session implements SdkSessionPort {
     this.strict?.close();
     this.#ending.stopWaiting?.();
     this.#stopDecisionTimer?.();
-    this.#steps.close(abortReason ?? HANDLER_RETURNED, blocks);
+    this.#steps.close(abortReason ?? HANDLER_RETURNED_ERROR, blocks);
     if (abortReason === undefined) return;
     this.#abortReason = abortReason;
     this.#abortController?.abort(abortReason);

@@ -8,7 +8,7 @@ import { PauseError, TerminalError } from "../errors.ts";
 import { drive, errorIn, failureIn, valueOf, type DriveOptions } from "../testing/drive-handler.ts";
 import { waitTicks } from "../testing/fake-engine.ts";
 import { CANCEL } from "../testing/messages.ts";
-import { StepExecution, FencingTokens, OrphanedExecutions } from "./step-executions.ts";
+import { StepExecution, FencingTokenSource, OrphanedExecutions } from "./step-executions.ts";
 
 /** A function that ignores its signal and finishes when the test tells it to. */
 class Stubborn {
@@ -308,14 +308,14 @@ test("fencing tokens increase with every execution, including across attempts", 
 });
 
 test("concurrent executions never reach the tokens of the next attempt, however many there are", () => {
-  const first = new FencingTokens({ fence: 10, attempt: 1 });
+  const first = new FencingTokenSource({ fence: 10, attempt: 1 });
   const tokens = Array.from({ length: 20_000 }, () => first.next());
   assert.ok(tokens.every((token, index) => index === 0 || token >= (tokens[index - 1] ?? 0)));
-  assert.ok(new FencingTokens({ fence: 11, attempt: 2 }).next() > (tokens.at(-1) ?? 0));
+  assert.ok(new FencingTokenSource({ fence: 11, attempt: 2 }).next() > (tokens.at(-1) ?? 0));
 });
 
 test("sequential steps have distinct tokens, however many there are", () => {
-  const tokens = new FencingTokens({ fence: 10, attempt: 1 });
+  const tokens = new FencingTokenSource({ fence: 10, attempt: 1 });
   let last = 0;
   for (let step = 1; step <= 20_000; step++) {
     const token = tokens.next();
@@ -325,20 +325,20 @@ test("sequential steps have distinct tokens, however many there are", () => {
     tokens.acknowledged(step);
   }
   // The log has one position for each acknowledgement.
-  assert.ok(new FencingTokens({ fence: 20_011, attempt: 2 }).next() > last);
+  assert.ok(new FencingTokenSource({ fence: 20_011, attempt: 2 }).next() > last);
 });
 
 test("results proposed together count as one position, because the log may store them at one position", () => {
-  const first = new FencingTokens({ fence: 10, attempt: 1 });
+  const first = new FencingTokenSource({ fence: 10, attempt: 1 });
   for (let step = 1; step <= 100; step++) first.proposed(step);
   for (let step = 1; step <= 100; step++) first.acknowledged(step);
-  assert.ok(new FencingTokens({ fence: 12, attempt: 2 }).next() > first.next());
+  assert.ok(new FencingTokenSource({ fence: 12, attempt: 2 }).next() > first.next());
 });
 
 test("tokens are ordered by attempt if the engine sends no position", () => {
-  const first = new FencingTokens({ attempt: 1 });
+  const first = new FencingTokenSource({ attempt: 1 });
   first.proposed(1);
   first.acknowledged(1);
   const last = Array.from({ length: 20_000 }, () => first.next()).at(-1) ?? 0;
-  assert.ok(new FencingTokens({ attempt: 2 }).next() > last);
+  assert.ok(new FencingTokenSource({ attempt: 2 }).next() > last);
 });

@@ -2,19 +2,19 @@
  * Tracks executions of step functions. An execution can outlive the attempt that started it, so nothing here depends on a
  * session.
  */
-import { HighChurnMap, stepKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
+import { HighChurnMap, stepIdempotencyKey, type StartMessage, type StreamWrite } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
-import { CancelledError, isInstance, toReadableError } from "../errors.ts";
+import { CancelledError, safeInstanceOf, toSafelyReadableError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import { safeAbortController, type AbortListenerHost } from "./abort-listeners.ts";
 
-export type StepResult =
+export type StepFunctionResult =
   | { readonly kind: "returned"; readonly value: unknown }
   | { readonly kind: "threw"; readonly error: unknown };
 
 /** "unknown": An earlier execution may have had an effect. "timed-out": It may also have exceeded the step's `timeout`. */
-export type PriorStepEffects = "none" | "unknown" | "timed-out";
+export type PriorExecutionEffect = "none" | "unknown" | "timed-out";
 
 /** Returns the default `stopTimeout`. It is longer for a step with an undo, because a blocked undo pauses the invocation. */
 export function defaultStopTimeoutMs(hasUndo: boolean): number {
@@ -37,13 +37,13 @@ export interface StepStreamOutput {
 }
 
 interface Owner {
-  executionEnded(execution: StepExecution, end: StepResult): void;
+  executionEnded(execution: StepExecution, end: StepFunctionResult): void;
   executionWrote(execution: StepExecution, write: StreamWrite): void;
   /** The function is still running, but its result will not count. */
   executionFailed(execution: StepExecution, error: unknown): void;
 }
 
-export interface OriginAttempt extends AbortListenerHost {
+export interface StepOwnerAttempt extends AbortListenerHost {
   createOutput(send: (write: StreamWrite) => void): StepStreamOutput;
   readonly cancelledLater?: ((reason: CancelledError) => void) | undefined;
 }
@@ -69,24 +69,24 @@ export class StepExecution implements StepContext {
   /** After an abort, the time until which the step's undo waits for this execution to finish. */
   stopBy = 0;
   /** What is known about the earlier executions of the same step. */
-  earlier: PriorStepEffects = "none";
+  earlier: PriorExecutionEffect = "none";
   /** The number of the last attempt in which a step owned this execution. */
   ownedIn = 0;
   /** The step that receives the result, or undefined if no step needs it any longer. */
   owner: Owner | undefined = undefined;
   /** Created when the function first uses a stream. */
   output: StepStreamOutput | undefined = undefined;
-  #end: StepResult | undefined = undefined;
+  #end: StepFunctionResult | undefined = undefined;
   /** Set once a write to a stream has failed. It replaces the result of the function. */
-  #writeFailure: StepResult | undefined = undefined;
+  #writeFailure: StepFunctionResult | undefined = undefined;
   /** Created when the function first reads its signal, because an AbortController is expensive. */
   #controller: AbortController | undefined = undefined;
   #abortReason: unknown = undefined;
   #restListeners: Array<() => void> | undefined = undefined;
-  readonly #attempt: OriginAttempt;
+  readonly #attempt: StepOwnerAttempt;
 
   constructor(of: {
-    readonly startedBy: OriginAttempt;
+    readonly startedBy: StepOwnerAttempt;
     readonly group: string;
     readonly invocationId: string;
     readonly completionId: number;
@@ -116,7 +116,7 @@ export class StepExecution implements StepContext {
   }
 
   get idempotencyKey(): string {
-    return this.#keptKey ?? stepKey(this.invocationId, this.completionId);
+    return this.#keptKey ?? stepIdempotencyKey(this.invocationId, this.completionId);
   }
 
   /** A getter, so that it also works after destructuring. */
@@ -139,7 +139,7 @@ export class StepExecution implements StepContext {
     try {
       return run();
     } catch (thrown) {
-      const error = toReadableError(thrown);
+      const error = toSafelyReadableError(thrown);
       this.#writeFailure = { kind: "threw", error };
       // The owner must not be called while the function is on the stack.
       queueMicrotask(() => (this.#end === undefined ? this.owner?.executionFailed(this, error) : undefined));
@@ -152,7 +152,7 @@ export class StepExecution implements StepContext {
   }
 
   /** The result of the function, or `undefined` while it is running. */
-  get end(): StepResult | undefined {
+  get end(): StepFunctionResult | undefined {
     return this.#end;
   }
 
@@ -178,7 +178,7 @@ export class StepExecution implements StepContext {
   abort(reason: unknown, now: number, blockMs = this.stopTimeoutMs): void {
     // Forward a cancellation to the attempt that started this execution. The function may be watching that attempt's
     // `ctx.cancelSignal`, and an attempt that has ended no longer receives cancellations from the engine.
-    if (isInstance(reason, CancelledError) && reason.cancelReason !== "race")
+    if (safeInstanceOf(reason, CancelledError) && reason.cancelReason !== "race")
       this.#attempt.cancelledLater?.(reason);
     if (this.isAborted) return;
     this.blocksUntil = now + blockMs;
@@ -193,8 +193,8 @@ export class StepExecution implements StepContext {
     else callback();
   }
 
-  #settle(result: StepResult): void {
-    const own = result.kind === "threw" ? { ...result, error: toReadableError(result.error) } : result;
+  #settle(result: StepFunctionResult): void {
+    const own = result.kind === "threw" ? { ...result, error: toSafelyReadableError(result.error) } : result;
     const end = this.#writeFailure ?? own;
     this.#end = end;
     const listeners = this.#restListeners;
@@ -226,7 +226,7 @@ interface Orphan {
 }
 
 /** Returns the group of an attempt's executions: the object key for exclusive handlers, and the invocation for all others. */
-export function executionGroup(
+export function stepExecutionGroupKey(
   { deployment, service, scope, key, invocationId }: StartMessage,
   isExclusive: boolean,
 ): string {
@@ -393,7 +393,7 @@ const TOKENS_PER_POSITION = 4096;
  * previous increment. Such an acknowledgement proves that the log has grown by at least one position. A position is
  * therefore never used before the log has reached it, no matter how many steps run concurrently.
  */
-export class FencingTokens {
+export class FencingTokenSource {
   #position: number;
   #executions = 0;
   /** False if the engine sends no position. In that case tokens are ordered only by attempt. */

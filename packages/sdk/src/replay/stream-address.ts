@@ -1,6 +1,6 @@
 /** Validates the name and options of a stream, and encodes its items. */
 import {
-  flowControlProblem,
+  scopeLimitKeyProblem,
   STREAM_BYTES_MAX,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
@@ -11,18 +11,22 @@ import {
 
 import { toMilliseconds } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
-import { MessageTooLargeError, formatValue, UsageError } from "../errors.ts";
+import { MessageTooLargeError, describeArg, UsageError } from "../errors.ts";
 import type { StreamOptions } from "../stream-types.ts";
-import type { SessionCodec } from "./session-codec.ts";
+import type { SessionSerde } from "./session-codec.ts";
 
-export type StreamAddress = Omit<StreamWrite, "items">;
+export type StreamWriteTarget = Omit<StreamWrite, "items">;
 
 /** Throws a UsageError if the name or an option is invalid. */
-export function streamAddress(start: StartMessage, name: unknown, options?: StreamOptions): StreamAddress {
+export function toStreamTarget(
+  start: StartMessage,
+  name: unknown,
+  options?: StreamOptions,
+): StreamWriteTarget {
   if (typeof name !== "string")
-    throw new UsageError(`The name of a stream must be a string, but got ${formatValue(name)}.`);
+    throw new UsageError(`The name of a stream must be a string, but got ${describeArg(name)}.`);
   const scope = options?.scope ?? start.scope ?? "";
-  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowControlProblem({ scope }));
+  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : scopeLimitKeyProblem({ scope }));
   if (problem !== undefined) throw new UsageError(`${problem}.`);
   const retentionMs = toMilliseconds(options?.retention ?? undefined, "retention");
   if (retentionMs !== undefined && retentionMs < STREAM_RETENTION_MS_MIN)
@@ -33,7 +37,7 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
     !(Number.isInteger(bytesMax) && bytesMax >= 1 && bytesMax <= STREAM_BYTES_MAX)
   )
     throw new UsageError(
-      `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${formatValue(bytesMax)}.`,
+      `bytesMax must be an integer from 1 to ${STREAM_BYTES_MAX}, but is ${describeArg(bytesMax)}.`,
     );
   const address = { key: name.toWellFormed(), scope, retentionMs: retentionMs ?? 0, bytesMax: bytesMax ?? 0 };
   const keepFailed = options?.keepFailed ?? undefined;
@@ -41,9 +45,9 @@ export function streamAddress(start: StartMessage, name: unknown, options?: Stre
   return keepFailed === undefined ? address : { ...address, keepFailed };
 }
 
-export function itemEncoder(
-  values: SessionCodec,
-  { key, scope }: StreamAddress,
+export function streamItemEncoder(
+  values: SessionSerde,
+  { key, scope }: StreamWriteTarget,
 ): (item: unknown) => Uint8Array {
   const what = `item of the stream ${JSON.stringify(key)}`;
   const location = { kind: "stream", name: key, ...(scope === "" ? {} : { scope }) } as const;

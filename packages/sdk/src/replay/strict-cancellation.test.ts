@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { JOURNAL_MISMATCH, MessageType } from "@holdfast/protocol";
+import { JOURNAL_MISMATCH_CODE, MessageType } from "@holdfast/protocol";
 
 import { handler } from "../definition/handler.ts";
 import { drive, errorIn, failureIn, valueOf } from "../testing/drive-handler.ts";
@@ -77,7 +77,7 @@ test("an invocation keeps the rule of its first command", async () => {
 test("a replay that fails before the end of the journal does not skip the cleanup", async () => {
   const { untilCancel } = await cancelled(strict((ctx) => ctx.run("a", ignore).then(() => ctx.signal("go"))));
   const attempt = (run) => replay(strict(run), untilCancel).attempt();
-  assert.equal(errorIn(await attempt((ctx) => ctx.run("b", ignore))).code, JOURNAL_MISMATCH);
+  assert.equal(errorIn(await attempt((ctx) => ctx.run("b", ignore))).code, JOURNAL_MISMATCH_CODE);
   assert.match(errorIn(await attempt(() => JSON.parse("{"))).message, /cannot finish its cleanup/);
   assert.equal(failureIn(await attempt((ctx) => ctx.run("a", ignore).then(() => JSON.parse("{")))).code, 409);
 });

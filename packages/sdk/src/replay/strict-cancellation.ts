@@ -8,9 +8,9 @@
  */
 import type { CancelledError } from "../errors.ts";
 import type { Environment } from "./environment.ts";
-import { errorText } from "./error-conversion.ts";
-import type { OperationTable } from "./operation-table.ts";
-import { neverSettles, type Operation } from "./operations.ts";
+import { errorString } from "./error-conversion.ts";
+import type { DurableOperationTable } from "./operation-table.ts";
+import { neverSettles, type DurableOp } from "./operations.ts";
 
 /** After this many errors, the handler yields to the event loop. */
 const THROWS_PER_SLICE = 1_000;
@@ -44,7 +44,7 @@ export class StrictCancellation {
   readonly failures: string[] = [];
   readonly #host: StrictHost;
   readonly #ending: Ending;
-  readonly #operations: OperationTable;
+  readonly #operations: DurableOperationTable;
   #running = 0;
   #onIdle: (() => void) | undefined = undefined;
   #throws = 0;
@@ -53,7 +53,7 @@ export class StrictCancellation {
   #yield: Promise<void> | undefined = undefined;
   #stopTimer: (() => void) | undefined = undefined;
 
-  constructor(host: StrictHost, ending: Ending, operations: OperationTable) {
+  constructor(host: StrictHost, ending: Ending, operations: DurableOperationTable) {
     this.#host = host;
     this.#ending = ending;
     this.#operations = operations;
@@ -82,7 +82,7 @@ export class StrictCancellation {
     this.#followJournal();
   }
 
-  reject(operation: Operation): void {
+  reject(operation: DurableOp): void {
     operation.isCancelled = true;
     operation.throttle = this.throttle;
     operation.reject(this.error);
@@ -134,7 +134,7 @@ export class StrictCancellation {
     };
     work.then(untrack, (error: unknown) => {
       if (this.error !== undefined)
-        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : errorText(error)}`);
+        this.failures.push(`cleanup: ${error === this.error ? USED_CTX : errorString(error)}`);
       untrack();
     });
   }

@@ -5,14 +5,14 @@
 import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
 import type { Environment } from "./environment.ts";
-import type { Operation } from "./operations.ts";
-import type { RunStep } from "./run-step.ts";
+import type { DurableOp } from "./operations.ts";
+import type { StepRunner } from "./run-step.ts";
 
 export interface AttemptWaitState {
   readonly environment: Environment;
-  readonly awaited: readonly Operation[];
+  readonly awaited: readonly DurableOp[];
   /** Steps that have started and are not settled. */
-  readonly active: readonly RunStep[];
+  readonly active: readonly StepRunner[];
   /** The current round. Operations in this round started after the last delivery. */
   readonly round: number;
   readonly isRequested: boolean;
@@ -20,7 +20,7 @@ export interface AttemptWaitState {
   readonly isDraining: boolean;
 }
 
-export type AttemptEndDecision =
+export type SuspendDecision =
   /**
    * The attempt continues. If `recheckMs` is set, the decision must be reevaluated after that delay even if no event
    * occurs.
@@ -34,13 +34,13 @@ export type AttemptEndDecision =
       readonly kind: "end";
       readonly error: ErrorMessage;
       /** The other operations that the handler is awaiting. Their notifications also start the next attempt. */
-      readonly others: readonly Operation[];
+      readonly others: readonly DurableOp[];
       /** True if the failure has not been logged yet. */
       readonly shouldLog: boolean;
     };
 
 /** Call when all runnable code has run. */
-export function decideAttemptEnd(waiting: AttemptWaitState): AttemptEndDecision {
+export function decideSdkAttemptEnd(waiting: AttemptWaitState): SuspendDecision {
   const { awaited, active, environment } = waiting;
   const failed = decisiveFailure(active);
   const isBusy = active.some(
@@ -57,7 +57,7 @@ export function decideAttemptEnd(waiting: AttemptWaitState): AttemptEndDecision 
   return awaited.some(({ round }) => round === waiting.round) ? decideOnLongWait(waiting) : STAY;
 }
 
-const STAY: AttemptEndDecision = { kind: "stay" };
+const STAY: SuspendDecision = { kind: "stay" };
 
 /**
  * How long running steps may delay the end of an attempt in which another step failed, in milliseconds. Results that arrive
@@ -70,10 +70,10 @@ const FAILURE_DELAY_MS = 1_000;
  */
 const PAUSE_DELAY_MS = 60_000;
 
-type FailedStep = RunStep & { readonly failure: NonNullable<RunStep["failure"]> };
+type FailedStep = StepRunner & { readonly failure: NonNullable<StepRunner["failure"]> };
 
 /** Returns the first failure that pauses the invocation, or otherwise the first failure. */
-function decisiveFailure(active: readonly RunStep[]): FailedStep | undefined {
+function decisiveFailure(active: readonly StepRunner[]): FailedStep | undefined {
   const failed = active.filter((step): step is FailedStep => step.failure !== undefined);
   failed.sort((a, b) => a.failure.since - b.failure.since);
   return failed.find(({ failure }) => failure.error.behavior === ErrorBehavior.Pause) ?? failed[0];
@@ -83,7 +83,7 @@ function decideOnFailure(
   { failure, operation }: FailedStep,
   isBusy: boolean,
   { awaited, environment, isRequested }: AttemptWaitState,
-): AttemptEndDecision {
+): SuspendDecision {
   const { error, since } = failure;
   const { nextRetryDelayMs } = error;
   const others = awaited.filter(({ step }) => step === undefined);
@@ -111,7 +111,7 @@ function decideOnFailure(
  * Suspends without a request if the handler is waiting only for long sleeps or for steps with a long backoff. Any other wait
  * may complete at any moment.
  */
-function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): AttemptEndDecision {
+function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): SuspendDecision {
   const isLong = (until: number): boolean => until - environment.elapsed() >= environment.suspendSleepMs;
   if (active.length === 0) {
     return awaited.every(({ kind, endsAt }) => kind === "sleep" && isLong(endsAt))
@@ -131,11 +131,11 @@ function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): A
 }
 
 /** Handles a suspension request from the engine. At this point no step is running, although some may be backing off. */
-function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWaitState): AttemptEndDecision {
+function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWaitState): SuspendDecision {
   const first = earliest(active.filter(({ state }) => state === "backing off"));
   // A result was sent, but its acknowledgement cannot arrive in this attempt. The handler receives the result in the next
   // attempt.
-  const hasProposal = awaited.some(({ step }) => (step as RunStep | undefined)?.state === "proposed");
+  const hasProposal = awaited.some(({ step }) => (step as StepRunner | undefined)?.state === "proposed");
   if (first === undefined || hasProposal) return { kind: "suspend" };
   const backOffMs = first.retryAt - environment.elapsed();
   if (!environment.acknowledges && !isDraining && backOffMs < environment.suspendSleepMs) return STAY;
@@ -143,10 +143,10 @@ function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWa
   return { kind: "end", error: retryLater(first, backOffMs), others, shouldLog: false };
 }
 
-function earliest(steps: readonly RunStep[]): RunStep | undefined {
+function earliest(steps: readonly StepRunner[]): StepRunner | undefined {
   return steps.toSorted((a, b) => a.retryAt - b.retryAt)[0];
 }
 
-function retryLater(step: RunStep, delayMs: number): ErrorMessage {
+function retryLater(step: StepRunner, delayMs: number): ErrorMessage {
   return step.errorMessage(step.lastError, ErrorBehavior.Retry, Math.max(0, delayMs));
 }

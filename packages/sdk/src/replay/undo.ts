@@ -1,7 +1,7 @@
 /** Converts a step's `undo` option into the steps that reverse it. */
 import {
-  hasRecordedOutcome,
-  outcomeOfFailure,
+  failureHasStepOutcome,
+  stepOutcomeOfFailure,
   UNDO_PREFIX,
   UNDO_TICKET_PREFIX,
   wasStepAborted,
@@ -11,10 +11,10 @@ import {
 import type { RunOptions, StepContext, Undo } from "../context.ts";
 import { asTerminalError } from "../errors.ts";
 import type { ValuePlace } from "./environment.ts";
-import type { SessionCodec } from "./session-codec.ts";
+import type { SessionSerde } from "./session-codec.ts";
 
 /** Runs one step of an undo. It starts after the executions of the step being undone have finished. */
-export type RunUndoStep = (
+export type UndoStepRunner = (
   name: string,
   run: (step: StepContext) => unknown,
   options: Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout"> & {
@@ -27,11 +27,11 @@ export type RunUndoStep = (
  * The property key that marks an undo that runs its own steps, such as the undo of a transaction. All installed copies of
  * the SDK share this symbol.
  */
-export const MULTI_STEP_UNDO: unique symbol = Symbol.for("holdfast.undo-steps");
+export const MULTI_STEP_UNDO_KEY: unique symbol = Symbol.for("holdfast.undo-steps");
 
 export type StepUndo =
   | NonNullable<RunOptions<unknown>["undo"]>
-  | { readonly [MULTI_STEP_UNDO]: (runStep: RunUndoStep) => Promise<unknown> };
+  | { readonly [MULTI_STEP_UNDO_KEY]: (runStep: UndoStepRunner) => Promise<unknown> };
 
 interface DoneStep {
   readonly name: string;
@@ -47,7 +47,7 @@ export interface UndoableStep<Step = DoneStep> {
 /** Returns the recorded names of the steps that undo this step. The undo of a transaction first issues a ticket. */
 export function undoStepNames({ step, undo }: UndoableStep): string[] {
   const name = step.name.toWellFormed();
-  return MULTI_STEP_UNDO in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
+  return MULTI_STEP_UNDO_KEY in undo ? [UNDO_PREFIX + name, UNDO_TICKET_PREFIX + name] : [UNDO_PREFIX + name];
 }
 
 /** The failure records the decision, so that a replay makes the same one even if the options have changed. */
@@ -59,8 +59,8 @@ function skipsUndo(outcome: NotificationResult | undefined): boolean {
 function isUnknown(outcome: NotificationResult | undefined): boolean {
   return (
     outcome?.kind === "failure" &&
-    hasRecordedOutcome(outcome.failure) &&
-    outcomeOfFailure(outcome.failure) === "unknown"
+    failureHasStepOutcome(outcome.failure) &&
+    stepOutcomeOfFailure(outcome.failure) === "unknown"
   );
 }
 
@@ -68,10 +68,10 @@ function isUnknown(outcome: NotificationResult | undefined): boolean {
  * Undoes steps in reverse order. `failed` has one message for each step whose undo function threw a TerminalError. `skipped` names
  * the steps that may have taken effect, and are not undone because they lack `undoIfUnknown`.
  */
-export async function undoAll<Step extends DoneStep>(
+export async function undoAllSteps<Step extends DoneStep>(
   undoables: ReadonlyArray<UndoableStep<Step>>,
-  values: SessionCodec,
-  runStep: (step: Step, ...args: Parameters<RunUndoStep>) => Promise<unknown>,
+  values: SessionSerde,
+  runStep: (step: Step, ...args: Parameters<UndoStepRunner>) => Promise<unknown>,
 ): Promise<{ readonly failed: readonly string[]; readonly skipped: readonly string[] }> {
   const [failed, skipped]: [string[], string[]] = [[], []];
   for (const { step, undo } of undoables.toReversed()) {
@@ -93,10 +93,10 @@ export async function undoAll<Step extends DoneStep>(
 function runUndo(
   step: DoneStep,
   undo: StepUndo,
-  values: SessionCodec,
-  runStep: RunUndoStep,
+  values: SessionSerde,
+  runStep: UndoStepRunner,
 ): Promise<unknown> {
-  if (MULTI_STEP_UNDO in undo) return undo[MULTI_STEP_UNDO](runStep);
+  if (MULTI_STEP_UNDO_KEY in undo) return undo[MULTI_STEP_UNDO_KEY](runStep);
   const { run: take, ...options } = typeof undo === "function" ? { run: undo } : undo;
   const run = (execution: StepContext): unknown => {
     const { outcome } = step;

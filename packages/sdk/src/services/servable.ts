@@ -1,7 +1,7 @@
 import {
-  ENDPOINT_FACTORY,
+  ENDPOINT_FACTORY_KEY,
   type EndpointClock,
-  type EndpointHost,
+  type EmbeddedHostDeps,
   type HandlerEndpoint,
   type Servable,
 } from "@holdfast/protocol";
@@ -15,12 +15,12 @@ import { OrphanedExecutions } from "../replay/step-executions.ts";
  * definition shows only its handlers.
  */
 export function toServable<Parts extends object>(parts: Parts): Parts & Servable {
-  return Object.defineProperty(parts, ENDPOINT_FACTORY, { value: createEndpoint }) as Parts & Servable;
+  return Object.defineProperty(parts, ENDPOINT_FACTORY_KEY, { value: createEndpoint }) as Parts & Servable;
 }
 
 function createEndpoint(
   definitions: readonly Servable[],
-  { clock, log, release, interceptors, awaitedSchemas, isWatched }: EndpointHost = {},
+  { clock, log, release, interceptors, awaitedSchemas, isWatched }: EmbeddedHostDeps = {},
 ): HandlerEndpoint {
   return inProcessEndpoint(
     definitions,

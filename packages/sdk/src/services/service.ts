@@ -1,13 +1,13 @@
 import { warnOfUnknownOptions, type Servable } from "@holdfast/protocol";
 
-import type { Context, ObjectContext, SharedContext, ObjectState, ObjectStateView } from "../context.ts";
+import type { Context, ObjectContext, SharedContext, ObjectState, ReadonlyStateApi } from "../context.ts";
 import {
-  checkName,
-  defineHandler,
-  DEFINITION_KEY,
-  readHandlers,
+  checkServiceOrHandlerName,
+  toRuntimeHandler,
+  DEFINITION_SYMBOL,
+  readHandlerMap,
   toHandlerRef,
-  type Definition,
+  type ServiceSpec,
 } from "../definition/definition.ts";
 import type { ExecutionOptions } from "../definition/execution-options.ts";
 import type { AnyHandler, AnySharedHandler, HandlerFunction, References } from "../definition/handler.ts";
@@ -32,7 +32,7 @@ type ObjectHandlers<Schemas extends SchemaRecord> = Readonly<
   Record<
     string,
     | AnyHandler<ObjectContext<ObjectState<Schemas>>>
-    | AnySharedHandler<SharedContext<ObjectStateView<Schemas>>>
+    | AnySharedHandler<SharedContext<ReadonlyStateApi<Schemas>>>
     | HandlerFunction<ObjectContext<ObjectState<Schemas>>>
   >
 >;
@@ -101,13 +101,13 @@ export function object(name: string, first: object, second?: object): object {
 }
 
 function define(kind: "service" | "object", name: string, first: object, second: object | undefined): object {
-  checkName("service", name);
+  checkServiceOrHandlerName("service", name);
   const options: ExecutionOptions = second === undefined ? {} : first;
-  const written = readHandlers(name, second ?? first);
+  const written = readHandlerMap(name, second ?? first);
   const handlers = new Map(
     Object.entries(written).map(([handlerName, handler]) => [
       handlerName,
-      defineHandler(
+      toRuntimeHandler(
         { service: name, name: handlerName, kind: kind === "service" ? "plain" : "exclusive" },
         handler,
       ),
@@ -115,9 +115,9 @@ function define(kind: "service" | "object", name: string, first: object, second:
   );
   const names = kind === "object" ? { ...SERVICE_OPTION_KEYS, state: true as const } : SERVICE_OPTION_KEYS;
   warnOfUnknownOptions(options, names, `${kind} "${name}"`);
-  const definition: Definition = { name, kind, options, handlers };
+  const definition: ServiceSpec = { name, kind, options, handlers };
   const references = [...handlers].map(
     ([handlerName, handler]) => [handlerName, toHandlerRef(handler)] as const,
   );
-  return toServable({ ...Object.fromEntries(references), [DEFINITION_KEY]: definition });
+  return toServable({ ...Object.fromEntries(references), [DEFINITION_SYMBOL]: definition });
 }

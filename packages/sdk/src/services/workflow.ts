@@ -1,27 +1,27 @@
 import type { Servable, WorkflowRef } from "@holdfast/protocol";
 
-import type { ObjectState, ObjectStateView, WorkflowContext, WorkflowSharedContext } from "../context.ts";
+import type { ObjectState, ReadonlyStateApi, WorkflowContext, WorkflowSharedContext } from "../context.ts";
 import {
-  checkName,
-  defineHandler,
-  DEFINITION_KEY,
-  readHandlers,
+  checkServiceOrHandlerName,
+  toRuntimeHandler,
+  DEFINITION_SYMBOL,
+  readHandlerMap,
   toHandlerRef,
-  type Definition,
+  type ServiceSpec,
 } from "../definition/definition.ts";
 import { withoutUndefined } from "../definition/execution-options.ts";
 import type {
   AnyHandler,
   HandlerFunction,
   HandlerSpec,
-  InputArgs,
+  HandlerInputArgs,
   References,
 } from "../definition/handler.ts";
 import { requireSchema, type SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";
 
 /** The name of a workflow's main handler in addresses: `POST /{workflow}/{key}/run`. */
-export const MAIN_HANDLER = "run";
+export const WORKFLOW_MAIN_HANDLER = "run";
 
 export interface WorkflowOptions<
   CallerInput,
@@ -51,8 +51,8 @@ type WorkflowFunction = (context: never, input: never) => unknown;
 type SharedHandlers<Promises, Schemas extends SchemaRecord> = Readonly<
   Record<
     string,
-    | AnyHandler<WorkflowSharedContext<Promises, ObjectStateView<Schemas>>>
-    | HandlerFunction<WorkflowSharedContext<Promises, ObjectStateView<Schemas>>>
+    | AnyHandler<WorkflowSharedContext<Promises, ReadonlyStateApi<Schemas>>>
+    | HandlerFunction<WorkflowSharedContext<Promises, ReadonlyStateApi<Schemas>>>
   >
 >;
 
@@ -92,7 +92,7 @@ export function workflow<Input = undefined, Output = void, Handlers = {}>(
   name: string,
   run: (context: WorkflowContext<{}, ObjectState<SchemaRecord>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<{}, SchemaRecord>,
-): WorkflowDefinition<[key: string, ...InputArgs<Input>], Output, {}, Handlers>;
+): WorkflowDefinition<[key: string, ...HandlerInputArgs<Input>], Output, {}, Handlers>;
 export function workflow<
   Input = undefined,
   Output = void,
@@ -107,7 +107,7 @@ export function workflow<
     WithKey<CallerInput>,
   run: (context: WorkflowContext<Promises, ObjectState<Schemas>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<Promises, Schemas>,
-): WorkflowDefinition<InputArgs<CallerInput>, CallerOutput, Promises, Handlers>;
+): WorkflowDefinition<HandlerInputArgs<CallerInput>, CallerOutput, Promises, Handlers>;
 export function workflow<
   Input = undefined,
   Output = void,
@@ -121,14 +121,14 @@ export function workflow<
   options: WorkflowOptions<CallerInput, Input, Output, CallerOutput, Promises, Schemas> & WithoutKey,
   run: (context: WorkflowContext<Promises, ObjectState<Schemas>>, input: Input) => Output | Promise<Output>,
   handlers?: Handlers & SharedHandlers<Promises, Schemas>,
-): WorkflowDefinition<[key: string, ...InputArgs<CallerInput>], CallerOutput, Promises, Handlers>;
+): WorkflowDefinition<[key: string, ...HandlerInputArgs<CallerInput>], CallerOutput, Promises, Handlers>;
 export function workflow(
   name: string,
   first: AnyWorkflowOptions | WorkflowFunction,
   second?: WorkflowFunction | object,
   third?: object,
 ): object {
-  checkName("service", name);
+  checkServiceOrHandlerName("service", name);
   const isBare = typeof first === "function";
   const options: AnyWorkflowOptions = isBare ? {} : first;
   const run = (isBare ? first : second) as WorkflowFunction;
@@ -137,25 +137,25 @@ export function workflow(
   for (const [promise, schema] of Object.entries(promises)) {
     requireSchema(schema, `promise "${promise}" of "${name}"`);
   }
-  const main = defineHandler(
-    { service: name, name: MAIN_HANDLER, kind: "run", promises },
+  const main = toRuntimeHandler(
+    { service: name, name: WORKFLOW_MAIN_HANDLER, kind: "run", promises },
     { spec: options, run },
   );
-  const others = Object.entries(readHandlers(name, handlers)).map(([handlerName, written]) => {
-    if (handlerName === MAIN_HANDLER) {
+  const others = Object.entries(readHandlerMap(name, handlers)).map(([handlerName, written]) => {
+    if (handlerName === WORKFLOW_MAIN_HANDLER) {
       throw new TypeError(
-        `Workflow "${name}": the name "${MAIN_HANDLER}" is reserved for the main handler. Rename the shared handler.`,
+        `Workflow "${name}": the name "${WORKFLOW_MAIN_HANDLER}" is reserved for the main handler. Rename the shared handler.`,
       );
     }
-    return defineHandler({ service: name, name: handlerName, kind: "shared", promises }, written);
+    return toRuntimeHandler({ service: name, name: handlerName, kind: "shared", promises }, written);
   });
   const all = new Map([main, ...others].map((handler) => [handler.name, handler]));
   const { documentation, metadata } = options;
   const about = withoutUndefined({ documentation, metadata });
-  const definition: Definition = { name, kind: "workflow", options: about, handlers: all };
+  const definition: ServiceSpec = { name, kind: "workflow", options: about, handlers: all };
   return toServable({
     ...toHandlerRef(main, options.key),
     handlers: Object.fromEntries(others.map((handler) => [handler.name, toHandlerRef(handler)])),
-    [DEFINITION_KEY]: definition,
+    [DEFINITION_SYMBOL]: definition,
   });
 }

@@ -9,20 +9,20 @@ import {
   FrameDecoder,
   FrameType,
   FrameWriter,
-  INSTANCE_HEADER,
+  INSTANCE_ID_HEADER,
   MessageType,
   NATIVE_TRANSPORT_PATH,
   NATIVE_UPGRADE_TOKEN,
   LEADER_TERM_HEADER,
-  type Frame,
-  type Message,
+  type TransportFrame,
+  type ProtocolMessage,
 } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { startMessage } from "./messages.ts";
 
 export class NativeClient {
-  readonly frames: Frame[] = [];
+  readonly frames: TransportFrame[] = [];
   readonly socket: Duplex;
   readonly writer = new FrameWriter();
   readonly #decoder = new FrameDecoder();
@@ -48,17 +48,17 @@ export class NativeClient {
    */
   static async dial(url: string, engine?: string, term?: string): Promise<NativeClient> {
     const asking = {
-      ...(engine === undefined ? {} : { [INSTANCE_HEADER]: engine }),
+      ...(engine === undefined ? {} : { [INSTANCE_ID_HEADER]: engine }),
       ...(term === undefined ? {} : { [LEADER_TERM_HEADER]: term }),
     };
     const upgrade = upgradeRequest(url, NATIVE_UPGRADE_TOKEN, NATIVE_TRANSPORT_PATH, asking);
     const [answer, socket, head] = (await once(upgrade, "upgrade")) as [IncomingMessage, Duplex, Uint8Array];
-    const client = new NativeClient(socket, answer.headers[INSTANCE_HEADER]);
+    const client = new NativeClient(socket, answer.headers[INSTANCE_ID_HEADER]);
     if (head.length > 0) socket.unshift(head);
     return client;
   }
 
-  send(session: number, ...messages: readonly Message[]): void {
+  send(session: number, ...messages: readonly ProtocolMessage[]): void {
     for (const message of messages) this.writer.appendMessage(session, message);
     this.flush();
   }
@@ -97,13 +97,13 @@ export class NativeClient {
   }
 
   /** Returns the messages received so far for a session. */
-  messages(session: number): readonly Message[] {
+  messages(session: number): readonly ProtocolMessage[] {
     return this.frames
       .filter((frame) => frame.session === session && frame.type < 0xfc00)
       .map((frame) => decodeMessage(frame.type, frame.body));
   }
 
-  frame(type: number): Frame | undefined {
+  frame(type: number): TransportFrame | undefined {
     return this.frames.find((frame) => frame.type === type);
   }
 }

@@ -10,10 +10,10 @@ import { decodeBase64, encodeBase64, toHex } from "@holdfast/protocol";
 
 import { PauseError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { deleteByIds, ignoreDeleteError } from "./commit-ticket-table.ts";
+import { deleteByIdsSql, ignoreDeleteError } from "./commit-ticket-table.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
 import { cachedDbDefaults, quoteSqlName } from "./db-session-settings.ts";
-import type { TransactionPlan } from "./transaction-body.ts";
+import type { TransactionSpec } from "./transaction-body.ts";
 
 const TABLE = "holdfast_commits";
 /** The `result` of an undone transaction. It is not valid base64. */
@@ -21,25 +21,25 @@ const UNDONE = "!";
 /** A sweep deletes more rows than the transactions between two sweeps can insert. */
 const [USES_PER_SWEEP, ROWS_PER_SWEEP] = [100, 500];
 
-export type Deduplication = {
+export type TransactionDedupOptions = {
   readonly key: string;
   readonly retentionMs: number;
   readonly renamedFrom: readonly string[];
 };
 
-export type CommitState =
+export type TxCommitState =
   | { readonly kind: "absent" | "undone" }
   | { readonly kind: "committed"; readonly value: unknown };
 
 const useCounts = new WeakMap<object, number>();
 
-export class CommitRecord {
-  readonly #plan: TransactionPlan;
+export class CommitDedupRow {
+  readonly #plan: TransactionSpec;
   readonly #table: string;
   readonly #id: string;
-  readonly #options: Deduplication;
+  readonly #options: TransactionDedupOptions;
 
-  private constructor(plan: TransactionPlan, table: string, id: string, options: Deduplication) {
+  private constructor(plan: TransactionSpec, table: string, id: string, options: TransactionDedupOptions) {
     this.#plan = plan;
     this.#table = table;
     this.#id = id;
@@ -47,7 +47,7 @@ export class CommitRecord {
   }
 
   /** Call this outside a transaction, because it may create the table. */
-  static async open(plan: TransactionPlan, options: Deduplication): Promise<CommitRecord> {
+  static async open(plan: TransactionSpec, options: TransactionDedupOptions): Promise<CommitDedupRow> {
     const { db, session } = plan;
     const { home } = await cachedDbDefaults(db);
     const table = home === null ? TABLE : `${quoteSqlName(db, home)}.${TABLE}`;
@@ -59,11 +59,11 @@ export class CommitRecord {
     const { scope = "", key: objectKey } = session.start;
     const identity = new TextEncoder().encode(JSON.stringify([scope, objectKey, options.key]));
     const digest = new Uint8Array(await crypto.subtle.digest("SHA-256", identity));
-    return new CommitRecord(plan, table, toHex(digest), options);
+    return new CommitDedupRow(plan, table, toHex(digest), options);
   }
 
   /** Waits for other transactions with this key, and blocks later ones until `tx` ends. A missing row is inserted as expired. */
-  async lock(tx: unknown): Promise<CommitState> {
+  async lock(tx: unknown): Promise<TxCommitState> {
     const { db } = this.#plan;
     const upsert = this.#upsert(`expires_ms = ${TABLE}.expires_ms`);
     if (db.dialect !== "mysql")
@@ -72,7 +72,7 @@ export class CommitRecord {
     return this.#toState(await db.query(`${this.#select()} FOR UPDATE`, tx));
   }
 
-  async read(): Promise<CommitState> {
+  async read(): Promise<TxCommitState> {
     return this.#toState(await this.#plan.db.query(this.#select()));
   }
 
@@ -135,7 +135,7 @@ export class CommitRecord {
     );
   }
 
-  #toState(rows: readonly unknown[]): CommitState {
+  #toState(rows: readonly unknown[]): TxCommitState {
     const { result, step } = (firstRow(rows) ?? { result: null }) as {
       readonly result?: unknown;
       readonly step?: string | null;
@@ -178,5 +178,5 @@ async function deleteExpired(db: DatabaseAdapter<unknown>, table: string): Promi
   const isExpired = `expires_ms <= ${Date.now()}`;
   const rows = await db.query(`SELECT id FROM ${table} WHERE ${isExpired} LIMIT ${ROWS_PER_SWEEP}`);
   const ids = rows.map((row) => (row as { readonly id: string }).id).filter((id) => /^[0-9a-f]+$/.test(id));
-  if (ids.length > 0) await db.query(`${deleteByIds(db, table, ids)} AND ${isExpired}`);
+  if (ids.length > 0) await db.query(`${deleteByIdsSql(db, table, ids)} AND ${isExpired}`);
 }

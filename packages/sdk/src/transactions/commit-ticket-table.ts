@@ -13,9 +13,9 @@
 import { decodeBase64, encodeBase64 } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { errorText } from "../replay/error-conversion.ts";
+import { errorString } from "../replay/error-conversion.ts";
 import { firstRow, type DatabaseAdapter } from "./database.ts";
-import { cachedDbDefaults, quoteSqlName, readDbDefaults, TICKET_TABLE } from "./db-session-settings.ts";
+import { cachedDbDefaults, quoteSqlName, readDbDefaults, TX_TICKET_TABLE } from "./db-session-settings.ts";
 
 const COLUMNS = {
   postgres: `(id varchar(36) PRIMARY KEY, created_ms bigint NOT NULL, result text)`,
@@ -72,11 +72,11 @@ export class CommitTicketTable {
       await readDbDefaults(this.db);
       const table = await this.#table();
       const create = `CREATE TABLE IF NOT EXISTS ${table} ${COLUMNS[this.db.dialect]}`;
-      const notCreated = await this.db.query(create).then(() => undefined, errorText);
+      const notCreated = await this.db.query(create).then(() => undefined, errorString);
       return await this.#insert().catch((error: unknown) => {
-        if (notCreated === undefined || notCreated === errorText(error)) throw error;
+        if (notCreated === undefined || notCreated === errorString(error)) throw error;
         throw new Error(
-          `${errorText(error)}; creating the table ${TICKET_TABLE} also failed: ${notCreated}`,
+          `${errorString(error)}; creating the table ${TX_TICKET_TABLE} also failed: ${notCreated}`,
           {
             cause: error,
           },
@@ -98,7 +98,7 @@ export class CommitTicketTable {
   /** Returns the qualified name of the table that contains this ticket, or of the pool's own table. */
   async #table(ticket = ""): Promise<string> {
     const schema = ticketSchema(ticket) ?? (await cachedDbDefaults(this.db)).home;
-    return schema === null ? TICKET_TABLE : `${quoteSqlName(this.db, schema)}.${TICKET_TABLE}`;
+    return schema === null ? TX_TICKET_TABLE : `${quoteSqlName(this.db, schema)}.${TX_TICKET_TABLE}`;
   }
 
   /**
@@ -210,7 +210,7 @@ export class CommitTicketTable {
   }
 
   #delete(table: string, tickets: readonly string[]): string {
-    return deleteByIds(this.db, table, tickets.map(ticketId));
+    return deleteByIdsSql(this.db, table, tickets.map(ticketId));
   }
 }
 
@@ -218,7 +218,7 @@ export class CommitTicketTable {
  * Returns a DELETE statement for validated ids. For MySQL and MariaDB it forces the primary key, because they may scan a
  * small table when given a list of ids. The scan would wait for every open transaction and block new ones.
  */
-export function deleteByIds(db: DatabaseAdapter<unknown>, table: string, ids: readonly string[]): string {
+export function deleteByIdsSql(db: DatabaseAdapter<unknown>, table: string, ids: readonly string[]): string {
   if (db.dialect !== "mysql" || ids.length === 1)
     return `DELETE FROM ${table} WHERE id IN ('${ids.join("', '")}')`;
   const requested = ids.map((id) => `SELECT _binary'${id}' AS id`).join(" UNION ALL ");
@@ -241,7 +241,7 @@ function toState(rows: readonly unknown[]): CommitTicketState {
   if (typeof text === "string" && text.startsWith(TAKEN)) return { kind: "taken", mark: text };
   const result = typeof text === "string" ? decodeBase64(text.slice(RESULT.length)) : undefined;
   if (result !== undefined) return { kind: "committed", result };
-  throw new UsageError(`A row in ${TICKET_TABLE} has an invalid value in its "result" column.`);
+  throw new UsageError(`A row in ${TX_TICKET_TABLE} has an invalid value in its "result" column.`);
 }
 
 export function ignoreDeleteError(): void {
@@ -249,7 +249,7 @@ export function ignoreDeleteError(): void {
 }
 
 /** Validates a ticket from the journal, because operators can set any result for a step. */
-export function requireTicket(ticket: unknown): string {
+export function requireValidTicket(ticket: unknown): string {
   if (typeof ticket === "string" && TICKET.test(ticket)) return ticket;
   throw new UsageError(
     "The recorded ticket of a transaction does not begin with a UUID. Restart from the command before it.",
@@ -257,7 +257,7 @@ export function requireTicket(ticket: unknown): string {
 }
 
 function ticketId(ticket: string): string {
-  return requireTicket(ticket).slice(0, ID_LENGTH);
+  return requireValidTicket(ticket).slice(0, ID_LENGTH);
 }
 
 function ticketSchema(ticket: string): string | undefined {

@@ -3,9 +3,9 @@
  * The SDK's own statements need the pool's role, and the connection must return to the pool without the tenant's settings.
  */
 import { firstRow, type DatabaseAdapter } from "./database.ts";
-import type { Driver } from "./drivers/driver.ts";
+import type { TxDriver } from "./drivers/driver.ts";
 
-export const TICKET_TABLE = "holdfast_transactions";
+export const TX_TICKET_TABLE = "holdfast_transactions";
 
 type Adapter = DatabaseAdapter<unknown>;
 
@@ -33,7 +33,7 @@ const CURRENT = {
 const DEFAULTS = {
   postgres:
     `SELECT ${CURRENT.postgres}, coalesce((SELECT nspname FROM pg_class c JOIN pg_namespace n ON n.oid = relnamespace ` +
-    `WHERE c.oid = to_regclass('${TICKET_TABLE}')), current_schema())::text AS home`,
+    `WHERE c.oid = to_regclass('${TX_TICKET_TABLE}')), current_schema())::text AS home`,
   mysql: `SELECT ${CURRENT.mysql}, DATABASE() AS home`,
 };
 
@@ -76,7 +76,7 @@ export async function readDbSettings(db: Adapter, tx: unknown, isFirst = false):
  * reapplies the function's settings for the rest of the transaction, so that deferred triggers run with them.
  */
 export async function restoreDbSettings(
-  db: Driver,
+  db: TxDriver,
   tx: unknown,
   { before, defaults }: { readonly before: DbSessionSettings; readonly defaults: DbSessionSettings },
 ): Promise<string | undefined> {

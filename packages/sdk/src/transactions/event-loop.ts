@@ -7,7 +7,7 @@ const { setImmediate, setTimeout } = globalThis as {
 };
 const schedule = setImmediate ?? setTimeout;
 
-/** During a task that `exclusiveMacrotask` started, this resolves in the task that directly follows it. */
+/** During a task that `awaitExclusiveMacrotask` started, this resolves in the task that directly follows it. */
 let reserved: Promise<void> | undefined;
 
 /**
@@ -15,7 +15,7 @@ let reserved: Promise<void> | undefined;
  * `nextMacrotask`. SQLite transactions start in such a task. Unless the transaction function awaits I/O, the transaction then
  * finishes before any other code in this process can block on its lock.
  */
-export function exclusiveMacrotask(): Promise<void> {
+export function awaitExclusiveMacrotask(): Promise<void> {
   const [first, second] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   schedule(() => {
     reserved = second.promise;

@@ -2,17 +2,17 @@
  * One execution of a transaction's step. Any number of executions may run with the same ticket, in any process, and at most
  * one of them commits.
  */
-import { TICKET_USED, TICKET_USED_CODE } from "@holdfast/protocol";
+import { TICKET_USED_MESSAGE, TICKET_USED_CODE } from "@holdfast/protocol";
 
 import type { StepContext } from "../context.ts";
 import { asTerminalError, isPauseError, StepExhaustedError, TerminalError, UsageError } from "../errors.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import { errorText } from "../replay/error-conversion.ts";
-import { ENDS_ATTEMPT } from "../replay/run-step.ts";
-import type { CommitRecord, CommitState } from "./commit-records.ts";
+import { errorString } from "../replay/error-conversion.ts";
+import { ENDS_ATTEMPT_SYMBOL } from "../replay/run-step.ts";
+import type { CommitDedupRow, TxCommitState } from "./commit-records.ts";
 import type { CommitTicketTable, CommitTicketState } from "./commit-ticket-table.ts";
 import { cachedDbDefaults } from "./db-session-settings.ts";
-import { runTransactionBody, type OpenTransaction, type TransactionPlan } from "./transaction-body.ts";
+import { runTransactionBody, type OpenTransaction, type TransactionSpec } from "./transaction-body.ts";
 
 // Distinguishes a commit that the database rejected permanently from one that can be retried.
 
@@ -31,7 +31,7 @@ const SQLITE_CONSTRAINT = 19;
 function commitFailure(name: string, error: unknown): unknown {
   const rejection = findRejection(error, 0);
   if (rejection === undefined) return error;
-  const message = `the database rejected the commit of transaction ${JSON.stringify(name)}: ${errorText(rejection)}`;
+  const message = `the database rejected the commit of transaction ${JSON.stringify(name)}: ${errorString(rejection)}`;
   return new TerminalError(message, { code: "commit-rejected", status: 409, cause: error });
 }
 
@@ -51,15 +51,15 @@ function findRejection(error: unknown, depth: number): unknown {
   return findRejection(cause ?? Reflect.get(Object(meta) as object, "driverAdapterError"), depth + 1);
 }
 
-export type TicketedTransaction = TransactionPlan & {
+export type TicketedTransaction = TransactionSpec & {
   readonly tickets: CommitTicketTable;
   readonly ticket: string;
   /** The `attempts` of the step's `retry` policy. */
   readonly attempts: number;
   /** Set if the transaction has `deduplicate`. An undo has the record of the transaction that it reverses. */
-  readonly openRecord: (() => Promise<CommitRecord>) | undefined;
+  readonly openRecord: (() => Promise<CommitDedupRow>) | undefined;
   /** Runs in the transaction before the function, and returns the function to call instead. */
-  readonly prepare?: (tx: unknown, earlier: CommitState | undefined) => Promise<TransactionPlan["work"]>;
+  readonly prepare?: (tx: unknown, earlier: TxCommitState | undefined) => Promise<TransactionSpec["work"]>;
 };
 
 export async function commitWithTicket(use: TicketedTransaction, step: StepContext): Promise<unknown> {
@@ -68,9 +68,9 @@ export async function commitWithTicket(use: TicketedTransaction, step: StepConte
     if (step.attempt > use.attempts) throw timeoutError(use);
     return await commitOnce(use, step);
   } catch (error) {
-    if (step.signal.aborted || isPauseError(error) || isTicketUsed(error)) throw error;
+    if (step.signal.aborted || isPauseError(error) || isTicketUsedError(error)) throw error;
     const state = await stateAfter(use, error, step);
-    if (state?.kind === "committed") return decodeResult(use, state.result);
+    if (state?.kind === "committed") return decodeTransactionResult(use, state.result);
     const earlier = isLastError(use, error, step) ? await earlierCommit(use, error) : undefined;
     if (earlier?.kind === "committed") return earlier.value;
     throw error;
@@ -103,15 +103,16 @@ async function commitOnce(use: TicketedTransaction, step: StepContext): Promise<
 async function workOnce(
   use: TicketedTransaction,
   open: OpenTransaction,
-  record: CommitRecord | undefined,
+  record: CommitDedupRow | undefined,
 ): Promise<unknown> {
   const { session, tickets, name, ticket } = use;
   const { tx } = open;
   const { state, mark } = await tickets.take(ticket, tx);
-  if (state.kind === "committed") return decodeResult(use, state.result);
+  if (state.kind === "committed") return decodeTransactionResult(use, state.result);
   // The ticket no longer exists. If this attempt has been superseded, the error never reaches the journal. If this is the
   // newest attempt, it records the error and issues a new ticket.
-  if (state.kind === "gone") throw new TerminalError(TICKET_USED, { status: 410, code: TICKET_USED_CODE });
+  if (state.kind === "gone")
+    throw new TerminalError(TICKET_USED_MESSAGE, { status: 410, code: TICKET_USED_CODE });
   if (state.kind === "taken") throw partialCommitError(name);
   const earlier = await record?.lock(tx);
   // Store the result before the commit, so that the transaction is rolled back if the result cannot be stored.
@@ -156,7 +157,7 @@ async function stateAfter(
 }
 
 /** A failure means "no effect", which is untrue if the transaction was committed with another ticket before a restore. */
-async function earlierCommit(use: TicketedTransaction, error: unknown): Promise<CommitState | undefined> {
+async function earlierCommit(use: TicketedTransaction, error: unknown): Promise<TxCommitState | undefined> {
   try {
     return use.isUndo === true ? undefined : await (await use.openRecord?.())?.read();
   } catch (cause) {
@@ -169,11 +170,11 @@ function isLastError(use: TicketedTransaction, error: unknown, step: StepContext
 }
 
 function unverifiedError(error: unknown, cause: unknown): Error {
-  const message = `${errorText(error)}; could not query the database to check whether the transaction was committed`;
-  return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT]: true });
+  const message = `${errorString(error)}; could not query the database to check whether the transaction was committed`;
+  return Object.assign(new Error(message, { cause }), { [ENDS_ATTEMPT_SYMBOL]: true });
 }
 
-export function decodeResult(
+export function decodeTransactionResult(
   { session, ticket }: Pick<TicketedTransaction, "session" | "ticket">,
   bytes: Uint8Array,
 ): unknown {
@@ -188,7 +189,7 @@ function resultLocation(ticket: string): ValuePlace {
   return { kind: "step", journal: ticket, completionId: 0 };
 }
 
-export function isTicketUsed(error: unknown): boolean {
+export function isTicketUsedError(error: unknown): boolean {
   return asTerminalError(error)?.code === TICKET_USED_CODE;
 }
 

@@ -7,7 +7,7 @@
  * statement.
  */
 import { UsageError } from "../errors.ts";
-import { errorText } from "../replay/error-conversion.ts";
+import { errorString } from "../replay/error-conversion.ts";
 import { DurablePromise } from "../replay/operations.ts";
 import { nextMacrotask } from "./event-loop.ts";
 
@@ -22,7 +22,7 @@ const TRANSACTION_CONTROL =
 
 const STREAM_FAILED = new Error("a streaming query failed");
 
-export class StatementGuard {
+export class SqlTxGuard {
   /** The transaction's name, quoted. */
   readonly #name: string;
   readonly #isOpenAfter: TransactionOpenCheck;
@@ -189,7 +189,7 @@ export class StatementGuard {
       );
       return this.close("an earlier statement ended the transaction");
     }
-    this.close(`the database rolled back the transaction: ${errorText(outcome.error)}`);
+    this.close(`the database rolled back the transaction: ${errorString(outcome.error)}`);
     this.#fatal = this.#hasOverlap ? { error: this.#mayHaveLeaked(outcome.error) } : outcome;
   }
 
@@ -255,7 +255,7 @@ export class StatementGuard {
    */
   #mayHaveLeaked(cause: unknown): UsageError {
     return new UsageError(
-      `the database rolled transaction ${this.#name} back (${errorText(cause)}) while its library had several statements in flight, so ` +
+      `the database rolled transaction ${this.#name} back (${errorString(cause)}) while its library had several statements in flight, so ` +
         "some may have been committed individually. Check the data before you resume the invocation, and await each statement before the next.",
       { cause },
     );

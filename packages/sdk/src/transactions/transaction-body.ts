@@ -1,16 +1,16 @@
 /** Calls a transaction function with a guarded handle, and decides whether the transaction may commit. */
 import type { StepContext } from "../context.ts";
 import { isPauseError, isRetryableError, asTerminalError } from "../errors.ts";
-import { errorText } from "../replay/error-conversion.ts";
-import type { Session } from "../replay/session.ts";
+import { errorString } from "../replay/error-conversion.ts";
+import type { HandlerSession } from "../replay/session.ts";
 import type { IsolationLevel } from "./database.ts";
 import { readDbSettings, restoreDbSettings, type DbSessionDefaults } from "./db-session-settings.ts";
-import type { Driver } from "./drivers/driver.ts";
-import { StatementGuard } from "./statement-guard.ts";
+import type { TxDriver } from "./drivers/driver.ts";
+import { SqlTxGuard } from "./statement-guard.ts";
 
-export type TransactionPlan = {
-  readonly session: Session;
-  readonly db: Driver;
+export type TransactionSpec = {
+  readonly session: HandlerSession;
+  readonly db: TxDriver;
   readonly name: string;
   readonly isUndo?: true;
   readonly isolationLevel: IsolationLevel | undefined;
@@ -26,11 +26,11 @@ export type OpenTransaction = {
 };
 
 /** When this settles, the handle is closed and none of its statements is pending. The caller commits only if this resolves. */
-export async function runTransactionBody(plan: TransactionPlan, open: OpenTransaction): Promise<unknown> {
+export async function runTransactionBody(plan: TransactionSpec, open: OpenTransaction): Promise<unknown> {
   const { session, db, name } = plan;
   const { tx, step, defaults, store } = open;
-  const gate = new StatementGuard(name, (outcome) => db.isOpenAfter(outcome, tx));
-  const abort = (): void => gate.close(`the step was stopped: ${errorText(step.signal.reason)}`);
+  const gate = new SqlTxGuard(name, (outcome) => db.isOpenAfter(outcome, tx));
+  const abort = (): void => gate.close(`the step was stopped: ${errorString(step.signal.reason)}`);
   const requireSuccess = (): void => {
     step.signal.throwIfAborted();
     if (gate.failure !== undefined) throw gate.failure.error;
@@ -77,7 +77,7 @@ export async function runTransactionBody(plan: TransactionPlan, open: OpenTransa
 
 function abortedError(name: string, cause: unknown): Error {
   return new Error(
-    `PostgreSQL aborted transaction ${JSON.stringify(name)}, because a statement failed: ${errorText(cause)}. ` +
+    `PostgreSQL aborted transaction ${JSON.stringify(name)}, because a statement failed: ${errorString(cause)}. ` +
       "To continue after a failed statement, roll back to a savepoint.",
     { cause },
   );

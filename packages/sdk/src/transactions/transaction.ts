@@ -12,20 +12,20 @@ import {
 } from "@holdfast/protocol";
 
 import type { Context, RunOptions, StepContext } from "../context.ts";
-import { enterSession } from "../context/handler-context.ts";
-import { withLegacyDurations } from "../context/legacy-durations.ts";
+import { requireContextSession } from "../context/handler-context.ts";
+import { keepLegacyDurations } from "../context/legacy-durations.ts";
 import { parseStepOptions } from "../context/validate-arguments.ts";
 import { toMilliseconds } from "../definition/durations.ts";
-import { RUN_OPTION_KEYS } from "../definition/option-names.ts";
+import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import type { CheckDurable } from "../durable-value.ts";
-import { formatValue, UsageError } from "../errors.ts";
+import { describeArg, UsageError } from "../errors.ts";
 import { DurablePromise } from "../replay/operations.ts";
-import { checkOptionNames } from "../replay/option-warnings.ts";
-import type { Session } from "../replay/session.ts";
-import { MULTI_STEP_UNDO, type RunUndoStep, type StepUndo } from "../replay/undo.ts";
-import { CommitRecord, type CommitState, type Deduplication } from "./commit-records.ts";
-import { ignoreDeleteError, requireTicket, CommitTicketTable } from "./commit-ticket-table.ts";
+import { logUnknownCtxOption } from "../replay/option-warnings.ts";
+import type { HandlerSession } from "../replay/session.ts";
+import { MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
+import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-records.ts";
+import { ignoreDeleteError, requireValidTicket, CommitTicketTable } from "./commit-ticket-table.ts";
 import {
   ISOLATION_LEVELS,
   type Database,
@@ -37,18 +37,18 @@ import {
   type SqliteDatabase,
 } from "./database.ts";
 import { cachedDbDefaults } from "./db-session-settings.ts";
-import { customDriver } from "./drivers/custom.ts";
-import type { Driver } from "./drivers/driver.ts";
+import { driverFromDbAdapter } from "./drivers/custom.ts";
+import type { TxDriver } from "./drivers/driver.ts";
 import { mysqlDriver, type MysqlConnection } from "./drivers/mysql.ts";
 import { postgresDriver, type PgClient } from "./drivers/postgres.ts";
 import { sqliteDriver } from "./drivers/sqlite.ts";
 import {
-  isTicketUsed,
-  decodeResult,
+  isTicketUsedError,
+  decodeTransactionResult,
   commitWithTicket,
   type TicketedTransaction,
 } from "./exactly-once-commit.ts";
-import { runTransactionBody, type TransactionPlan } from "./transaction-body.ts";
+import { runTransactionBody, type TransactionSpec } from "./transaction-body.ts";
 
 type Limits = Pick<RunOptions<unknown>, "retry" | "timeout" | "stopTimeout">;
 
@@ -87,7 +87,7 @@ const TICKETS_MAX = 100;
 const CLEAN_UP_MS_MAX = 1_000;
 
 /** For each attempt, a promise that resolves when all deletions started so far have finished. */
-const removals = new WeakMap<Session["start"], Promise<void>>();
+const removals = new WeakMap<HandlerSession["start"], Promise<void>>();
 
 /**
  * Runs `work` in a transaction on your database and commits it exactly once, even if the process dies after the commit or an
@@ -106,15 +106,15 @@ export function transaction<Db extends Database, Output>(
   work: ((tx: TransactionOf<Db>, step: StepContext) => Output | Promise<Output>) & CheckDurable<Output>,
   options?: TransactionOptions<TransactionOf<Db>, Output>,
 ): Promise<Output> {
-  const session = enterSession(ctx, "transaction");
+  const session = requireContextSession(ctx, "transaction");
   const driver = selectDriver(db);
   if (typeof name !== "string" || typeof work !== "function")
     throw new UsageError(
       'transaction requires ctx, a database, a name and a function: (ctx, pool, "debit", (tx) => …).',
     );
-  checkOptionNames(session, options, OPTIONS, "transaction");
+  logUnknownCtxOption(session, options, OPTIONS, "transaction");
   const { isolationLevel, readOnly, undo, deduplicate, ...limits } = parseOptions(
-    withLegacyDurations(session, options),
+    keepLegacyDurations(session, options),
   );
   const plan = { session, db: driver, name: name.toWellFormed(), isolationLevel, work: work as Plan["work"] };
   session.environment.onStep?.(plan.name, work);
@@ -127,7 +127,7 @@ export function transaction<Db extends Database, Output>(
       transaction,
     ) as Promise<Output>;
   const deduplication = deduplicate === undefined ? undefined : parseDeduplication(deduplicate);
-  const openRecord = deduplication && (() => CommitRecord.open(plan, deduplication));
+  const openRecord = deduplication && (() => CommitDedupRow.open(plan, deduplication));
   return start(
     { ...plan, tickets: CommitTicketTable.of(driver), openRecord },
     limits,
@@ -135,7 +135,7 @@ export function transaction<Db extends Database, Output>(
   ) as Promise<Output>;
 }
 
-async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> {
+async function read(plan: TransactionSpec, step: StepContext): Promise<unknown> {
   const { db, isolationLevel } = plan;
   const defaults = await cachedDbDefaults(db);
   const mode = { isolationLevel, readOnly: true, signal: step.signal };
@@ -145,10 +145,10 @@ async function read(plan: TransactionPlan, step: StepContext): Promise<unknown> 
 type Options = TransactionOptions<unknown, unknown>;
 
 const OPTIONS: OptionNames<Options> = {
-  retry: RUN_OPTION_KEYS.retry,
+  retry: STEP_OPTION_KEYS.retry,
   timeout: true,
   stopTimeout: true,
-  undo: RUN_OPTION_KEYS.undo,
+  undo: STEP_OPTION_KEYS.undo,
   isolationLevel: true,
   readOnly: true,
   deduplicate: { key: true, retention: true, renamedFrom: true },
@@ -159,7 +159,7 @@ function parseOptions(input: object | undefined): Options {
   const { isolationLevel, readOnly, undo } = options;
   if (isolationLevel !== undefined && !ISOLATION_LEVELS.includes(isolationLevel))
     throw new UsageError(
-      `isolationLevel must be one of ${ISOLATION_LEVELS.join(", ")}, but got ${formatValue(isolationLevel)}.`,
+      `isolationLevel must be one of ${ISOLATION_LEVELS.join(", ")}, but got ${describeArg(isolationLevel)}.`,
     );
   if (readOnly === true && undo !== undefined)
     throw new UsageError("A readOnly transaction cannot have an undo, because it makes no changes.");
@@ -172,7 +172,7 @@ function parseDeduplication({
   key,
   retention,
   renamedFrom = [],
-}: NonNullable<Options["deduplicate"]>): Deduplication {
+}: NonNullable<Options["deduplicate"]>): TransactionDedupOptions {
   const retentionMs = toMilliseconds(retention, "retention of deduplicate") ?? 0;
   if (typeof key === "string" && key !== "" && retentionMs > 0)
     return { key, retentionMs, renamedFrom: [renamedFrom].flat() };
@@ -191,7 +191,7 @@ function start(plan: Plan, limits: Limits, undo: Options["undo"]): Promise<unkno
   const { session, name } = plan;
   const { promise, resolve, reject } = Promise.withResolvers<unknown>();
   const combined = new DurablePromise((...settle) => void promise.then(...settle));
-  const runStep = (...[stepName, run, options]: Parameters<Session["run"]>): Promise<unknown> => {
+  const runStep = (...[stepName, run, options]: Parameters<HandlerSession["run"]>): Promise<unknown> => {
     const step = session.run(stepName, run, options, transaction);
     combined.onAwaited = () => void step.catch(ignoreError);
     if (combined.awaited) combined.onAwaited();
@@ -234,7 +234,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
   const { session, tickets } = plan;
   const attempts = retry === undefined ? Infinity : stepRetryPolicy(retry).attempts;
   for (let count = 0; count < TICKETS_MAX; count++) {
-    const ticket = requireTicket(await steps.issue(() => tickets.issue()));
+    const ticket = requireValidTicket(await steps.issue(() => tickets.issue()));
     const one: TicketAttempt = { ticket };
     let isReplayed = true;
     const run = (step: StepContext): Promise<unknown> => {
@@ -248,7 +248,7 @@ async function withTicket(plan: Plan, { retry }: Limits, steps: StepRunner): Pro
       cleanUp(session, () => tickets.forget(ticket));
       return value;
     } catch (error) {
-      if (isTicketUsed(error)) continue;
+      if (isTicketUsedError(error)) continue;
       // After a cancellation or a timeout, the transaction may have committed. In that case the row is kept for the undo or
       // for a restart.
       cleanUp(session, () => tickets.close(ticket).catch(ignoreDeleteError));
@@ -277,7 +277,7 @@ function verifyBeforeSuccess({ session, openRecord }: Plan): void {
  * completes, so if the process dies first, the replay repeats the deletion. Does nothing in a replay check, because
  * `holdfast check` must not touch the database.
  */
-function cleanUp(session: Session, remove: () => Promise<void>): void {
+function cleanUp(session: HandlerSession, remove: () => Promise<void>): void {
   if (session.start.isTrial === true) return;
   const all = Promise.all([removals.get(session.start), remove()]);
   removals.set(
@@ -300,42 +300,42 @@ function toStepUndo(plan: Plan, one: TicketAttempt, input: NonNullable<Options["
   const { run: undo, ...limits } = typeof input === "function" ? { run: input } : input;
   const { session, tickets, name } = plan;
   const { ticket } = one;
-  const prepare = async (tx: unknown, earlier: CommitState | undefined): Promise<Plan["work"]> => {
+  const prepare = async (tx: unknown, earlier: TxCommitState | undefined): Promise<Plan["work"]> => {
     const state = await tickets.revoke(ticket, tx);
     return async (handle, step) => {
       if (earlier?.kind === "undone") return;
       if (earlier?.kind === "committed") await undo(handle, earlier.value, step);
       else if (one.recorded !== undefined) await undo(handle, one.recorded.value, step);
       else if (state.kind === "committed")
-        await undo(handle, decodeResult({ session, ticket }, state.result), step);
+        await undo(handle, decodeTransactionResult({ session, ticket }, state.result), step);
     };
   };
-  const steps = async (runStep: RunUndoStep): Promise<void> => {
+  const steps = async (runStep: UndoStepRunner): Promise<void> => {
     await withTicket({ ...plan, name: UNDO_PREFIX + name, isUndo: true, prepare }, limits, {
       issue: (run) => runStep(UNDO_TICKET_PREFIX + name, run, { ...limits, role: "undo-ticket" }),
       use: (run) => runStep(UNDO_PREFIX + name, run, { ...limits, role: "undo", verifiesOutcome: true }),
     });
   };
-  return { [MULTI_STEP_UNDO]: steps };
+  return { [MULTI_STEP_UNDO_KEY]: steps };
 }
 
 const DIALECTS: readonly unknown[] = ["postgres", "mysql", "sqlite"];
 
 /** One driver per pool or file, because the SQLite driver queues its transactions. */
-const drivers = new WeakMap<object, Driver>();
+const drivers = new WeakMap<object, TxDriver>();
 
-function selectDriver(db: unknown): Driver {
-  if (typeof db !== "object" || db === null) throw notADatabase(`got ${formatValue(db)}`);
+function selectDriver(db: unknown): TxDriver {
+  if (typeof db !== "object" || db === null) throw notADatabase(`got ${describeArg(db)}`);
   let driver = drivers.get(db);
   if (driver === undefined) drivers.set(db, (driver = recognize(db)));
   return driver;
 }
 
-function recognize(db: object): Driver {
+function recognize(db: object): TxDriver {
   const has = (...names: readonly string[]): boolean =>
     names.every((name) => typeof Reflect.get(db, name) === "function");
   if (has("transaction", "query") && DIALECTS.includes(Reflect.get(db, "dialect")))
-    return customDriver(db as DatabaseAdapter<unknown>);
+    return driverFromDbAdapter(db as DatabaseAdapter<unknown>);
   if (has("getConnection", "promise"))
     throw notADatabase("got a callback-based pool. Pass `pool.promise()` instead");
   if (has("getConnection")) return mysqlDriver(db as MysqlPool<MysqlConnection>);

@@ -23,7 +23,7 @@ export interface HmacCheck {
  */
 export async function hmacMatches(check: HmacCheck): Promise<boolean> {
   const { encoding, hash = "SHA-256" } = check;
-  const secrets = requireSecrets(check.secret, "hmacMatches");
+  const secrets = requireWebhookSecrets(check.secret, "hmacMatches");
   const signatures = [check.signature ?? []].flat();
   if (signatures.length === 0) return false;
   const content = toBytes([check.content].flat());
@@ -42,7 +42,7 @@ export async function hmacMatches(check: HmacCheck): Promise<boolean> {
 }
 
 /** Returns the secrets as a list. Throws a TypeError, which never contains a secret, if one is missing or empty. */
-export function requireSecrets<Secret extends Data>(
+export function requireWebhookSecrets<Secret extends Data>(
   provided: Secret | undefined | ReadonlyArray<Secret | undefined>,
   owner: string,
 ): readonly Secret[] {

@@ -16,7 +16,7 @@ import {
   type VerifierSettings,
   type WebhookRequest,
 } from "../definition/webhook-options.ts";
-import { hmacMatches, requireSecrets } from "./hmac.ts";
+import { hmacMatches, requireWebhookSecrets } from "./hmac.ts";
 
 /** One signing secret, or several during a rotation. `undefined` is an error, and is allowed only to match `process.env`. */
 export type WebhookSecrets = string | undefined | ReadonlyArray<string | undefined>;
@@ -113,7 +113,7 @@ function secretSource<Key>(
 ): (request: WebhookRequest) => Promise<readonly Key[]> {
   const secret = (options as VerifierOptions | undefined)?.secret;
   const keysOf = (provided: WebhookSecrets): Key[] =>
-    requireSecrets(provided, owner).map((each) => keyOf(each));
+    requireWebhookSecrets(provided, owner).map((each) => keyOf(each));
   if (typeof secret === "function") return async (request) => keysOf(await secret(request));
   const keys = keysOf(secret);
   return () => Promise.resolve(keys);

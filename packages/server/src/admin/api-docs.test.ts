@@ -3,7 +3,7 @@ import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
 import { adminRoutes } from "./admin.ts";
-import { FILTER_NAMES } from "./operations/invocations/invocation-search.ts";
+import { CALL_FILTER_NAMES } from "./operations/invocations/invocation-search.ts";
 
 const document = readFileSync(new URL("../../../../docs/reference/admin-api.md", import.meta.url), "utf8");
 
@@ -14,5 +14,5 @@ it("docs/reference/http-api.md lists exactly the routes of the admin API", () =>
 });
 
 it("docs/reference/http-api.md lists every filter", () => {
-  for (const filter of FILTER_NAMES) assert.ok(document.includes(`\`${filter}\``), filter);
+  for (const filter of CALL_FILTER_NAMES) assert.ok(document.includes(`\`${filter}\``), filter);
 });

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
-import { actionInfo, type Role } from "@holdfast/protocol";
+import { callActionInfo, type Role } from "@holdfast/protocol";
 import { handler, object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { QueryHarness } from "../sql/testing/query-harness.ts";
-import { views } from "../sql/views/views.ts";
+import { sqlViews } from "../sql/views/views.ts";
 import { adminRoutes } from "./admin.ts";
 import { readAdminTokens } from "./operations/access/operator-auth.ts";
 import { restateRoutes } from "./restate/routes.ts";
@@ -152,7 +152,7 @@ describe("every route", () => {
   });
 
   it("that runs an action requires the action's role, for single and bulk requests", async (t) => {
-    t.mock.property(actionInfo("purge"), "role", "admin");
+    t.mock.property(callActionInfo("purge"), "role", "admin");
     const many = { action: "purge", filter: { service: "nobody" }, dryRun: true };
     assert.equal((await ask("operator", `POST /invocations/${invocations[0]}/purge`, {})).status, 403);
     assert.equal((await ask("operator", "POST /invocations/bulk", many)).status, 403);
@@ -192,7 +192,7 @@ describe("every route", () => {
 describe("SQL", () => {
   it("returns the same rows to viewers, but without payloads", async () => {
     const holding: string[] = [];
-    for (const { name } of views) {
+    for (const { name } of sqlViews) {
       const query = `SELECT * FROM ${name}`;
       const seen = await rowsFor("viewer", query);
       const whole = await rowsFor("operator", query);

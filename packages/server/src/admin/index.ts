@@ -1,64 +1,64 @@
 // The names that other parts of the server import from `admin`.
 
-export { createAdmin, STREAMED_PATHS } from "./admin.ts";
-export type { OperatorAction } from "./operations/access/operator-action-log.ts";
+export { createAdminApi, STREAMED_RESPONSE_PATHS } from "./admin.ts";
+export type { OperatorLogEntry } from "./operations/access/operator-action-log.ts";
 export { adminAuthenticator, readAdminTokens } from "./operations/access/operator-auth.ts";
-export { performActionById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
-export { openBackupLocation, openCheckpointFiles } from "./operations/backup/backup-location.ts";
-export { backUp, singleUseBackup, throttleChunks } from "./operations/backup/engine-backup.ts";
-export { ownedBackups, type BackupOwnerEngine } from "./operations/backup/owned-backups.ts";
-export { type BackedUpPartition, PartitionBackups } from "./operations/backup/partition-backup.ts";
+export { actOnInvocationById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
+export { openBackupLocation, openS3Checkpoints } from "./operations/backup/backup-location.ts";
+export { createEngineBackup, singleUseBackup, throttleChunks } from "./operations/backup/engine-backup.ts";
+export { ownedBackupRegistry, type BackupOwnerEngine } from "./operations/backup/owned-backups.ts";
+export { type PartitionBackupSource, PartitionBackups } from "./operations/backup/partition-backup.ts";
 export type { S3Options } from "./operations/backup/s3-address.ts";
-export { type BackupState, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
-export { isUnresponsive } from "./operations/deployments/deployment-lookup.ts";
+export { type LastBackupStatus, ScheduledBackups } from "./operations/backup/scheduled-backups.ts";
+export { isEndpointDown } from "./operations/deployments/deployment-lookup.ts";
 export {
-  measureProblems,
-  measureWebhookQueue,
-  problemKey,
+  serverProblemMetrics,
+  webhookQueueMetrics,
+  serverProblemKey,
   serverProblems,
   webhookQueueProblems,
 } from "./operations/health/server-problems.ts";
-export { READ_METRICS } from "./operations/health/server-status.ts";
-export { findBreakingChange, releaseHandler } from "./operations/history/breaking-changes.ts";
-export { MetricsHistory, stepSeriesName } from "./operations/history/metrics-history.ts";
+export { METRICS_RPC } from "./operations/health/server-status.ts";
+export { findBreakingChange, handlerInRelease } from "./operations/history/breaking-changes.ts";
+export { MetricsHistory, stepMetricName } from "./operations/history/metrics-history.ts";
 export {
   BASELINE_CALLS_MIN,
   compareFailureRates,
   logLikelihood,
-  TERMINAL_TOLERANCE,
+  TERMINAL_ERROR_MARGIN,
 } from "./operations/history/failure-rate.ts";
-export { type HandlerHealth, mayBeFailing, totalOutcomes } from "./operations/history/handler-health.ts";
-export { type RatedRelease, releasesOf, type ServiceReleases } from "./operations/history/releases.ts";
-export { FINE_STEP_MS } from "./operations/history/time-series-store.ts";
-export { meanOf } from "./operations/history/trends.ts";
+export { type HandlerHealth, mayBeUnhealthy, totalOutcomes } from "./operations/history/handler-health.ts";
+export { type RatedRelease, serviceReleases, type ServiceReleases } from "./operations/history/releases.ts";
+export { FINE_TIER_STEP_MS } from "./operations/history/time-series-store.ts";
+export { metricMean } from "./operations/history/trends.ts";
 export type { TimelineEvent } from "./operations/incidents/incident-timeline.ts";
-export { readAction } from "./operations/invocations/action-request.ts";
-export { blockedByHolder } from "./operations/invocations/blocking-chain.ts";
-export { refreshStore } from "./operations/invocations/invocation-counts.ts";
+export { parseCallAction } from "./operations/invocations/action-request.ts";
+export { lockBlockerChain } from "./operations/invocations/blocking-chain.ts";
+export { awaitFreshStore } from "./operations/invocations/invocation-counts.ts";
 export {
-  eachMatch,
-  matchingRow,
-  readFilter,
-  withWaitReasons,
+  matchingCalls,
+  rowIfMatching,
+  parseCallFilter,
+  filterWithWaitInfo,
 } from "./operations/invocations/invocation-search.ts";
 export { invocationSummary } from "./operations/invocations/invocation-view.ts";
-export { readSteps } from "./operations/journal/journal-outcomes.ts";
+export { readJournalSteps } from "./operations/journal/journal-outcomes.ts";
 export { resumeRestarts } from "./operations/restart/sliced-restart.ts";
 export { isRollingBack } from "./operations/rollback/rollback-executor.ts";
-export { lastHealthyBefore, verifyReleaseServed } from "./operations/rollback/rollback-target.ts";
-export { serviceRollback } from "./operations/rollback/service-rollbacks.ts";
+export { lastHealthyRelease, verifyReleaseServed } from "./operations/rollback/rollback-target.ts";
+export { planServiceRollback } from "./operations/rollback/service-rollbacks.ts";
 export { ScheduleOperations } from "./operations/schedules/schedule-operations.ts";
-export { firstInQueue, longestQueuesOf, storedQueues } from "./operations/search/object-search.ts";
+export { readInboxEntries, longestInboxes, storedInboxKeys } from "./operations/search/object-search.ts";
 export { versionMarkerUsage } from "./operations/versions/version-markers.ts";
 export {
-  deployedHandlerOf,
-  isBlockedByCode,
-  moveTargetOf,
-  REPLACEMENT_WARNING,
+  handlerDeploymentRef,
+  lacksCompatibleCode,
+  latestDeploymentToMoveTo,
+  CODE_REPLACEMENT_WARNING,
 } from "./operations/versions/unserved-invocations.ts";
-export { checkUnstartedCall } from "./operations/versions/unstarted-calls.ts";
-export { VersionWatch } from "./operations/versions/version-watch.ts";
-export type { AdminSettings, ClusterAccess } from "./routes/admin-settings.ts";
-export { inProcessFetch } from "./routes/in-process-fetch.ts";
-export { isConsoleRequest, sendConsole } from "./routes/server/console-page.ts";
+export { replayCheckUnstartedCall } from "./operations/versions/unstarted-calls.ts";
+export { InvocationUpgrader } from "./operations/versions/version-watch.ts";
+export type { AdminSettings, ClusterAdmin } from "./routes/admin-settings.ts";
+export { inProcessAdminFetch } from "./routes/in-process-fetch.ts";
+export { isConsoleRequest, sendConsolePage } from "./routes/server/console-page.ts";
 export { sendMetrics } from "./routes/server/server-info.ts";

@@ -4,126 +4,133 @@ import {
   callPartition,
   type EngineAccess,
   type PartitionJob,
-  PING,
-  type Procedure,
-  serveJob,
-  serveJobs,
-  serveProcedures,
+  PING_RPC,
+  type Rpc,
+  serveRemoteJob,
+  serveRemoteJobs,
+  serveRpcs,
   serveRemoteReads,
 } from "../runtime/index.ts";
-import { changeLogEntry } from "./operations/access/operator-action-log.ts";
-import type { Operator } from "./operations/access/operator-auth.ts";
-import { FIND_AUDIT_LINKS } from "./operations/audit/audit-links.ts";
+import { auditToLogEntry } from "./operations/access/operator-action-log.ts";
+import type { OperatorInfo } from "./operations/access/operator-auth.ts";
+import { FIND_AUDIT_LINKS_RPC } from "./operations/audit/audit-links.ts";
 import { auditedEngine } from "./operations/audit/audited-engine.ts";
-import { FIND_BULK_MATCHES, RUN_BULK_STEPS } from "./operations/bulk/bulk-steps.ts";
-import { READ_CALL_NODES, FIND_CANCELLED, READ_SENDS } from "./operations/bulk/call-graph.ts";
-import { READ_TREE_NODES, CALLEE_SEARCH } from "./operations/call-tree/call-tree.ts";
-import { READ_CALLEES, READ_TREE_ROWS } from "./operations/call-tree/callees.ts";
+import { FIND_BULK_MATCHES_RPC, RUN_BULK_SLICE_RPC } from "./operations/bulk/bulk-steps.ts";
+import { CALL_GRAPH_RPC, FIND_CANCELLED_CALLEES_RPC, READ_SENDS_RPC } from "./operations/bulk/call-graph.ts";
+import { READ_CALL_TREE_NODES_RPC, SEARCH_CALLEES_RPC } from "./operations/call-tree/call-tree.ts";
+import { READ_CALLEES_RPC, READ_CALL_TREE_ROWS_RPC } from "./operations/call-tree/callees.ts";
 import { COMPATIBILITY_JOB } from "./operations/check/compatibility-check.ts";
 import { EXPORT_JOURNALS_JOB } from "./operations/check/journal-export.ts";
-import { READ_DEPLOYMENT_USAGE, localDeploymentUsage } from "./operations/deployments/deployment-usage.ts";
-import { READ_COUNTS, READ_HEALTH, READ_METRICS } from "./operations/health/server-status.ts";
-import { READ_BLOCKER } from "./operations/invocations/blocking-chain.ts";
-import { LIST_NEXT_STARTS } from "./operations/invocations/delayed-invocations.ts";
-import { GROUP_FAILURES } from "./operations/invocations/failure-groups.ts";
-import { COUNT_GROUPS, COUNT_TAGS } from "./operations/invocations/invocation-counts.ts";
-import { FIND_ID_MATCHES, USED_DEPLOYMENTS, EXPAND_ID } from "./operations/invocations/invocation-lookup.ts";
-import { LIST_DECISIONS } from "./operations/invocations/pending-decisions.ts";
-import { READ_STEP_OUTPUT } from "./operations/invocations/step-output.ts";
-import { READ_RULE_USAGE } from "./operations/limits/limit-rule-usage.ts";
+import {
+  DEPLOYMENT_USAGE_PARTITION_JOB,
+  localDeploymentUsage,
+} from "./operations/deployments/deployment-usage.ts";
+import { CALL_COUNTS_RPC, HEALTH_RPC, METRICS_RPC } from "./operations/health/server-status.ts";
+import { READ_BLOCKER_RPC } from "./operations/invocations/blocking-chain.ts";
+import { DELAYED_CALLS_RPC } from "./operations/invocations/delayed-invocations.ts";
+import { GROUP_FAILURES_RPC } from "./operations/invocations/failure-groups.ts";
+import { COUNT_GROUPS_RPC, COUNT_BY_TAG_RPC } from "./operations/invocations/invocation-counts.ts";
+import {
+  FIND_ID_PREFIX_MATCHES_RPC,
+  USED_DEPLOYMENTS_RPC,
+  EXPAND_ID_RPC,
+} from "./operations/invocations/invocation-lookup.ts";
+import { LIST_DECISIONS_RPC } from "./operations/invocations/pending-decisions.ts";
+import { STEP_OUTPUT_RPC } from "./operations/invocations/step-output.ts";
+import { READ_LIMIT_RULE_USAGE_RPC } from "./operations/limits/limit-rule-usage.ts";
 import { serveCalleeRestarts } from "./operations/restart/perform-restart.ts";
 import {
   RELEASE_FAILURES_JOB,
-  FAILURE_CALLERS_JOB,
-  FAILURE_CALLEES_JOB,
+  FIND_FAILED_CALLERS_JOB,
+  FIND_FAILED_CALLEES_JOB,
 } from "./operations/rollback/failed-since-release.ts";
 import { ROLLBACK_ROUND_JOB, PREVIEW_ROLLBACK_JOB } from "./operations/rollback/rollback-executor.ts";
 import { COUNT_UNSTARTED_JOB } from "./operations/rollback/rollback.ts";
-import { FIND_OBJECTS } from "./operations/search/object-search.ts";
-import { SEARCH_PARTITION } from "./operations/search/partition-search.ts";
-import { MARKER_USAGE_JOB } from "./operations/versions/version-markers.ts";
-import { CHANGE_INVOCATIONS } from "./restate/invocations.ts";
-import { unservedJob } from "./routes/deployments/deployments.ts";
-import { LIST_INVOCATIONS } from "./routes/invocations/invocations.ts";
-import { READ_FINGERPRINTS } from "./routes/monitoring/change-feed.ts";
-import { exportQueryRows, QUERY_ROWS } from "./routes/queries/query-route.ts";
-import type { AdminScope } from "./routes/request-context.ts";
-import { localMetrics, localHealth } from "./routes/server/server-info.ts";
-import { SCAN_LISTS } from "./routes/state/lists.ts";
-import { LIST_STATE_KEYS } from "./routes/state/state.ts";
-import { DELETE_STREAMS, LIST_STREAMS } from "./routes/state/streams.ts";
-import { FORGET_EVENTS } from "./routes/triggers/event-routes.ts";
-import { queueListProcedure, queueChangeProcedure } from "./routes/triggers/webhook-queue-routes.ts";
+import { FIND_OBJECTS_RPC } from "./operations/search/object-search.ts";
+import { SEARCH_PARTITION_RPC } from "./operations/search/partition-search.ts";
+import { VERSION_MARKER_USAGE_JOB } from "./operations/versions/version-markers.ts";
+import { RESTATE_BULK_ACTION_RPC } from "./restate/invocations.ts";
+import { unservedCallsJob } from "./routes/deployments/deployments.ts";
+import { LIST_CALLS_RPC } from "./routes/invocations/invocations.ts";
+import { READ_STATE_FINGERPRINTS_RPC } from "./routes/monitoring/change-feed.ts";
+import { exportPartitionQueryRows, SQL_QUERY_ROWS_RPC } from "./routes/queries/query-route.ts";
+import type { AdminDeps } from "./routes/request-context.ts";
+import { partitionMetrics, localPartitionHealth } from "./routes/server/server-info.ts";
+import { SCAN_LISTS_RPC } from "./routes/state/lists.ts";
+import { LIST_STATE_KEYS_RPC } from "./routes/state/state.ts";
+import { DELETE_STREAMS_RPC, LIST_STREAMS_RPC } from "./routes/state/streams.ts";
+import { PURGE_EXPIRED_EVENTS_RPC } from "./routes/triggers/event-routes.ts";
+import { listWebhookQueueRpc, changeWebhookQueueRpc } from "./routes/triggers/webhook-queue-routes.ts";
 
-const PROCEDURES: ReadonlyArray<Procedure<never, unknown>> = [
-  PING,
-  READ_FINGERPRINTS,
-  READ_COUNTS,
-  FIND_ID_MATCHES,
-  USED_DEPLOYMENTS,
-  EXPAND_ID,
-  FIND_AUDIT_LINKS,
-  LIST_INVOCATIONS,
-  LIST_NEXT_STARTS,
-  LIST_DECISIONS,
-  COUNT_GROUPS,
-  COUNT_TAGS,
-  GROUP_FAILURES,
-  SEARCH_PARTITION,
-  FIND_OBJECTS,
-  LIST_STATE_KEYS,
-  SCAN_LISTS,
-  LIST_STREAMS,
-  READ_BLOCKER,
-  READ_TREE_ROWS,
-  READ_TREE_NODES,
-  READ_CALLEES,
-  CALLEE_SEARCH,
-  FIND_BULK_MATCHES,
-  RUN_BULK_STEPS,
-  READ_CALL_NODES,
-  FIND_CANCELLED,
-  READ_SENDS,
-  FORGET_EVENTS,
-  READ_RULE_USAGE,
-  READ_STEP_OUTPUT,
+const PROCEDURES: ReadonlyArray<Rpc<never, unknown>> = [
+  PING_RPC,
+  READ_STATE_FINGERPRINTS_RPC,
+  CALL_COUNTS_RPC,
+  FIND_ID_PREFIX_MATCHES_RPC,
+  USED_DEPLOYMENTS_RPC,
+  EXPAND_ID_RPC,
+  FIND_AUDIT_LINKS_RPC,
+  LIST_CALLS_RPC,
+  DELAYED_CALLS_RPC,
+  LIST_DECISIONS_RPC,
+  COUNT_GROUPS_RPC,
+  COUNT_BY_TAG_RPC,
+  GROUP_FAILURES_RPC,
+  SEARCH_PARTITION_RPC,
+  FIND_OBJECTS_RPC,
+  LIST_STATE_KEYS_RPC,
+  SCAN_LISTS_RPC,
+  LIST_STREAMS_RPC,
+  READ_BLOCKER_RPC,
+  READ_CALL_TREE_ROWS_RPC,
+  READ_CALL_TREE_NODES_RPC,
+  READ_CALLEES_RPC,
+  SEARCH_CALLEES_RPC,
+  FIND_BULK_MATCHES_RPC,
+  RUN_BULK_SLICE_RPC,
+  CALL_GRAPH_RPC,
+  FIND_CANCELLED_CALLEES_RPC,
+  READ_SENDS_RPC,
+  PURGE_EXPIRED_EVENTS_RPC,
+  READ_LIMIT_RULE_USAGE_RPC,
+  STEP_OUTPUT_RPC,
 ];
 
 const JOBS: ReadonlyArray<PartitionJob<never, unknown>> = [
   COMPATIBILITY_JOB,
   EXPORT_JOURNALS_JOB,
-  MARKER_USAGE_JOB,
+  VERSION_MARKER_USAGE_JOB,
   PREVIEW_ROLLBACK_JOB,
   ROLLBACK_ROUND_JOB,
   COUNT_UNSTARTED_JOB,
   RELEASE_FAILURES_JOB,
-  FAILURE_CALLERS_JOB,
-  FAILURE_CALLEES_JOB,
+  FIND_FAILED_CALLERS_JOB,
+  FIND_FAILED_CALLEES_JOB,
 ];
 
-export function serveAdminProcedures(scope: AdminScope & { readonly engine: EngineAccess }): void {
+export function serveAdminProcedures(scope: AdminDeps & { readonly engine: EngineAccess }): void {
   const { engine, audit, settings } = scope;
   const { partitions } = engine;
   if (partitions === undefined) return;
-  serveProcedures(engine, PROCEDURES);
-  serveProcedures(engine, [audit.listProcedure, queueListProcedure(scope), queueChangeProcedure(scope)]);
-  serveJobs(engine, settings.closing, [...JOBS, unservedJob(settings)]);
-  serveJob(engine, settings.closing, READ_DEPLOYMENT_USAGE, (withReleases) =>
+  serveRpcs(engine, PROCEDURES);
+  serveRpcs(engine, [audit.listProcedure, listWebhookQueueRpc(scope), changeWebhookQueueRpc(scope)]);
+  serveRemoteJobs(engine, settings.closing, [...JOBS, unservedCallsJob(settings)]);
+  serveRemoteJob(engine, settings.closing, DEPLOYMENT_USAGE_PARTITION_JOB, (withReleases) =>
     localDeploymentUsage(engine, settings.versions?.away(), withReleases),
   );
   serveRemoteReads(engine);
   serveCalleeRestarts(engine);
-  partitions.serve(QUERY_ROWS, (request) =>
-    request === undefined ? [] : exportQueryRows(engine, settings, request),
+  partitions.serve(SQL_QUERY_ROWS_RPC, (request) =>
+    request === undefined ? [] : exportPartitionQueryRows(engine, settings, request),
   );
-  partitions.serve(READ_HEALTH, () => localHealth(scope));
-  partitions.serve(READ_METRICS, () => localMetrics(scope));
-  const audited = ({ operator }: { readonly operator: Operator }): EngineAccess =>
-    auditedEngine(engine, audit, operator, (entry) => settings.onAction?.(changeLogEntry(entry)));
-  partitions.serve(DELETE_STREAMS, (input) =>
-    callPartition(audited(input), undefined, DELETE_STREAMS, input),
+  partitions.serve(HEALTH_RPC, () => localPartitionHealth(scope));
+  partitions.serve(METRICS_RPC, () => partitionMetrics(scope));
+  const audited = ({ operator }: { readonly operator: OperatorInfo }): EngineAccess =>
+    auditedEngine(engine, audit, operator, (entry) => settings.onAction?.(auditToLogEntry(entry)));
+  partitions.serve(DELETE_STREAMS_RPC, (input) =>
+    callPartition(audited(input), undefined, DELETE_STREAMS_RPC, input),
   );
-  partitions.serve(CHANGE_INVOCATIONS, (input) =>
-    callPartition(audited(input), undefined, CHANGE_INVOCATIONS, input),
+  partitions.serve(RESTATE_BULK_ACTION_RPC, (input) =>
+    callPartition(audited(input), undefined, RESTATE_BULK_ACTION_RPC, input),
   );
 }

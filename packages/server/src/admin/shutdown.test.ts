@@ -4,14 +4,14 @@ import { test } from "node:test";
 import { HttpServer } from "../base/http/http-server.ts";
 import { createTestEngine } from "../hosts/embedded/test-engine.ts";
 import { listenOptions } from "../ingress/testing/ingress-harness.ts";
-import { createAdmin } from "./admin.ts";
+import { createAdminApi } from "./admin.ts";
 import { adminSettings } from "./testing/admin-harness.ts";
 
 test("a request that finds the store closed is reported as an internal error, except during shutdown", async (t) => {
   const holdfast = await createTestEngine({ services: [] });
   t.after(() => holdfast.close());
   const [closing, defects] = [new AbortController(), []];
-  const admin = createAdmin(holdfast.engine, { ...adminSettings, closing: closing.signal }, (error) =>
+  const admin = createAdminApi(holdfast.engine, { ...adminSettings, closing: closing.signal }, (error) =>
     defects.push(error.message),
   );
   const server = await HttpServer.listen({ ...listenOptions(admin), source: "admin" });

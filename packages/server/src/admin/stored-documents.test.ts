@@ -10,10 +10,10 @@ import { test } from "node:test";
 import { encodeMessage, HOUR, MessageType } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
-import { documentText } from "../runtime/engine/documents.ts";
+import { readDocument } from "../runtime/engine/documents.ts";
 import { FakeEngine, manifestOf } from "../runtime/engine/testing/fake-engine.ts";
 import { AuditLog } from "./operations/audit/audit-log.ts";
-import { BulkActions } from "./operations/bulk/bulk-actions.ts";
+import { BulkJobManager } from "./operations/bulk/bulk-actions.ts";
 import { TimeSeriesStore } from "./operations/history/time-series-store.ts";
 
 const { now, orders, documents } = JSON.parse(
@@ -46,7 +46,7 @@ async function open(replaced: Readonly<Record<string, string>> = {}) {
     errors,
     audit,
     history: new TimeSeriesStore(engine, report),
-    startJobs: () => new BulkActions({ engine, audit, onInternalError: report, onAction: () => {} }),
+    startJobs: () => new BulkJobManager({ engine, audit, onInternalError: report, onAction: () => {} }),
     cancelled: () => engine.proposed.flatMap((body) => (body.kind === "cancel" ? [body.id] : [])),
   };
 }
@@ -57,7 +57,7 @@ test("a bulk job from release 0.1.0 resumes at its stored position", async () =>
   await until(() => jobs.get(CANCEL).finished, "the job has finished");
   assert.deepEqual([jobs.get(CANCEL).done, cancelled(), errors], [6, orders.slice(1), []]);
   assert.equal(jobs.get(PURGE).failed.length, 3);
-  assert.equal(JSON.parse(documentText(engine.tables, `jobs/${CANCEL}`)).version, 1);
+  assert.equal(JSON.parse(readDocument(engine.tables, `jobs/${CANCEL}`)).version, 1);
 });
 
 test("a bulk job with an unreadable document is reported, does not run, and is not overwritten", async () => {
@@ -95,10 +95,10 @@ test("an unreadable audit entry is listed as a placeholder with any filter, and 
   assert.deepEqual([placeholder.role, placeholder.target, others], ["unknown", key, []]);
   assert.match(placeholder.detail, /version 99/);
   await audit.sweep();
-  assert.equal(documentText(engine.tables, key), UNREADABLE[0]);
+  assert.equal(readDocument(engine.tables, key), UNREADABLE[0]);
   engine.time += 2 * HOUR;
   await audit.sweep();
-  assert.equal(documentText(engine.tables, key), undefined);
+  assert.equal(readDocument(engine.tables, key), undefined);
 });
 
 test("history from release 0.1.0 is read and extended", async () => {
@@ -119,6 +119,6 @@ test("an unreadable history interval is reported once, and is not overwritten", 
     history.flush();
     assert.deepEqual((await history.read({ from: now - HOUR }, (name) => name)).series, []);
     assert.equal((await history.read({ from: now - 48 * HOUR }, (name) => name)).series.length, 3);
-    assert.deepEqual([errors, documentText(engine.tables, key)], [["document-unreadable"], text]);
+    assert.deepEqual([errors, readDocument(engine.tables, key)], [["document-unreadable"], text]);
   }
 });

@@ -3,7 +3,7 @@ import { performance } from "node:perf_hooks";
 import { clearTimeout, setImmediate, setTimeout } from "node:timers";
 
 /** The latest time that a `Date` can represent, in epoch milliseconds. Nothing is scheduled later than this. */
-export const TIME_MAX = 8.64e15;
+export const EPOCH_MS_MAX = 8.64e15;
 
 /** The server's source of time and timers. Injected, so that tests and simulations control it. */
 export interface Clock {
@@ -75,5 +75,5 @@ export const systemClock: Clock = {
 
 /** Formats a time as ISO 8601. Times beyond the range of `Date` become its maximum. */
 export function toIso(at: number): string {
-  return new Date(Math.min(at, TIME_MAX)).toISOString();
+  return new Date(Math.min(at, EPOCH_MS_MAX)).toISOString();
 }

@@ -37,7 +37,7 @@ export function diskSpace(directory: string): DiskSpace | undefined {
 }
 
 /** Returns the `usedBytes` of `readDiskUsage` synchronously. A directory that cannot be read counts as empty. */
-export function usedBytesSync(directory: string): number {
+export function diskUsageSync(directory: string): number {
   let total = 0;
   for (const each of [directory, join(directory, "log")]) {
     try {

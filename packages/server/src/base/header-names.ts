@@ -1,7 +1,7 @@
 /** Helpers for HTTP header names and values, and the list of headers that must not be forwarded. */
 
 /** Headers that apply to a single connection (RFC 9110, 7.6.1). */
-export const HOP_BY_HOP: ReadonlySet<string> = new Set([
+export const HOP_BY_HOP_HEADERS: ReadonlySet<string> = new Set([
   "connection",
   "keep-alive",
   "proxy-authenticate",
@@ -18,7 +18,7 @@ const FRAMING: ReadonlySet<string> = new Set(["content-length", "expect", "http2
 /** Returns true for a hop-by-hop or framing header. Each sender sets these headers itself, so they are never forwarded. */
 export function isConnectionHeader(name: string): boolean {
   const lowerCase = name.toLowerCase();
-  return HOP_BY_HOP.has(lowerCase) || FRAMING.has(lowerCase);
+  return HOP_BY_HOP_HEADERS.has(lowerCase) || FRAMING.has(lowerCase);
 }
 
 /**
@@ -53,7 +53,7 @@ function isBlank(code: number): boolean {
  * Converts request headers for HTTP/2, where the host is the `:authority` pseudo-header (RFC 9113, 8.3.1). Names must be
  * lowercase.
  */
-export function withAuthority({
+export function toHttp2Headers({
   host,
   ...others
 }: Readonly<Record<string, string>>): Readonly<Record<string, string>> {

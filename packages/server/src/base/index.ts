@@ -2,53 +2,53 @@
 
 export {
   andThen,
-  BODY_QUEUE_LIMIT,
-  BodyProcessor,
+  BODY_QUEUE_SETTING_NAME,
+  BodyTaskDispatcher,
   catchErrors,
   type MaybePromise,
 } from "./bodies/body-processor.ts";
 export {
   validationCost,
   inputDigestOptions,
-  type PreparedInput,
-  SCHEMA_COST,
-  type ValueCheck,
+  type PreparedCallInput,
+  SCHEMA_VALIDATION_COST_FACTOR,
+  type BodyValidationOptions,
 } from "./bodies/call-input.ts";
 export { SDK_METADATA_PREFIX } from "./bodies/failure-response.ts";
-export { type CheckedInput, checkEncoded, checkInput } from "./bodies/input-check.ts";
+export { type InputCheckSpec, checkEncodedInput, checkInput } from "./bodies/input-check.ts";
 export {
-  type EncodedValue,
-  type JsonInspection,
-  parseInspected,
-  REQUEST_VALUES_MAX,
+  type InspectedUserJson,
+  type JsonBodyStats,
+  parseInspectedJsonBody,
+  REQUEST_JSON_VALUES_MAX,
   toEncodedValue,
 } from "./bodies/json-inspection.ts";
-export { packPromiseResults, type PromiseReport } from "./bodies/promise-response.ts";
+export { packPromiseResults, type PromiseResponseKind } from "./bodies/promise-response.ts";
 export {
   eachStateEdit,
-  RAW_BYTES_FIELD,
+  RAW_STATE_JSON_KEY,
   type RestateStateChange,
   STATE_VERSION_MAX,
-  type StateChange,
+  type ParsedStateChange,
 } from "./bodies/state-edit-parser.ts";
 export { BUILD_ID } from "./build-id.ts";
 export type { ByteSocket } from "./byte-socket.ts";
-export { type Clock, systemClock, TIME_MAX, toIso } from "./clock.ts";
+export { type Clock, systemClock, EPOCH_MS_MAX, toIso } from "./clock.ts";
 export { configError } from "./config-error.ts";
-export { diskSpace, type DiskSpace, type DiskUsage, readDiskUsage, usedBytesSync } from "./disk-usage.ts";
-export { isConnectionHeader, normalizeHeaders, trimHeaderValue, withAuthority } from "./header-names.ts";
+export { diskSpace, type DiskSpace, type DiskUsage, readDiskUsage, diskUsageSync } from "./disk-usage.ts";
+export { isConnectionHeader, normalizeHeaders, trimHeaderValue, toHttp2Headers } from "./header-names.ts";
 export {
-  type AccessRules,
+  type OriginRules,
   allowedHosts,
-  AUTHORITY_PATTERN,
-  checkAccess,
+  HOST_PORT_PATTERN,
+  verifyOrigin,
   isLoopbackAddress,
   isOriginAllowed,
   rejectCsrfPost,
 } from "./http/access-rules.ts";
 export {
   type BufferedResponse,
-  type ForwardingInfo,
+  type PeerForwardingInfo,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
@@ -59,34 +59,39 @@ export {
   type HttpServerOptions,
   listenerUrl,
   OVERFLOW_CONNECTIONS_MAX,
-  overflowConnections,
+  overflowConnectionsMax,
 } from "./http/http-server.ts";
 export {
-  anyValue,
-  boolean,
-  count,
+  anyValueField,
+  asBoolean,
+  asCount,
   type FieldParser,
-  instant,
+  asTimestamp,
   invalidRequest,
-  knownFields,
-  list,
+  looseObjectOf,
+  arrayOf,
   oneOf,
   parseBody,
   type ParsedFields,
   readFields,
-  record,
+  recordOf,
   rejectLargeNumbers,
   required,
-  storableValue,
+  asStorableJson,
   text,
 } from "./http/json-request.ts";
 export { OpenSockets } from "./http/open-sockets.ts";
 export { FastPathResponse } from "./http/fast-path-response.ts";
-export { ReadinessGate, type HealthProbes } from "./http/readiness-gate.ts";
+export { HttpStartupGate, type HealthProbes } from "./http/readiness-gate.ts";
 export { ReceiveBudget } from "./http/receive-budget.ts";
 export { ReloadingCertificate } from "./http/reloading-certificate.ts";
-export { type BodyLimit, readBody, releaseBody } from "./http/request-body.ts";
-export { isEventStreamRequest, pathNotFound, readPath, splitTarget } from "./http/request-path.ts";
+export { type BodyLimit, readBody, freeRequestBody } from "./http/request-body.ts";
+export {
+  isEventStreamRequest,
+  pathNotFound,
+  parseUrlPath,
+  splitAbsoluteTarget,
+} from "./http/request-path.ts";
 export {
   type RawHeaders,
   RETRY_AFTER_S,
@@ -97,7 +102,7 @@ export {
   sendJsonText,
   sendProblem,
 } from "./http/response.ts";
-export { documentedPath, noRouteError, type PathParams, type RouteMatch, Router } from "./http/router.ts";
+export { toOpenApiPath, noRouteError, type PathParams, type RouteMatch, Router } from "./http/router.ts";
 export {
   headerFilter,
   type HeaderFilter,
@@ -105,16 +110,16 @@ export {
   isReservedHeader,
   SECRET_HEADER_PATTERNS,
 } from "./http/stored-headers.ts";
-export type { TlsOptions } from "./http/tls-terminator.ts";
+export type { ServerTlsOptions } from "./http/tls-terminator.ts";
 export { isCertainlyJson } from "./json-scan.ts";
-export { logTo, standardError } from "./logging/line-writer.ts";
+export { logTo, stderrLogStream } from "./logging/line-writer.ts";
 export { LOG_LEVELS, type LogLevel, type LogLine, truncateForLog } from "./logging/log-line.ts";
-export { NEVER_SUPPRESSED, ServerLog } from "./logging/server-log.ts";
+export { UNSUPPRESSED_LOG_GROUP, ServerLog } from "./logging/server-log.ts";
 export {
-  type BucketCounts,
+  type HistogramBins,
   DurationBuckets,
   mergeBuckets,
-  percentileOf,
+  bucketPercentile,
 } from "./metrics/duration-buckets.ts";
 export {
   FAILED_UNDOS_KEY,
@@ -125,11 +130,11 @@ export {
   type UndoProblem,
 } from "./metrics/failed-undos.ts";
 export {
-  type AttemptOutcome,
+  type AttemptOutcomeLabel,
   type HandlerMeter,
   HandlerMeters,
-  hasExpired,
-  OTHER_LABEL,
+  hasExpiredInQueue,
+  OVERFLOW_LABEL,
   waitStartedAt,
 } from "./metrics/handler-meters.ts";
 export { DELAY_BUCKETS_MS, Histogram, WAIT_BUCKETS_MS } from "./metrics/histogram.ts";
@@ -138,21 +143,21 @@ export {
   METRICS_CONTENT_TYPE,
   type MetricsFormat,
   negotiateMetricsFormat,
-  writeMetrics,
+  formatMetrics,
 } from "./metrics/metrics-text.ts";
-export { ProcessMeter } from "./metrics/process-meter.ts";
+export { EventLoopLagMeter } from "./metrics/process-meter.ts";
 export { ALL_HANDLERS, type RejectedBody } from "./metrics/rejected-requests.ts";
-export { RequestMeter } from "./metrics/request-meter.ts";
-export { type MetricSample, sample } from "./metrics/metric-families.ts";
+export { HttpStatusCounter } from "./metrics/request-meter.ts";
+export { type MetricSample, toSample } from "./metrics/metric-families.ts";
 export { WebhookRejections } from "./metrics/webhook-rejections.ts";
 export { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "./process-lifecycle.ts";
 export { serialQueue } from "./serial-queue.ts";
 export type { ServerProblem } from "./server-problem.ts";
-export { shape, type ShapeCheck, StoredDocument } from "./stored-document.ts";
-export { decodeUtf8, exceededJsonLimit, jsonLimitReason } from "./strict-json.ts";
+export { shape, type ShapeCheck, DocumentCodec } from "./stored-document.ts";
+export { tryDecodeUtf8, exceededJsonLimit, jsonLimitReason } from "./strict-json.ts";
 export {
-  DETAILED_LENGTH_MAX,
-  LISTED_LENGTH_MAX,
+  DETAIL_TEXT_MAX,
+  LIST_TEXT_LENGTH_MAX,
   PAGE_BYTES_MAX,
   truncateForDetail,
   truncateForList,

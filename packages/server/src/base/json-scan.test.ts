@@ -6,13 +6,13 @@ import vm from "node:vm";
 import { seededRandom } from "@holdfast/testkit";
 
 import { isCertainlyJson } from "./json-scan.ts";
-import { decodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "./strict-json.ts";
+import { tryDecodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "./strict-json.ts";
 
 const DEPTH_MAX = 5;
 
 /** Returns the parser's verdict, under the same limits. */
 function isJson(bytes: Uint8Array): boolean {
-  const text = decodeUtf8(bytes);
+  const text = tryDecodeUtf8(bytes);
   if (text === undefined || text.startsWith("\ufeff") || isTooDeep(text)) return false;
   try {
     JSON.parse(text);

@@ -3,14 +3,14 @@ import { describe, it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "./stored-document.ts";
+import { shape, DocumentCodec } from "./stored-document.ts";
 
 type Queue = {
   readonly items: ReadonlyArray<{ readonly id: string; readonly state?: "new" | "sent" }>;
   readonly totals: Record<string, readonly [number, number | boolean]>;
 };
 
-const QUEUE = new StoredDocument<Queue>({
+const QUEUE = new DocumentCodec<Queue>({
   name: "queue",
   shape: shape.object<Queue>({
     items: shape.array(shape.object({ id: shape.string, state: shape.optional(shape.oneOf("new", "sent")) })),

@@ -28,7 +28,7 @@ export type DocumentFormat<T> = {
 };
 
 /** `T` is an object type that has no field `version` of its own. */
-export class StoredDocument<T extends object> {
+export class DocumentCodec<T extends object> {
   readonly #format: DocumentFormat<T>;
   readonly #version: number;
 

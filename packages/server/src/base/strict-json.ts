@@ -13,7 +13,7 @@ const CLOSE_BRACE = 0x7d;
 const strictDecoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: false });
 
 /** Decodes UTF-8. Returns undefined for invalid bytes. Strips a leading byte order mark. */
-export function decodeUtf8(bytes: Uint8Array): string | undefined {
+export function tryDecodeUtf8(bytes: Uint8Array): string | undefined {
   try {
     return strictDecoder.decode(bytes);
   } catch {
@@ -61,7 +61,7 @@ export function exceededJsonLimit(text: string, depthMax: number): "depth" | "ke
  * Counts the keys and values of a document without parsing it, which would take about a hundred bytes of memory for each
  * value. Also returns the text of the top-level `field`, or "". `text` need not be valid JSON.
  */
-export function measureJson(
+export function countJsonValues(
   text: string,
   field: string,
 ): { readonly values: number; readonly fieldText: string } {

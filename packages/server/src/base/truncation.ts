@@ -9,21 +9,21 @@ import { truncateText } from "@holdfast/protocol";
  * The maximum displayed length of a string in a list, and of names and keys everywhere. The limit is greater than the
  * longest key that the ingress accepts.
  */
-export const LISTED_LENGTH_MAX = 4_096;
+export const LIST_TEXT_LENGTH_MAX = 4_096;
 /**
  * The maximum displayed length of a string in a detail view and in SQL results. The limit is greater than the stored length
  * of an attempt's failure.
  */
-export const DETAILED_LENGTH_MAX = 20_000;
+export const DETAIL_TEXT_MAX = 20_000;
 /** The approximate maximum size of a page of results. A page ends with the first item that takes it over this limit. */
 export const PAGE_BYTES_MAX = 8 * 1024 * 1024;
 
 export function truncateForList(text: string): string {
-  return truncateText(text, LISTED_LENGTH_MAX);
+  return truncateText(text, LIST_TEXT_LENGTH_MAX);
 }
 
 export function truncateForDetail(text: string): string {
-  return truncateText(text, DETAILED_LENGTH_MAX);
+  return truncateText(text, DETAIL_TEXT_MAX);
 }
 
 /** Returns the leading pairs, each string truncated to `lengthMax`, until their total length reaches twice `lengthMax`. */

@@ -34,7 +34,7 @@ type Tracked = StoredCheckpoint & {
   verifyAt: number;
 };
 
-export class CheckpointCatalog {
+export class SharedCheckpointTracker {
   readonly #options: CheckpointCatalogOptions;
   /** Newest first. A status remains valid across terms, because a process stops if the log's history changes. */
   #tracked: readonly Tracked[] = [];

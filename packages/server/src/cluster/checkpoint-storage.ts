@@ -5,7 +5,7 @@
 
 import { hash } from "node:crypto";
 
-import { describeError, redactAddress } from "@holdfast/protocol";
+import { describeError, redactUrl } from "@holdfast/protocol";
 import { BackupDamagedError, unpackBackup } from "@holdfast/storage/backup";
 import { FileIncompleteError, type SharedFiles } from "@holdfast/storage/shared";
 
@@ -15,7 +15,7 @@ const NAME = /^checkpoint-(\d{16})(?:-([0-9a-f]{32})(?:-([0-9a-f]{16}))?)?\.tar$
 export type CheckpointStorage = {
   /** The files in the log's backend. `holdfast log copy` writes its checkpoint here, even if the servers use a bucket. */
   readonly backend: SharedFiles;
-  /** The object store that receives new checkpoints. `owner` is the result of `checkpointOwner`. */
+  /** The object store that receives new checkpoints. `owner` is the result of `checkpointLogId`. */
   readonly bucket?: { readonly files: SharedFiles; readonly owner: string } | undefined;
 };
 
@@ -44,12 +44,12 @@ export class CheckpointsUnavailableError extends Error {
 }
 
 /** Identifies a log by its address without the password, because a copy of the log has the same contents. */
-export function checkpointOwner(logUrl: string): string {
-  return hash("sha256", redactAddress(logUrl)).slice(0, 16);
+export function checkpointLogId(logUrl: string): string {
+  return hash("sha256", redactUrl(logUrl)).slice(0, 16);
 }
 
 /** Returns the location of one partition's checkpoints within `cluster.checkpoints`. */
-export function partitionCheckpoints(address: string, partition: number): string {
+export function partitionCheckpointUrl(address: string, partition: number): string {
   return `${address.replace(/\/$/, "")}/partition-${partition}`;
 }
 

@@ -6,7 +6,7 @@ import { formatDuration, formatBytes } from "@holdfast/protocol";
 
 import type { Clock, ServerProblem } from "../base/index.ts";
 import type { LeaderWatch } from "./leader-watch.ts";
-import { toWriterId, type ClusterNode } from "./node.ts";
+import { toLogWriterId, type ClusterNode } from "./node.ts";
 import type { PeerClient, PeerHandler } from "./peer-link.ts";
 
 const INTERVAL_MS = 1_000;
@@ -140,13 +140,13 @@ function eligibilityProblems({
   follower: { name, unfit },
   lastFreeBytes,
 }: Received): readonly ServerProblem[] {
-  if (unfit !== undefined) return [ineligibleProblem(name, unfit)];
+  if (unfit !== undefined) return [ineligibleLeaderProblem(name, unfit)];
   if (lastFreeBytes === undefined) return [];
   const message = `The follower ${name} has ${formatBytes(lastFreeBytes)} of disk space left, and cannot take over once its disk is full. Free some space`;
   return [{ code: "follower-disk-nearly-full", message }];
 }
 
-export function ineligibleProblem(name: string, reason: string): ServerProblem {
+export function ineligibleLeaderProblem(name: string, reason: string): ServerProblem {
   const message = `Server ${name} is not healthy enough to lead: ${reason}. It leads only if no other server can. Check its host`;
   return { code: "server-unfit", message };
 }
@@ -179,7 +179,7 @@ export function startFollowerReports(options: {
     | undefined;
 }): () => void {
   const { node, version, watch, client, onSilent } = options;
-  const address = toWriterId(node).slice(node.name.length + 1);
+  const address = toLogWriterId(node).slice(node.name.length + 1);
   let isOver = false;
   let lost = 0;
   const report = (): void => {

@@ -4,19 +4,24 @@ import type { IncomingHttpHeaders } from "node:http";
 
 import { HighChurnMap } from "@holdfast/protocol";
 
-import { type BufferedResponse, type ForwardingInfo, type HttpHandler, sendError } from "../base/index.ts";
-import { acceptLink } from "./link-handshake.ts";
-import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
-import type { UpgradeHandler } from "./peer-link.ts";
+import {
+  type BufferedResponse,
+  type PeerForwardingInfo,
+  type HttpHandler,
+  sendError,
+} from "../base/index.ts";
+import { acceptPeerLink } from "./link-handshake.ts";
+import { PEER_LINK_PROTOCOL, PeerLinkSocket } from "./link-socket.ts";
+import type { PeerUpgradeHandler } from "./peer-link.ts";
 
-export type ForwardedRequest = {
+export type LeaderForwardedRequest = {
   readonly method: string;
   readonly url: string;
   readonly headers: IncomingHttpHeaders;
-  readonly forwarded: ForwardingInfo;
+  readonly forwarded: PeerForwardingInfo;
 };
 
-export type LinkedResponseHead = {
+export type ForwardedResponseHead = {
   readonly status: number;
   /** Alternating names and values. */
   readonly headers: string[];
@@ -25,21 +30,21 @@ export type LinkedResponseHead = {
 };
 
 /** A message without `request` means that the caller of request `number` has disconnected. */
-export type MessageToLeader = { readonly number: number; readonly request?: ForwardedRequest };
+export type MessageToLeader = { readonly number: number; readonly request?: LeaderForwardedRequest };
 /** A message without `response` means that the server is not the leader and has not processed the request. */
-export type MessageFromLeader = { readonly number: number; readonly answer?: LinkedResponseHead };
+export type MessageFromLeader = { readonly number: number; readonly answer?: ForwardedResponseHead };
 
 /** Accepts call links from other servers. `ingress` returns undefined while this server is not the leader. */
 export function acceptForwardingLinks(
   ingress: () => HttpHandler | undefined,
   onInternalError: (error: unknown) => void,
   partition?: number,
-): UpgradeHandler {
+): PeerUpgradeHandler {
   return (upgrade, socket, head) => {
     const isLeading = ingress() !== undefined;
-    if (!acceptLink(upgrade, socket, { protocol: LINK_PROTOCOL, partition, isLeading })) return;
+    if (!acceptPeerLink(upgrade, socket, { protocol: PEER_LINK_PROTOCOL, partition, isLeading })) return;
     const open = new HighChurnMap<number, LinkedResponse>();
-    const take = (number: number, request: ForwardedRequest, body: Uint8Array): void => {
+    const take = (number: number, request: LeaderForwardedRequest, body: Uint8Array): void => {
       const handler = ingress();
       if (handler === undefined) {
         link.send({ number });
@@ -58,7 +63,7 @@ export function acceptForwardingLinks(
         sendError(res, error, "ingress", onInternalError);
       }
     };
-    const link = new LinkSocket<MessageFromLeader, MessageToLeader>(socket, head, {
+    const link = new PeerLinkSocket<MessageFromLeader, MessageToLeader>(socket, head, {
       onMessage: ({ number, request }, body) => {
         if (request !== undefined) take(number, request, body);
         else {
@@ -79,11 +84,11 @@ class LinkedResponse implements BufferedResponse {
   statusCode = 200;
   headersSent = false;
   destroyed = false;
-  readonly #send: (response: LinkedResponseHead, body: Uint8Array) => void;
+  readonly #send: (response: ForwardedResponseHead, body: Uint8Array) => void;
   readonly #headers: string[] = [];
   #onClose: (() => void) | undefined;
 
-  constructor(send: (response: LinkedResponseHead, body: Uint8Array) => void) {
+  constructor(send: (response: ForwardedResponseHead, body: Uint8Array) => void) {
     this.#send = send;
   }
 

@@ -11,14 +11,14 @@ import { HighChurnMap } from "@holdfast/protocol";
 import type { Clock } from "../base/index.ts";
 import type {
   MessageFromLeader,
-  LinkedResponseHead,
-  ForwardedRequest,
+  ForwardedResponseHead,
+  LeaderForwardedRequest,
   MessageToLeader,
 } from "./forwarding-link-server.ts";
 import type { LeaderTerm } from "./leader-watch.ts";
-import { dialLink } from "./link-handshake.ts";
-import { LINK_PROTOCOL, LinkSocket } from "./link-socket.ts";
-import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient } from "./peer-link.ts";
+import { dialPeerLink } from "./link-handshake.ts";
+import { PEER_LINK_PROTOCOL, PeerLinkSocket } from "./link-socket.ts";
+import { MISDIRECTED_STATUS, LEADER_RECONNECT_MS, type PeerClient } from "./peer-link.ts";
 
 /**
  * The leader's response, or the reason why there is none:
@@ -27,12 +27,12 @@ import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient } from "./peer-link.t
  * - "lost": The leader may have received the request.
  * - "unsupported": The leader runs an older version, which needs a separate connection for each request.
  */
-export type ForwardOutcome = LinkResponse | "unreachable" | "lost" | "unsupported";
+export type ForwardOutcome = LeaderForwardedResponse | "unreachable" | "lost" | "unsupported";
 
-export type LinkResponse = { readonly answer: LinkedResponseHead; readonly body: Uint8Array };
+export type LeaderForwardedResponse = { readonly answer: ForwardedResponseHead; readonly body: Uint8Array };
 
-export type ForwardedCall = {
-  readonly request: ForwardedRequest;
+export type CallSentToLeader = {
+  readonly request: LeaderForwardedRequest;
   readonly body: Uint8Array;
   /** The deadline for getting a connection, in `Clock.elapsed` time. */
   readonly until: number;
@@ -41,8 +41,8 @@ export type ForwardedCall = {
 };
 
 type Connection = {
-  readonly socket: LinkSocket<MessageToLeader, MessageFromLeader>;
-  readonly sent: HighChurnMap<number, ForwardedCall>;
+  readonly socket: PeerLinkSocket<MessageToLeader, MessageFromLeader>;
+  readonly sent: HighChurnMap<number, CallSentToLeader>;
 };
 
 export class ForwardingLink {
@@ -50,7 +50,7 @@ export class ForwardingLink {
   readonly #client: PeerClient;
   readonly #term: LeaderTerm;
   readonly #partition: number | undefined;
-  readonly #unsent = new Map<number, ForwardedCall>();
+  readonly #unsent = new Map<number, CallSentToLeader>();
   /**
    * All open connections. They include connections on which the leader no longer accepts new requests, but may still respond
    * to pending requests.
@@ -76,7 +76,7 @@ export class ForwardingLink {
   }
 
   /** Sends a call. Call the returned function when the response is no longer needed. */
-  send(call: ForwardedCall): () => void {
+  send(call: CallSentToLeader): () => void {
     const number = ++this.#count;
     if (this.#isUnsupported) call.settle("unsupported");
     else if (this.#term.over.aborted) call.settle("unreachable");
@@ -97,11 +97,11 @@ export class ForwardingLink {
   }
 
   #dial(): void {
-    this.#stopDialing = dialLink({
+    this.#stopDialing = dialPeerLink({
       client: this.#client,
       clock: this.#clock,
       node: this.#term.node,
-      protocol: LINK_PROTOCOL,
+      protocol: PEER_LINK_PROTOCOL,
       partition: this.#partition,
       onOpen: (socket, begun) => this.#connected(socket, begun),
       onFailed: (status) => {
@@ -114,7 +114,7 @@ export class ForwardingLink {
 
   #pause(): void {
     this.#current = undefined;
-    this.#stopDialing = this.#clock.after(RECONNECT_MS, () => {
+    this.#stopDialing = this.#clock.after(LEADER_RECONNECT_MS, () => {
       this.#stopDialing = undefined;
       const now = this.#clock.elapsed();
       // The calls were queued in roughly the order of their deadlines.
@@ -133,8 +133,8 @@ export class ForwardingLink {
   }
 
   #connected(raw: Socket, begun: Buffer): void {
-    const sent = new HighChurnMap<number, ForwardedCall>();
-    const socket = new LinkSocket<MessageToLeader, MessageFromLeader>(raw, begun, {
+    const sent = new HighChurnMap<number, CallSentToLeader>();
+    const socket = new PeerLinkSocket<MessageToLeader, MessageFromLeader>(raw, begun, {
       onMessage: ({ number, answer }, body) => {
         const call = sent.get(number);
         sent.delete(number);
@@ -156,7 +156,7 @@ export class ForwardingLink {
   }
 }
 
-function write({ socket, sent }: Connection, number: number, call: ForwardedCall): void {
+function write({ socket, sent }: Connection, number: number, call: CallSentToLeader): void {
   sent.set(number, call);
   socket.send({ number, request: call.request }, call.body);
 }

@@ -15,9 +15,9 @@ import { readBody } from "../base/http/request-body.ts";
 import { sendError } from "../base/http/response.ts";
 import { waitTicks } from "../runtime/processor/testing/partition-harness.ts";
 import { acceptForwardingLinks } from "./forwarding-link-server.ts";
-import { createForwarder, receiveForwarded } from "./forwarding.ts";
+import { createForwarder, serveForwardedRequests } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
-import { PeerClient, PeerServer, RECONNECT_MS } from "./peer-link.ts";
+import { PeerClient, PeerServer, LEADER_RECONNECT_MS } from "./peer-link.ts";
 
 const SECRET = Buffer.alloc(32, 7);
 const rules = { hosts: ["localhost"], refuseCrossSite: true, origins: [] };
@@ -53,7 +53,7 @@ function requestsToFollower(hasLinks) {
       ...systemClock,
       elapsed: () => systemClock.elapsed() + skippedMs,
       after(ms, wake) {
-        if (ms === RECONNECT_MS && own.held !== undefined) return (own.held.push(wake), () => {});
+        if (ms === LEADER_RECONNECT_MS && own.held !== undefined) return (own.held.push(wake), () => {});
         // Skip the wait for a handover.
         if (ms > 1_000 && ms <= 2_000) return systemClock.after(1, () => ((skippedMs += ms), wake()));
         return systemClock.after(ms, wake);
@@ -89,7 +89,7 @@ function requestsToFollower(hasLinks) {
       handler(req, res, epoch);
     };
     const serving = () => (isIdle ? undefined : take);
-    const receive = receiveForwarded(serving, assert.fail);
+    const receive = serveForwardedRequests(serving, assert.fail);
     const calls = acceptForwardingLinks(serving, assert.fail);
     const upgrade = (...given) => ((dials += 1), calls(...given));
     const server = await PeerServer.listen(

@@ -5,13 +5,13 @@
 
 import type { IncomingHttpHeaders, IncomingMessage, ServerResponse } from "node:http";
 
-import { HoldfastError, IngressHeader, type ErrorSource, type ProblemJson } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, type ErrorSource, type ErrorBody } from "@holdfast/protocol";
 
 import {
-  type AccessRules,
-  checkAccess,
+  type OriginRules,
+  verifyOrigin,
   type Clock,
-  type ForwardingInfo,
+  type PeerForwardingInfo,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
@@ -21,10 +21,10 @@ import {
   type ReceiveBudget,
   sendError,
 } from "../base/index.ts";
-import { ForwardingLink, type LinkResponse } from "./forwarding-link.ts";
+import { ForwardingLink, type LeaderForwardedResponse } from "./forwarding-link.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import { unreachableLeaderText } from "./node.ts";
-import { MISDIRECTED_STATUS, RECONNECT_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
+import { MISDIRECTED_STATUS, LEADER_RECONNECT_MS, type PeerClient, type PeerHandler } from "./peer-link.ts";
 
 /** How long a request waits for a leader, in ms. */
 const LEADER_WAIT_MS = 30_000;
@@ -57,7 +57,7 @@ export type ForwardingOptions = {
   /** The partition whose leader `watch` tracks, if there are several. */
   readonly partition?: number | undefined;
   readonly client: PeerClient;
-  readonly rules: AccessRules;
+  readonly rules: OriginRules;
   readonly limit: { readonly bytesMax: number; readonly name: string; readonly budget: ReceiveBudget };
   /** Aborts when this server starts to close its ports. */
   readonly closing?: AbortSignal;
@@ -93,7 +93,7 @@ type Outcome = LeaderResponse | "unreachable" | "lost";
 type Attempt = (
   term: LeaderTerm,
   request: Request,
-  forwarded: ForwardingInfo,
+  forwarded: PeerForwardingInfo,
   until: number,
 ) => Promise<Outcome>;
 
@@ -110,7 +110,7 @@ export function createForwarder(options: ForwardingOptions): HttpHandler {
     const reject = (error: unknown): void => sendError(res, error, source, onInternalError);
     try {
       // Check access here, because the leader may be configured with different host names.
-      checkAccess(rules, req);
+      verifyOrigin(rules, req);
       const take = (body: Uint8Array): void => {
         const request: Request = { req, res, body: new Uint8Array(body), isOver: false, giveUp: () => {} };
         // A stream has its own connection, for back-pressure. If the leader fails, the response ends and the client resumes.
@@ -251,7 +251,7 @@ function forwardOverLinks(options: ForwardingOptions): Attempt {
 }
 
 function toLeaderResponse(
-  { answer: { status, headers, refusal }, body }: LinkResponse,
+  { answer: { status, headers, refusal }, body }: LeaderForwardedResponse,
   res: HttpResponse,
 ): LeaderResponse {
   return {
@@ -285,7 +285,7 @@ function forwardOverHttp({ source, clock, client, partition }: ForwardingOptions
       // Use a separate signal for each request, because Node warns about many listeners on one signal.
       const sent = client.request(node, { method, path, headers, signal: AbortSignal.any([over]) });
       request.giveUp = () => sent.destroy();
-      const unreachable = (): void => void clock.after(RECONNECT_MS, () => resolve("unreachable"));
+      const unreachable = (): void => void clock.after(LEADER_RECONNECT_MS, () => resolve("unreachable"));
       let isConnected = false;
       sent.once("socket", (socket) => {
         isConnected = !socket.connecting;
@@ -326,7 +326,7 @@ async function readUnavailable(response: IncomingMessage, res: HttpResponse): Pr
 
 function parseRejection(body: Buffer): string | undefined {
   try {
-    const { error, source } = JSON.parse(body.toString()) as Partial<ProblemJson>;
+    const { error, source } = JSON.parse(body.toString()) as Partial<ErrorBody>;
     return source === "invocation" ? undefined : error;
   } catch {
     return undefined; // The body is not a problem document.
@@ -380,7 +380,7 @@ export function routePeerRequests(forwarded: PeerHandler, internal: PeerHandler)
 }
 
 /** Serves the requests that other servers forward. `handlerOf` returns undefined while this server is not the leader. */
-export function receiveForwarded(
+export function serveForwardedRequests(
   handlerOf: (source: Source) => HttpHandler | undefined,
   onInternalError: (error: unknown) => void,
   ownPartition?: number,
@@ -391,7 +391,7 @@ export function receiveForwarded(
       res.writeHead(BAD_REQUEST).end();
       return;
     }
-    const { source, partition, ...forwarded } = JSON.parse(about) as ForwardingInfo &
+    const { source, partition, ...forwarded } = JSON.parse(about) as PeerForwardingInfo &
       Pick<ForwardingOptions, "source" | "partition">;
     const handler = handlerOf(source);
     if (handler === undefined || partition !== ownPartition) {

@@ -15,7 +15,7 @@ import { systemClock } from "../base/clock.ts";
 import { listen } from "../base/http/testing/loopback.ts";
 import { LocalClient } from "../hosts/embedded/local-client.ts";
 import { Engine } from "../runtime/engine/engine.ts";
-import { createEndpoints } from "../runtime/invoker/in-process-endpoints.ts";
+import { createInProcessEndpoints } from "../runtime/invoker/in-process-endpoints.ts";
 import { settle } from "../runtime/invoker/testing/session-harness.ts";
 import { registration } from "../runtime/processor/testing/partition-harness.ts";
 
@@ -77,7 +77,7 @@ async function leaderWith(transport, onHead = (_leader) => Promise.resolve()) {
     onWarning: assert.fail,
   });
   stack.defer(() => engine.abandon());
-  const [{ manifest }] = createEndpoints([bank]).values();
+  const [{ manifest }] = createInProcessEndpoints([bank]).values();
   const registered = await engine.propose(
     registration(engine.deploymentId(), url, { ...manifest, ...transport }),
   );

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
-import { checkBeforeHandover } from "./handover-check.ts";
+import { checkLogBeforeHandover } from "./handover-check.ts";
 import { LogRepair } from "./log-repair.ts";
 
 /** Checks a log that starts at position 3. `onSave` receives the time of each local checkpoint. */
@@ -23,7 +23,7 @@ async function riskOf(findCheckpoint: () => Promise<number>, onSave = (_time: nu
   };
   const repair = new LogRepair({ clock, entries, log: { verify: async () => 0 }, values: new Map() });
   return (
-    await checkBeforeHandover(
+    await checkLogBeforeHandover(
       clock,
       repair,
       () => repair.checkNow(findCheckpoint),

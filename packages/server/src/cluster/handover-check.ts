@@ -15,7 +15,7 @@ const SAVE_MS = 5_000;
 export type HandoverRisk = { readonly code: "incomplete" | "unverified"; readonly message: string };
 
 /** Returns undefined if the log is complete, or was repaired in time. Never rejects. */
-export async function checkBeforeHandover(
+export async function checkLogBeforeHandover(
   clock: Clock,
   repair: { readonly isIncomplete: boolean },
   check: () => Promise<void>,

@@ -4,31 +4,31 @@ export { S3Health } from "./s3-health.ts";
 export { acceptForwardingLinks } from "./forwarding-link-server.ts";
 export {
   checkpointName,
-  checkpointOwner,
+  checkpointLogId,
   type CheckpointStorage,
   CheckpointsUnavailableError,
-  partitionCheckpoints,
+  partitionCheckpointUrl,
   verifyCheckpoint,
 } from "./checkpoint-storage.ts";
 export {
   type FollowerReport,
   FollowerRoster,
-  ineligibleProblem,
+  ineligibleLeaderProblem,
   receiveFollowerReports,
   FOLLOWER_REPORT_HEADER,
   startFollowerReports,
 } from "./follower-roster.ts";
-export { createForwarder, receiveForwarded, routePeerRequests } from "./forwarding.ts";
-export { checkBeforeHandover, type HandoverRisk } from "./handover-check.ts";
-export { recordLastEntry, requireLastEntry } from "./last-seen-entry.ts";
+export { createForwarder, serveForwardedRequests, routePeerRequests } from "./forwarding.ts";
+export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
+export { saveLastSeenLogEntry, verifyLastSeenLogEntry } from "./last-seen-entry.ts";
 export { LeaderMoveDebounce, planLeaderMoves } from "./leader-balance.ts";
 export { cpuTimeMs, LeaderEligibility } from "./leader-eligibility.ts";
 export { LeaderWatch } from "./leader-watch.ts";
 export { LocalSocketServer } from "./local-socket.ts";
 export { LogRepair } from "./log-repair.ts";
-export { isLogDamage, LOG_DAMAGE_ADVICE, memberHealth } from "./member-status.ts";
-export { ClusterMember, type MemberState, type Standby } from "./member.ts";
-export { type ClusterNode, leaderAfterEntry, toWriterId, unreachableLeaderText } from "./node.ts";
+export { isLogDamage, LOG_DAMAGE_ADVICE, clusterMemberHealth } from "./member-status.ts";
+export { ClusterMember, type ClusterMemberState, type StandbyEngine } from "./member.ts";
+export { type ClusterNode, leaderAfterEntry, toLogWriterId, unreachableLeaderText } from "./node.ts";
 export { type PartitionLeader, PartitionPeers } from "./partition-peers.ts";
 export {
   isForPartition,
@@ -39,6 +39,6 @@ export {
   PeerServer,
 } from "./peer-link.ts";
 export { probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
-export { openReplica, replicaDirectory, requireNoOwnLog } from "./replica.ts";
+export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
 export { createStandby } from "./standby.ts";

@@ -7,7 +7,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { temporaryDirectory } from "@holdfast/testkit";
 
 import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
-import { recordLastEntry, requireLastEntry } from "./last-seen-entry.ts";
+import { saveLastSeenLogEntry, verifyLastSeenLogEntry } from "./last-seen-entry.ts";
 
 const openLog = (memory) =>
   SharedLog.open({ store: new MemoryEntryStore(memory), writer: "one", edition: 1 });
@@ -21,20 +21,20 @@ test("a log that was rolled back while all servers were stopped is detected", as
   const directory = temporaryDirectory(t);
   const memory = new EntryMemory();
   const log = await openLog(memory);
-  await requireLastEntry(directory, log);
+  await verifyLastSeenLogEntry(directory, log);
   await log.lead();
   await append(log, 5);
-  recordLastEntry(directory, log);
+  saveLastSeenLogEntry(directory, log);
   await append(log, 2);
-  await requireLastEntry(directory, await openLog(memory));
+  await verifyLastSeenLogEntry(directory, await openLog(memory));
 
   for (const position of [6, 7, 8]) memory.entries.delete(position);
   const after = await openLog(memory);
-  await assert.rejects(requireLastEntry(directory, after), /ends at 5/);
+  await assert.rejects(verifyLastSeenLogEntry(directory, after), /ends at 5/);
   await after.lead();
   await append(after, 5);
-  await assert.rejects(requireLastEntry(directory, await openLog(memory)), /history does not match/);
+  await assert.rejects(verifyLastSeenLogEntry(directory, await openLog(memory)), /history does not match/);
 
   writeFileSync(join(directory, "last-entry"), "6 ab");
-  await requireLastEntry(directory, after);
+  await verifyLastSeenLogEntry(directory, after);
 });

@@ -13,14 +13,14 @@ const FILE = "last-entry";
 const FILE_MODE = 0o600;
 const TEXT = /^(\d{1,16}) ([0-9a-f]{32})\n$/;
 
-export function recordLastEntry(directory: string, log: SharedLog): void {
+export function saveLastSeenLogEntry(directory: string, log: SharedLog): void {
   const position = log.tail();
   const mark = Buffer.from(log.markOf(position)).toString("hex");
   writeFileSync(join(directory, FILE), `${position} ${mark}\n`, { mode: FILE_MODE });
 }
 
 /** Throws `LogCorruptError` if the log's history differs from the one that this server has seen. */
-export async function requireLastEntry(directory: string, log: SharedLog): Promise<void> {
+export async function verifyLastSeenLogEntry(directory: string, log: SharedLog): Promise<void> {
   let text: string;
   try {
     text = readFileSync(join(directory, FILE), "utf8");

@@ -1,7 +1,7 @@
 /** Tracks the current leader for requests that are being forwarded. */
 
 import type { Clock } from "../base/index.ts";
-import type { MemberState } from "./member.ts";
+import type { ClusterMemberState } from "./member.ts";
 import type { ClusterNode } from "./node.ts";
 
 export type LeaderTerm = {
@@ -25,7 +25,7 @@ export class LeaderWatch {
     return this.#term;
   }
 
-  update({ leader, epoch }: Pick<MemberState, "leader" | "epoch">): void {
+  update({ leader, epoch }: Pick<ClusterMemberState, "leader" | "epoch">): void {
     // There may briefly be no leader. Do not abort, because the last leader may still respond to requests that it accepted.
     if (leader === undefined) {
       this.#term = undefined;

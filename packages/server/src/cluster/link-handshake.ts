@@ -3,13 +3,13 @@
 import type { Socket } from "node:net";
 
 import type { Clock } from "../base/index.ts";
-import { PEER_AUTH_HEADER, type UpgradeRequest } from "./local-socket.ts";
+import { PEER_AUTH_HEADER, type PeerUpgradeRequest } from "./local-socket.ts";
 import type { ClusterNode } from "./node.ts";
 import { isForPartition, MISDIRECTED_STATUS, PARTITION_HEADER, type PeerClient } from "./peer-link.ts";
 
 const CONNECT_MS = 10_000;
 
-export type LinkDialOptions = {
+export type PeerLinkDialOptions = {
   readonly client: PeerClient;
   readonly clock: Clock;
   readonly node: ClusterNode;
@@ -24,7 +24,7 @@ export type LinkDialOptions = {
 };
 
 /** Calls `onOpen` or `onFailed` once, unless the returned function cancels the attempt first. */
-export function dialLink({
+export function dialPeerLink({
   client,
   clock,
   node,
@@ -32,7 +32,7 @@ export function dialLink({
   partition,
   headers,
   ...listener
-}: LinkDialOptions): () => void {
+}: PeerLinkDialOptions): () => void {
   const request = client.upgrade(node, {
     ...headers,
     connection: "upgrade",
@@ -63,8 +63,8 @@ export function dialLink({
 }
 
 /** Responds to an upgrade request. Returns false if it has rejected the link. */
-export function acceptLink(
-  { headers, proof }: UpgradeRequest,
+export function acceptPeerLink(
+  { headers, proof }: PeerUpgradeRequest,
   socket: Socket,
   own: { readonly protocol: string; readonly partition: number | undefined; readonly isLeading: boolean },
 ): boolean {

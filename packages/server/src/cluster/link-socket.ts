@@ -6,7 +6,7 @@
 import type { Socket } from "node:net";
 
 /** The value of the `upgrade` header in the request that opens a link. */
-export const LINK_PROTOCOL = "holdfast-calls/1";
+export const PEER_LINK_PROTOCOL = "holdfast-calls/1";
 const LENGTHS_BYTES = 8;
 /** The idle time after which the operating system sends TCP keepalive probes, in ms. */
 const KEEP_ALIVE_MS = 30_000;
@@ -14,22 +14,22 @@ const KEEP_ALIVE_MS = 30_000;
 const COPIED_BYTES_MAX = 2_048;
 const EMPTY = new Uint8Array(0);
 
-export type LinkListener<Head> = {
+export type PeerLinkCallbacks<Head> = {
   /** The listener may retain `body`. */
   readonly onMessage: (head: Head, body: Uint8Array) => void;
   readonly onClosed: () => void;
 };
 
-export class LinkSocket<Sent, Received> {
+export class PeerLinkSocket<Sent, Received> {
   readonly #socket: Socket;
-  readonly #listener: LinkListener<Received>;
+  readonly #listener: PeerLinkCallbacks<Received>;
   #chunks: Buffer[] = [];
   #bytes = 0;
   /** The number of buffered bytes needed before the next message can be complete. */
   #needed = LENGTHS_BYTES;
 
   /** `begun` holds the bytes that have already been received. */
-  constructor(socket: Socket, begun: Buffer, listener: LinkListener<Received>) {
+  constructor(socket: Socket, begun: Buffer, listener: PeerLinkCallbacks<Received>) {
     this.#socket = socket;
     this.#listener = listener;
     socket.setTimeout(0).setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);

@@ -7,7 +7,7 @@ import { describe, it } from "node:test";
 import { needsLinux } from "@holdfast/testkit";
 
 import { systemClock } from "../base/clock.ts";
-import { acceptLink, dialLink } from "./link-handshake.ts";
+import { acceptPeerLink, dialPeerLink } from "./link-handshake.ts";
 import { LocalSocketServer, localSocketPath, PEER_AUTH_HEADER } from "./local-socket.ts";
 import { MISDIRECTED_STATUS, PeerClient } from "./peer-link.ts";
 
@@ -19,7 +19,7 @@ async function listen(t, isLeading = true) {
   const upgrades = [];
   const server = await LocalSocketServer.listen(SECRET, (upgrade, socket) => {
     upgrades.push(upgrade);
-    if (acceptLink(upgrade, socket, { protocol, partition: 1, isLeading })) socket.pipe(socket);
+    if (acceptPeerLink(upgrade, socket, { protocol, partition: 1, isLeading })) socket.pipe(socket);
   });
   t.after(() => server.close());
   return { server, upgrades };
@@ -32,7 +32,7 @@ function dial(t, socketName, secret = SECRET) {
   const node = { name: "partition-1", host: "127.0.0.1", port: -1, socketName };
   return new Promise((resolve) => {
     const [onOpen, onFailed] = [(socket) => resolve({ socket }), (status) => resolve({ status })];
-    dialLink({ client, clock: systemClock, node, protocol, partition: 1, onOpen, onFailed });
+    dialPeerLink({ client, clock: systemClock, node, protocol, partition: 1, onOpen, onFailed });
   });
 }
 

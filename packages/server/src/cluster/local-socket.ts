@@ -17,7 +17,7 @@ import { OpenSockets } from "../base/index.ts";
 export const PEER_AUTH_HEADER = "x-holdfast-proof";
 
 /** `proof` is set on a local socket. The response must include it. */
-export type UpgradeRequest = IncomingMessage & { readonly proof?: string };
+export type PeerUpgradeRequest = IncomingMessage & { readonly proof?: string };
 type Side = "client" | "server";
 
 export function localSocketPath(name: string): string {
@@ -41,7 +41,7 @@ export class LocalSocketServer {
   /** Returns undefined if the system has no abstract sockets, or does not allow them. */
   static async listen(
     secret: Uint8Array,
-    onUpgrade: (req: UpgradeRequest, socket: Socket, head: Buffer) => void,
+    onUpgrade: (req: PeerUpgradeRequest, socket: Socket, head: Buffer) => void,
   ): Promise<LocalSocketServer | undefined> {
     if (process.platform !== "linux") return undefined;
     const local = new LocalSocketServer();

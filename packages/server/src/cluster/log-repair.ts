@@ -6,7 +6,7 @@
 
 import { describeError } from "@holdfast/protocol";
 import { LogCorruptError } from "@holdfast/storage";
-import type { EntryStore, SharedLog } from "@holdfast/storage/shared";
+import type { SharedLogStore, SharedLog } from "@holdfast/storage/shared";
 
 import type { Clock, ServerProblem } from "../base/index.ts";
 
@@ -30,7 +30,7 @@ type Loss = "contents" | "checkpoint";
 
 export type LogRepairOptions = {
   readonly clock: Clock;
-  readonly entries: EntryStore;
+  readonly entries: SharedLogStore;
   readonly log: Pick<SharedLog, "verify">;
   /** The agreed values that this server uses, by name. */
   readonly values: ReadonlyMap<string, Uint8Array>;

@@ -16,7 +16,7 @@ export function isLogDamage(error: unknown): boolean {
   return error instanceof Error && isLogDamage(error.cause);
 }
 
-export function memberHealth(
+export function clusterMemberHealth(
   member: ClusterMember,
   engine: Engine | undefined,
   silent: ClusterNode | undefined,

@@ -8,7 +8,7 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { EntryMemory, MemoryEntryStore } from "../../../storage/src/testing/memory-entry-store.ts";
 import type { Clock } from "../base/clock.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
-import { ClusterMember, type Standby } from "./member.ts";
+import { ClusterMember, type StandbyEngine } from "./member.ts";
 
 it("a server that cannot start reports the reason and the suggested fix once", async () => {
   const damage = { file: SHARED_LOG, offset: 0, position: 1, witness: "" };
@@ -66,7 +66,7 @@ function append(log: SharedLog): ReturnType<SharedLog["append"]> {
 }
 
 /** Returns a standby that appends an entry on every heartbeat. */
-function standbyOn(log: SharedLog): Standby {
+function standbyOn(log: SharedLog): StandbyEngine {
   const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
   return {
     follow: () => undefined,

@@ -11,7 +11,7 @@ import type { Clock } from "../base/index.ts";
 import { CheckpointsUnavailableError } from "./checkpoint-storage.ts";
 import type { HandoverRisk } from "./handover-check.ts";
 import { LeaderTimeout } from "./leader-timeout.ts";
-import { leaderAfterEntry, parseWriterId, type ClusterNode } from "./node.ts";
+import { leaderAfterEntry, parseLogWriterId, type ClusterNode } from "./node.ts";
 
 /** The interval between polls of the log, in ms. */
 const POLL_MS = 100;
@@ -45,7 +45,7 @@ const STUCK_MS = 10_000;
 const KEEP_DATA = "Keep this server's data directory, which may have the only copy of acknowledged work";
 
 /** An engine that has read the log and is ready to follow it or to lead. */
-export interface Standby {
+export interface StandbyEngine {
   follow(batch: LogBatch): void;
   /** Starts leading and serving. Rejects if that fails. `hasCrashed` is true if the previous leader did not resign. */
   lead(hasCrashed: boolean): Promise<void>;
@@ -58,12 +58,12 @@ export interface Standby {
   abandon(): Promise<void>;
 }
 
-export type MemberOptions = {
+export type ClusterMemberOptions = {
   readonly clock: Clock;
   readonly node: ClusterNode;
   /** Opens a new instance of the log. */
   readonly openLog: () => Promise<SharedLog>;
-  readonly openStandby: (log: SharedLog) => Promise<Standby>;
+  readonly openStandby: (log: SharedLog) => Promise<StandbyEngine>;
   /** The time without a heartbeat from the leader after which this server tries to lead, in ms. */
   readonly takeOverMs: number;
   /** Returns the reason why this server should not lead, or undefined if it is fit. See `LeaderEligibility`. */
@@ -72,15 +72,15 @@ export type MemberOptions = {
   readonly hasSuccessor: () => boolean;
   /** Returns the `SharedLog.pendingBytes` of a leader, or undefined if it does not respond. Never rejects. */
   readonly askLeader?: (leader: ClusterNode, epoch: number) => Promise<number | undefined>;
-  /** See `checkBeforeHandover`. */
+  /** See `checkLogBeforeHandover`. */
   readonly checkLog?: (isUrgent: boolean) => Promise<HandoverRisk | undefined>;
-  readonly onRole: (state: MemberState) => void;
+  readonly onRole: (state: ClusterMemberState) => void;
   readonly onWarning: (message: string) => void;
   /** Called when the server can no longer run as a leader or as a follower. Not called if `start` rejects. */
   readonly onFailed: (reason: Error) => void;
 };
 
-export type MemberState = {
+export type ClusterMemberState = {
   readonly role: "starting" | "following" | "leading";
   /** The time at which the server took this role, in epoch milliseconds. */
   readonly since: number;
@@ -93,9 +93,9 @@ export type MemberState = {
 };
 
 export class ClusterMember {
-  readonly #options: MemberOptions;
+  readonly #options: ClusterMemberOptions;
   #log: SharedLog | undefined;
-  #role: MemberState["role"] = "starting";
+  #role: ClusterMemberState["role"] = "starting";
   #since = 0;
   #problem: string | undefined;
   /** The system that `#problem` concerns. */
@@ -118,7 +118,7 @@ export class ClusterMember {
   /** The time at which this server last read an entry, or started to follow. */
   #progressAt = 0;
 
-  constructor(options: MemberOptions) {
+  constructor(options: ClusterMemberOptions) {
     this.#options = options;
   }
 
@@ -155,7 +155,7 @@ export class ClusterMember {
     return `it cannot read the shared log after position ${this.state.position}`;
   }
 
-  get state(): MemberState {
+  get state(): ClusterMemberState {
     const end = this.#log?.end;
     const leader = end !== undefined && this.hasSeenAppend ? leaderAfterEntry(end) : undefined;
     // An entry that this server wrote before it restarted or stepped down does not mean that it is still the leader.
@@ -266,7 +266,7 @@ export class ClusterMember {
    * Applies the entries of other servers until this server becomes the leader. Returns the last entry before the takeover,
    * or undefined if the member is closing.
    */
-  async #follow(log: SharedLog, standby: Standby): Promise<SharedLog["end"] | undefined> {
+  async #follow(log: SharedLog, standby: StandbyEngine): Promise<SharedLog["end"] | undefined> {
     const { clock, node, whyIneligible } = this.#options;
     let silence = this.#recordProgress(log);
     let failure: Error | undefined;
@@ -296,7 +296,7 @@ export class ClusterMember {
         const { end } = log;
         // If this server wrote the last entry, it was the leader and stopped without resigning. That earlier process cannot
         // still be running, because only one process can use the data directory.
-        const isFree = end.kind === "end" || parseWriterId(end.writer)?.name === node.name;
+        const isFree = end.kind === "end" || parseLogWriterId(end.writer)?.name === node.name;
         const isForOther = end.writer.startsWith(SUCCESSOR) && end.writer !== SUCCESSOR + node.name;
         const timeoutMs = isForOther ? SUCCESSOR_MS : isFree ? 0 : await silence.timeoutMs(readAt);
         this.#recordProblem(undefined);
@@ -337,7 +337,7 @@ export class ClusterMember {
     this.#ready.resolve();
   }
 
-  async #lead(log: SharedLog, standby: Standby, hasCrashed: boolean): Promise<void> {
+  async #lead(log: SharedLog, standby: StandbyEngine, hasCrashed: boolean): Promise<void> {
     this.#stop = Promise.withResolvers();
     this.#successor = undefined;
     if (this.#isClosing) this.#stop.resolve("close");
@@ -393,7 +393,7 @@ export class ClusterMember {
     void this.handOver();
   }
 
-  #setRole(role: MemberState["role"]): void {
+  #setRole(role: ClusterMemberState["role"]): void {
     if (role !== this.#role) this.#since = this.#options.clock.now();
     this.#role = role;
     this.#notifyRole();

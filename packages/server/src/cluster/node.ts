@@ -16,11 +16,11 @@ export function unreachableLeaderText({ name, host, port }: ClusterNode): string
 
 const NODE = /^([\w.-]{1,64}) \[?(.+?)\]?:(\d+)$/;
 
-export function toWriterId({ name, host, port }: ClusterNode): string {
+export function toLogWriterId({ name, host, port }: ClusterNode): string {
   return `${name} ${host.includes(":") ? `[${host}]` : host}:${port}`;
 }
 
-export function parseWriterId(writer: string): ClusterNode | undefined {
+export function parseLogWriterId(writer: string): ClusterNode | undefined {
   const [, name, host, port] = NODE.exec(writer) ?? [];
   if (name === undefined || host === undefined) return undefined;
   return { name, host, port: Number(port) };
@@ -34,5 +34,5 @@ export function leaderAfterEntry({
   readonly kind: string;
   readonly writer: string;
 }): ClusterNode | undefined {
-  return kind === "records" || kind === "begin" ? parseWriterId(writer) : undefined;
+  return kind === "records" || kind === "begin" ? parseLogWriterId(writer) : undefined;
 }

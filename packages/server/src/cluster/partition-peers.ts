@@ -2,27 +2,27 @@
 
 import { setMaxListeners } from "node:events";
 
-import type { Placement } from "@holdfast/engine";
+import type { OwnPartition } from "@holdfast/engine";
 
 import type { Clock, HttpHandler } from "../base/index.ts";
-import type { PartitionCalls, PartitionLinks } from "../runtime/index.ts";
+import type { RpcChannel, PartitionLinks } from "../runtime/index.ts";
 import { createForwarder, type ForwardingOptions } from "./forwarding.ts";
 import { LeaderWatch } from "./leader-watch.ts";
 import type { ClusterNode } from "./node.ts";
 import {
-  runOutboxSender,
-  MESSAGES_PROTOCOL,
-  acceptMessageLinks,
-  type LeaderLinks,
+  runPartitionSender,
+  PARTITION_UPGRADE_TOKEN,
+  acceptPartitionLinks,
+  type LeaderPartitionLinks,
 } from "./partition-message-link.ts";
-import { PROCEDURE_HEADER, PartitionRpc } from "./partition-rpc.ts";
-import { MISDIRECTED_STATUS, PeerClient, type PeerHandler, type UpgradeHandler } from "./peer-link.ts";
+import { RPC_NAME_HEADER, PartitionRpcChannel } from "./partition-rpc.ts";
+import { MISDIRECTED_STATUS, PeerClient, type PeerHandler, type PeerUpgradeHandler } from "./peer-link.ts";
 
 /** The leader of a partition. The epoch increases with each new leader. */
 export type PartitionLeader = { readonly leader: ClusterNode | undefined; readonly epoch: number };
 
 export class PartitionPeers {
-  readonly placement: Placement;
+  readonly placement: OwnPartition;
   /** The key of the connections between all processes of the installation. */
   readonly secret: Uint8Array;
   readonly client: PeerClient;
@@ -30,9 +30,9 @@ export class PartitionPeers {
   whyNotReady: string | undefined;
   readonly #clock: Clock;
   readonly #watches: readonly LeaderWatch[];
-  #leading: (LeaderLinks & { readonly calls: PartitionRpc }) | undefined;
+  #leading: (LeaderPartitionLinks & { readonly calls: PartitionRpcChannel }) | undefined;
 
-  constructor(placement: Placement, secret: Uint8Array, clock: Clock) {
+  constructor(placement: OwnPartition, secret: Uint8Array, clock: Clock) {
     this.placement = placement;
     this.secret = secret;
     this.client = new PeerClient(secret);
@@ -55,12 +55,12 @@ export class PartitionPeers {
   lead(
     links: PartitionLinks,
     onInternalError: (error: unknown) => void,
-  ): Disposable & { readonly calls: PartitionCalls } {
+  ): Disposable & { readonly calls: RpcChannel } {
     const ending = new AbortController();
     const { signal: over } = ending;
     setMaxListeners(0, over);
     const { placement, client } = this;
-    const calls = new PartitionRpc({
+    const calls = new PartitionRpcChannel({
       placement,
       client,
       clock: this.#clock,
@@ -71,7 +71,7 @@ export class PartitionPeers {
     const from = this.placement.partition;
     for (const [to, watch] of this.#watches.entries())
       if (to !== from)
-        runOutboxSender({ from, to, links, watch, client: this.client, clock: this.#clock }, over).catch(
+        runPartitionSender({ from, to, links, watch, client: this.client, clock: this.#clock }, over).catch(
           onInternalError,
         );
     return {
@@ -86,17 +86,17 @@ export class PartitionPeers {
   /** Serves procedure calls, and passes all other requests to `others`. */
   requests(others: PeerHandler): PeerHandler {
     return (req, res) => {
-      if (req.headers[PROCEDURE_HEADER] === undefined) others(req, res);
+      if (req.headers[RPC_NAME_HEADER] === undefined) others(req, res);
       else if (this.#leading === undefined) res.writeHead(MISDIRECTED_STATUS).end();
       else void this.#leading.calls.receive(req, res);
     };
   }
 
   /** Accepts message links, and passes all other upgrade requests to `others`. */
-  upgrades(others: UpgradeHandler): UpgradeHandler {
-    const messages = acceptMessageLinks(this.placement.partition, () => this.#leading);
+  upgrades(others: PeerUpgradeHandler): PeerUpgradeHandler {
+    const messages = acceptPartitionLinks(this.placement.partition, () => this.#leading);
     return (req, socket, begun) =>
-      (req.headers.upgrade === MESSAGES_PROTOCOL ? messages : others)(req, socket, begun);
+      (req.headers.upgrade === PARTITION_UPGRADE_TOKEN ? messages : others)(req, socket, begun);
   }
 
   /** Returns one handler for each partition, which forwards a request to the leader of that partition. */

@@ -1,20 +1,20 @@
-/** Implements `PartitionCalls` with one request on a peer connection for each call. */
+/** Implements `RpcChannel` with one request on a peer connection for each call. */
 
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { deserialize, serialize } from "node:v8";
 
-import type { Placement } from "@holdfast/engine";
-import { HoldfastError, isExactNumber, isJsonObject, parseExactJson } from "@holdfast/protocol";
+import type { OwnPartition } from "@holdfast/engine";
+import { HoldfastError, isRawJsonNumber, isJsonObject, parseExactJson } from "@holdfast/protocol";
 
 import type { Clock } from "../base/index.ts";
-import type { ProcedureOptions, PartitionCalls, Procedure } from "../runtime/index.ts";
+import type { PartitionRpcOptions, RpcChannel, Rpc } from "../runtime/index.ts";
 import type { LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 import {
   isForPartition,
   MISDIRECTED_STATUS,
   PARTITION_HEADER,
-  RECONNECT_MS,
+  LEADER_RECONNECT_MS,
   type PeerClient,
 } from "./peer-link.ts";
 
@@ -28,7 +28,7 @@ function encodeProcedureValue(value: unknown): Uint8Array {
     return serialize(value);
   } catch {
     // V8 rejects exact numbers. They are rare, so other messages are not searched for them. Any other error recurs here.
-    const boxed = mapLeaves(value, (leaf): unknown => (isExactNumber(leaf) ? Object(leaf.rawJSON) : leaf));
+    const boxed = mapLeaves(value, (leaf): unknown => (isRawJsonNumber(leaf) ? Object(leaf.rawJSON) : leaf));
     return Buffer.concat([Uint8Array.of(HAS_EXACT_NUMBERS), serialize(boxed)]);
   }
 }
@@ -48,7 +48,7 @@ function mapLeaves(value: unknown, convert: (leaf: unknown) => unknown): unknown
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, mapLeaves(item, convert)]));
 }
 
-export const PROCEDURE_HEADER = "x-holdfast-procedure";
+export const RPC_NAME_HEADER = "x-holdfast-procedure";
 const TIMEOUT_MS = 10_000;
 
 type Reply =
@@ -56,15 +56,15 @@ type Reply =
   | { readonly error: Pick<HoldfastError, "code" | "message" | "hint" | "details"> };
 
 export type PartitionRpcDeps = {
-  readonly placement: Placement;
+  readonly placement: OwnPartition;
   readonly clock: Clock;
   readonly client: PeerClient;
   readonly watchOf: (partition: number) => LeaderWatch;
   readonly onInternalError: (error: unknown) => void;
 };
 
-export class PartitionRpc implements PartitionCalls {
-  readonly placement: Placement;
+export class PartitionRpcChannel implements RpcChannel {
+  readonly placement: OwnPartition;
   readonly #parts: PartitionRpcDeps;
   readonly #procedures = new Map<string, (input: never) => unknown>();
 
@@ -73,17 +73,14 @@ export class PartitionRpc implements PartitionCalls {
     this.#parts = parts;
   }
 
-  serve<Input, Output>(
-    { name }: Procedure<Input, Output>,
-    run: (input: Input) => Output | Promise<Output>,
-  ): void {
+  serve<Input, Output>({ name }: Rpc<Input, Output>, run: (input: Input) => Output | Promise<Output>): void {
     this.#procedures.set(name, run);
   }
 
   callAll<Input, Output>(
-    procedure: Procedure<Input, Output>,
+    procedure: Rpc<Input, Output>,
     input: Input,
-    options?: ProcedureOptions,
+    options?: PartitionRpcOptions,
   ): Promise<Array<PromiseSettledResult<Output>>> {
     const { count: length } = this.placement;
     return Promise.allSettled(
@@ -93,9 +90,9 @@ export class PartitionRpc implements PartitionCalls {
 
   async call<Input, Output>(
     partition: number,
-    { name }: Procedure<Input, Output>,
+    { name }: Rpc<Input, Output>,
     input: Input,
-    { timeoutMs = TIMEOUT_MS }: ProcedureOptions = {},
+    { timeoutMs = TIMEOUT_MS }: PartitionRpcOptions = {},
   ): Promise<Output> {
     const local = partition === this.placement.partition ? this.#procedures.get(name) : undefined;
     if (local !== undefined) return (await local(input as never)) as Output;
@@ -106,10 +103,10 @@ export class PartitionRpc implements PartitionCalls {
       const term = await watchOf(partition).next(leftMs);
       const reply =
         term &&
-        (await this.#send(term, { [PROCEDURE_HEADER]: name, [PARTITION_HEADER]: partition }, body, until));
+        (await this.#send(term, { [RPC_NAME_HEADER]: name, [PARTITION_HEADER]: partition }, body, until));
       if (reply === undefined || reply === "lost") break;
       if (reply === "unreachable")
-        await new Promise<void>((resolve) => void clock.after(RECONNECT_MS, resolve));
+        await new Promise<void>((resolve) => void clock.after(LEADER_RECONNECT_MS, resolve));
       else if ("output" in reply) return reply.output as Output;
       else throw new HoldfastError(reply.error.code, reply.error.details, reply.error);
     }
@@ -145,9 +142,9 @@ export class PartitionRpc implements PartitionCalls {
     return promise.finally(stop);
   }
 
-  /** Serves a request that has `PROCEDURE_HEADER`. */
+  /** Serves a request that has `RPC_NAME_HEADER`. */
   async receive(req: IncomingMessage, res: ServerResponse): Promise<void> {
-    const run = this.#procedures.get(String(req.headers[PROCEDURE_HEADER]));
+    const run = this.#procedures.get(String(req.headers[RPC_NAME_HEADER]));
     // A new leader registers its procedures while it starts.
     if (run === undefined || !isForPartition(req.headers, this.placement.partition)) {
       res.writeHead(MISDIRECTED_STATUS).end();

@@ -24,7 +24,7 @@ import {
   localSocketPath,
   PEER_AUTH_HEADER,
   peerAuthProof,
-  type UpgradeRequest,
+  type PeerUpgradeRequest,
 } from "./local-socket.ts";
 import type { ClusterNode } from "./node.ts";
 
@@ -39,7 +39,7 @@ const SERVER_IDLE_MS = 60_000;
 const HEADER_BYTES_MAX = 1024 * 1024;
 
 /** The delay before reconnecting to an unreachable leader, in ms. */
-export const RECONNECT_MS = 50;
+export const LEADER_RECONNECT_MS = 50;
 /** The status returned by a server that is not the leader. */
 export const MISDIRECTED_STATUS = 421;
 /** Names the partition that a request is meant for, because a port can be reused by another partition's process. */
@@ -54,7 +54,7 @@ export function isForPartition(headers: IncomingHttpHeaders, partition: number |
 }
 
 export type PeerHandler = (req: IncomingMessage, res: ServerResponse) => void;
-export type UpgradeHandler = (req: UpgradeRequest, socket: Socket, head: Buffer) => void;
+export type PeerUpgradeHandler = (req: PeerUpgradeRequest, socket: Socket, head: Buffer) => void;
 
 export class PeerServer {
   readonly #server: Server;
@@ -73,7 +73,7 @@ export class PeerServer {
       readonly name?: string;
     },
     handler: PeerHandler,
-    onUpgrade?: UpgradeHandler,
+    onUpgrade?: PeerUpgradeHandler,
   ): Promise<PeerServer> {
     const { host, port, secret, name } = options;
     const isForOther = ({ headers }: IncomingMessage): boolean => {

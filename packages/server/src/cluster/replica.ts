@@ -8,13 +8,13 @@ import { join } from "node:path";
 
 import { describeError, type HoldfastError } from "@holdfast/protocol";
 import { type CheckpointStore, StoreCorruptError } from "@holdfast/storage";
-import { removeStore, replaceStore } from "@holdfast/storage/backup";
-import { readLayout } from "@holdfast/storage/data-directory";
+import { removeStoreFiles, restoreStore } from "@holdfast/storage/backup";
+import { readLayoutFile } from "@holdfast/storage/data-directory";
 import { SqliteStore } from "@holdfast/storage/internals";
 import type { SharedLog } from "@holdfast/storage/shared";
 
 import { configError } from "../base/index.ts";
-import { LOG_MARK_KEY } from "../runtime/index.ts";
+import { LOG_MARK_META_KEY } from "../runtime/index.ts";
 import {
   CheckpointsUnavailableError,
   isCheckpointDamage,
@@ -24,7 +24,7 @@ import {
 } from "./checkpoint-storage.ts";
 
 /** The location of a server's replica. This process holds its lock. */
-export type ReplicaLocation<Store extends CheckpointStore> = {
+export type StoreReplicaLocation<Store extends CheckpointStore> = {
   /** The name to use in messages. */
   readonly name: string;
   open(): Promise<Store>;
@@ -33,8 +33,8 @@ export type ReplicaLocation<Store extends CheckpointStore> = {
   remove(): void;
 };
 
-export type ReplicaOptions<Store extends CheckpointStore> = {
-  readonly place: ReplicaLocation<Store>;
+export type StoreReplicaOptions<Store extends CheckpointStore> = {
+  readonly place: StoreReplicaLocation<Store>;
   readonly log: SharedLog;
   readonly storage: CheckpointStorage;
   readonly onNotice: (message: string) => void;
@@ -43,21 +43,22 @@ export type ReplicaOptions<Store extends CheckpointStore> = {
 };
 
 export function requireNoOwnLog(directory: string): void {
-  if (existsSync(join(directory, "log")) || readLayout(directory) !== undefined) throw hasOwnLog(directory);
+  if (existsSync(join(directory, "log")) || readLayoutFile(directory) !== undefined)
+    throw hasOwnLog(directory);
 }
 
 /** Returns the replica location in `directory`. Throws if the directory belongs to a standalone server. */
-export function replicaDirectory(
+export function storeReplicaLocation(
   directory: string,
   onNotice: (message: string) => void,
-): ReplicaLocation<SqliteStore> {
+): StoreReplicaLocation<SqliteStore> {
   requireNoOwnLog(directory);
   return {
     name: directory,
     // Skip the integrity check, because the other servers are waiting. The store is checked in the background.
     open: () => SqliteStore.open({ dir: directory, checkedBytesMax: 0, onNotice }),
-    replace: (checkpoint) => replaceStore(checkpoint, directory),
-    remove: () => removeStore(directory),
+    replace: (checkpoint) => restoreStore(checkpoint, directory),
+    remove: () => removeStoreFiles(directory),
   };
 }
 
@@ -65,8 +66,8 @@ export function replicaDirectory(
  * Opens a store that is recent enough to continue with the shared log. Throws `config-invalid` if neither the local copy nor a
  * shared checkpoint qualifies, and `CheckpointsUnavailableError` if a retry may help.
  */
-export async function openReplica<Store extends CheckpointStore>(
-  options: ReplicaOptions<Store>,
+export async function openStoreReplica<Store extends CheckpointStore>(
+  options: StoreReplicaOptions<Store>,
 ): Promise<Store> {
   const { place, log, storage, onNotice } = options;
   if (log.tail() === 0) await requireNewLog(log, storage);
@@ -94,7 +95,9 @@ async function requireNewLog(log: SharedLog, storage: CheckpointStorage): Promis
   throw configError(message, hint);
 }
 
-async function loadNewest<Store extends CheckpointStore>(options: ReplicaOptions<Store>): Promise<Store> {
+async function loadNewest<Store extends CheckpointStore>(
+  options: StoreReplicaOptions<Store>,
+): Promise<Store> {
   const { log, storage } = options;
   const attempted = new Set<string>();
   let unavailable: CheckpointsUnavailableError | undefined;
@@ -134,7 +137,7 @@ const HINT_LOST =
 /** Replaces the replica with a shared checkpoint. Returns undefined if the log does not confirm the checkpoint. */
 async function load<Store extends CheckpointStore>(
   { files, name, position, mark }: StoredCheckpoint,
-  { place, log }: ReplicaOptions<Store>,
+  { place, log }: StoreReplicaOptions<Store>,
 ): Promise<Store | undefined> {
   if (position > log.tail()) await log.catchUp();
   if (position > log.tail() || (mark !== undefined && !(await log.confirms(position, mark))))
@@ -147,7 +150,7 @@ async function load<Store extends CheckpointStore>(
   unconfirmed.defer(() => place.remove());
   const store = unconfirmed.adopt(await place.open(), (opened) => opened.close());
   const applied = store.appliedPosition();
-  const stored = store.get("meta", LOG_MARK_KEY);
+  const stored = store.get("meta", LOG_MARK_META_KEY);
   if (stored === undefined || !(await log.confirms(applied, stored))) return undefined;
   if (!(await log.continues(applied, stored))) return undefined;
   unconfirmed.move();
@@ -157,11 +160,11 @@ async function load<Store extends CheckpointStore>(
 async function openIfUsable<Store extends CheckpointStore>({
   place,
   log,
-}: ReplicaOptions<Store>): Promise<Store | undefined> {
+}: StoreReplicaOptions<Store>): Promise<Store | undefined> {
   const store = await place.open();
   try {
     const position = store.appliedPosition();
-    const mark = store.get("meta", LOG_MARK_KEY);
+    const mark = store.get("meta", LOG_MARK_META_KEY);
     const isNew = position === 0 && log.head() === 1;
     if (isNew || (mark !== undefined && (await log.continues(position, mark)))) return store;
   } catch (error) {

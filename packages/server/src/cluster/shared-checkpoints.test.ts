@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { checkpointName, checkpointOwner } from "./checkpoint-storage.ts";
+import { checkpointName, checkpointLogId } from "./checkpoint-storage.ts";
 import { LogRepair } from "./log-repair.ts";
 import { Installation } from "./testing/checkpoint-fixture.ts";
 
@@ -62,7 +62,7 @@ test("a copy of the database never removes or overwrites a checkpoint of the ori
 });
 
 test("a new password does not change the owner of the checkpoints", () => {
-  assert.equal(checkpointOwner("mysql://user:old@db/shop"), checkpointOwner("mysql://user:new@db/shop"));
+  assert.equal(checkpointLogId("mysql://user:old@db/shop"), checkpointLogId("mysql://user:new@db/shop"));
 });
 
 test("checkpoints of an earlier version are superseded immediately, and allow no trim", async () => {

@@ -5,7 +5,7 @@ import type { CheckpointStore } from "@holdfast/storage";
 import type { PackedBackup } from "@holdfast/storage/backup";
 import type { SharedLog } from "@holdfast/storage/shared";
 
-import { CheckpointCatalog, type CheckpointCatalogOptions } from "./checkpoint-catalog.ts";
+import { SharedCheckpointTracker, type CheckpointCatalogOptions } from "./checkpoint-catalog.ts";
 import { checkpointName } from "./checkpoint-storage.ts";
 import type { LogRepair } from "./log-repair.ts";
 
@@ -53,14 +53,14 @@ export type CheckpointSource = {
 export class SharedCheckpoints {
   readonly #options: SharedCheckpointsOptions;
   readonly #limits: CheckpointTriggers;
-  readonly #catalog: CheckpointCatalog;
+  readonly #catalog: SharedCheckpointTracker;
   #bytes = 0;
   #making: PackedBackup | undefined;
 
   constructor(options: SharedCheckpointsOptions) {
     this.#options = options;
     this.#limits = options.limits ?? defaultCheckpointTriggers;
-    this.#catalog = new CheckpointCatalog(options);
+    this.#catalog = new SharedCheckpointTracker(options);
   }
 
   /** The position up to which the log may be trimmed. */

@@ -1,7 +1,7 @@
 /** Adapts an engine to the `Standby` interface that a cluster member controls. */
 
 import type { Engine } from "../runtime/index.ts";
-import type { Standby } from "./member.ts";
+import type { StandbyEngine } from "./member.ts";
 
 export type StandbyOptions = {
   readonly engine: Engine;
@@ -14,7 +14,7 @@ export type StandbyOptions = {
   readonly stopServing: () => void;
 };
 
-export function createStandby({ engine, failed, opened, serve, stopServing }: StandbyOptions): Standby {
+export function createStandby({ engine, failed, opened, serve, stopServing }: StandbyOptions): StandbyEngine {
   return {
     follow: (batch) => engine.follow(batch),
     beat: () => engine.beat(),

@@ -1,14 +1,14 @@
 /** Resolves the path of a call to a handler, using the newest revision of its service. */
 
-import type { ServiceRow, Tables } from "@holdfast/engine";
+import type { ServiceEntry, Tables } from "@holdfast/engine";
 import { closestName, HoldfastError, type HandlerManifest } from "@holdfast/protocol";
 
 /** The maximum length of a key that is quoted in a hint. */
 const SHOWN_KEY_LENGTH_MAX = 200;
 
-export type CallAddress = {
+export type ResolvedCall = {
   readonly service: string;
-  readonly row: ServiceRow;
+  readonly row: ServiceEntry;
   readonly handler: HandlerManifest;
   /** The object or workflow key. It is "" for plain services. */
   readonly key: string;
@@ -24,10 +24,10 @@ export function resolveCallPath(
   tables: Tables,
   segments: readonly string[],
   hidesPrivate: boolean,
-): CallAddress {
+): ResolvedCall {
   const [service = ""] = segments;
   if (segments.length < 2 || segments.length > 4) throw badPath(segments);
-  const row = findService(tables, service, hidesPrivate);
+  const row = requireService(tables, service, hidesPrivate);
   const length = row.manifest.kind === "service" ? 2 : 3;
   // If the object or workflow has no handler named "send", the path is a send that lacks the key or the handler.
   const endsWithSend = length === 3 && segments.length === 3 && segments[2] === "send";
@@ -45,13 +45,13 @@ export function resolveRestatePath(
   parts: readonly string[],
   mode: "call" | "send",
   hidesPrivate: boolean,
-): CallAddress {
+): ResolvedCall {
   const [service = ""] = parts;
   if (parts.length < 2 || parts.length > 3) throw badPath(parts);
-  return resolve(findService(tables, service, hidesPrivate), parts, mode, hidesPrivate);
+  return resolve(requireService(tables, service, hidesPrivate), parts, mode, hidesPrivate);
 }
 
-export function findService(tables: Tables, service: string, hidesPrivate = false): ServiceRow {
+export function requireService(tables: Tables, service: string, hidesPrivate = false): ServiceEntry {
   const row = tables.service(service);
   if (row !== undefined && !(hidesPrivate && !hasPublicHandler(row))) return row;
   const meant = closestName(service, visibleServiceNames(tables, hidesPrivate));
@@ -68,7 +68,7 @@ export function visibleServiceNames(tables: Tables, hidesPrivate: boolean): stri
   );
 }
 
-export function findHandler(row: ServiceRow, handler: string, hidesPrivate = false): HandlerManifest {
+export function requireHandler(row: ServiceEntry, handler: string, hidesPrivate = false): HandlerManifest {
   const manifest = visibleHandler(row, handler, hidesPrivate);
   if (manifest !== undefined) return manifest;
   const handlers = visibleHandlerNames(row, hidesPrivate);
@@ -81,36 +81,36 @@ export function findHandler(row: ServiceRow, handler: string, hidesPrivate = fal
   );
 }
 
-export function isPublic(row: Pick<ServiceRow, "manifest">, handler: HandlerManifest): boolean {
+export function isPublicHandler(row: Pick<ServiceEntry, "manifest">, handler: HandlerManifest): boolean {
   return !(handler.ingressPrivate ?? row.manifest.ingressPrivate ?? false);
 }
 
 /** Returns true if the service has a public handler. This runs for every call, so it avoids allocating a list. */
-function hasPublicHandler(row: ServiceRow | undefined): boolean {
+function hasPublicHandler(row: ServiceEntry | undefined): boolean {
   if (row === undefined) return false;
-  for (const handler of row.handlers.values()) if (isPublic(row, handler)) return true;
+  for (const handler of row.handlers.values()) if (isPublicHandler(row, handler)) return true;
   return false;
 }
 
-function visibleHandler(row: ServiceRow, name: string, hidesPrivate: boolean): HandlerManifest | undefined {
+function visibleHandler(row: ServiceEntry, name: string, hidesPrivate: boolean): HandlerManifest | undefined {
   const handler = row.handlers.get(name);
-  return handler !== undefined && hidesPrivate && !isPublic(row, handler) ? undefined : handler;
+  return handler !== undefined && hidesPrivate && !isPublicHandler(row, handler) ? undefined : handler;
 }
 
-function visibleHandlerNames(row: ServiceRow, hidesPrivate: boolean): readonly string[] {
+function visibleHandlerNames(row: ServiceEntry, hidesPrivate: boolean): readonly string[] {
   return [...row.handlers.values()]
-    .filter((handler) => !hidesPrivate || isPublic(row, handler))
+    .filter((handler) => !hidesPrivate || isPublicHandler(row, handler))
     .map(({ name }) => name);
 }
 
 /** Throws `service-private` if the handler is private, that is, callable only by other handlers. */
-export function requirePublic(row: ServiceRow, handler: HandlerManifest): void {
-  if (isPublic(row, handler)) return;
+export function requirePublicHandler(row: ServiceEntry, handler: HandlerManifest): void {
+  if (isPublicHandler(row, handler)) return;
   throw new HoldfastError("service-private", { service: row.manifest.name, handler: handler.name });
 }
 
 /** Throws if the key is empty or too long. */
-export function requireKey(service: string, key: string, bytesMax: number): void {
+export function requireValidKey(service: string, key: string, bytesMax: number): void {
   if (key === "") throw new HoldfastError("key-missing", { service });
   // UTF-8 takes at most three bytes per UTF-16 code unit, so most keys do not need to be measured.
   if (3 * key.length > bytesMax && Buffer.byteLength(key) > bytesMax) {
@@ -121,21 +121,21 @@ export function requireKey(service: string, key: string, bytesMax: number): void
 }
 
 function resolve(
-  row: ServiceRow,
+  row: ServiceEntry,
   parts: readonly string[],
   mode: "call" | "send",
   hidesPrivate: boolean,
-): CallAddress {
+): ResolvedCall {
   const { name: service, kind } = row.manifest;
   if (kind === "service") {
     if (parts.length !== 2) throw unexpectedKeyError(row, parts, hidesPrivate);
-    return { service, row, handler: findHandler(row, parts[1] ?? "", hidesPrivate), key: "", mode };
+    return { service, row, handler: requireHandler(row, parts[1] ?? "", hidesPrivate), key: "", mode };
   }
   if (parts.length === 2)
     throw new HoldfastError("key-missing", { service }, incompleteTargetText(row, parts[1] ?? ""));
   const [, key = "", handler = ""] = parts;
   if (parts.length !== 3) throw badPath(parts);
-  return { service, row, handler: findHandler(row, handler, hidesPrivate), key, mode };
+  return { service, row, handler: requireHandler(row, handler, hidesPrivate), key, mode };
 }
 
 /**
@@ -143,7 +143,7 @@ function resolve(
  * The hint names only public handlers, because the ingress rejects calls to the others.
  */
 function incompleteTargetText(
-  row: ServiceRow,
+  row: ServiceEntry,
   input: string,
 ): { readonly message: string; readonly hint: string } {
   const { name: service, kind } = row.manifest;
@@ -159,11 +159,15 @@ function incompleteTargetText(
   return { message, hint: `Add the handler: ${start}/HANDLER. Available handlers: ${available}.` };
 }
 
-function unexpectedKeyError(row: ServiceRow, parts: readonly string[], hidesPrivate: boolean): HoldfastError {
+function unexpectedKeyError(
+  row: ServiceEntry,
+  parts: readonly string[],
+  hidesPrivate: boolean,
+): HoldfastError {
   // If the path ends with a known handler, report the extra segment. "No such handler" would be misleading for a segment
   // that the caller meant as a key.
   if (visibleHandler(row, parts.at(-1) ?? "", hidesPrivate) === undefined) {
-    findHandler(row, parts[1] ?? "", hidesPrivate);
+    requireHandler(row, parts[1] ?? "", hidesPrivate);
   }
   return new HoldfastError("key-invalid", {
     service: row.manifest.name,

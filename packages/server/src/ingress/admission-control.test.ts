@@ -5,8 +5,8 @@ import { ReceiveBudget } from "../base/http/receive-budget.ts";
 import {
   AdmissionControl,
   ADMISSION_BURST_MS,
-  HARD_LIMIT_FACTOR,
-  STARTS_PER_TICK,
+  ADMISSION_HARD_LIMIT_FACTOR,
+  ADMISSIONS_PER_TICK,
 } from "./admission-control.ts";
 import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
@@ -45,7 +45,7 @@ function manualAdmission() {
 test("a burst is served in full and in order, over several ticks", () => {
   const { started, arrive, tick } = manualAdmission();
   arrive(8 * LIMIT);
-  assert.equal(started.length, STARTS_PER_TICK);
+  assert.equal(started.length, ADMISSIONS_PER_TICK);
   for (let ms = 0; ms < ADMISSION_BURST_MS; ms += 50) tick(50);
   assert.deepEqual(
     started,
@@ -68,7 +68,7 @@ test("sustained overload is shed without reducing the starts, and a later burst 
     arrive(4 * LIMIT - queued());
     tick(100);
   }
-  assert.equal(started.length, 201 * STARTS_PER_TICK);
+  assert.equal(started.length, 201 * ADMISSIONS_PER_TICK);
   assert.deepEqual(new Set(rejected), new Set(["overloaded"]));
   while (queued() > 0) tick(100);
   const { length } = rejected;
@@ -79,7 +79,7 @@ test("sustained overload is shed without reducing the starts, and a later burst 
 
 test("queued bodies count against the receive budget until they leave the queue", () => {
   const { admission, budget, rejected, arrive } = manualAdmission();
-  arrive(STARTS_PER_TICK + 2, 600);
+  arrive(ADMISSIONS_PER_TICK + 2, 600);
   admission.close();
   assert.deepEqual(rejected, ["overloaded", "shutting-down"]);
   assert.equal(budget.bytes, 0);
@@ -89,7 +89,7 @@ test("with a full queue, a call gets 429 with Retry-After, and the health check 
   const { admission, arrive } = manualAdmission();
   const harness = await IngressHarness.start(() => ({ admission }));
   t.after(() => harness.close());
-  arrive(STARTS_PER_TICK + HARD_LIMIT_FACTOR * LIMIT);
+  arrive(ADMISSIONS_PER_TICK + ADMISSION_HARD_LIMIT_FACTOR * LIMIT);
   const response = await harness.request("/Greeter/echo");
   assertProblem(response, 429, "overloaded");
   assert.equal(response.headers.get("retry-after"), "1");

@@ -10,7 +10,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { Clock, ReceiveBudget } from "../base/index.ts";
 
-export const STARTS_PER_TICK = 64;
+export const ADMISSIONS_PER_TICK = 64;
 /** A request counts as one more start for each multiple of this size in its body. */
 const BYTES_PER_START = 16 * 1024;
 /** How long the queue may exceed its limit before requests are rejected. A shorter burst is served in full. */
@@ -23,7 +23,7 @@ export const ADMISSION_WAIT_MS = 500;
  */
 const REJECTIONS_PER_TICK = 4;
 /** At this multiple of the limit, new requests are rejected immediately. */
-export const HARD_LIMIT_FACTOR = 10;
+export const ADMISSION_HARD_LIMIT_FACTOR = 10;
 
 export type AdmissionRequest = {
   /** The size of the body if it is already in memory, and otherwise 0. */
@@ -60,8 +60,8 @@ export class AdmissionControl {
 
   /** Starts or rejects the request, now or in a later tick. Requests start in the order of their arrival. */
   admit(request: AdmissionRequest): void {
-    if (this.#queued === 0 && this.#starts < STARTS_PER_TICK) this.#start(request);
-    else if (this.#queued >= HARD_LIMIT_FACTOR * this.#queuedMax) request.reject(this.#overloaded);
+    if (this.#queued === 0 && this.#starts < ADMISSIONS_PER_TICK) this.#start(request);
+    else if (this.#queued >= ADMISSION_HARD_LIMIT_FACTOR * this.#queuedMax) request.reject(this.#overloaded);
     else if (this.#budget.take(request.bytes)) this.#push(request);
     else request.reject(this.#budget.refusal());
   }
@@ -80,7 +80,8 @@ export class AdmissionControl {
 
   readonly #endTick = (): void => {
     this.#starts = 0;
-    while (this.#first !== undefined && this.#starts < STARTS_PER_TICK) this.#start(this.#shift(this.#first));
+    while (this.#first !== undefined && this.#starts < ADMISSIONS_PER_TICK)
+      this.#start(this.#shift(this.#first));
     if (this.#queued > this.#queuedMax) this.#shed();
     else if (this.#queued <= this.#queuedMax / 2) this.#overSince = Infinity;
   };

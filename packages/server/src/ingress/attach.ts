@@ -4,11 +4,11 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
 import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
-import { isPublic } from "./addressing.ts";
-import { errorSender, expiryHeader, type IngressContext } from "./call.ts";
-import type { LookupTarget } from "./lookup-targets.ts";
-import { publicFailure, sendResult } from "./outcome-response.ts";
-import { outputTypeOf, type OutputType } from "./restate-content-types.ts";
+import { isPublicHandler } from "./addressing.ts";
+import { errorSender, idempotencyExpiryHeader, type IngressContext } from "./call.ts";
+import type { CallLookup } from "./lookup-targets.ts";
+import { toPublicFailure, respondResult } from "./outcome-response.ts";
+import { outputContentTypeOf, type OutputContentType } from "./restate-content-types.ts";
 
 // Determines who owns an invocation when authentication is enabled. The owner is the principal who called it, or who started
 // the chain of calls that led to it. The result of a workflow is readable by every caller who may call the workflow.
@@ -26,7 +26,7 @@ function mayReadResult(tables: Tables, row: Readonly<Invocation>, principal: str
   const known = tables.service(service);
   const manifest = known?.handlers.get(handler);
   if (principal === undefined) return manifest?.verifies !== true;
-  if (known === undefined || manifest === undefined || !isPublic(known, manifest)) return false;
+  if (known === undefined || manifest === undefined || !isPublicHandler(known, manifest)) return false;
   return kind === "run" || ownerOf(tables, row) === principal;
 }
 
@@ -44,19 +44,19 @@ function ownerOf(tables: Tables, row: Readonly<Invocation>): string | undefined 
 }
 
 /** Responds once the invocation has completed. */
-export function handleAttach(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+export function handleAttach(context: IngressContext, res: HttpResponse, lookup: CallLookup): void {
   const { id } = lookup;
   const row = findUnfinished(context, res, lookup);
   if (row === undefined) return;
   context.waiting.requireCapacity();
   const type = outputOf(context, row);
   context.waiting.wait(res, id, (result) => {
-    sendResult(context, res, id, result, type);
+    respondResult(context, res, id, result, type);
   });
 }
 
 /** Responds immediately with the outcome, or with `output-not-ready`. */
-export function handleOutput(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+export function respondOutput(context: IngressContext, res: HttpResponse, lookup: CallLookup): void {
   const { id } = lookup;
   const row = findUnfinished(context, res, lookup);
   if (row === undefined) return;
@@ -67,7 +67,7 @@ export function handleOutput(context: IngressContext, res: HttpResponse, lookup:
 }
 
 /** Responds immediately with the status, and the failure if there is one. */
-export function handleStatus(context: IngressContext, res: HttpResponse, lookup: LookupTarget): void {
+export function sendInvocationStatus(context: IngressContext, res: HttpResponse, lookup: CallLookup): void {
   const { id } = lookup;
   const row = findReadable(context, id);
   if (row === undefined) {
@@ -76,7 +76,7 @@ export function handleStatus(context: IngressContext, res: HttpResponse, lookup:
   }
   const { result, attempt } = row;
   const stage = row.status === "completed" ? "completed" : attempt === 0 ? "created" : "started";
-  const body = { stage, ...(result?.kind === "failure" ? { error: publicFailure(result.failure) } : {}) };
+  const body = { stage, ...(result?.kind === "failure" ? { error: toPublicFailure(result.failure) } : {}) };
   context.engine.whenDurable(
     () => sendJson(res, 200, body, [IngressHeader.invocationId, id]),
     errorSender(context, res),
@@ -87,7 +87,7 @@ export function handleStatus(context: IngressContext, res: HttpResponse, lookup:
 function findUnfinished(
   context: IngressContext,
   res: HttpResponse,
-  lookup: LookupTarget,
+  lookup: CallLookup,
 ): Readonly<Invocation> | undefined {
   const row = findReadable(context, lookup.id);
   if (row === undefined) sendNotFound(context, res, lookup);
@@ -100,20 +100,20 @@ function sendStored(
   context: IngressContext,
   res: HttpResponse,
   row: Readonly<Invocation>,
-  { id, missing }: LookupTarget,
+  { id, missing }: CallLookup,
 ): void {
   const { engine } = context;
   const { result } = row;
   // Send the expiry header only for calls that can be repeated to get the same result: idempotent calls and workflow runs.
   const isRepeatable = row.idempotencyKey !== undefined || row.target.kind === "run";
-  const headers = isRepeatable ? expiryHeader(engine, id) : [];
+  const headers = isRepeatable ? idempotencyExpiryHeader(engine, id) : [];
   const type = outputOf(context, row);
   if (result === undefined) throw missing();
-  engine.whenDurable(() => sendResult(context, res, id, result, type, headers), errorSender(context, res));
+  engine.whenDurable(() => respondResult(context, res, id, result, type, headers), errorSender(context, res));
 }
 
-function outputOf({ engine }: IngressContext, { target }: Readonly<Invocation>): OutputType {
-  return outputTypeOf(engine.tables.service(target.service), target.handler);
+function outputOf({ engine }: IngressContext, { target }: Readonly<Invocation>): OutputContentType {
+  return outputContentTypeOf(engine.tables.service(target.service), target.handler);
 }
 
 /**
@@ -129,7 +129,7 @@ function findReadable({ engine, principal }: IngressContext, id: string): Readon
  * Responds with "not found" once the current state is durable. The wait is needed because an invocation without retention is
  * removed when it completes, and a crash could still undo that completion.
  */
-function sendNotFound(context: IngressContext, res: HttpResponse, { missing }: LookupTarget): void {
+function sendNotFound(context: IngressContext, res: HttpResponse, { missing }: CallLookup): void {
   const reject = errorSender(context, res);
   context.engine.whenDurable(() => reject(missing()), reject);
 }

@@ -7,12 +7,12 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { describe, it } from "node:test";
 
-import { FIRST_AWAKEABLE_SIGNAL, formatAwakeableId, parseInvocationId } from "@holdfast/protocol";
+import { FIRST_AWAKEABLE_INDEX, formatAwakeableId, parseInvocationId } from "@holdfast/protocol";
 
 import { systemClock } from "../base/clock.ts";
 import { createAuthentication } from "../hosts/standalone/authentication-settings.ts";
 import { loadConfig } from "../hosts/standalone/config.ts";
-import { InvocationIds } from "../runtime/processor/invocation-ids.ts";
+import { InvocationIdGenerator } from "../runtime/processor/invocation-ids.ts";
 import { assertProblem, IngressHarness } from "./testing/ingress-harness.ts";
 
 const SAMPLES = 4_000;
@@ -29,7 +29,7 @@ const RANDOM_OF_PLAIN = [0, 5] as const;
 
 function rawIds(address: typeof plain): Uint8Array[] {
   // Use one timestamp for all IDs, so that time is not what makes them differ.
-  const ids = new InvocationIds(() => 1_900_000_000_000);
+  const ids = new InvocationIdGenerator(() => 1_900_000_000_000);
   return Array.from({ length: SAMPLES }, () => {
     const raw = parseInvocationId(ids.forInvocation(address));
     assert.ok(raw !== undefined);
@@ -63,18 +63,18 @@ describe("the ID of an awakeable", () => {
   });
 
   it("of a call with an idempotency key is derived from that key if there is no secret", () => {
-    const [here, there] = [new InvocationIds(Date.now), new InvocationIds(Date.now)];
-    const known = formatAwakeableId(there.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL);
-    assert.equal(formatAwakeableId(here.forInvocation(idempotent), FIRST_AWAKEABLE_SIGNAL), known);
+    const [here, there] = [new InvocationIdGenerator(Date.now), new InvocationIdGenerator(Date.now)];
+    const known = formatAwakeableId(there.forInvocation(idempotent), FIRST_AWAKEABLE_INDEX);
+    assert.equal(formatAwakeableId(here.forInvocation(idempotent), FIRST_AWAKEABLE_INDEX), known);
   });
 
   it("is derived from both the key and the secret if there is a secret", () => {
     const ids = ["", "secret-1", "secret-2", "secret-1"].map((secret) =>
-      new InvocationIds(Date.now, secret).forInvocation(idempotent),
+      new InvocationIdGenerator(Date.now, secret).forInvocation(idempotent),
     );
     assert.equal(new Set(ids).size, 3);
     assert.equal(ids[1], ids[3]);
-    const secretIds = new InvocationIds(Date.now, "secret");
+    const secretIds = new InvocationIdGenerator(Date.now, "secret");
     const raws = Array.from({ length: SAMPLES }, (_, n) =>
       parseInvocationId(secretIds.forInvocation({ ...idempotent, idempotencyKey: String(n) })),
     ).filter((raw) => raw !== undefined);
@@ -83,7 +83,10 @@ describe("the ID of an awakeable", () => {
 });
 
 describe("completing an awakeable", () => {
-  const id = formatAwakeableId(new InvocationIds(Date.now).forInvocation(plain), FIRST_AWAKEABLE_SIGNAL);
+  const id = formatAwakeableId(
+    new InvocationIdGenerator(Date.now).forInvocation(plain),
+    FIRST_AWAKEABLE_INDEX,
+  );
 
   it("requires an authenticated caller if authentication is enabled, not just the ID", async (t) => {
     const tokens = [`ada=${createHash("sha256").update("of-ada").digest("hex")}`];
@@ -111,8 +114,8 @@ describe("completing an awakeable", () => {
   it("cannot be used to send the engine's own signals, including cancel", async (t) => {
     const harness = await IngressHarness.start();
     t.after(() => harness.close());
-    const invocation = new InvocationIds(Date.now).forInvocation(plain);
-    for (let index = 0; index < FIRST_AWAKEABLE_SIGNAL; index++) {
+    const invocation = new InvocationIdGenerator(Date.now).forInvocation(plain);
+    for (let index = 0; index < FIRST_AWAKEABLE_INDEX; index++) {
       const path = `/restate/awakeables/${formatAwakeableId(invocation, index)}/resolve`;
       assertProblem(await harness.request(path, { json: 1 }), 400, "awakeable-id-invalid");
     }

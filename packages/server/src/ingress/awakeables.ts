@@ -1,46 +1,46 @@
 /** Completes awakeables. Any caller who knows an awakeable's ID may complete it. */
-import { inFlightRestart, usesRestateSdk, type Tables } from "@holdfast/engine";
+import { currentRestartOrSelf, usesRestateSdk, type Tables } from "@holdfast/engine";
 import {
   awakeableNoteKey,
   decodeMessage,
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   HoldfastError,
   MessageType,
   parseAwakeableId,
-  SCHEMA_SIGNAL,
+  SCHEMA_SIGNAL_INDEX,
   type AwakeableId,
   type ServerSideSchema,
-  type CompletionResponse,
+  type CompleteAwakeableResponse,
   type Result,
 } from "@holdfast/protocol";
 
 import {
   andThen,
-  type CheckedInput,
+  type InputCheckSpec,
   type HttpRequest,
   type HttpResponse,
   type MaybePromise,
   sendError,
   sendJson,
 } from "../base/index.ts";
-import { rejectionError } from "./outcome-response.ts";
-import { readPromiseResult, type PromiseContext, type PromiseVerb } from "./promises.ts";
+import { rejectionToError } from "./outcome-response.ts";
+import { parsePromiseResultBody, type PromiseRouteDeps, type PromiseSettleAction } from "./promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";
 
 /** Parses an awakeable ID. Rejects the lower signal indexes, which are reserved for the engine's own signals, such as cancel. */
-export function requireAwakeable(text: string): AwakeableId {
+export function validateAwakeableId(text: string): AwakeableId {
   const id = parseAwakeableId(text);
-  if (id !== undefined && id.signalIndex >= FIRST_AWAKEABLE_SIGNAL) return id;
+  if (id !== undefined && id.signalIndex >= FIRST_AWAKEABLE_INDEX) return id;
   throw new HoldfastError("awakeable-id-invalid", { awakeableId: text.slice(0, 100) });
 }
 
-export function completeAwakeable(
-  context: PromiseContext,
+export function handleCompleteAwakeable(
+  context: PromiseRouteDeps,
   req: HttpRequest,
   res: HttpResponse,
-  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseVerb },
+  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseSettleAction },
   body: Uint8Array,
 ): MaybePromise<void> {
   return andThen(resultOf(context, req, awakeable, body), (result) =>
@@ -49,7 +49,7 @@ export function completeAwakeable(
 }
 
 function sendSignal(
-  context: PromiseContext,
+  context: PromiseRouteDeps,
   res: HttpResponse,
   awakeable: { readonly text: string; readonly id: AwakeableId },
   result: Result,
@@ -60,29 +60,29 @@ function sendSignal(
     (outcome) => {
       // A completed or missing invocation is not an error, because a webhook sender could not fix it and would keep retrying.
       if (!outcome.ok && outcome.code !== "invocation-completed" && outcome.code !== "invocation-not-found") {
-        const error = rejectionError(outcome, { awakeableId: awakeable.text, invocationId });
+        const error = rejectionToError(outcome, { awakeableId: awakeable.text, invocationId });
         sendError(res, error, context.source, context.onInternalError);
         return;
       }
       const isIgnored = !outcome.ok || outcome.detail?.unchanged === true;
-      const response: CompletionResponse = { status: isIgnored ? "ignored" : "accepted" };
+      const response: CompleteAwakeableResponse = { status: isIgnored ? "ignored" : "accepted" };
       sendJson(res, 202, response);
     },
   );
 }
 
 function resultOf(
-  context: PromiseContext,
+  context: PromiseRouteDeps,
   req: HttpRequest,
-  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseVerb },
+  awakeable: { readonly text: string; readonly id: AwakeableId; readonly verb: PromiseSettleAction },
   body: Uint8Array,
 ): MaybePromise<Result> {
   const contentType = req.headers["content-type"];
   const isOpaque = isReadByHandler(context, awakeable.id);
   const isValue = awakeable.verb === "resolve";
   if (isValue && (isOpaque || contentType === BYTES)) return { kind: "value", value: body };
-  return readPromiseResult(context, awakeable.verb, body, {
-    ...awakeableInput(context.engine.tables, awakeable.text, awakeable.id),
+  return parsePromiseResultBody(context, awakeable.verb, body, {
+    ...awakeableInputCheck(context.engine.tables, awakeable.text, awakeable.id),
     // A value must be JSON regardless of the declared content type, which may just be curl's default. The handler cannot
     // read any other format.
     contentType: isValue || isOpaque ? undefined : contentType,
@@ -94,7 +94,7 @@ function resultOf(
  * Returns the input check for an awakeable's value. While the awakeable is pending, the check uses the schema that its
  * handler recorded.
  */
-export function awakeableInput(tables: Tables, text: string, id: AwakeableId): CheckedInput {
+export function awakeableInputCheck(tables: Tables, text: string, id: AwakeableId): InputCheckSpec {
   return {
     what: { service: "awakeable", handler: text, awakeable: text },
     certain: recordedSchema(tables, id),
@@ -106,9 +106,9 @@ function recordedSchema(
   { invocationId, signalIndex }: AwakeableId,
 ): ServerSideSchema | undefined {
   const addressed = tables.invocations.get(invocationId);
-  const row = addressed === undefined ? undefined : inFlightRestart(tables, addressed);
+  const row = addressed === undefined ? undefined : currentRestartOrSelf(tables, addressed);
   if (row === undefined) return undefined;
-  if (!row.settledSignals.has(SCHEMA_SIGNAL) || row.settledSignals.has(signalIndex)) return undefined;
+  if (!row.settledSignals.has(SCHEMA_SIGNAL_INDEX) || row.settledSignals.has(signalIndex)) return undefined;
   const subject = awakeableNoteKey(signalIndex);
   for (const { type, body } of tables.journalFromEnd(row)) {
     const signal = type === MessageType.Signal ? decodeMessage(type, body) : undefined;
@@ -122,7 +122,7 @@ function recordedSchema(
 }
 
 /** Returns true for handlers that use Restate's SDKs. They get the body unchanged, and decode it themselves. */
-function isReadByHandler({ engine: { tables } }: PromiseContext, { invocationId }: AwakeableId): boolean {
+function isReadByHandler({ engine: { tables } }: PromiseRouteDeps, { invocationId }: AwakeableId): boolean {
   const row = tables.invocations.get(invocationId);
   return row !== undefined && usesRestateSdk(row);
 }

@@ -7,7 +7,7 @@ import type { Invocation, ApplyOutcome, ApplyOutcomeDetail } from "@holdfast/eng
 import {
   HoldfastError,
   IngressHeader,
-  parseQueueing,
+  parseQueueOptions,
   type Result,
   type SendResponse,
 } from "@holdfast/protocol";
@@ -16,60 +16,64 @@ import {
   andThen,
   catchErrors,
   validationCost,
-  decodeUtf8,
+  tryDecodeUtf8,
   inputDigestOptions,
   type HeaderFilter,
   type HttpRequest,
   type HttpResponse,
   type MaybePromise,
-  type PreparedInput,
+  type PreparedCallInput,
   readBody,
-  releaseBody,
+  freeRequestBody,
   sendError,
   sendJson,
-  splitTarget,
+  splitAbsoluteTarget,
   toIso,
 } from "../base/index.ts";
 import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
-import { requirePublic, type CallAddress } from "./addressing.ts";
+import { requirePublicHandler, type ResolvedCall } from "./addressing.ts";
 import { bodyLimit, type IngressSettings } from "./ingress-settings.ts";
 import {
-  invokeRecord,
-  requireIngressRules,
+  toInvokeRecord,
+  requireIngressCallable,
   validateCall,
   type InvokeRecord,
   type ParsedCall,
 } from "./invoke-record.ts";
-import { rejectionError, sendResult } from "./outcome-response.ts";
-import { forwardCall } from "./partition-routing.ts";
-import { checkInputRule, outputTypeOf, type OutputType } from "./restate-content-types.ts";
+import { rejectionToError, respondResult } from "./outcome-response.ts";
+import { proxyToPartition } from "./partition-routing.ts";
+import {
+  checkInputContentType,
+  outputContentTypeOf,
+  type OutputContentType,
+} from "./restate-content-types.ts";
 import {
   callRetention,
-  findEarlierAttempt,
-  detectRetry,
+  findRetriedInvocation,
+  detectForwardRetry,
   sendUnknownOutcome,
-  type RetriedRequest,
+  type ForwardRetryInfo,
 } from "./retried-requests.ts";
-import { readLimitKeys } from "./scopes.ts";
-import { recordRetention } from "./short-retention.ts";
+import { readFlowKeys } from "./scopes.ts";
+import { saveShortRetention } from "./short-retention.ts";
 import type { StreamReaders } from "./stream-readers.ts";
-import type { WaitingRequests } from "./waiting-requests.ts";
+import type { WaitingRequestLimiter } from "./waiting-requests.ts";
 import { admitWebhook, countAcceptedWebhook, countRejectedWebhook } from "./webhook-admission.ts";
 import {
-  joinRedelivery,
-  missingKeyHeader,
-  rejectCallOptions,
-  VERIFIED_MARKER,
+  dedupeWebhook,
+  missingKeyHeaderError,
+  rejectWebhookCallOptions,
+  WEBHOOK_VERIFIED_HEADER_PAIR,
   withWebhookKeys,
-  withoutSecrets,
-  withRestartHint,
-  type WebhookKeys,
+  withoutSecretHeaders,
+  withRedeliveryHint,
+  type WebhookDeliveryKeys,
 } from "./webhook-deliveries.ts";
 
 export type IngressContext = {
   readonly engine: EngineAccess;
   readonly settings: IngressSettings;
-  readonly waiting: WaitingRequests;
+  readonly waiting: WaitingRequestLimiter;
   readonly streamReaders: StreamReaders;
   readonly storedHeaders: HeaderFilter;
   readonly onInternalError: (error: unknown) => void;
@@ -86,7 +90,7 @@ export function hidesPrivate({ principal }: IngressContext): boolean {
  * Throws `backend-required` unless the caller is trusted with all streams and events. Streams have no owner, and events reach
  * private handlers, so an end user's credentials are not enough. Without authentication, every caller is a backend.
  */
-export function requireTrustedCaller({ principal, settings }: IngressContext, action: string): void {
+export function requireBackendCaller({ principal, settings }: IngressContext, action: string): void {
   if (principal === undefined || settings.isBackend?.(principal) === true) return;
   throw new HoldfastError("backend-required", { principal, action });
 }
@@ -99,27 +103,27 @@ export function handleCall(
   context: IngressContext,
   req: HttpRequest,
   res: HttpResponse,
-  address: CallAddress,
+  address: ResolvedCall,
   query: string,
 ): void {
   const { engine, settings } = context;
   const { handler, mode } = address;
-  requirePublic(address.row, handler);
+  requirePublicHandler(address.row, handler);
   const isDelivery = handler.verifies === true;
-  if (isDelivery) rejectCallOptions(req, address, query);
+  if (isDelivery) rejectWebhookCallOptions(req, address, query);
   const parsed = parseCall(req, address, query);
   const { idempotencyKey } = parsed;
-  requireIngressRules(parsed, settings);
+  requireIngressCallable(parsed, settings);
   const valid = validateCall(parsed, engine.now());
   // Compute this before routing, so that a rule change that keeps the request in this partition also counts in `propose`.
-  const repetition = detectRetry(engine, req);
-  if (!isDelivery && forwardCall({ context, req, res }, address, { idempotencyKey })) return;
+  const repetition = detectForwardRetry(engine, req);
+  if (!isDelivery && proxyToPartition({ context, req, res }, address, { idempotencyKey })) return;
   if (mode === "call") context.waiting.requireCapacity();
   const reject = (error: unknown): void => {
     if (isDelivery) countRejectedWebhook(engine, address, error);
     sendError(res, error, "ingress", context.onInternalError);
   };
-  const start = (body: Uint8Array, delivery?: WebhookKeys): MaybePromise<void> => {
+  const start = (body: Uint8Array, delivery?: WebhookDeliveryKeys): MaybePromise<void> => {
     const request = {
       idempotencyKey: idempotencyKey ?? delivery?.idempotencyKey,
       body,
@@ -130,19 +134,22 @@ export function handleCall(
     // A delivery has no principal, so that a token cannot change which deliveries are duplicates.
     const caller = delivery === undefined ? context : { ...context, principal: undefined };
     const target = delivery === undefined ? address : { ...address, key: delivery.key };
-    if (delivery !== undefined && forwardCall({ context, req, res, body }, target, { ...request, delivery }))
+    if (
+      delivery !== undefined &&
+      proxyToPartition({ context, req, res, body }, target, { ...request, delivery })
+    )
       return countAcceptedWebhook(engine, address);
     return andThen(prepareCall(caller, req, target, request), (prepared) => {
       if (isDelivery) countAcceptedWebhook(engine, address);
       const keyed = delivery === undefined ? valid : withWebhookKeys(valid, delivery);
-      const record = invokeRecord(engine, keyed, body, prepared, {
+      const record = toInvokeRecord(engine, keyed, body, prepared, {
         principal: caller.principal,
         forwarded: req.forwarded,
       });
-      if (req.forwarded !== undefined) recordRetention(engine, callRetention(engine.tables, record));
-      propose(context, res, address, isDelivery ? joinRedelivery(engine, record) : record, repetition);
+      if (req.forwarded !== undefined) saveShortRetention(engine, callRetention(engine.tables, record));
+      propose(context, res, address, isDelivery ? dedupeWebhook(engine, record) : record, repetition);
       // The record contains a copy.
-      releaseBody(req, body);
+      freeRequestBody(req, body);
     });
   };
   const accept = (body: Uint8Array): void =>
@@ -156,7 +163,7 @@ export function handleCall(
   readBody(req, bodyLimit(settings), accept, reject);
 }
 
-function parseCall(req: HttpRequest, address: CallAddress, query: string): ParsedCall {
+function parseCall(req: HttpRequest, address: ResolvedCall, query: string): ParsedCall {
   const { service, handler, key, mode } = address;
   const idempotencyKey = handler.verifies === true ? undefined : idempotencyKeyOf(req, address);
   const queue = req.headers[IngressHeader.queue];
@@ -166,19 +173,19 @@ function parseCall(req: HttpRequest, address: CallAddress, query: string): Parse
     kind: handler.kind,
     key,
     mode,
-    flow: readLimitKeys(req, address.scope, query),
+    flow: readFlowKeys(req, address.scope, query),
     idempotencyKey,
     delay: query === "" ? undefined : (new URLSearchParams(query).get("delay") ?? undefined),
-    queueing: typeof queue === "string" ? parseQueueing(queue) : undefined,
+    queueing: typeof queue === "string" ? parseQueueOptions(queue) : undefined,
   };
 }
 
 function propose(
   context: IngressContext,
   res: HttpResponse,
-  address: CallAddress,
+  address: ResolvedCall,
   record: InvokeRecord,
-  repetition: RetriedRequest | undefined,
+  repetition: ForwardRetryInfo | undefined,
 ): void {
   if (repetition !== undefined && respondToRepeated(context, repetition, res, address, record)) return;
   rejectIfPaused(context.engine.tables, record);
@@ -188,8 +195,8 @@ function propose(
   call(context, res, record, { ...outputOf(address), isRepeated });
 }
 
-function outputOf({ row, handler }: CallAddress): OutputType {
-  const output = outputTypeOf(row, handler.name);
+function outputOf({ row, handler }: ResolvedCall): OutputContentType {
+  const output = outputContentTypeOf(row, handler.name);
   return handler.responseType === undefined ? output : { ...output, textType: handler.responseType };
 }
 
@@ -206,20 +213,20 @@ type CallRequest = {
 export function prepareCall(
   { engine, principal, storedHeaders }: Pick<IngressContext, "engine" | "principal" | "storedHeaders">,
   req: Pick<HttpRequest, "headers" | "url">,
-  { row, service, handler }: CallAddress,
+  { row, service, handler }: ResolvedCall,
   { body, idempotencyKey, depthMax, isRaw = false, isVerified }: CallRequest,
-): MaybePromise<PreparedInput> {
+): MaybePromise<PreparedCallInput> {
   const what = { service, handler: handler.name };
   const contentType = req.headers["content-type"];
   const selected = storedHeaders(req.headers);
   const headers =
-    isVerified === true ? withoutSecrets(engine.tables, { service, handler }, selected) : selected;
+    isVerified === true ? withoutSecretHeaders(engine.tables, { service, handler }, selected) : selected;
   if (row.usesRestateSdk) {
-    checkInputRule(body, contentType, { what, rule: handler.inputRule });
-    headers.unshift([IngressHeader.ingressPath, splitTarget(req.url ?? "").url]);
+    checkInputContentType(body, contentType, { what, rule: handler.inputRule });
+    headers.unshift([IngressHeader.ingressPath, splitAbsoluteTarget(req.url ?? "").url]);
   }
   if (principal !== undefined) headers.push([PRINCIPAL_HEADER, principal]);
-  if (isVerified === true) headers.push(VERIFIED_MARKER);
+  if (isVerified === true) headers.push(WEBHOOK_VERIFIED_HEADER_PAIR);
   // The handler applies its schema to a verified delivery, so that a mismatch leaves a failed invocation to restart.
   const certain = isVerified === true ? undefined : handler.certain?.input;
   const check = row.usesRestateSdk || isRaw ? undefined : { what, certain, contentType, depthMax };
@@ -236,7 +243,7 @@ function call(
   context: IngressContext,
   res: HttpResponse,
   record: InvokeRecord,
-  output: OutputType & { readonly isRepeated: boolean },
+  output: OutputContentType & { readonly isRepeated: boolean },
 ): void {
   const { id } = record;
   // Send the result only if the call was accepted. With an idempotency key, the result may belong to a call with a different
@@ -245,7 +252,7 @@ function call(
   let early: Result | undefined;
   const wait = (): (() => void) =>
     context.waiting.wait(res, id, (result) => {
-      if (isAccepted) sendResult(context, res, id, result, output);
+      if (isAccepted) respondResult(context, res, id, result, output);
       else early = result;
     });
   const stopWaiting = wait();
@@ -255,7 +262,7 @@ function call(
     const { status = "completed", result = ended } = context.engine.tables.invocations.get(id) ?? {};
     if (status === "completed") {
       context.engine.whenDurable(
-        () => sendResult(context, res, id, result, output),
+        () => respondResult(context, res, id, result, output),
         errorSender(context, res),
       );
     } else wait();
@@ -271,7 +278,7 @@ function call(
     const stored = outcome.ok ? outcome.detail?.result : undefined;
     if (stored !== undefined) {
       stopWaiting();
-      sendResult(context, res, id, stored, output, expiryHeader(context.engine, id));
+      respondResult(context, res, id, stored, output, idempotencyExpiryHeader(context.engine, id));
     } else if (early !== undefined) sendCurrentResult(early);
   };
   // The record is deferrable, because the caller waits for the result and not for the invocation to become durable.
@@ -284,7 +291,7 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
     if (!outcome.ok) {
       sendError(
         res,
-        invokeError(outcome, record),
+        invokeRejectionError(outcome, record),
         "ingress",
         context.onInternalError,
         rejectionHeaders(outcome, id),
@@ -292,7 +299,7 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
       return;
     }
     const response = toSendResponse(context.engine, record, outcome.detail);
-    const body = isDelivery ? withRestartHint(context.engine.tables, response) : response;
+    const body = isDelivery ? withRedeliveryHint(context.engine.tables, response) : response;
     sendJson(res, 202, body, [IngressHeader.invocationId, response.invocationId]);
   });
 }
@@ -300,12 +307,12 @@ function send(context: IngressContext, res: HttpResponse, record: InvokeRecord, 
 /** Returns false if the record must be proposed. */
 function respondToRepeated(
   context: IngressContext,
-  repetition: RetriedRequest,
+  repetition: ForwardRetryInfo,
   res: HttpResponse,
-  address: CallAddress,
+  address: ResolvedCall,
   record: InvokeRecord,
 ): boolean {
-  const earlier = findEarlierAttempt(context.engine, repetition, record);
+  const earlier = findRetriedInvocation(context.engine, repetition, record);
   if (earlier === undefined) return false;
   if (earlier === "unknown") sendUnknownOutcome(res, context.onInternalError);
   else join(context, res, address, record, earlier);
@@ -319,7 +326,7 @@ function respondToRepeated(
 function join(
   context: IngressContext,
   res: HttpResponse,
-  address: CallAddress,
+  address: ResolvedCall,
   record: InvokeRecord,
   { id, result }: Readonly<Invocation>,
 ): void {
@@ -330,8 +337,12 @@ function join(
     const response = toSendResponse(engine, record, { id, existed: true });
     engine.whenDurable(() => sendJson(res, 202, response, [IngressHeader.invocationId, id]), fail);
   } else if (result === undefined)
-    context.waiting.wait(res, id, (later) => sendResult(context, res, id, later, output));
-  else engine.whenDurable(() => sendResult(context, res, id, result, output, expiryHeader(engine, id)), fail);
+    context.waiting.wait(res, id, (later) => respondResult(context, res, id, later, output));
+  else
+    engine.whenDurable(
+      () => respondResult(context, res, id, result, output, idempotencyExpiryHeader(engine, id)),
+      fail,
+    );
 }
 
 export function toSendResponse(
@@ -362,7 +373,7 @@ function callRejection(
   record: InvokeRecord,
   isRepeated: boolean,
 ): HoldfastError | undefined {
-  if (!outcome.ok) return invokeError(outcome, record);
+  if (!outcome.ok) return invokeRejectionError(outcome, record);
   const { existed = false, id: invocationId = record.id } = outcome.detail ?? {};
   if (record.target.kind !== "run" || !existed || (isRepeated && invocationId === record.id))
     return undefined;
@@ -370,12 +381,12 @@ function callRejection(
   return new HoldfastError("workflow-already-started", { service, key, invocationId });
 }
 
-export function invokeError(
+export function invokeRejectionError(
   outcome: ApplyOutcome & { readonly ok: false },
   record: InvokeRecord,
 ): HoldfastError {
   const { service, handler, key } = record.target;
-  if (outcome.code !== "idempotency-conflict") return rejectionError(outcome, { service, handler, key });
+  if (outcome.code !== "idempotency-conflict") return rejectionToError(outcome, { service, handler, key });
   return new HoldfastError("idempotency-conflict", {
     idempotencyKey: record.idempotencyKey,
     invocationId: record.id,
@@ -391,20 +402,20 @@ function rejectionHeaders(outcome: ApplyOutcome, id: string): string[] {
   return outcome.code === "idempotency-conflict" ? [IngressHeader.invocationId, id] : [];
 }
 
-export function expiryHeader(engine: EngineAccess, id: string): string[] {
+export function idempotencyExpiryHeader(engine: EngineAccess, id: string): string[] {
   const keptUntil = engine.tables.invocations.get(id)?.keptUntil ?? 0;
   if (keptUntil === 0) return [];
   return [IngressHeader.idempotencyExpires, toIso(keptUntil)];
 }
 
-function idempotencyKeyOf(req: HttpRequest, address: CallAddress): string | undefined {
+function idempotencyKeyOf(req: HttpRequest, address: ResolvedCall): string | undefined {
   const { idempotencyHeader: named } = address.handler;
   const sent =
     (named === undefined ? undefined : req.headers[named]) ?? req.headers[IngressHeader.idempotencyKey];
-  if (typeof sent !== "string" && named !== undefined) throw missingKeyHeader(named);
+  if (typeof sent !== "string" && named !== undefined) throw missingKeyHeaderError(named);
   if (typeof sent !== "string") return undefined;
   // Node decodes header bytes as Latin-1, but the same key in a path is UTF-8.
-  const key = decodeUtf8(Buffer.from(sent, "latin1"));
+  const key = tryDecodeUtf8(Buffer.from(sent, "latin1"));
   if (key === undefined)
     throw new HoldfastError("idempotency-key-invalid", { reason: "it is not valid UTF-8" });
   return key;

@@ -8,7 +8,7 @@ import { event, handler, service } from "@holdfast/sdk";
 
 import { HttpServer } from "../base/http/http-server.ts";
 import { createTestEngine } from "../hosts/embedded/test-engine.ts";
-import { sendEvents } from "../runtime/engine/send-events.ts";
+import { proposeEvents } from "../runtime/engine/send-events.ts";
 import { createIngress } from "./ingress.ts";
 import { listenOptions, send, settings } from "./testing/ingress-harness.ts";
 
@@ -41,11 +41,11 @@ it("rejects a whole list only if no event can have been accepted", async (t) => 
     record.event.name === "ok" ? propose(record) : Promise.reject(new HoldfastError(record.event.name)),
   );
   const list = (...names) => names.map((name) => ({ name, key: "", value: new Uint8Array(0) }));
-  assert.partialDeepStrictEqual(await sendEvents(engine, list("ok", "overloaded")), [
+  assert.partialDeepStrictEqual(await proposeEvents(engine, list("ok", "overloaded")), [
     { status: "Accepted" },
     { status: "Rejected", error: "overloaded" },
   ]);
-  await assert.rejects(sendEvents(engine, list("overloaded", "overloaded")), { code: "overloaded" });
-  await assert.rejects(sendEvents(engine, list("ok", "outcome-unknown")), { code: "outcome-unknown" });
-  await assert.rejects(sendEvents(engine, list("ok", "overloaded"), true), { code: "outcome-unknown" });
+  await assert.rejects(proposeEvents(engine, list("overloaded", "overloaded")), { code: "overloaded" });
+  await assert.rejects(proposeEvents(engine, list("ok", "outcome-unknown")), { code: "outcome-unknown" });
+  await assert.rejects(proposeEvents(engine, list("ok", "overloaded"), true), { code: "outcome-unknown" });
 });

@@ -1,34 +1,39 @@
 /** The routes under `/restate/events`, which send one event or a list. */
 
-import { COORDINATOR, type NewEvent } from "@holdfast/engine";
-import { EVENT_BYTES_MAX, IngressHeader, invalidEvent, requireValidEvent } from "@holdfast/protocol";
+import { COORDINATOR_ID, type EventInput } from "@holdfast/engine";
+import { EVENT_BYTES_MAX, IngressHeader, invalidEventError, requireValidEvent } from "@holdfast/protocol";
 
-import { decodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
-import { confirmEvents, confirmSubscribers, sendEvent, sendEvents } from "../runtime/index.ts";
-import { errorSender, type IngressContext, requireTrustedCaller } from "./call.ts";
+import { tryDecodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
+import { awaitCancelOnDelivery, confirmSubscribers, sendEvent, proposeEvents } from "../runtime/index.ts";
+import { errorSender, type IngressContext, requireBackendCaller } from "./call.ts";
 import { bodyLimit } from "./ingress-settings.ts";
-import { forwardTo } from "./partition-routing.ts";
+import { proxyToOwner } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
-import { eventRetention, mayHaveExpiredEvents, detectRetry, sendUnknownOutcome } from "./retried-requests.ts";
-import { recordRetention } from "./short-retention.ts";
+import {
+  eventRetention,
+  mayHaveExpiredEvents,
+  detectForwardRetry,
+  sendUnknownOutcome,
+} from "./retried-requests.ts";
+import { saveShortRetention } from "./short-retention.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";
 
 /** `path` is the part after `/events`. All checks that do not need the body run before the body is read. */
-export function handleEvents(
+export function handleEventRoutes(
   context: IngressContext,
   req: HttpRequest,
   res: HttpResponse,
   { path, scope, query }: { path: readonly string[]; scope: string | undefined; query: string },
 ): void {
-  requireTrustedCaller(context, "send events");
+  requireBackendCaller(context, "send events");
   const { engine, settings } = context;
-  if (!engine.tables.partitions.isCoordinator && forwardTo({ context, req, res }, COORDINATOR)) return;
-  const repetition = detectRetry(engine, req);
+  if (!engine.tables.partitions.isCoordinator && proxyToOwner({ context, req, res }, COORDINATOR_ID)) return;
+  const repetition = detectForwardRetry(engine, req);
   if (repetition !== undefined && mayHaveExpiredEvents(engine, repetition))
     return sendUnknownOutcome(res, context.onInternalError);
-  if (req.forwarded !== undefined) recordRetention(engine, eventRetention(engine.tables));
+  if (req.forwarded !== undefined) saveShortRetention(engine, eventRetention(engine.tables));
   const { bodyBytesMax, budget, jsonDepthMax: depthMax } = settings;
   const contentType = req.headers["content-type"];
   const reject = errorSender(context, res);
@@ -36,7 +41,7 @@ export function handleEvents(
   if (path.length === 0) {
     parseQueryString(query, {});
     if (req.headers[IngressHeader.idempotencyKey] !== undefined)
-      throw invalidEvent('a list takes no idempotency-key header. Give each event an "id" instead');
+      throw invalidEventError('a list takes no idempotency-key header. Give each event an "id" instead');
     const sendList = async (body: Uint8Array): Promise<void> => {
       const parsed = await engine.bodies.runOrReject("parseEventList", body, {
         contentType,
@@ -44,10 +49,10 @@ export function handleEvents(
         scope,
       });
       const events = parsed.map((event, index) => withEventId(req, event, index));
-      const results = await sendEvents(engine, events, req.forwarded?.isRepeated);
+      const results = await proposeEvents(engine, events, req.forwarded?.isRepeated);
       const [confirmed] = await Promise.all([
         confirmSubscribers(engine, events, results),
-        confirmEvents(engine, events),
+        awaitCancelOnDelivery(engine, events),
       ]);
       sendJson(res, 200, { results: confirmed });
     };
@@ -65,7 +70,7 @@ export function handleEvents(
     const accepted = await sendEvent(engine, event);
     const [[result]] = await Promise.all([
       confirmSubscribers(engine, [event], [accepted]),
-      confirmEvents(engine, [event]),
+      awaitCancelOnDelivery(engine, [event]),
     ]);
     sendJson(res, 202, result);
   };
@@ -78,15 +83,15 @@ function idOf(req: HttpRequest, inQuery: string | undefined): string | undefined
   const header = req.headers[IngressHeader.idempotencyKey];
   if (typeof header !== "string") return inQuery;
   // Node decodes header bytes as Latin-1, but the same ID in a query is UTF-8.
-  const id = decodeUtf8(Buffer.from(header, "latin1"));
-  if (id === undefined) throw invalidEvent("the idempotency-key header is not valid UTF-8");
+  const id = tryDecodeUtf8(Buffer.from(header, "latin1"));
+  if (id === undefined) throw invalidEventError("the idempotency-key header is not valid UTF-8");
   if (inQuery !== undefined && inQuery !== id)
-    throw invalidEvent("the query and the idempotency-key header give different IDs");
+    throw invalidEventError("the query and the idempotency-key header give different IDs");
   return id;
 }
 
 /** Gives a forwarded event an ID if it has none, because the follower sends the request again after a failover. */
-function withEventId({ forwarded }: HttpRequest, event: NewEvent, index: number): NewEvent {
+function withEventId({ forwarded }: HttpRequest, event: EventInput, index: number): EventInput {
   if (forwarded === undefined || event.id !== undefined) return event;
   return { ...event, id: `evt_${forwarded.requestId}_${index}` };
 }

@@ -14,7 +14,7 @@ export type IngressSettings = {
   readonly jsonDepthMax: number;
   /** The maximum number of calls and attaches that can wait for a result concurrently. */
   readonly waitingCallsMax: number;
-  /** How long a webhook delivery waits for a replica that can verify it. Default: `VERIFICATION_WAIT_MS`. */
+  /** How long a webhook delivery waits for a replica that can verify it. Default: `WEBHOOK_VERIFY_WAIT_MS`. */
   readonly verificationWaitMs?: number;
   /** Without it, no webhook delivery is queued. */
   readonly webhookQueue?: WebhookQueue;

@@ -3,16 +3,16 @@
 import { IngressHeader } from "@holdfast/protocol";
 
 import {
-  type AccessRules,
+  type OriginRules,
   andThen,
   catchErrors,
-  checkAccess,
+  verifyOrigin,
   headerFilter,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
   isOriginAllowed,
-  readPath,
+  parseUrlPath,
   sendEmpty,
   sendError,
   systemClock,
@@ -24,8 +24,8 @@ import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";
 import { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
 import { streamTokenOf } from "./stream-routes.ts";
-import { WaitingRequests } from "./waiting-requests.ts";
-import { tokenExemptAddress } from "./webhook-deliveries.ts";
+import { WaitingRequestLimiter } from "./waiting-requests.ts";
+import { tokenExemptWebhookTarget } from "./webhook-deliveries.ts";
 
 const EXPOSED_HEADERS = [
   IngressHeader.invocationId,
@@ -45,7 +45,7 @@ export function createIngress(
   settings: IngressSettings,
   onInternalError: (error: unknown) => void = console.error,
 ): HttpHandler {
-  const rules: AccessRules = {
+  const rules: OriginRules = {
     hosts: settings.hosts,
     refuseCrossSite: settings.refuseCrossSite,
     origins: settings.corsOrigins,
@@ -53,7 +53,7 @@ export function createIngress(
   const context: IngressContext = {
     engine,
     settings,
-    waiting: new WaitingRequests(engine, settings.waitingCallsMax),
+    waiting: new WaitingRequestLimiter(engine, settings.waitingCallsMax),
     streamReaders:
       settings.streamReaders ?? new StreamReaders(engine, systemClock, STREAM_READERS_MAX, onInternalError),
     storedHeaders: headerFilter(settings.storedHeaders),
@@ -74,14 +74,14 @@ export function createIngress(
         if (authenticate === undefined || streamTokenOf(req) !== undefined) return route(context, req, res);
         const known = req.forwarded?.principal;
         if (known !== undefined) return route({ ...context, principal: known }, req, res);
-        const exempt = tokenExemptAddress(engine.tables, req);
+        const exempt = tokenExemptWebhookTarget(engine.tables, req);
         if (exempt !== undefined) return handleCall(context, req, res, exempt, exempt.query);
         // Authenticate before routing, so that an unauthenticated caller does not learn which handlers exist.
         return andThen(authenticate(req), (principal) => route({ ...context, principal }, req, res));
       }, reject);
     };
     try {
-      checkAccess(rules, req);
+      verifyOrigin(rules, req);
       if (settings.corsOrigins.length > 0 && handleCors(rules, req, res)) return;
       if (admission === undefined || req.url === "/restate/health") start();
       else admission.admit({ bytes: "body" in req ? req.body.length : 0, start, reject });
@@ -92,7 +92,7 @@ export function createIngress(
 }
 
 function route(context: IngressContext, req: HttpRequest, res: HttpResponse): void {
-  const { segments, query } = readPath(req.url ?? "/");
+  const { segments, query } = parseUrlPath(req.url ?? "/");
   if (segments[0] === "restate") {
     handleRestatePath({ context, req, res, flow: {} }, segments.slice(1), query);
     return;
@@ -108,7 +108,7 @@ function route(context: IngressContext, req: HttpRequest, res: HttpResponse): vo
 }
 
 /** Sets the CORS headers for the configured origins. Returns true if the request was a preflight and has been handled. */
-function handleCors(rules: AccessRules, req: HttpRequest, res: HttpResponse): boolean {
+function handleCors(rules: OriginRules, req: HttpRequest, res: HttpResponse): boolean {
   const { origin } = req.headers;
   if (origin === undefined || req.forwarded?.hasCors === true || !isOriginAllowed(rules, origin))
     return false;

@@ -1,6 +1,6 @@
 /** Validates a call and builds its record. The ingress, operators, the outbox, Kafka and in-process clients all use it. */
 
-import { cacheDigest, hashBytes, hashJson, type RecordBody } from "@holdfast/engine";
+import { setInputDigest, hashBytes, hashJson, type RecordBody } from "@holdfast/engine";
 import {
   HoldfastError,
   parseDuration,
@@ -9,10 +9,10 @@ import {
   type Queueing,
 } from "@holdfast/protocol";
 
-import { type PreparedInput, TIME_MAX } from "../base/index.ts";
+import { type PreparedCallInput, EPOCH_MS_MAX } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import { requireKey } from "./addressing.ts";
-import { requireLimitKeys } from "./scopes.ts";
+import { requireValidKey } from "./addressing.ts";
+import { requireScopeAndLimitKey } from "./scopes.ts";
 
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -26,7 +26,7 @@ export type ParsedCall = {
   readonly flow: FlowControl;
   readonly idempotencyKey?: string | undefined;
   readonly delay?: string | undefined;
-  /** The result of `readQueueOptions` or `parseQueueing`, in which a string is an error message. */
+  /** The result of `parseQueueConfig` or `parseQueueOptions`, in which a string is an error message. */
   readonly queueing?: Queueing | string | undefined;
 };
 
@@ -43,24 +43,24 @@ type KeyLimits = { readonly keyBytesMax: number; readonly idempotencyKeyBytesMax
 /** Throws if no engine can run the call as the caller intends. */
 export function validateCall(call: ParsedCall, now: number): ValidCall {
   const { service, handler, kind, key, idempotencyKey, delay, queueing } = call;
-  if (kind !== "plain") requireKey(service, key, Infinity);
-  const target = { service, handler, key, kind, ...requireLimitKeys(call.flow) };
-  if (idempotencyKey !== undefined && kind !== "run") requireIdempotencyKey(idempotencyKey, Infinity);
+  if (kind !== "plain") requireValidKey(service, key, Infinity);
+  const target = { service, handler, key, kind, ...requireScopeAndLimitKey(call.flow) };
+  if (idempotencyKey !== undefined && kind !== "run") validateIdempotencyKey(idempotencyKey, Infinity);
   const startAt = delay === undefined ? 0 : startAfter(delay, now);
   if (typeof queueing === "string") throw new HoldfastError("queue-options-invalid", { reason: queueing });
   return { target, idempotencyKey, startAt, queueing };
 }
 
 /** Throws if a server does not accept the call, although an engine could run it. In-process clients only warn about it. */
-export function requireIngressRules(
+export function requireIngressCallable(
   { service, kind, key, mode, idempotencyKey, delay }: ParsedCall,
   limits: KeyLimits,
 ): void {
-  if (kind !== "plain") requireKey(service, key, limits.keyBytesMax);
+  if (kind !== "plain") requireValidKey(service, key, limits.keyBytesMax);
   if (idempotencyKey !== undefined) {
     // A workflow already runs once per key.
     if (kind === "run") throw new HoldfastError("idempotency-key-not-allowed", { service });
-    requireIdempotencyKey(idempotencyKey, limits.idempotencyKeyBytesMax);
+    validateIdempotencyKey(idempotencyKey, limits.idempotencyKeyBytesMax);
   }
   if (delay !== undefined && mode === "call") {
     throw new HoldfastError("delay-not-allowed", {
@@ -69,7 +69,7 @@ export function requireIngressRules(
   }
 }
 
-export function requireIdempotencyKey(key: string, bytesMax: number): void {
+export function validateIdempotencyKey(key: string, bytesMax: number): void {
   if (key === "") throw new HoldfastError("idempotency-key-invalid", { reason: "it is empty" });
   if (Buffer.byteLength(key) <= bytesMax) return;
   const name = "ingress.idempotencyKeyBytesMax";
@@ -79,7 +79,7 @@ export function requireIdempotencyKey(key: string, bytesMax: number): void {
 
 function startAfter(delay: string, now: number): number {
   const ms = parseDuration(delay);
-  if (ms === undefined || now + ms > TIME_MAX)
+  if (ms === undefined || now + ms > EPOCH_MS_MAX)
     throw new HoldfastError("delay-invalid", { delay: delay.slice(0, 100) });
   return ms === 0 ? 0 : now + ms;
 }
@@ -91,15 +91,15 @@ type Caller = {
 };
 
 /** Propose the record in the same tick, because its ID can depend on the tables. */
-export function invokeRecord(
+export function toInvokeRecord(
   engine: EngineAccess,
   { target, idempotencyKey, startAt, queueing }: ValidCall,
   body: Uint8Array,
-  { input, digest }: PreparedInput,
+  { input, digest }: PreparedCallInput,
   { principal, forwarded }: Caller = {},
 ): InvokeRecord {
   const { service, handler, key, scope, kind } = target;
-  if (digest !== undefined) cacheDigest(input, digest);
+  if (digest !== undefined) setInputDigest(input, digest);
   const record: InvokeRecord = {
     kind: "invoke",
     id: engine.invocationIdFor({

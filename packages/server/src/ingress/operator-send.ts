@@ -5,16 +5,16 @@
  */
 
 import type { DocumentChange, InvocationSource, ApplyOutcome } from "@holdfast/engine";
-import { parseQueueing, type FlowControl, type SendResponse } from "@holdfast/protocol";
+import { parseQueueOptions, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
-import { assignPartition, type EngineAccess } from "../runtime/index.ts";
-import { findHandler, findService } from "./addressing.ts";
-import { prepareCall, invokeError, toSendResponse } from "./call.ts";
+import { assignCallPartition, type EngineAccess } from "../runtime/index.ts";
+import { requireHandler, requireService } from "./addressing.ts";
+import { prepareCall, invokeRejectionError, toSendResponse } from "./call.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { invokeRecord, requireIngressRules, validateCall, type InvokeRecord } from "./invoke-record.ts";
-import { rejectUnsigned } from "./webhook-deliveries.ts";
+import { toInvokeRecord, requireIngressCallable, validateCall, type InvokeRecord } from "./invoke-record.ts";
+import { rejectIfHasVerifier } from "./webhook-deliveries.ts";
 
-export type OperatorSend = FlowControl & {
+export type AdminSendInput = FlowControl & {
   readonly service: string;
   readonly handler: string;
   readonly key: string | undefined;
@@ -33,20 +33,20 @@ type RowSend = {
   readonly replyTo: string;
 };
 
-export async function operatorSend(
+export async function sendAsOperator(
   engine: EngineAccess,
   settings: Pick<IngressSettings, "keyBytesMax" | "jsonDepthMax" | "idempotencyKeyBytesMax">,
-  { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: OperatorSend,
+  { service, handler: name, key, idempotencyKey, delay, body, contentType, queue, ...flow }: AdminSendInput,
   ofRow?: RowSend,
 ): Promise<SendResponse> {
-  const row = findService(engine.tables, service);
-  const handler = findHandler(row, name);
-  rejectUnsigned(handler);
+  const row = requireService(engine.tables, service);
+  const handler = requireHandler(row, name);
+  rejectIfHasVerifier(handler);
   const isKeyed = handler.kind !== "plain";
   const address = { service, row, handler, key: isKeyed ? (key ?? "") : "", mode: "send" as const };
-  const queueing = queue === undefined ? undefined : parseQueueing(queue);
+  const queueing = queue === undefined ? undefined : parseQueueOptions(queue);
   const parsed = { ...address, handler: name, kind: handler.kind, flow, idempotencyKey, delay, queueing };
-  requireIngressRules(parsed, settings);
+  requireIngressCallable(parsed, settings);
   const call = validateCall(parsed, engine.now());
   const segments = [service, ...(isKeyed ? [address.key] : []), name, "send"];
   const context = { engine, principal: undefined, storedHeaders: () => [] };
@@ -54,9 +54,9 @@ export async function operatorSend(
   const req = { headers, url: `/${segments.map(encodeURIComponent).join("/")}` };
   const request = { idempotencyKey, body, depthMax: settings.jsonDepthMax };
   const prepared = prepareCall(context, req, address, request);
-  const record = invokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
+  const record = toInvokeRecord(engine, call, body, prepared instanceof Promise ? await prepared : prepared);
   const outcome = await (ofRow === undefined ? engine.propose(record) : proposeRow(engine, record, ofRow));
-  if (!outcome.ok) throw invokeError(outcome, record);
+  if (!outcome.ok) throw invokeRejectionError(outcome, record);
   return toSendResponse(engine, record, outcome.detail);
 }
 
@@ -65,7 +65,7 @@ function proposeRow(
   record: InvokeRecord,
   { source, documents, replyTo }: RowSend,
 ): Promise<ApplyOutcome> {
-  const placed = assignPartition(engine.tables, { ...record, source }, { replyTo });
+  const placed = assignCallPartition(engine.tables, { ...record, source }, { replyTo });
   const pending = placed.extras?.replyTo === undefined ? [] : [{ key: replyTo, text: "" }];
   return engine.propose(placed, [...documents, ...pending]);
 }

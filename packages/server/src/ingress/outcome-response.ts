@@ -20,7 +20,7 @@ import {
   sendProblem,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import type { OutputType } from "./restate-content-types.ts";
+import type { OutputContentType } from "./restate-content-types.ts";
 
 const DATA_NAME = `${SDK_METADATA_PREFIX}data`;
 const QUOTE = 0x22;
@@ -28,12 +28,12 @@ const QUOTE = 0x22;
 type ResultContext = { readonly engine: EngineAccess; readonly onInternalError: (error: unknown) => void };
 
 /** Responds to a call or attach with the handler's output, or with its failure. */
-export function sendResult(
+export function respondResult(
   context: ResultContext,
   res: HttpResponse,
   id: string,
   result: Result,
-  output: OutputType,
+  output: OutputContentType,
   headers: RawHeaders = [],
 ): void {
   if (res.headersSent || res.destroyed) return;
@@ -67,13 +67,13 @@ function textOf(value: Uint8Array): Uint8Array | undefined {
   }
 }
 
-function pushType(headers: RawHeaders, { contentType }: OutputType): void {
+function pushType(headers: RawHeaders, { contentType }: OutputContentType): void {
   if (contentType !== undefined) headers.push("content-type", contentType);
   headers.push("x-content-type-options", "nosniff");
 }
 
 /** Converts a record's rejection into the caller's error. */
-export function rejectionError(
+export function rejectionToError(
   outcome: ApplyOutcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>> = {},
 ): HoldfastError {
@@ -82,7 +82,7 @@ export function rejectionError(
 }
 
 /** Returns the failure without the SDK's internal metadata. */
-export function publicFailure({ code, message, metadata = [] }: Failure): object {
+export function toPublicFailure({ code, message, metadata = [] }: Failure): object {
   const own = metadata.filter(([name]) => !name.startsWith(SDK_METADATA_PREFIX));
   return { code, message, ...(own.length === 0 ? {} : { metadata: Object.fromEntries(own) }) };
 }

@@ -1,19 +1,19 @@
 /** Forwards a request to the partition that owns its invocation or key. With one partition, every request is local. */
 
-import { callRoutingKey, groupedRoutingKey, type ObjectName } from "@holdfast/engine";
-import { IngressHeader, parseQueueing } from "@holdfast/protocol";
+import { callRoutingKey, callGroupRoutingKey, type ObjectRef } from "@holdfast/engine";
+import { IngressHeader, parseQueueOptions } from "@holdfast/protocol";
 
 import {
-  type ForwardingInfo,
+  type PeerForwardingInfo,
   type HttpRequest,
   type HttpResponse,
   newRequestId,
   sendError,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import type { CallAddress } from "./addressing.ts";
+import type { ResolvedCall } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
-import { earliestAttemptAt, mayBeRerouted } from "./retried-requests.ts";
+import { firstRequestAt, mayPartitionHaveChanged } from "./retried-requests.ts";
 
 type Exchange = {
   readonly context: {
@@ -29,35 +29,35 @@ type Exchange = {
 };
 
 /** Each of these functions returns false if the request belongs to this partition. */
-export function forwardById(exchange: Exchange, id: string): boolean {
-  return forwardTo(exchange, exchange.context.engine.tables.partitions.remoteOwnerOf(id));
+export function forwardByInvocationId(exchange: Exchange, id: string): boolean {
+  return proxyToOwner(exchange, exchange.context.engine.tables.partitions.remoteOwnerOf(id));
 }
 
-export function forwardByKey(exchange: Exchange, name: ObjectName): boolean {
+export function forwardByObjectKey(exchange: Exchange, name: ObjectRef): boolean {
   const { partitions } = exchange.context.engine.tables;
-  return forwardTo(exchange, partitions.remoteOwnerAt(callRoutingKey(partitions.placement, name)));
+  return proxyToOwner(exchange, partitions.remoteOwnerAt(callRoutingKey(partitions.placement, name)));
 }
 
 /**
  * A call that any partition can run stays here, because the connections are already spread. Such a send is spread by its
  * request ID instead, because one connection can start any amount of work.
  */
-export function forwardCall(
+export function proxyToPartition(
   exchange: Exchange,
-  { service, handler, key, scope, mode }: CallAddress,
+  { service, handler, key, scope, mode }: ResolvedCall,
   {
     idempotencyKey,
     delivery,
-  }: Pick<ForwardingInfo, "delivery"> & { readonly idempotencyKey: string | undefined },
+  }: Pick<PeerForwardingInfo, "delivery"> & { readonly idempotencyKey: string | undefined },
 ): boolean {
   const { context, req } = exchange;
   const { tables } = context.engine;
   if (tables.partitions.placement === undefined) return false;
   const text = req.headers[IngressHeader.queue];
-  const read = typeof text === "string" ? parseQueueing(text) : undefined;
+  const read = typeof text === "string" ? parseQueueOptions(text) : undefined;
   // Invalid options are rejected later.
   const queueing = typeof read === "string" ? undefined : read;
-  const routingKey = groupedRoutingKey(tables, {
+  const routingKey = callGroupRoutingKey(tables, {
     service,
     handler: handler.name,
     key,
@@ -71,13 +71,16 @@ export function forwardCall(
   const owner = tables.partitions.remoteOwnerAt(isSpread ? requestId : routingKey);
   if (owner === undefined) return false;
   const call = { service, key, scope, idempotencyKey };
-  if (forwarded === undefined || !mayBeRerouted(tables, earliestAttemptAt(context.engine, forwarded), call))
-    return forwardTo(exchange, owner, { requestId, delivery });
+  if (
+    forwarded === undefined ||
+    !mayPartitionHaveChanged(tables, firstRequestAt(context.engine, forwarded), call)
+  )
+    return proxyToOwner(exchange, owner, { requestId, delivery });
   // An earlier attempt may have run in another partition than `owner`, so this partition responds.
   if (forwarded.isRepeated) return false;
   // If a crash undid the rule change, a repeated request would be placed differently, and nothing would reveal that.
   context.engine.whenDurable(
-    () => void forwardTo(exchange, owner, { requestId, delivery }),
+    () => void proxyToOwner(exchange, owner, { requestId, delivery }),
     (error) => sendError(exchange.res, error, "ingress", context.onInternalError),
   );
   return true;
@@ -92,14 +95,14 @@ function availableRequestId({ engine, settings }: Exchange["context"]): string {
   }
 }
 
-export function forwardTo(
+export function proxyToOwner(
   { context, req, res, body }: Exchange,
   partition: number | undefined,
-  known?: Pick<ForwardingInfo, "delivery"> & { readonly requestId: string | undefined },
+  known?: Pick<PeerForwardingInfo, "delivery"> & { readonly requestId: string | undefined },
 ): boolean {
   const forward = partition === undefined ? undefined : context.settings.partitions?.[partition];
   if (forward === undefined) return false;
-  const forwarded: ForwardingInfo = {
+  const forwarded: PeerForwardingInfo = {
     requestId: known?.requestId ?? req.forwarded?.requestId ?? newRequestId(),
     client: req.socket.remoteAddress,
     isRepeated: false,

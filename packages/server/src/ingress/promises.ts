@@ -2,15 +2,15 @@
 
 import {
   declaredPromises,
-  toObjectKey,
-  type ObjectName,
-  type ServiceRow,
+  toObjectRowKey,
+  type ObjectRef,
+  type ServiceEntry,
   type Tables,
 } from "@holdfast/engine";
 import {
   closestName,
   HoldfastError,
-  problemJson,
+  toErrorBody,
   type ServerSideSchema,
   type ErrorSource,
   type HandlerManifest,
@@ -25,21 +25,21 @@ import {
   type HttpResponse,
   type MaybePromise,
   packPromiseResults,
-  type PromiseReport,
+  type PromiseResponseKind,
   sendError,
   sendJsonText,
   sendProblem,
-  type ValueCheck,
+  type BodyValidationOptions,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import { findHandler, findService, requireKey, requirePublic } from "./addressing.ts";
-import { rejectionError } from "./outcome-response.ts";
+import { requireHandler, requireService, requireValidKey, requirePublicHandler } from "./addressing.ts";
+import { rejectionToError } from "./outcome-response.ts";
 
-export type PromiseVerb = "resolve" | "reject";
+export type PromiseSettleAction = "resolve" | "reject";
 
-export type PromiseAddress = ObjectName & { readonly name: string };
+export type PromiseRef = ObjectRef & { readonly name: string };
 
-export type PromiseContext = {
+export type PromiseRouteDeps = {
   readonly engine: EngineAccess;
   readonly settings: { readonly keyBytesMax: number; readonly jsonDepthMax: number };
   readonly source: ErrorSource;
@@ -50,25 +50,25 @@ export type PromiseContext = {
  * Selects the workflows whose promises are accessible. "all" allows every workflow. "public" rejects requests for a private
  * workflow, and "hides-private" reports a private workflow as not found.
  */
-export type PromiseAccess = "all" | "public" | "hides-private";
+export type PromiseAccessLevel = "all" | "public" | "hides-private";
 
 /** Throws if the promise cannot exist. Returns the part of its payload's schema that the server can check. */
-export function requirePromise(
-  { engine, settings }: PromiseContext,
-  address: PromiseAddress,
-  reach: PromiseAccess,
+export function requireWorkflowPromise(
+  { engine, settings }: PromiseRouteDeps,
+  address: PromiseRef,
+  reach: PromiseAccessLevel,
 ): ServerSideSchema | undefined {
   const { service, key } = address;
-  const row = findService(engine.tables, service, reach === "hides-private");
+  const row = requireService(engine.tables, service, reach === "hides-private");
   const run = requireRunHandler(row);
-  if (reach === "hides-private") findHandler(row, run.name, true);
-  else if (reach === "public") requirePublic(row, run);
-  requireKey(service, key, settings.keyBytesMax);
-  return schemaOfPromise(engine.tables, address);
+  if (reach === "hides-private") requireHandler(row, run.name, true);
+  else if (reach === "public") requirePublicHandler(row, run);
+  requireValidKey(service, key, settings.keyBytesMax);
+  return workflowPromiseSchema(engine.tables, address);
 }
 
-/** Like `requirePromise`, for a workflow that is known to exist. */
-export function schemaOfPromise(tables: Tables, address: PromiseAddress): ServerSideSchema | undefined {
+/** Like `requireWorkflowPromise`, for a workflow that is known to exist. */
+export function workflowPromiseSchema(tables: Tables, address: PromiseRef): ServerSideSchema | undefined {
   const { service, name } = address;
   const declared = declaredPromises(tables, address);
   if (declared === undefined) return undefined;
@@ -83,15 +83,15 @@ export function schemaOfPromise(tables: Tables, address: PromiseAddress): Server
 }
 
 /** Returns the `run` handler of a workflow. Throws if the service is not a workflow. */
-export function requireRunHandler({ manifest }: ServiceRow): HandlerManifest {
+export function requireRunHandler({ manifest }: ServiceEntry): HandlerManifest {
   const run = manifest.handlers.find(({ kind }) => kind === "run");
   if (manifest.kind === "workflow" && run !== undefined) return run;
   const message = `"${manifest.name}" is not a workflow, so it has no promises`;
   throw new HoldfastError("promise-not-found", { service: manifest.name }, { message });
 }
 
-export function peekPromise(context: PromiseContext, res: HttpResponse, address: PromiseAddress): void {
-  const object = context.engine.tables.objects.get(toObjectKey(address));
+export function handlePeekPromise(context: PromiseRouteDeps, res: HttpResponse, address: PromiseRef): void {
+  const object = context.engine.tables.objects.get(toObjectRowKey(address));
   const result = object?.promises.get(address.name)?.result;
   context.engine.whenDurable(
     () => {
@@ -103,14 +103,14 @@ export function peekPromise(context: PromiseContext, res: HttpResponse, address:
   );
 }
 
-export function settlePromise(
-  context: PromiseContext,
+export function handleSettlePromise(
+  context: PromiseRouteDeps,
   req: HttpRequest,
   res: HttpResponse,
   promise: {
-    readonly address: PromiseAddress;
+    readonly address: PromiseRef;
     readonly certain: ServerSideSchema | undefined;
-    readonly verb: PromiseVerb;
+    readonly verb: PromiseSettleAction;
     /** Runs immediately before the record is proposed. Returns true if it has responded, and nothing must be proposed. */
     readonly intercept?: () => boolean;
   },
@@ -120,12 +120,12 @@ export function settlePromise(
   const contentType = req.headers["content-type"];
   const what = { service: address.service, handler: address.name, promise: address.name };
   const check = { what, certain, contentType, depthMax: context.settings.jsonDepthMax };
-  return andThen(readPromiseResult(context, verb, body, check), (result) => {
+  return andThen(parsePromiseResultBody(context, verb, body, check), (result) => {
     if (intercept?.() === true) return;
     const { engine, source, onInternalError } = context;
     engine.submit({ kind: "complete-promise", ...address, result }, (outcome) => {
       if (!outcome.ok) {
-        sendError(res, rejectionError(outcome, { ...address }), source, onInternalError);
+        sendError(res, rejectionToError(outcome, { ...address }), source, onInternalError);
         return;
       }
       const { existed = false, result: stored = result } = outcome.detail ?? {};
@@ -137,11 +137,11 @@ export function settlePromise(
 }
 
 /** Reads the result of a promise or awakeable from the body of a request. */
-export function readPromiseResult(
-  { engine: { bodies } }: PromiseContext,
-  verb: PromiseVerb,
+export function parsePromiseResultBody(
+  { engine: { bodies } }: PromiseRouteDeps,
+  verb: PromiseSettleAction,
   body: Uint8Array,
-  check: ValueCheck,
+  check: BodyValidationOptions,
 ): MaybePromise<Result> {
   if (verb === "reject") {
     const read = bodies.runOrReject("readRejection", body, check.contentType);
@@ -152,10 +152,10 @@ export function readPromiseResult(
 }
 
 function respond(
-  { engine, source, onInternalError }: PromiseContext,
+  { engine, source, onInternalError }: PromiseRouteDeps,
   res: HttpResponse,
   result: Result | undefined,
-  report: PromiseReport,
+  report: PromiseResponseKind,
   input?: Result,
 ): void {
   const { values, ...results } = packPromiseResults(result, input);
@@ -167,7 +167,7 @@ function respond(
         engine.bodies[run]("promiseResponse", values, { ...results, report }),
         ({ isConflict, json }) => {
           if (isConflict)
-            sendProblem(res, problemJson(new HoldfastError("promise-already-completed"), source), [], json);
+            sendProblem(res, toErrorBody(new HoldfastError("promise-already-completed"), source), [], json);
           else sendJsonText(res, 200, json, []);
         },
       ),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 
-import type { ProblemJson } from "@holdfast/protocol";
+import type { ErrorBody } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { parseResponses, exchangeRaw } from "../base/http/testing/raw-http.ts";
@@ -270,7 +270,7 @@ describe("the ingress reports parser errors in the same format", { concurrency: 
       assert.match(head, new RegExp(`^HTTP/1.1 ${status} `));
       assert.match(head, /content-type: application\/json/i);
       assert.match(head, /x-restate-error-source: ingress/i);
-      const problem = JSON.parse(body) as ProblemJson;
+      const problem = JSON.parse(body) as ErrorBody;
       assert.deepEqual([problem.code, problem.error, problem.source], [status, error, "ingress"]);
       if (status === 405) assert.match(head, /allow: /i);
     });

@@ -3,10 +3,10 @@
  * manifest and validate the body themselves. Handlers that use Holdfast's SDK always use JSON.
  */
 
-import type { ServiceRow } from "@holdfast/engine";
-import { HoldfastError, type InputRule } from "@holdfast/protocol";
+import type { ServiceEntry } from "@holdfast/engine";
+import { HoldfastError, type HandlerInputSpec } from "@holdfast/protocol";
 
-export type OutputType = {
+export type OutputContentType = {
   readonly contentType: string | undefined;
   /** If true, the content type is sent even with an empty body. */
   readonly isSentWhenEmpty: boolean;
@@ -14,17 +14,17 @@ export type OutputType = {
   readonly textType?: string | undefined;
 };
 
-const JSON_OUTPUT: OutputType = { contentType: "application/json", isSentWhenEmpty: false };
-const UNTYPED_OUTPUT: OutputType = { contentType: undefined, isSentWhenEmpty: false };
+const JSON_OUTPUT: OutputContentType = { contentType: "application/json", isSentWhenEmpty: false };
+const UNTYPED_OUTPUT: OutputContentType = { contentType: undefined, isSentWhenEmpty: false };
 /** Matches content types that are safe to send as a header. Any other content type in a manifest is not sent. */
 const SENDABLE = /^[\w.+*/-]+(?:;[\w\s.+="'/-]*)?$/;
 const DISPLAY_LENGTH = 100;
 
 /** Throws `input-refused` if the rule does not allow the request. */
-export function checkInputRule(
+export function checkInputContentType(
   body: Uint8Array,
   contentType: string | undefined,
-  { what, rule }: { readonly what: object; readonly rule: InputRule | undefined },
+  { what, rule }: { readonly what: object; readonly rule: HandlerInputSpec | undefined },
 ): void {
   if (rule === undefined) return;
   const isEmpty = body.length === 0 && contentType === undefined;
@@ -43,7 +43,7 @@ export function checkInputRule(
  * Returns the content type of a handler's output according to the newest revision, even if an older revision produced the
  * output.
  */
-export function outputTypeOf(service: ServiceRow | undefined, handler: string): OutputType {
+export function outputContentTypeOf(service: ServiceEntry | undefined, handler: string): OutputContentType {
   if (service === undefined || !service.usesRestateSdk) return JSON_OUTPUT;
   const { contentType, setContentTypeIfEmpty = false } = service.handlers.get(handler)?.outputRule ?? {};
   if (contentType === undefined || !SENDABLE.test(contentType)) return UNTYPED_OUTPUT;

@@ -1,6 +1,6 @@
 /** The routes under `/restate/`, which are not plain calls. */
 
-import { HoldfastError, IngressHeader, type IngressHealth, type LookupResponse } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, type IngressHealth, type IdLookupResult } from "@holdfast/protocol";
 
 import {
   andThen,
@@ -8,42 +8,42 @@ import {
   type HttpRequest,
   type HttpResponse,
   type MaybePromise,
-  parseInspected,
+  parseInspectedJsonBody,
   pathNotFound,
   readBody,
-  REQUEST_VALUES_MAX,
+  REQUEST_JSON_VALUES_MAX,
   sendJson,
 } from "../base/index.ts";
 import { resolveRestatePath, visibleServiceNames } from "./addressing.ts";
-import { handleAttach, handleOutput, handleStatus } from "./attach.ts";
-import { completeAwakeable, requireAwakeable } from "./awakeables.ts";
+import { handleAttach, respondOutput, sendInvocationStatus } from "./attach.ts";
+import { handleCompleteAwakeable, validateAwakeableId } from "./awakeables.ts";
 import { errorSender, handleCall, hidesPrivate, type IngressContext } from "./call.ts";
-import { handleEvents } from "./event-routes.ts";
+import { handleEventRoutes } from "./event-routes.ts";
 import { bodyLimit } from "./ingress-settings.ts";
 import {
-  targetById,
-  targetByIdempotencyKey,
-  parseLookupTarget,
-  targetByWorkflow,
-  type LookupTarget,
+  invocationLookupTarget,
+  lookupByIdempotencyKey,
+  parseInvocationLookup,
+  workflowLookupTarget,
+  type CallLookup,
 } from "./lookup-targets.ts";
-import { forwardById, forwardByKey } from "./partition-routing.ts";
+import { forwardByInvocationId, forwardByObjectKey } from "./partition-routing.ts";
 import {
-  peekPromise,
-  requirePromise,
-  settlePromise,
-  type PromiseContext,
-  type PromiseVerb,
+  handlePeekPromise,
+  requireWorkflowPromise,
+  handleSettlePromise,
+  type PromiseRouteDeps,
+  type PromiseSettleAction,
 } from "./promises.ts";
 import {
   mayHaveExpiredPromise,
-  detectRetry,
+  detectForwardRetry,
   sendUnknownOutcome,
   workflowRetention,
 } from "./retried-requests.ts";
-import { requireLimitKeys } from "./scopes.ts";
-import { recordRetention } from "./short-retention.ts";
-import { handleStream } from "./stream-routes.ts";
+import { requireScopeAndLimitKey } from "./scopes.ts";
+import { saveShortRetention } from "./short-retention.ts";
+import { handleStreamRoutes } from "./stream-routes.ts";
 
 type Exchange = {
   readonly context: IngressContext;
@@ -56,7 +56,7 @@ type Exchange = {
 /** The routes that are available within a scope. */
 const SCOPED: ReadonlySet<string> = new Set(["call", "send", "workflow", "promises", "streams", "events"]);
 
-const RESULT_HANDLERS = { attach: handleAttach, output: handleOutput, status: handleStatus };
+const RESULT_HANDLERS = { attach: handleAttach, output: respondOutput, status: sendInvocationStatus };
 
 /** Routes a request. `path` is the part after `/restate`. */
 export function handleRestatePath(exchange: Exchange, path: readonly string[], query: string): void {
@@ -73,7 +73,7 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
     case "scope":
       if (flow.scope !== undefined || !SCOPED.has(rest[1] ?? "")) break;
       handleRestatePath(
-        { ...exchange, flow: requireLimitKeys({ scope: rest[0] ?? "" }) },
+        { ...exchange, flow: requireScopeAndLimitKey({ scope: rest[0] ?? "" }) },
         rest.slice(1),
         query,
       );
@@ -90,7 +90,7 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
     case "workflow":
       if (rest.length !== 3) break;
       handleNamed(exchange, path, () =>
-        targetByWorkflow(context, { service: rest[0] ?? "", key: rest[1] ?? "", ...flow }),
+        workflowLookupTarget(context, { service: rest[0] ?? "", key: rest[1] ?? "", ...flow }),
       );
       return;
     case "awakeables":
@@ -102,13 +102,13 @@ export function handleRestatePath(exchange: Exchange, path: readonly string[], q
       handlePromise(exchange, path);
       return;
     case "streams":
-      handleStream(context, req, res, { path: rest, scope: flow.scope, query }).catch(
+      handleStreamRoutes(context, req, res, { path: rest, scope: flow.scope, query }).catch(
         errorSender(context, res),
       );
       return;
     case "events":
       requireMethod(req, "POST");
-      handleEvents(context, req, res, { path: rest, scope: flow.scope, query });
+      handleEventRoutes(context, req, res, { path: rest, scope: flow.scope, query });
       return;
     case "health":
       if (rest.length > 0) break;
@@ -139,21 +139,21 @@ function handleResult(
   const { context, req, res } = exchange;
   if (path.length === 2 && area !== "lookup") {
     requireMethod(req, "GET");
-    const lookup = targetById(path[1] ?? "");
-    if (!forwardById(exchange, lookup.id)) RESULT_HANDLERS[area](context, res, lookup);
+    const lookup = invocationLookupTarget(path[1] ?? "");
+    if (!forwardByInvocationId(exchange, lookup.id)) RESULT_HANDLERS[area](context, res, lookup);
     return;
   }
   if (path.length !== 1) throw notFound(path);
   requireMethod(req, "POST");
   withJson(exchange, (value, body) => {
-    const lookup = parseLookupTarget(context, value);
-    if (forwardById({ ...exchange, body }, lookup.id)) return;
+    const lookup = parseInvocationLookup(context, value);
+    if (forwardByInvocationId({ ...exchange, body }, lookup.id)) return;
     if (area !== "lookup") {
       RESULT_HANDLERS[area](context, res, lookup);
       return;
     }
     const respond = (id: string): void => {
-      const response: LookupResponse = { invocationId: id };
+      const response: IdLookupResult = { invocationId: id };
       sendJson(res, 200, response, [IngressHeader.invocationId, id]);
     };
     if (lookup.reserve === undefined) respond(lookup.id);
@@ -166,11 +166,11 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
   const { context } = exchange;
   const address = path.slice(1, -1);
   handleNamed(exchange, path, () => {
-    if (address.length === 1) return targetById(address[0] ?? "");
+    if (address.length === 1) return invocationLookupTarget(address[0] ?? "");
     if (address.length !== 3 && address.length !== 4) throw notFound(path);
     const [service = "", key] = address.slice(0, -2);
     const [handler = "", idempotencyKey = ""] = address.slice(-2);
-    return targetByIdempotencyKey(context, { service, key, handler, idempotencyKey });
+    return lookupByIdempotencyKey(context, { service, key, handler, idempotencyKey });
   });
 }
 
@@ -178,22 +178,22 @@ function handleInvocation(exchange: Exchange, path: readonly string[]): void {
  * Handles a path whose last segment is the operation. The operation is checked before the method, so that an unknown path is
  * reported as not found regardless of the method.
  */
-function handleNamed(exchange: Exchange, path: readonly string[], find: () => LookupTarget): void {
+function handleNamed(exchange: Exchange, path: readonly string[], find: () => CallLookup): void {
   const { context, req, res } = exchange;
   const verb = path.at(-1);
   if (verb !== "attach" && verb !== "output" && verb !== "status") throw notFound(path);
   requireMethod(req, "GET");
   const lookup = find();
-  if (!forwardById(exchange, lookup.id)) RESULT_HANDLERS[verb](context, res, lookup);
+  if (!forwardByInvocationId(exchange, lookup.id)) RESULT_HANDLERS[verb](context, res, lookup);
 }
 
-function handleAwakeable(exchange: Exchange, text: string, verb: PromiseVerb): void {
+function handleAwakeable(exchange: Exchange, text: string, verb: PromiseSettleAction): void {
   const { context, req, res } = exchange;
   requireMethod(req, "POST");
-  const id = requireAwakeable(text);
-  if (forwardById(exchange, id.invocationId)) return;
+  const id = validateAwakeableId(text);
+  if (forwardByInvocationId(exchange, id.invocationId)) return;
   withBody(exchange, (body) =>
-    completeAwakeable({ ...context, source: "ingress" }, req, res, { text, id, verb }, body),
+    handleCompleteAwakeable({ ...context, source: "ingress" }, req, res, { text, id, verb }, body),
   );
 }
 
@@ -202,29 +202,29 @@ function handlePromise(exchange: Exchange, path: readonly string[]): void {
   const { req, res } = exchange;
   const [, service = "", key = "", name = "", verb] = path;
   if (path.length < 4 || path.length > 5) throw notFound(path);
-  const context: PromiseContext = { ...exchange.context, source: "ingress" };
+  const context: PromiseRouteDeps = { ...exchange.context, source: "ingress" };
   const address = { service, key, name, ...exchange.flow };
-  if (forwardByKey(exchange, address)) return;
+  if (forwardByObjectKey(exchange, address)) return;
   const access = hidesPrivate(exchange.context) ? "hides-private" : "public";
   if (verb === undefined) {
     requireMethod(req, "GET");
-    requirePromise(context, address, access);
-    peekPromise(context, res, address);
+    requireWorkflowPromise(context, address, access);
+    handlePeekPromise(context, res, address);
     return;
   }
   const settling = requireVerb(verb, path);
   requireMethod(req, "POST");
-  const certain = requirePromise(context, address, access);
-  const repetition = detectRetry(context.engine, req);
+  const certain = requireWorkflowPromise(context, address, access);
+  const repetition = detectForwardRetry(context.engine, req);
   if (req.forwarded !== undefined)
-    recordRetention(context.engine, workflowRetention(context.engine.tables, address.service));
+    saveShortRetention(context.engine, workflowRetention(context.engine.tables, address.service));
   const intercept = (): boolean => {
     if (repetition === undefined || !mayHaveExpiredPromise(context.engine, repetition, address)) return false;
     sendUnknownOutcome(res, context.onInternalError);
     return true;
   };
   const promise = { address, certain, verb: settling, intercept };
-  withBody(exchange, (body) => settlePromise(context, req, res, promise, body));
+  withBody(exchange, (body) => handleSettlePromise(context, req, res, promise, body));
 }
 
 function handleHealth(context: IngressContext, res: HttpResponse): void {
@@ -244,9 +244,9 @@ function withJson(exchange: Exchange, then: (value: unknown, body: Uint8Array) =
     andThen(
       exchange.context.engine.bodies.runOrReject("inspectJson", body, {
         contentType,
-        valuesMax: REQUEST_VALUES_MAX,
+        valuesMax: REQUEST_JSON_VALUES_MAX,
       }),
-      (inspection) => then(parseInspected(body, inspection), body),
+      (inspection) => then(parseInspectedJsonBody(body, inspection), body),
     ),
   );
 }
@@ -257,7 +257,7 @@ function withBody({ context, req, res }: Exchange, then: (body: Uint8Array) => M
   readBody(req, bodyLimit(context.settings), (body) => catchErrors(() => then(body), reject), reject);
 }
 
-function requireVerb(verb: string | undefined, path: readonly string[]): PromiseVerb {
+function requireVerb(verb: string | undefined, path: readonly string[]): PromiseSettleAction {
   if (verb === "resolve" || verb === "reject") return verb;
   throw notFound(path);
 }

@@ -5,7 +5,7 @@
 
 import {
   isCallKeyReusable,
-  toObjectKey,
+  toObjectRowKey,
   callRoutingKey,
   latestWorkflowRun,
   streamKey,
@@ -13,13 +13,13 @@ import {
   type RoutableCall,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, IngressHeader, MINUTE, type StreamName } from "@holdfast/protocol";
+import { HoldfastError, IngressHeader, MINUTE, type StreamRef } from "@holdfast/protocol";
 
-import { type ForwardingInfo, type HttpRequest, type HttpResponse, sendError } from "../base/index.ts";
-import { type EngineAccess, removedUpTo } from "../runtime/index.ts";
+import { type PeerForwardingInfo, type HttpRequest, type HttpResponse, sendError } from "../base/index.ts";
+import { type EngineAccess, purgedUpToTime } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { requireRunHandler, type PromiseAddress } from "./promises.ts";
-import { mayHaveExpired, type RetentionSetting } from "./short-retention.ts";
+import { requireRunHandler, type PromiseRef } from "./promises.ts";
+import { mayBePastRetention, type RetentionSetting } from "./short-retention.ts";
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;
@@ -27,26 +27,29 @@ const MARGIN_MS = MINUTE;
 const RETENTION_MS_MAX = 5 * MINUTE;
 
 /** Returns the earliest time at which an attempt of the request may have been accepted. Call this when the request arrives. */
-export function earliestAttemptAt(engine: EngineAccess, { ageMs = 0 }: ForwardingInfo): number {
+export function firstRequestAt(engine: EngineAccess, { ageMs = 0 }: PeerForwardingInfo): number {
   return engine.now() - ageMs - MARGIN_MS;
 }
 
-/** `since` is the result of `earliestAttemptAt`. */
-export type RetriedRequest = { readonly requestId: string; readonly since: number };
+/** `since` is the result of `firstRequestAt`. */
+export type ForwardRetryInfo = { readonly requestId: string; readonly since: number };
 
 /** Returns undefined if the request is not repeated. */
-export function detectRetry(engine: EngineAccess, { forwarded }: HttpRequest): RetriedRequest | undefined {
+export function detectForwardRetry(
+  engine: EngineAccess,
+  { forwarded }: HttpRequest,
+): ForwardRetryInfo | undefined {
   if (forwarded?.isRepeated !== true) return undefined;
-  return { requestId: forwarded.requestId, since: earliestAttemptAt(engine, forwarded) };
+  return { requestId: forwarded.requestId, since: firstRequestAt(engine, forwarded) };
 }
 
 /**
  * Returns the invocation that an earlier attempt of the request created. Returns undefined if it is safe to propose the
  * record, and "unknown" if an earlier attempt may have run without leaving an invocation that can be found.
  */
-export function findEarlierAttempt(
+export function findRetriedInvocation(
   engine: EngineAccess,
-  { requestId, since }: RetriedRequest,
+  { requestId, since }: ForwardRetryInfo,
   record: InvokeRecord,
 ): Readonly<Invocation> | "unknown" | undefined {
   const { tables } = engine;
@@ -60,15 +63,15 @@ export function findEarlierAttempt(
   if (holder !== undefined && isCallKeyReusable(tables, holder))
     return holder.attempt === 0 && holder.createdAt >= since ? "unknown" : undefined;
   if (holder !== undefined) return row?.inputHash === record.inputHash ? row : undefined;
-  if (mayBeRerouted(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
+  if (mayPartitionHaveChanged(tables, since, { ...record.target, idempotencyKey: record.idempotencyKey }))
     return findMoved(engine, requestId, record) ?? "unknown";
-  if (removedUpTo(tables, "purge") >= since || (!hasKey && removedUpTo(tables, "budget") >= since))
+  if (purgedUpToTime(tables, "purge") >= since || (!hasKey && purgedUpToTime(tables, "budget") >= since))
     return "unknown";
-  return mayHaveExpired(engine, callRetention(tables, record), since) ? "unknown" : undefined;
+  return mayBePastRetention(engine, callRetention(tables, record), since) ? "unknown" : undefined;
 }
 
 /** Returns true if a rule that determines the call's partition and ID may have changed since the request was first sent. */
-export function mayBeRerouted(tables: Tables, since: number, call: RoutableCall): boolean {
+export function mayPartitionHaveChanged(tables: Tables, since: number, call: RoutableCall): boolean {
   const { placement, regroupedAt } = tables.partitions;
   if (regroupedAt === undefined || regroupedAt < since) return false;
   return callRoutingKey(placement, call) === undefined;
@@ -89,8 +92,8 @@ function findMoved(
 }
 
 /** Returns true if an earlier attempt may have sent events whose IDs have expired. */
-export function mayHaveExpiredEvents(engine: EngineAccess, { since }: RetriedRequest): boolean {
-  return mayHaveExpired(engine, eventRetention(engine.tables), since);
+export function mayHaveExpiredEvents(engine: EngineAccess, { since }: ForwardRetryInfo): boolean {
+  return mayBePastRetention(engine, eventRetention(engine.tables), since);
 }
 
 export function eventRetention({ settings }: Tables): RetentionSetting {
@@ -98,10 +101,10 @@ export function eventRetention({ settings }: Tables): RetentionSetting {
 }
 
 /** Returns true if a writer of the stream may have started after an earlier attempt cancelled the other writers. */
-export function mayHaveNewWriters(
+export function mayHaveNewStreamWriters(
   { tables }: EngineAccess,
-  { since }: RetriedRequest,
-  stream: StreamName,
+  { since }: ForwardRetryInfo,
+  stream: StreamRef,
 ): boolean {
   for (const id of tables.sequences.streams.get(streamKey(stream))?.writers.keys() ?? [])
     if ((tables.invocations.get(id)?.createdAt ?? Infinity) >= since) return true;
@@ -114,16 +117,16 @@ export function mayHaveNewWriters(
  */
 export function mayHaveExpiredPromise(
   engine: EngineAccess,
-  { since }: RetriedRequest,
-  promise: PromiseAddress,
+  { since }: ForwardRetryInfo,
+  promise: PromiseRef,
 ): boolean {
   const { tables } = engine;
-  if (tables.objects.get(toObjectKey(promise))?.promises.get(promise.name)?.result !== undefined)
+  if (tables.objects.get(toObjectRowKey(promise))?.promises.get(promise.name)?.result !== undefined)
     return false;
   if ((latestWorkflowRun(tables, promise)?.createdAt ?? Infinity) < since) return false;
   return (
-    removedUpTo(tables, "purge") >= since ||
-    mayHaveExpired(engine, workflowRetention(tables, promise.service), since)
+    purgedUpToTime(tables, "purge") >= since ||
+    mayBePastRetention(engine, workflowRetention(tables, promise.service), since)
   );
 }
 

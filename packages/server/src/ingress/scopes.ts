@@ -2,7 +2,7 @@
 
 import {
   pickFlowControl,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   HoldfastError,
   IngressHeader,
   readFlowOptions,
@@ -12,22 +12,22 @@ import {
 import type { HttpRequest } from "../base/index.ts";
 
 /** Throws `scope-invalid` if the scope or the limit key is invalid. */
-export function requireLimitKeys(flow: FlowControl): FlowControl {
-  const reason = flowControlProblem(flow);
+export function requireScopeAndLimitKey(flow: FlowControl): FlowControl {
+  const reason = scopeLimitKeyProblem(flow);
   if (reason === undefined) return flow;
   throw new HoldfastError("scope-invalid", { reason });
 }
 
 /** Validates a scope, if there is one. */
-export function requireScope(scope: string | undefined): Pick<FlowControl, "scope"> {
-  return scope === undefined ? {} : requireLimitKeys(readFlowOptions({ scope }));
+export function validateScope(scope: string | undefined): Pick<FlowControl, "scope"> {
+  return scope === undefined ? {} : requireScopeAndLimitKey(readFlowOptions({ scope }));
 }
 
 /**
  * Reads a request's scope and limit key. The header takes precedence over the query. An empty limit key means none, and a
  * trailing slash is ignored.
  */
-export function readLimitKeys(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
+export function readFlowKeys(req: HttpRequest, scope: string | undefined, query: string): FlowControl {
   const header = req.headers[IngressHeader.limitKey];
   const input =
     typeof header === "string" ? header : query === "" ? null : new URLSearchParams(query).get("limit-key");

@@ -6,8 +6,8 @@
 import type { Tables } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../base/index.ts";
-import { documentText, type EngineAccess } from "../runtime/index.ts";
+import { shape, DocumentCodec } from "../base/index.ts";
+import { readDocument, type EngineAccess } from "../runtime/index.ts";
 
 /** `subject` identifies the setting, and `ms` is its current value. */
 export type RetentionSetting = { readonly subject: string; readonly ms: number };
@@ -16,7 +16,7 @@ type Recorded = { readonly ms: number; readonly raisedAt?: number | undefined };
 /** Longer periods are recorded as this value, so that the defaults need no document. */
 const LONG_MS = 5 * MINUTE;
 const PREFIX = "short-retention/";
-const RECORDED = new StoredDocument<Recorded>({
+const RECORDED = new DocumentCodec<Recorded>({
   name: "retention period",
   shape: shape.object({ ms: shape.number, raisedAt: shape.optional(shape.number) }),
 });
@@ -24,7 +24,7 @@ const RECORDED = new StoredDocument<Recorded>({
 const CACHES = new WeakMap<Tables, Map<string, number>>();
 
 /** Call this before proposing a forwarded request. The log then has the period if it has the request. */
-export function recordRetention(engine: EngineAccess, retention: RetentionSetting): void {
+export function saveShortRetention(engine: EngineAccess, retention: RetentionSetting): void {
   const { tables } = engine;
   const { subject } = retention;
   const ms = Math.min(retention.ms, LONG_MS);
@@ -39,7 +39,7 @@ export function recordRetention(engine: EngineAccess, retention: RetentionSettin
 }
 
 /** Returns true if the effect of a request that was accepted at `since` or later may have expired. */
-export function mayHaveExpired(
+export function mayBePastRetention(
   engine: EngineAccess,
   { subject, ms }: RetentionSetting,
   since: number,
@@ -49,6 +49,6 @@ export function mayHaveExpired(
 }
 
 function read(tables: Tables, subject: string): Recorded {
-  const text = documentText(tables, PREFIX + subject);
+  const text = readDocument(tables, PREFIX + subject);
   return text === undefined ? { ms: LONG_MS } : RECORDED.read(PREFIX + subject, text);
 }

@@ -9,7 +9,7 @@ import { STREAM_HEARTBEAT_MS } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
 import { createTestEngine } from "../hosts/embedded/test-engine.ts";
-import { StreamReaders, TICK_BYTES_MAX } from "./stream-readers.ts";
+import { StreamReaders, STREAM_TICK_BYTES_MAX } from "./stream-readers.ts";
 
 const ITEM_BYTES = 8 * 1024;
 /** A page ends with the item that takes it beyond 16 KiB. */
@@ -86,7 +86,7 @@ it("bounds the catching up in one tick, and serves a live reader first", async (
   await tested.call(writer.fill, { name: "live", count: 1 });
   tick();
   assert.equal(itemsIn(live), 1);
-  assert.ok(late.reduce((sum, { text }) => sum + text.length, 0) <= TICK_BYTES_MAX + PAGE_BYTES_MAX);
+  assert.ok(late.reduce((sum, { text }) => sum + text.length, 0) <= STREAM_TICK_BYTES_MAX + PAGE_BYTES_MAX);
   await runTicks();
   assert.deepEqual(new Set(late.map(itemsIn)), new Set([10]));
 });

@@ -7,12 +7,17 @@ import type { ServerResponse } from "node:http";
 
 import { HoldfastError, STREAM_HEARTBEAT_MS } from "@holdfast/protocol";
 
-import { type Clock, isCertainlyJson, type MetricSample, sample, sendEmpty } from "../base/index.ts";
-import { type EngineAccess, type FeedEvent, StreamFeed, type StreamRequest } from "../runtime/index.ts";
+import { type Clock, isCertainlyJson, type MetricSample, toSample, sendEmpty } from "../base/index.ts";
+import {
+  type EngineAccess,
+  type RawStreamEvent,
+  StreamFeed,
+  type StreamReadRequest,
+} from "../runtime/index.ts";
 
 export const STREAM_READERS_MAX = 5_000;
 /** The work that each of the two queues may do in one tick, in bytes. */
-export const TICK_BYTES_MAX = 512 * 1024;
+export const STREAM_TICK_BYTES_MAX = 512 * 1024;
 /** The cost of a turn apart from its output, in bytes. A turn that leaves a backlog has read a page, and may have skipped it. */
 const [TURN_COST_BYTES, PAGE_BYTES] = [256, 16 * 1024];
 const DEPTH_MAX = 2_000;
@@ -61,7 +66,7 @@ export class StreamReaders {
   }
 
   /** Starts the response, which ends at `expiresAt` at the latest. If this rejects, nothing has been sent. */
-  async serve(res: ServerResponse, request: StreamRequest, expiresAt: number): Promise<void> {
+  async serve(res: ServerResponse, request: StreamReadRequest, expiresAt: number): Promise<void> {
     if (res.destroyed || res.req.socket.readableEnded) return void res.destroy();
     this.#requireCapacity();
     const reader: Reader = { res, expiresAt, feed: undefined, position: "", stopTimer: () => {} };
@@ -93,7 +98,7 @@ export class StreamReaders {
   }
 
   measure(): MetricSample[] {
-    return [sample("holdfast_stream_readers", this.#open.size)];
+    return [toSample("holdfast_stream_readers", this.#open.size)];
   }
 
   /** Ends all responses. Their clients reconnect and resume. */
@@ -129,7 +134,7 @@ export class StreamReaders {
       for (const reader of queue) {
         queue.delete(reader);
         bytes += TURN_COST_BYTES + this.#sendPage(reader);
-        if (bytes >= TICK_BYTES_MAX) break;
+        if (bytes >= STREAM_TICK_BYTES_MAX) break;
       }
     }
     if (this.#live.size + this.#behind.size > 0) this.#scheduleTick();
@@ -193,7 +198,7 @@ export class StreamReaders {
 }
 
 /** Returns the bytes of an event as Latin-1 text, which avoids decoding the value. Clients rely on `value` being last. */
-function eventText(event: FeedEvent): string {
+function eventText(event: RawStreamEvent): string {
   const { id } = event;
   if (event.type !== "item") return `id: ${id}\ndata: ${JSON.stringify(event)}\n\n`;
   const execution = event.execution === undefined ? "" : `,"execution":${event.execution}`;

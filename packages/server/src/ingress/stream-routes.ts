@@ -1,23 +1,23 @@
 /** The routes under `/restate/streams/`. A name may contain slashes, so the method decides whether the last segment is a verb. */
 
 import { remoteOwnerOfStream, streamKey } from "@holdfast/engine";
-import { HoldfastError, type CancelStreamResponse, type StreamName } from "@holdfast/protocol";
+import { HoldfastError, type CancelStreamResponse, type StreamRef } from "@holdfast/protocol";
 
 import { type HttpRequest, type HttpResponse, invalidRequest, sendJson } from "../base/index.ts";
 import {
-  cancelWriters,
-  createStreamToken,
-  FULL_GRANT,
-  grantedInvocation,
+  cancelStreamWriters,
+  issueStreamToken,
+  FULL_STREAM_GRANT,
+  grantedCallId,
   requireStreamName,
   STREAM_TOKEN_PREFIX,
   type StreamGrant,
   verifyStreamToken,
 } from "../runtime/index.ts";
-import { type IngressContext, requireTrustedCaller } from "./call.ts";
-import { forwardTo } from "./partition-routing.ts";
+import { type IngressContext, requireBackendCaller } from "./call.ts";
+import { proxyToOwner } from "./partition-routing.ts";
 import { parseQueryString } from "./query-parameters.ts";
-import { mayHaveNewWriters, detectRetry, sendUnknownOutcome } from "./retried-requests.ts";
+import { mayHaveNewStreamWriters, detectForwardRetry, sendUnknownOutcome } from "./retried-requests.ts";
 
 const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\/[^?]*(?:\?(.*))?$/;
 const BEARER = /^bearer +(\S+)$/i;
@@ -32,7 +32,7 @@ export function streamTokenOf({ url = "", headers }: HttpRequest): string | unde
 }
 
 /** `path` is the part after `/streams`. */
-export async function handleStream(
+export async function handleStreamRoutes(
   context: IngressContext,
   req: HttpRequest,
   res: HttpResponse,
@@ -48,12 +48,13 @@ export async function handleStream(
   };
   if (verb !== undefined) requireNoBody(req);
   // The stream's partition also creates and verifies its tokens, so the partitions do not share a secret.
-  if (forwardTo({ context, req, res }, remoteOwnerOfStream(context.engine.tables, streamKey(stream)))) return;
+  if (proxyToOwner({ context, req, res }, remoteOwnerOfStream(context.engine.tables, streamKey(stream))))
+    return;
   const token = streamTokenOf(req);
   if (verb === "token") {
     if (token !== undefined)
       throw new HoldfastError("stream-token-insufficient", { action: "creating tokens" });
-    requireTrustedCaller(context, "create stream tokens");
+    requireBackendCaller(context, "create stream tokens");
     const input = parseQueryString(query, {
       "expires-in": true,
       invocation: true,
@@ -61,19 +62,19 @@ export async function handleStream(
     });
     const { "expires-in": expiresIn, invocation: invocationId } = input;
     const options = { expiresIn, invocationId, cancel: input.cancel === "true" };
-    sendJson(res, 200, await createStreamToken(context.engine, stream, options), [
+    sendJson(res, 200, await issueStreamToken(context.engine, stream, options), [
       "cache-control",
       "no-store",
     ]);
   } else if (verb === "cancel") {
     const grant = grantOf(context, stream, token);
     const { invocation } = parseQueryString(query, { invocation: true, token: true });
-    const cancelsAll = grant.mayCancel && grantedInvocation(grant, invocation) === undefined;
-    const repetition = cancelsAll ? detectRetry(context.engine, req) : undefined;
-    if (repetition !== undefined && mayHaveNewWriters(context.engine, repetition, stream))
+    const cancelsAll = grant.mayCancel && grantedCallId(grant, invocation) === undefined;
+    const repetition = cancelsAll ? detectForwardRetry(context.engine, req) : undefined;
+    if (repetition !== undefined && mayHaveNewStreamWriters(context.engine, repetition, stream))
       return sendUnknownOutcome(res, context.onInternalError);
     const response: CancelStreamResponse = {
-      cancelled: await cancelWriters(context.engine, stream, grant, invocation),
+      cancelled: await cancelStreamWriters(context.engine, stream, grant, invocation),
     };
     sendJson(res, 202, response);
   } else await read(context, req, res, { stream, query, grant: grantOf(context, stream, token) });
@@ -85,17 +86,17 @@ function requireNoBody({ headers }: HttpRequest): void {
   throw invalidRequest("this route takes no body. Pass the options as query parameters");
 }
 
-function grantOf(context: IngressContext, stream: StreamName, token: string | undefined): StreamGrant {
+function grantOf(context: IngressContext, stream: StreamRef, token: string | undefined): StreamGrant {
   if (token !== undefined) return verifyStreamToken(context.engine, stream, token);
-  requireTrustedCaller(context, "access a stream without a stream token");
-  return FULL_GRANT;
+  requireBackendCaller(context, "access a stream without a stream token");
+  return FULL_STREAM_GRANT;
 }
 
 function read(
   { streamReaders }: IngressContext,
   req: HttpRequest,
   res: HttpResponse,
-  { stream, query, grant }: { stream: StreamName; query: string; grant: StreamGrant },
+  { stream, query, grant }: { stream: StreamRef; query: string; grant: StreamGrant },
 ): Promise<void> {
   const input = parseQueryString(query, {
     after: true,
@@ -109,7 +110,7 @@ function read(
   // An EventSource reconnects with its original URL, so the header is newer than the query.
   const last = req.headers["last-event-id"];
   const after = typeof last === "string" && last !== "" ? last : input.after;
-  const invocationId = grantedInvocation(grant, input.invocation);
+  const invocationId = grantedCallId(grant, input.invocation);
   const from = input.from === "now" ? "now" : "start";
   return streamReaders.serve(res, { ...stream, after, from, invocationId }, grant.expiresAt);
 }

@@ -6,7 +6,7 @@ import type { HttpResponse } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
 
 /** Limits the number of waiting requests. A request whose client has disconnected no longer counts. */
-export class WaitingRequests {
+export class WaitingRequestLimiter {
   readonly #engine: EngineAccess;
   readonly #max: number;
   #waiting = 0;

@@ -9,20 +9,20 @@ import {
   isCredentialHeader,
   type MaybePromise,
   sendJson,
-  splitTarget,
+  splitAbsoluteTarget,
 } from "../base/index.ts";
-import { type EngineAccess, VERIFICATION_WAIT_MS } from "../runtime/index.ts";
-import type { CallAddress } from "./addressing.ts";
+import { type EngineAccess, WEBHOOK_VERIFY_WAIT_MS } from "../runtime/index.ts";
+import type { ResolvedCall } from "./addressing.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import {
-  verificationLimits,
-  verifierHeaders,
+  webhookVerifyLimits,
+  webhookVerifierHeaders,
   verifyWebhook,
-  withoutSecrets,
-  type WebhookKeys,
+  withoutSecretHeaders,
+  type WebhookDeliveryKeys,
   type WebhookDelivery,
 } from "./webhook-deliveries.ts";
-import { ERROR_LENGTH_MAX, type QueuedWebhook, type WebhookQueue } from "./webhook-queue.ts";
+import { WEBHOOK_ERROR_CHARS, type QueuedWebhook, type WebhookQueue } from "./webhook-queue.ts";
 
 type Context = {
   readonly engine: EngineAccess;
@@ -34,7 +34,7 @@ type Context = {
 type Incoming = {
   readonly req: HttpRequest;
   readonly res: HttpResponse;
-  readonly address: CallAddress;
+  readonly address: ResolvedCall;
   readonly body: Uint8Array;
 };
 
@@ -50,19 +50,19 @@ const UNDECIDED: ReadonlySet<string> = new Set(["verification-unavailable", "ove
 export async function admitWebhook(
   context: Context,
   incoming: Incoming,
-  start: (body: Uint8Array, delivery: WebhookKeys) => MaybePromise<void>,
+  start: (body: Uint8Array, delivery: WebhookDeliveryKeys) => MaybePromise<void>,
 ): Promise<void> {
   const { engine, settings } = context;
   const { req, address, body } = incoming;
   if (req.forwarded?.delivery !== undefined) return start(body, req.forwarded.delivery);
   const { handler, mode } = address;
   const request = requestOf(context, incoming);
-  const waitMs = settings.verificationWaitMs ?? VERIFICATION_WAIT_MS;
+  const waitMs = settings.verificationWaitMs ?? WEBHOOK_VERIFY_WAIT_MS;
   // The sender of a call needs the handler's result, which the queue cannot provide.
   const queue = handler.queuesUnverified === true && mode === "send" ? settings.webhookQueue : undefined;
   if (queue === undefined)
-    return start(body, await verifyWebhook(engine, handler, request, verificationLimits(waitMs)));
-  let delivery: WebhookKeys;
+    return start(body, await verifyWebhook(engine, handler, request, webhookVerifyLimits(waitMs)));
+  let delivery: WebhookDeliveryKeys;
   try {
     const limits = { waitMs: Math.min(waitMs, BEFORE_QUEUE_MS), timeoutMs: BEFORE_QUEUE_MS };
     delivery = await verifyWebhook(engine, handler, request, limits);
@@ -86,7 +86,7 @@ async function retainRejected(
   { message }: HoldfastError,
 ): Promise<void> {
   try {
-    await queue.add(request, { at: engine.now(), message: truncateText(message, ERROR_LENGTH_MAX) });
+    await queue.add(request, { at: engine.now(), message: truncateText(message, WEBHOOK_ERROR_CHARS) });
   } catch (error) {
     // The sender receives 401 even if the server cannot store the delivery, for example because the disk is full.
     if (!(error instanceof HoldfastError)) throw error;
@@ -98,7 +98,7 @@ function queuedRequestOf(
   { req, address }: Incoming,
   request: WebhookDelivery,
 ): QueuedWebhook {
-  const stored = withoutSecrets(engine.tables, address, storedHeaders(req.headers));
+  const stored = withoutSecretHeaders(engine.tables, address, storedHeaders(req.headers));
   const credentialNames = request.headers.flatMap(([name]) => (isCredentialHeader(name) ? [name] : []));
   return {
     ...request,
@@ -119,21 +119,21 @@ function requestOf({ engine, principal }: Context, { req, address, body }: Incom
     service: address.service,
     handler: address.handler.name,
     key: address.key,
-    url: splitTarget(req.url ?? "/").url,
-    headers: verifierHeaders(headers),
+    url: splitAbsoluteTarget(req.url ?? "/").url,
+    headers: webhookVerifierHeaders(headers),
     body,
     receivedAt: engine.now(),
     requestId: req.forwarded?.requestId,
   };
 }
 
-export function countAcceptedWebhook(engine: EngineAccess, { service, handler }: CallAddress): void {
+export function countAcceptedWebhook(engine: EngineAccess, { service, handler }: ResolvedCall): void {
   engine.verifications.rejections.recordAccepted({ service, handler: handler.name });
 }
 
 export function countRejectedWebhook(
   engine: EngineAccess,
-  { service, handler }: CallAddress,
+  { service, handler }: ResolvedCall,
   error: unknown,
 ): void {
   engine.verifications.rejections.recordRejected({ service, handler: handler.name }, error, engine.now());

@@ -20,18 +20,18 @@ import {
   SECOND,
   WEBHOOK_VERIFIED_HEADER,
   type HandlerManifest,
-  type Header,
+  type HeaderPair,
   type SendResponse,
 } from "@holdfast/protocol";
 
-import { type HttpRequest, isReservedHeader, readPath } from "../base/index.ts";
+import { type HttpRequest, isReservedHeader, parseUrlPath } from "../base/index.ts";
 import {
   type EngineAccess,
-  type UnverifiedRequest,
-  VERIFICATION_TIMEOUT_MS,
-  type VerificationLimits,
+  type UnverifiedWebhook,
+  WEBHOOK_VERIFY_TIMEOUT_MS,
+  type WebhookVerifyLimits,
 } from "../runtime/index.ts";
-import { isPublic, type CallAddress } from "./addressing.ts";
+import { isPublicHandler, type ResolvedCall } from "./addressing.ts";
 import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
 
 // Finds a delivery under the other names of a renamed handler, because a provider can send it to each of their URLs.
@@ -78,22 +78,22 @@ function withAcceptedName(engine: EngineAccess, record: InvokeRecord): InvokeRec
 }
 
 /** The keys under which a genuine delivery is recorded. */
-export type WebhookKeys = { readonly key: string; readonly idempotencyKey: string | undefined };
+export type WebhookDeliveryKeys = { readonly key: string; readonly idempotencyKey: string | undefined };
 
 const ID_LENGTH_MAX = 256;
 
-export const VERIFIED_MARKER: Header = [WEBHOOK_VERIFIED_HEADER, "true"];
+export const WEBHOOK_VERIFIED_HEADER_PAIR: HeaderPair = [WEBHOOK_VERIFIED_HEADER, "true"];
 
 /** The time that remains for a verifier whose replica appears at the end of the wait. */
 const VERIFIER_MS_MIN = 2 * SECOND;
 
-export function verificationLimits(waitMs: number): VerificationLimits {
-  return { waitMs, timeoutMs: Math.max(VERIFICATION_TIMEOUT_MS, waitMs + VERIFIER_MS_MIN) };
+export function webhookVerifyLimits(waitMs: number): WebhookVerifyLimits {
+  return { waitMs, timeoutMs: Math.max(WEBHOOK_VERIFY_TIMEOUT_MS, waitMs + VERIFIER_MS_MIN) };
 }
 
 /** Selects all headers except those that are reserved for the server. */
-export function verifierHeaders(headers: IncomingHttpHeaders): Header[] {
-  return Object.entries(headers).flatMap(([name, value]): Header[] =>
+export function webhookVerifierHeaders(headers: IncomingHttpHeaders): HeaderPair[] {
+  return Object.entries(headers).flatMap(([name, value]): HeaderPair[] =>
     value === undefined || isReservedHeader(name) ? [] : [[name, [value].flat().join(", ")]],
   );
 }
@@ -102,14 +102,14 @@ export function verifierHeaders(headers: IncomingHttpHeaders): Header[] {
  * Removes the headers that a verifier has declared as secret. `handler` is the manifest at the request's arrival. A release
  * may have replaced it while the request was waiting, so both declarations apply.
  */
-export function withoutSecrets(
+export function withoutSecretHeaders(
   tables: Tables,
   {
     service,
     handler,
   }: { readonly service: string; readonly handler: Pick<HandlerManifest, "name" | "secretHeaders"> },
-  headers: readonly Header[],
-): Header[] {
+  headers: readonly HeaderPair[],
+): HeaderPair[] {
   const current = tables.service(service)?.handlers.get(handler.name);
   const secret = new Set([...(handler.secretHeaders ?? []), ...(current?.secretHeaders ?? [])]);
   return headers.filter(([name]) => !secret.has(name));
@@ -119,14 +119,14 @@ export function withoutSecrets(
  * Returns the address if the request needs no token, because it is a POST to a public handler that has a verifier. Never
  * throws, so that an unauthenticated caller gets the same response for every other path.
  */
-export function tokenExemptAddress(
+export function tokenExemptWebhookTarget(
   tables: Tables,
   req: HttpRequest,
-): (CallAddress & { query: string }) | undefined {
+): (ResolvedCall & { query: string }) | undefined {
   if (req.method !== "POST") return undefined;
-  let path: ReturnType<typeof readPath>;
+  let path: ReturnType<typeof parseUrlPath>;
   try {
-    path = readPath(req.url ?? "/");
+    path = parseUrlPath(req.url ?? "/");
   } catch {
     return undefined; // The path is invalid.
   }
@@ -135,7 +135,7 @@ export function tokenExemptAddress(
   if (row === undefined) return undefined;
   const key = row.manifest.kind === "service" ? "" : (rest.shift() ?? "");
   const handler = row.handlers.get(rest.shift() ?? "");
-  if (handler?.verifies !== true || !isPublic(row, handler)) return undefined;
+  if (handler?.verifies !== true || !isPublicHandler(row, handler)) return undefined;
   // A bearer token is an ingress token, unless the verifier expects the provider's token in that header.
   const hasBearer = /^bearer /i.test(req.headers.authorization ?? "");
   if (hasBearer && handler.secretHeaders?.includes("authorization") !== true) return undefined;
@@ -144,7 +144,11 @@ export function tokenExemptAddress(
 }
 
 /** Rejects call options. No signature covers them, so they would let anyone alter a captured delivery. */
-export function rejectCallOptions({ headers }: HttpRequest, { scope }: CallAddress, query: string): void {
+export function rejectWebhookCallOptions(
+  { headers }: HttpRequest,
+  { scope }: ResolvedCall,
+  query: string,
+): void {
   const parameters = new URLSearchParams(query);
   const inQuery = parameters.has("delay") || parameters.has("limit-key");
   const inHeaders = (headers[IngressHeader.queue] ?? headers[IngressHeader.limitKey]) !== undefined;
@@ -155,7 +159,7 @@ export function rejectCallOptions({ headers }: HttpRequest, { scope }: CallAddre
 }
 
 /** Rejects a call from an operator, a schedule or the outbox to a handler that has a verifier. */
-export function rejectUnsigned({ verifies }: HandlerManifest): void {
+export function rejectIfHasVerifier({ verifies }: HandlerManifest): void {
   if (verifies !== true) return;
   const reason = "this handler accepts only signed requests to the ingress";
   const hint = "Ask the provider to redeliver the request, or restart an earlier invocation.";
@@ -163,22 +167,22 @@ export function rejectUnsigned({ verifies }: HandlerManifest): void {
 }
 
 /** `requestId` is set if another server forwarded the request, which may therefore arrive again. */
-export type WebhookDelivery = UnverifiedRequest & { readonly requestId?: string | undefined };
+export type WebhookDelivery = UnverifiedWebhook & { readonly requestId?: string | undefined };
 
 /** Runs the handler's verifier. Rejects with `signature-invalid` if the request is not genuine. */
 export async function verifyWebhook(
   engine: EngineAccess,
   handler: HandlerManifest,
   request: WebhookDelivery,
-  limits: VerificationLimits,
-): Promise<WebhookKeys> {
+  limits: WebhookVerifyLimits,
+): Promise<WebhookDeliveryKeys> {
   const { service, key, headers, requestId } = request;
   const verification = await engine.verifications.run(request, limits);
   if (!verification.ok) throw new HoldfastError("signature-invalid", { reason: verification.reason });
   const name = handler.idempotencyHeader;
   const sent = name === undefined ? verification.id : new Map(headers).get(name);
   const id = isWebhookDeliveryId(sent) ? shortened(sent) : undefined;
-  if (name !== undefined && id === undefined) throw missingKeyHeader(name);
+  if (name !== undefined && id === undefined) throw missingKeyHeaderError(name);
   if (handler.kind !== "run") return { key, idempotencyKey: id };
   // A provider posts to a fixed URL, so each delivery needs its own workflow key, even if it has no ID. The encoded key
   // contains no colon, so a delivery to one URL cannot take the workflow key of a delivery to another.
@@ -187,7 +191,7 @@ export async function verifyWebhook(
   return { key: runKey, idempotencyKey: undefined };
 }
 
-export function withWebhookKeys(call: ValidCall, { key, idempotencyKey }: WebhookKeys): ValidCall {
+export function withWebhookKeys(call: ValidCall, { key, idempotencyKey }: WebhookDeliveryKeys): ValidCall {
   return { ...call, target: { ...call.target, key }, idempotencyKey };
 }
 
@@ -196,7 +200,7 @@ function shortened(id: string): string {
   return id.length <= ID_LENGTH_MAX ? id : `sha256-${createHash("sha256").update(id).digest("hex")}`;
 }
 
-export function missingKeyHeader(name: string): HoldfastError {
+export function missingKeyHeaderError(name: string): HoldfastError {
   const reason = `the header ${name} is missing or invalid`;
   return new HoldfastError("idempotency-key-invalid", { reason }, { hint: `Send a unique ID in ${name}.` });
 }
@@ -205,7 +209,7 @@ export function missingKeyHeader(name: string): HoldfastError {
  * Makes the record of a redelivery join the first delivery instead of conflicting with it. The body of a redelivery can
  * differ, as Stripe's `pending_webhooks` does, so the input hash covers only the ID.
  */
-export function joinRedelivery(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
+export function dedupeWebhook(engine: EngineAccess, record: InvokeRecord): InvokeRecord {
   const { tables } = engine;
   const { target, idempotencyKey } = record;
   if (target.kind === "run") {
@@ -222,7 +226,7 @@ export function joinRedelivery(engine: EngineAccess, record: InvokeRecord): Invo
  * Explains why the redelivery of a failed delivery runs nothing. Providers show the response to the person who asked for the
  * redelivery. Running it again would repeat the steps that succeeded.
  */
-export function withRestartHint(
+export function withRedeliveryHint(
   tables: Tables,
   response: SendResponse,
 ): SendResponse & { readonly hint?: string } {

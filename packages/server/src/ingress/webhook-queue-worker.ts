@@ -7,14 +7,14 @@
 import type { ApplyOutcome } from "@holdfast/engine";
 import { DAY, HoldfastError, MINUTE, SECOND, truncateText } from "@holdfast/protocol";
 
-import { assignPartition, documentText, type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
-import { findHandler, findService, requirePublic, type CallAddress } from "./addressing.ts";
+import { assignCallPartition, readDocument, type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
+import { requireHandler, requireService, requirePublicHandler, type ResolvedCall } from "./addressing.ts";
 import { prepareCall } from "./call.ts";
-import { invokeRecord, validateCall } from "./invoke-record.ts";
-import { rejectionError } from "./outcome-response.ts";
+import { toInvokeRecord, validateCall } from "./invoke-record.ts";
+import { rejectionToError } from "./outcome-response.ts";
 import { countAcceptedWebhook } from "./webhook-admission.ts";
-import { joinRedelivery, verificationLimits, verifyWebhook, withWebhookKeys } from "./webhook-deliveries.ts";
-import { ERROR_LENGTH_MAX, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
+import { dedupeWebhook, webhookVerifyLimits, verifyWebhook, withWebhookKeys } from "./webhook-deliveries.ts";
+import { WEBHOOK_ERROR_CHARS, type WebhookQueueEntry, type WebhookQueue } from "./webhook-queue.ts";
 
 /** GitHub offers a manual redelivery for as long. */
 const REJECTED_RETENTION_MS = 3 * DAY;
@@ -128,7 +128,7 @@ export class WebhookQueueWorker {
     if (!this.#isPending(entry)) return false;
     try {
       const { handler } = addressOf(this.#engine, entry);
-      await verifyWebhook(this.#engine, handler, this.#queue.read(entry), verificationLimits(0));
+      await verifyWebhook(this.#engine, handler, this.#queue.read(entry), webhookVerifyLimits(0));
       return true;
     } catch (error) {
       // Other errors are reported when the delivery is processed.
@@ -139,7 +139,7 @@ export class WebhookQueueWorker {
   async #process(entry: WebhookQueueEntry): Promise<void> {
     const queue = this.#queue;
     if (entry.rejection !== undefined) return queue.remove([entry]);
-    const reply = documentText(this.#engine.tables, queue.replyKeyOf(entry));
+    const reply = readDocument(this.#engine.tables, queue.replyKeyOf(entry));
     try {
       if (reply === undefined) await this.#start(entry);
       else if (reply !== "") await this.#settle(entry, JSON.parse(reply) as ApplyOutcome);
@@ -161,7 +161,7 @@ export class WebhookQueueWorker {
     );
     const request = queue.read(entry);
     const { url, body, requestId, storedNames } = request;
-    const delivery = await verifyWebhook(engine, handler, request, verificationLimits(0));
+    const delivery = await verifyWebhook(engine, handler, request, webhookVerifyLimits(0));
     const stored = request.headers.filter(([name]) => storedNames.includes(name));
     const prepared = await prepareCall(
       { engine, principal: undefined, storedHeaders: () => stored },
@@ -177,9 +177,9 @@ export class WebhookQueueWorker {
     );
     if (!this.#isPending(entry)) return;
     const caller = { forwarded: requestId === undefined ? undefined : { requestId } };
-    const own = invokeRecord(engine, withWebhookKeys(call, delivery), body, prepared, caller);
+    const own = toInvokeRecord(engine, withWebhookKeys(call, delivery), body, prepared, caller);
     const replyTo = queue.replyKeyOf(entry);
-    const record = assignPartition(engine.tables, joinRedelivery(engine, own), { replyTo }, false);
+    const record = assignCallPartition(engine.tables, dedupeWebhook(engine, own), { replyTo }, false);
     rejectIfPaused(engine.tables, record);
     await queue.start(entry, record);
     countAcceptedWebhook(engine, address);
@@ -188,7 +188,7 @@ export class WebhookQueueWorker {
   async #settle(entry: WebhookQueueEntry, outcome: ApplyOutcome): Promise<void> {
     if (outcome.ok) return this.#queue.remove([entry]);
     await this.#queue.clearReply(entry);
-    throw rejectionError(outcome);
+    throw rejectionToError(outcome);
   }
 
   /** Call this after every wait, because an operator may have deleted the delivery in the meantime. */
@@ -201,10 +201,10 @@ export class WebhookQueueWorker {
 function addressOf(
   { tables }: EngineAccess,
   { service, handler: name, key }: WebhookQueueEntry,
-): CallAddress {
-  const row = findService(tables, service);
-  const handler = findHandler(row, name);
-  requirePublic(row, handler);
+): ResolvedCall {
+  const row = requireService(tables, service);
+  const handler = requireHandler(row, name);
+  requirePublicHandler(row, handler);
   if (handler.verifies === true) return { service, row, handler, key, mode: "send" };
   throw new HoldfastError("verification-unavailable", { reason: "the handler no longer has a verifier" });
 }
@@ -219,6 +219,6 @@ function isUnreachable(error: unknown): boolean {
 
 function messageOf(error: unknown): string {
   return error instanceof HoldfastError
-    ? truncateText(error.message, ERROR_LENGTH_MAX)
+    ? truncateText(error.message, WEBHOOK_ERROR_CHARS)
     : "Internal error. See the server log";
 }

@@ -9,13 +9,13 @@
 import { randomBytes } from "node:crypto";
 
 import type { DocumentChange } from "@holdfast/engine";
-import { HoldfastError, type Header, type WebhookQueueFilter } from "@holdfast/protocol";
+import { HoldfastError, type HeaderPair, type WebhookQueueFilter } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../base/index.ts";
-import { documentText, type EngineAccess, listDocuments } from "../runtime/index.ts";
+import { shape, DocumentCodec } from "../base/index.ts";
+import { readDocument, type EngineAccess, listDocuments } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { rejectionError } from "./outcome-response.ts";
-import { withoutSecrets, type WebhookDelivery } from "./webhook-deliveries.ts";
+import { rejectionToError } from "./outcome-response.ts";
+import { withoutSecretHeaders, type WebhookDelivery } from "./webhook-deliveries.ts";
 
 export const WEBHOOK_QUEUE_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Bounds the index, and the time that a scan of it takes. */
@@ -25,7 +25,7 @@ const OVERHEAD_BYTES = 512;
 /** The number of deliveries that one record changes. */
 const SLICE_SIZE = 200;
 /** The length of the error message that a delivery retains. */
-export const ERROR_LENGTH_MAX = 250;
+export const WEBHOOK_ERROR_CHARS = 250;
 
 const [ENTRIES, REQUESTS, BODIES, REPLIES] = [
   "webhook-queue/entries/",
@@ -64,7 +64,7 @@ type Attempts = {
 
 type StoredRequest = {
   readonly url: string;
-  readonly headers: readonly Header[];
+  readonly headers: readonly HeaderPair[];
   /** The names of the headers that the invocation stores, and of those that must be dropped after verification. */
   readonly storedNames: readonly string[];
   readonly secretNames: readonly string[];
@@ -73,7 +73,7 @@ type StoredRequest = {
 
 export type QueuedWebhook = WebhookDelivery & StoredRequest;
 
-const ENTRY = new StoredDocument({
+const ENTRY = new DocumentCodec({
   name: "queued webhook delivery",
   shape: shape.object<StoredEntry>({
     service: shape.string,
@@ -87,11 +87,11 @@ const ENTRY = new StoredDocument({
   }),
 });
 
-const REQUEST = new StoredDocument({
+const REQUEST = new DocumentCodec({
   name: "queued webhook request",
   shape: shape.object<StoredRequest>({
     url: shape.string,
-    headers: shape.array(shape.tuple<Header>(shape.string, shape.string)),
+    headers: shape.array(shape.tuple<HeaderPair>(shape.string, shape.string)),
     storedNames: shape.array(shape.string),
     secretNames: shape.array(shape.string),
     requestId: shape.optional(shape.string),
@@ -186,7 +186,7 @@ export class WebhookQueue {
 
   /** Throws `document-unreadable`. */
   read({ id, service, handler, key, receivedAt }: WebhookQueueEntry): QueuedWebhook {
-    const body = Buffer.from(documentText(this.#engine.tables, BODIES + id) ?? "", "base64");
+    const body = Buffer.from(readDocument(this.#engine.tables, BODIES + id) ?? "", "base64");
     return { ...this.#storedRequest(id), service, handler, key, receivedAt, body };
   }
 
@@ -207,7 +207,7 @@ export class WebhookQueue {
     try {
       const changes = replyTo === undefined ? removalOf(entry) : [{ key: replyTo, text: "" }];
       const outcome = await this.#engine.propose(record, changes);
-      if (!outcome.ok) throw rejectionError(outcome);
+      if (!outcome.ok) throw rejectionToError(outcome);
       if (replyTo === undefined) this.#forget(entry);
     } finally {
       this.#starting.delete(entry.id);
@@ -250,7 +250,7 @@ export class WebhookQueue {
         .flatMap(({ id }) => this.#entries.get(id) ?? [])
         .filter(
           (entry) =>
-            this.isCurrent(entry) && documentText(this.#engine.tables, this.replyKeyOf(entry)) === undefined,
+            this.isCurrent(entry) && readDocument(this.#engine.tables, this.replyKeyOf(entry)) === undefined,
         );
       if (slice.length > 0) await change(slice, count === 0 ? audit() : []);
       count += slice.length;
@@ -306,19 +306,19 @@ export class WebhookQueue {
   /** Resolves once the changes are durable. If it rejects, they were not applied. */
   async #write(changes: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#engine.propose({ kind: "keep-documents" }, changes);
-    if (!outcome.ok) throw rejectionError(outcome);
+    if (!outcome.ok) throw rejectionToError(outcome);
   }
 
   #headersWithoutSecrets(
     { service, handler: name }: Pick<StoredEntry, "service" | "handler">,
     { headers, secretNames }: StoredRequest,
-  ): Header[] {
+  ): HeaderPair[] {
     const handler = { name, secretHeaders: secretNames };
-    return withoutSecrets(this.#engine.tables, { service, handler }, headers);
+    return withoutSecretHeaders(this.#engine.tables, { service, handler }, headers);
   }
 
   #storedRequest(id: string): StoredRequest {
-    return REQUEST.read(REQUESTS + id, documentText(this.#engine.tables, REQUESTS + id) ?? "");
+    return REQUEST.read(REQUESTS + id, readDocument(this.#engine.tables, REQUESTS + id) ?? "");
   }
 
   #index(id: string, stored: StoredEntry): void {

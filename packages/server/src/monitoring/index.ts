@@ -3,5 +3,5 @@
 export { Alerts } from "./alerts/alerts.ts";
 export { readHttpUrl, readAlertReceivers } from "./alerts/receivers.ts";
 export { DeadlockWatch } from "./deadlocks/deadlock-watch.ts";
-export { type IncidentSources, IncidentWatch } from "./incidents/incident-watch.ts";
+export { type IncidentWatchDeps, IncidentWatch } from "./incidents/incident-watch.ts";
 export { PartitionDetectors } from "./incidents/partition-detectors.ts";

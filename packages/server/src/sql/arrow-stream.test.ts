@@ -8,16 +8,16 @@ import { tableFromIPC } from "@uwdata/flechette";
 import fc from "fast-check";
 
 import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
-import type { Cell } from "./cell.ts";
-import type { ResultColumn, ResultType } from "./result-column.ts";
+import type { SqlCell } from "./cell.ts";
+import type { ResultColumn, SqlResultType } from "./result-column.ts";
 
 const UINT64 = 2n ** 64n;
 
 /** For each type, how to generate values and what the reader returns for them. */
 const TYPES: Readonly<
   Record<
-    ResultType,
-    { readonly cell: fc.Arbitrary<Exclude<Cell, null>>; readonly read: (cell: Cell) => unknown }
+    SqlResultType,
+    { readonly cell: fc.Arbitrary<Exclude<SqlCell, null>>; readonly read: (cell: SqlCell) => unknown }
   >
 > = {
   text: { cell: fc.string({ unit: "binary" }).map((text) => text.toWellFormed()), read: (cell) => cell },
@@ -50,7 +50,7 @@ const TYPES: Readonly<
 
 function streamOf(
   columns: readonly ResultColumn[],
-  batches: ReadonlyArray<ReadonlyArray<readonly Cell[]>>,
+  batches: ReadonlyArray<ReadonlyArray<readonly SqlCell[]>>,
 ): Uint8Array {
   return Buffer.concat([
     encodeArrowSchema(columns),
@@ -67,7 +67,7 @@ test("a reader decodes arbitrary column names, types and values", () => {
   const column = fc
     .record({
       name: fc.string({ maxLength: 12 }).map((text) => text.toWellFormed()),
-      type: fc.constantFrom(...(Object.keys(TYPES) as ResultType[])),
+      type: fc.constantFrom(...(Object.keys(TYPES) as SqlResultType[])),
       rows: fc.nat({ max: 20 }),
     })
     .chain(({ name, type }) =>
@@ -85,7 +85,7 @@ test("a reader decodes arbitrary column names, types and values", () => {
   fc.assert(
     fc.property(given, ({ columns, lengths }) => {
       let at = 0;
-      const rowAt = (index: number): Cell[] => columns.map(({ cells }) => cells[index] ?? null);
+      const rowAt = (index: number): SqlCell[] => columns.map(({ cells }) => cells[index] ?? null);
       const batches = lengths.map((length) => Array.from({ length }, () => rowAt(at++)));
       const table = tableFromIPC(streamOf(columns, batches), { useBigInt: true });
       assert.deepEqual(
@@ -104,7 +104,7 @@ test("a reader decodes arbitrary column names, types and values", () => {
 });
 
 test("the types match those of Restate's tables", () => {
-  const columns = Object.keys(TYPES).map((type) => ({ name: type, type: type as ResultType }));
+  const columns = Object.keys(TYPES).map((type) => ({ name: type, type: type as SqlResultType }));
   const { schema } = tableFromIPC(streamOf(columns, [[columns.map(() => null)]]));
   const types = Object.fromEntries(
     schema.fields.map(({ name, type: { typeId, ...rest } }) => {
@@ -133,7 +133,7 @@ test("the types match those of Restate's tables", () => {
 // Flechette's reader could share a defect with its writer. Before you change the digest, check the new bytes and their values
 // with another implementation: `pyarrow.ipc.open_stream(bytes).read_all().validate(full=True)`.
 test("a stream with every type has the bytes that PyArrow validated", () => {
-  const cells: Readonly<Record<ResultType, Cell>> = {
+  const cells: Readonly<Record<SqlResultType, SqlCell>> = {
     text: "é",
     integer: 2n ** 32n - 1n,
     unsigned: -1n,
@@ -146,7 +146,7 @@ test("a stream with every type has the bytes that PyArrow validated", () => {
     integers: "[0,7]",
     texts: '["","a"]',
   };
-  const columns = Object.keys(cells).map((type) => ({ name: type, type: type as ResultType }));
+  const columns = Object.keys(cells).map((type) => ({ name: type, type: type as SqlResultType }));
   const row = Object.values(cells);
   const stream = streamOf(columns, [[row, row.map(() => null)], [row]]);
   assert.equal(hash("sha256", stream), "008940aafdf551589179e5e95297ee01fdb749341c0512f00921af04db8a63d3");

@@ -6,19 +6,19 @@
 
 import * as arrow from "@uwdata/flechette";
 
-import { type Cell, cellText, durationMs } from "./cell.ts";
-import type { ResultColumn, ResultType } from "./result-column.ts";
+import { type SqlCell, sqliteCellText, parseSqlDuration } from "./cell.ts";
+import type { ResultColumn, SqlResultType } from "./result-column.ts";
 
-type Rows = ReadonlyArray<readonly Cell[]>;
-type Encoding = { readonly type: arrow.DataType; readonly value: (cell: Exclude<Cell, null>) => unknown };
+type Rows = ReadonlyArray<readonly SqlCell[]>;
+type Encoding = { readonly type: arrow.DataType; readonly value: (cell: Exclude<SqlCell, null>) => unknown };
 
 /** A message starts with a 32-bit marker and the 32-bit length of its metadata. A length of zero ends the stream. */
 const PREFIX_BYTES = 8;
 const { MILLISECOND } = arrow.TimeUnit;
 
 /** The types are those of Restate's tables, which its CLI requires. */
-const ENCODINGS: Readonly<Record<ResultType, Encoding>> = {
-  text: { type: arrow.utf8(), value: cellText },
+const ENCODINGS: Readonly<Record<SqlResultType, Encoding>> = {
+  text: { type: arrow.utf8(), value: sqliteCellText },
   binary: { type: arrow.binary(), value: (cell) => cell },
   boolean: { type: arrow.bool(), value: (cell) => cell === 1n },
   integer: { type: arrow.uint32(), value: Number },
@@ -26,7 +26,7 @@ const ENCODINGS: Readonly<Record<ResultType, Encoding>> = {
   whole: { type: arrow.int64(), value: (cell) => cell },
   float: { type: arrow.float64(), value: Number },
   instant: { type: arrow.timestamp(MILLISECOND, "UTC"), value: (cell) => Date.parse(String(cell)) },
-  duration: { type: arrow.duration(MILLISECOND), value: (cell) => durationMs(String(cell)) },
+  duration: { type: arrow.duration(MILLISECOND), value: (cell) => parseSqlDuration(String(cell)) },
   integers: listEncoding(arrow.uint32()),
   texts: listEncoding(arrow.utf8()),
 };

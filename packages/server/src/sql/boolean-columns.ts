@@ -7,7 +7,7 @@
  * outside of parentheses and CASE.
  */
 
-import { isSymbol, isWord, identifierName, tokenize, type Token } from "./sql-tokens.ts";
+import { isSqlSymbol, isWord, sqlTokenName, tokenizeSql, type SqlToken } from "./sql-tokens.ts";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "==", "<>", "!=", "<", ">", "<=", ">="]);
 const CONDITIONS: ReadonlySet<string> = new Set(
@@ -30,8 +30,8 @@ const COLUMN_TOKENS_MAX = 5_000;
  * Returns the names of the columns that are conditions. Examines every SELECT in the statement, because an outer SELECT
  * often exposes the columns of an inner one.
  */
-export function booleanColumnNames(sql: string): ReadonlySet<string> {
-  const tokens = tokenize(sql);
+export function booleanResultColumns(sql: string): ReadonlySet<string> {
+  const tokens = tokenizeSql(sql);
   const names = new Set<string>();
   for (const [index, token] of tokens.entries()) {
     if (!isWord(token, "select")) continue;
@@ -44,18 +44,18 @@ export function booleanColumnNames(sql: string): ReadonlySet<string> {
 }
 
 /** A token of a column expression. `isInside` is true within parentheses or a CASE. */
-type ColumnToken = { readonly token: Token; readonly isInside: boolean };
+type ColumnToken = { readonly token: SqlToken; readonly isInside: boolean };
 
-function columnsAfter(tokens: readonly Token[], start: number): ReadonlyArray<readonly ColumnToken[]> {
+function columnsAfter(tokens: readonly SqlToken[], start: number): ReadonlyArray<readonly ColumnToken[]> {
   const columns: ColumnToken[][] = [[]];
   let depth = 0;
   for (const token of tokens.slice(start, start + COLUMN_TOKENS_MAX)) {
-    const isEnd = isSymbol(token, ")") || isWord(token, "end");
+    const isEnd = isSqlSymbol(token, ")") || isWord(token, "end");
     if (isEnd) depth -= 1;
     if (depth < 0 || (depth === 0 && token.kind === "word" && LIST_ENDS.has(token.text.toLowerCase()))) break;
-    if (depth === 0 && isSymbol(token, ",")) columns.push([]);
+    if (depth === 0 && isSqlSymbol(token, ",")) columns.push([]);
     else columns.at(-1)?.push({ token, isInside: depth > 0 || isEnd });
-    if (isSymbol(token, "(") || isWord(token, "case")) depth += 1;
+    if (isSqlSymbol(token, "(") || isWord(token, "case")) depth += 1;
   }
   return columns;
 }
@@ -70,6 +70,6 @@ function conditionName(sql: string, column: readonly ColumnToken[]): string | un
   const first = column[0]?.token;
   const last = column.at(-1)?.token;
   if (!isCondition || first === undefined || last === undefined) return undefined;
-  if (isWord(column.at(-2)?.token, "as")) return last.kind === "word" ? last.text : identifierName(last);
+  if (isWord(column.at(-2)?.token, "as")) return last.kind === "word" ? last.text : sqlTokenName(last);
   return sql.slice(first.at, last.at + last.text.length);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { it } from "node:test";
 
-import { invocationColumns } from "@holdfast/engine";
+import { toIndexedColumns } from "@holdfast/engine";
 import { encodeInvocation } from "@holdfast/engine/internals";
 import fc from "fast-check";
 
@@ -23,7 +23,7 @@ it("the caller of any invocation is found in the bytes of its row", () => {
       // A lone surrogate has a different length in JavaScript than in the file.
       fc.pre([row.id, row.target.service, row.target.handler].every((text) => text.isWellFormed()));
       fc.pre([row.id, row.target.service, row.target.handler].every((text) => !text.includes("\0")));
-      const { service, handler } = invocationColumns(given);
+      const { service, handler } = toIndexedColumns(given);
       const found = statement.get(row.id, key, encodeInvocation(given), service, handler);
       assert.equal(found?.["caller"] ?? undefined, source.kind === "invocation" ? id : undefined);
     }),

@@ -4,7 +4,7 @@
  */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { readBlob } from "@holdfast/storage/internals";
+import { decompressBlob } from "@holdfast/storage/internals";
 
 /** Returns SQL for the encoded size of a string, including the length prefix that `BinaryWriter.string` writes. */
 function sizeOf(column: string): string {
@@ -29,6 +29,6 @@ export const CALLER_ID_SQL = `CASE
 
 /** The equivalent of `CALLER_ID_SQL` for a compressed value. */
 export function decodeCallerId(value: unknown): string | null {
-  const { source } = decodeInvocation(readBlob(value));
+  const { source } = decodeInvocation(decompressBlob(value));
   return source.kind === "invocation" ? source.id : null;
 }

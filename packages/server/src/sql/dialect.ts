@@ -4,8 +4,8 @@
  */
 
 import { FIRST_OF_GROUP, isTimeUnit } from "./sql-functions.ts";
-import { isSymbol, isWord, identifierName, type Token } from "./sql-tokens.ts";
-import { timeComparisons } from "./time-comparisons.ts";
+import { isSqlSymbol, isWord, sqlTokenName, type SqlToken } from "./sql-tokens.ts";
+import { timeComparisonRewrites } from "./time-comparisons.ts";
 
 const CATALOG = "restate";
 const SCHEMAS: ReadonlySet<string> = new Set(["public", "information_schema"]);
@@ -19,8 +19,8 @@ const OTHER_WORDS: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Rewrites a statement. All other text stays unchanged, because a column without an alias is named after its source text. */
-export function toSqliteDialect(sql: string, tokens: readonly Token[]): string {
-  const { before, behind } = timeComparisons(tokens);
+export function toSqliteDialect(sql: string, tokens: readonly SqlToken[]): string {
+  const { before, behind } = timeComparisonRewrites(tokens);
   let text = "";
   let end = 0;
   for (let index = 0; index < tokens.length;) {
@@ -42,7 +42,7 @@ export function toSqliteDialect(sql: string, tokens: readonly Token[]): string {
   return text;
 }
 
-function unchanged(tokens: readonly Token[], index: number): Rewriting {
+function unchanged(tokens: readonly SqlToken[], index: number): Rewriting {
   return { text: tokens[index]?.text ?? "", length: 1 };
 }
 
@@ -52,44 +52,44 @@ type Rewriting = { readonly text: string; readonly length: number };
  * Rewrites `restate.public.view` and `public.view` to the unqualified view name, and `information_schema.tables` to the name
  * of a built-in view.
  */
-function qualifiedName(tokens: readonly Token[], start: number): Rewriting | undefined {
-  if (isSymbol(tokens[start - 1], ".")) return undefined;
+function qualifiedName(tokens: readonly SqlToken[], start: number): Rewriting | undefined {
+  if (isSqlSymbol(tokens[start - 1], ".")) return undefined;
   let at = start;
   if (
-    identifierName(tokens[at]) === CATALOG &&
-    isSymbol(tokens[at + 1], ".") &&
-    isSymbol(tokens[at + 3], ".")
+    sqlTokenName(tokens[at]) === CATALOG &&
+    isSqlSymbol(tokens[at + 1], ".") &&
+    isSqlSymbol(tokens[at + 3], ".")
   )
     at += 2;
-  const schema = identifierName(tokens[at]);
-  const name = identifierName(tokens[at + 2]);
-  if (schema === undefined || !SCHEMAS.has(schema) || !isSymbol(tokens[at + 1], ".") || name === undefined)
+  const schema = sqlTokenName(tokens[at]);
+  const name = sqlTokenName(tokens[at + 2]);
+  if (schema === undefined || !SCHEMAS.has(schema) || !isSqlSymbol(tokens[at + 1], ".") || name === undefined)
     return undefined;
   const view = schema === "public" ? name : `${schema}_${name}`;
   return { text: `"${view.replaceAll('"', '""')}"`, length: at + 3 - start };
 }
 
 /** Rewrites `now() - interval '1 hour'` and `now() - interval '1' hour`. */
-function timeAgo(tokens: readonly Token[], at: number): Rewriting | undefined {
+function timeAgo(tokens: readonly SqlToken[], at: number): Rewriting | undefined {
   if (!isWord(tokens[at], "now")) return undefined;
   const [, open, close, minus, interval, length, unit] = tokens.slice(at, at + 7);
-  const isOne = isSymbol(open, "(") && isSymbol(close, ")") && isSymbol(minus, "-");
+  const isOne = isSqlSymbol(open, "(") && isSqlSymbol(close, ")") && isSqlSymbol(minus, "-");
   if (!isOne || !isWord(interval, "interval") || length?.kind !== "string") return undefined;
   if (unit?.kind !== "word" || !isTimeUnit(unit.text)) return { text: `ago(${length.text})`, length: 6 };
   return { text: `ago(${length.text.slice(0, -1)} ${unit.text}')`, length: 7 };
 }
 
 /** Rewrites the type in `CAST(x AS STRING)`, because SQLite treats unknown types as numeric. */
-function castType(tokens: readonly Token[], at: number): Rewriting | undefined {
+function castType(tokens: readonly SqlToken[], at: number): Rewriting | undefined {
   const type = tokens[at];
-  if (type?.kind !== "word" || !isWord(tokens[at - 1], "as") || !isSymbol(tokens[at + 1], ")"))
+  if (type?.kind !== "word" || !isWord(tokens[at - 1], "as") || !isSqlSymbol(tokens[at + 1], ")"))
     return undefined;
   return TEXT_TYPES.has(type.text.toLowerCase()) ? { text: "TEXT", length: 1 } : undefined;
 }
 
 /** Rewrites `first_value(x ORDER BY y)` without OVER, because SQLite has `first_value` only as a window function. */
-function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefined {
-  if (!isWord(tokens[at], "first_value") || !isSymbol(tokens[at + 1], "(")) return undefined;
+function firstOfGroup(tokens: readonly SqlToken[], at: number): Rewriting | undefined {
+  if (!isWord(tokens[at], "first_value") || !isSqlSymbol(tokens[at + 1], "(")) return undefined;
   const isOfWindow = isWord(tokens[matchingParen(tokens, at + 1) + 1], "over");
   return isOfWindow ? undefined : { text: FIRST_OF_GROUP, length: 1 };
 }
@@ -98,34 +98,34 @@ function firstOfGroup(tokens: readonly Token[], at: number): Rewriting | undefin
  * In DataFusion, `v.column` is valid after `FROM (SELECT * FROM view v …)`, even though the subquery has no alias. This
  * gives the subquery the alias `v`.
  */
-function nameOfSubquery(tokens: readonly Token[], at: number): Rewriting | undefined {
-  if (!isSymbol(tokens[at], ")") || !isWord(tokens[at + 1], "where")) return undefined;
+function nameOfSubquery(tokens: readonly SqlToken[], at: number): Rewriting | undefined {
+  if (!isSqlSymbol(tokens[at], ")") || !isWord(tokens[at + 1], "where")) return undefined;
   const open = matchingParen(tokens, at);
   const [from, , select, all, innerFrom, , name] = tokens.slice(Math.max(0, open - 1), at);
-  const isComplete = isWord(select, "select") && isSymbol(all, "*") && isWord(innerFrom, "from");
+  const isComplete = isWord(select, "select") && isSqlSymbol(all, "*") && isWord(innerFrom, "from");
   if (!isWord(from, "from") || !isComplete || name?.kind !== "word") return undefined;
   const isReferenced = tokens.some(
     (token, index) =>
-      index > at && isWord(token, name.text.toLowerCase()) && isSymbol(tokens[index + 1], "."),
+      index > at && isWord(token, name.text.toLowerCase()) && isSqlSymbol(tokens[index + 1], "."),
   );
   return isReferenced ? { text: `) AS ${name.text}`, length: 1 } : undefined;
 }
 
 /** Returns the index of the matching parenthesis, or an out-of-range index if there is none. */
-function matchingParen(tokens: readonly Token[], at: number): number {
-  const step = isSymbol(tokens[at], "(") ? 1 : -1;
+function matchingParen(tokens: readonly SqlToken[], at: number): number {
+  const step = isSqlSymbol(tokens[at], "(") ? 1 : -1;
   let depth = 0;
   let index = at;
   for (; index >= 0 && index < tokens.length; index += step) {
-    if (isSymbol(tokens[index], "(")) depth += step;
-    if (isSymbol(tokens[index], ")")) depth -= step;
+    if (isSqlSymbol(tokens[index], "(")) depth += step;
+    if (isSqlSymbol(tokens[index], ")")) depth -= step;
     if (depth === 0) break;
   }
   return index;
 }
 
 /** Rewrites words that are spelled differently in SQLite. */
-function rewriteKeyword(tokens: readonly Token[], at: number): Rewriting | undefined {
+function rewriteKeyword(tokens: readonly SqlToken[], at: number): Rewriting | undefined {
   const token = tokens[at];
   const text = token?.kind === "word" ? OTHER_WORDS.get(token.text.toLowerCase()) : undefined;
   return text === undefined ? undefined : { text, length: 1 };

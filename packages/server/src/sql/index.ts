@@ -5,8 +5,8 @@ export {
   ARROW_STREAM_TYPE,
   type QueryFailure,
   type QueryFormat,
-  type QueryParameter,
+  type SqlBindValue,
   QueryRefusal,
   type QueryTask,
 } from "./query-task.ts";
-export { STATEMENT_LENGTH_MAX } from "./statement.ts";
+export { SQL_LENGTH_MAX } from "./statement.ts";

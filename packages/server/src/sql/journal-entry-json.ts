@@ -10,12 +10,12 @@ import type { Tables } from "@holdfast/engine";
 import {
   type CallCommand,
   type Command,
-  decodeListRange,
+  decodeListSlice,
   decodeReceivedEvent,
   type Failure,
   type HandlerKind,
-  type Header,
-  type InvocationTarget,
+  type HeaderPair,
+  type AttachTarget,
   isCommandType,
   MessageType,
   messageTypeName,
@@ -23,7 +23,7 @@ import {
   type OneWayCallCommand,
 } from "@holdfast/protocol";
 
-import { shortJson } from "./cell.ts";
+import { truncatedJson } from "./cell.ts";
 import type { DecodedEntry, LazyJournal } from "./journal-reader.ts";
 
 export type EntryJsonFormat = "whole" | "lite";
@@ -32,16 +32,16 @@ type Fields = Readonly<Record<string, unknown>>;
 type Entry = DecodedEntry & { readonly journal: LazyJournal; readonly tables: Tables };
 
 /** Returns the kind of an entry, such as "Run". A command and its completion have the same kind. */
-export function entryKind(type: number): string {
+export function journalEntryKind(type: number): string {
   const name = messageTypeName(type);
   return isCommandType(type) ? name : name.replace(/Completion$/, "");
 }
 
-export function entryJson(row: Entry, form: EntryJsonFormat): string | undefined {
+export function journalEntryJson(row: Entry, form: EntryJsonFormat): string | undefined {
   const { message, entry } = row;
   if (message === undefined) return undefined;
-  const kind = entryKind(entry.type);
-  const json: (value: unknown) => string = form === "whole" ? JSON.stringify : shortJson;
+  const kind = journalEntryKind(entry.type);
+  const json: (value: unknown) => string = form === "whole" ? JSON.stringify : truncatedJson;
   if (isCommandType(message.type)) {
     const { name = "", isCleanup } = message as Command;
     const isNamed = form === "whole" || name !== "";
@@ -137,7 +137,7 @@ function plainFields(message: Command, form: EntryJsonFormat): Fields {
   };
 }
 
-function targetFields(target: string | InvocationTarget): Fields {
+function targetFields(target: string | AttachTarget): Fields {
   if (typeof target === "string") return { target_invocation_id: target };
   switch (target.kind) {
     case "invocation":
@@ -161,7 +161,7 @@ function targetFields(target: string | InvocationTarget): Fields {
   }
 }
 
-function calleeFields({ journal, tables }: Entry, message: CallMessage, form: EntryJsonFormat): Fields {
+function calleeFields({ journal, tables }: Entry, message: CallOrSendCommand, form: EntryJsonFormat): Fields {
   const invocationId = journal.invocationId(message.invocationIdCompletionId);
   const callee = {
     ...(invocationId === undefined ? {} : { invocation_id: invocationId }),
@@ -188,7 +188,7 @@ function completionFields(type: number, result: NotificationResult): Fields {
     return { event_id: id, result: { Success: bytesOf(value) } };
   }
   if (result.kind === "value" && type === MessageType.ReadListCompletion) {
-    const { from, to, length } = decodeListRange(result.value);
+    const { from, to, length } = decodeListSlice(result.value);
     return { from, to, length };
   }
   return type === MessageType.SleepCompletion ? {} : { result: resultOf(result) };
@@ -241,19 +241,19 @@ function bytesOf(bytes: Uint8Array): readonly number[] {
   return Array.from(bytes);
 }
 
-function headersOf(headers: readonly Header[]): ReadonlyArray<Fields> {
+function headersOf(headers: readonly HeaderPair[]): ReadonlyArray<Fields> {
   return headers.map(([name, value]) => ({ name, value }));
 }
 
 // Supplies the call fields that Restate's journals record but the handler does not send. Restate's tools need all of them.
 // If one is missing, they show the call without its callee.
 
-export type CalledTarget =
+export type CallTargetJson =
   | { readonly Service: Address }
   | { readonly VirtualObject: KeyedAddress }
   | { readonly Workflow: KeyedAddress };
 
-export type CallMessage = CallCommand | OneWayCallCommand;
+export type CallOrSendCommand = CallCommand | OneWayCallCommand;
 type Duration = { readonly secs: number; readonly nanos: number };
 type Retention = {
   readonly completion_retention_duration: Duration;
@@ -266,7 +266,7 @@ type KeyedAddress = Address & { readonly key: string; readonly handler_ty: strin
  * Describes a call's target using the service's current registration. If the service is no longer registered, a keyed call
  * is assumed to target a virtual object.
  */
-function calledTarget(tables: Tables, message: CallMessage): CalledTarget {
+function calledTarget(tables: Tables, message: CallOrSendCommand): CallTargetJson {
   const { service: name, key, handler, scope = null } = message;
   if (key === "") return { Service: { name, handler, scope } };
   const address = { name, key, handler, scope };
@@ -293,7 +293,7 @@ const NO_SPAN = {
 };
 
 /** Returns the callee's current retention settings. */
-function calleeRetention(tables: Tables, { service, handler, idempotencyKey }: CallMessage): Retention {
+function calleeRetention(tables: Tables, { service, handler, idempotencyKey }: CallOrSendCommand): Retention {
   const settings = tables.handlerSettings(undefined, service, handler);
   const completion =
     kindOf(tables, service, handler) === "run"

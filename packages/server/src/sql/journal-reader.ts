@@ -1,7 +1,7 @@
 /** Reads and decodes journals from the snapshot. Caches the last few, because a query reads entries one at a time. */
 
-import type { Invocation, JournalEntry, JournalPart, Tables } from "@holdfast/engine";
-import { isCommandType, type JournalMessage, MessageType, tryDecodeEntry } from "@holdfast/protocol";
+import type { Invocation, JournalEntry, JournalEntrySlice, Tables } from "@holdfast/engine";
+import { isCommandType, type JournalMessage, MessageType, tryDecodeJournalEntry } from "@holdfast/protocol";
 
 const JOURNALS_KEPT = 8;
 /** The size limit of the cache. A larger journal is still cached, but as the only entry. */
@@ -17,7 +17,7 @@ export type DecodedEntry = {
 export class LazyJournal {
   readonly invocation: Readonly<Invocation>;
   readonly #tables: Tables;
-  #part: JournalPart = { first: 0, entries: [] };
+  #part: JournalEntrySlice = { first: 0, entries: [] };
   #last: (DecodedEntry & { readonly index: number }) | undefined;
   /** Maps the id of each completion in the journal to the invocation id that it contains, or to "" if it contains none. */
   #completed: Map<number, string> | undefined;
@@ -31,7 +31,7 @@ export class LazyJournal {
   at(index: number): DecodedEntry & { readonly index: number } {
     if (this.#last?.index === index) return this.#last;
     const entry = this.#entry(index);
-    return (this.#last = { index, entry, message: tryDecodeEntry(entry) });
+    return (this.#last = { index, entry, message: tryDecodeJournalEntry(entry) });
   }
 
   /** Returns the entry of a command, given its index among the commands. */
@@ -69,7 +69,7 @@ export class LazyJournal {
     const completed = new Map<number, string>();
     for (const index of this.#indexes()) {
       const entry = this.#entry(index);
-      const message = isCommandType(entry.type) ? undefined : tryDecodeEntry(entry);
+      const message = isCommandType(entry.type) ? undefined : tryDecodeJournalEntry(entry);
       if (message === undefined || message.type === MessageType.Signal || !("completionId" in message))
         continue;
       const { result } = message as Extract<JournalMessage, { readonly result: unknown }>;
@@ -79,7 +79,7 @@ export class LazyJournal {
   }
 }
 
-export class JournalReader {
+export class SqlJournalCache {
   readonly #tables: Tables;
   readonly #cache = new Map<string, LazyJournal>();
   #bytes = 0;

@@ -1,12 +1,12 @@
 /** Writes a result as JSON: one object per row for Restate's clients, and one array per row for Holdfast's clients. */
 
-import { type Cell, cellText } from "./cell.ts";
-import type { ResultColumn, ResultType } from "./result-column.ts";
+import { type SqlCell, sqliteCellText } from "./cell.ts";
+import type { ResultColumn, SqlResultType } from "./result-column.ts";
 
-type Rows = ReadonlyArray<readonly Cell[]>;
+type Rows = ReadonlyArray<readonly SqlCell[]>;
 
 /** Writes `{"rows":[{"id":"inv_1…"}]}`. NULL values are omitted. */
-export function* writeJsonObjects(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
+export function* rowsAsJsonObjects(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   const keys = columns.map(({ name }) => JSON.stringify(name));
   yield '{"rows":[';
   let separator = "";
@@ -23,7 +23,7 @@ export function* writeJsonObjects(columns: readonly ResultColumn[], rows: Rows):
 }
 
 /** Writes `{"columns":["id"],"rows":[["inv_1…"]]}`. This keeps the column order and lists the columns even without rows. */
-export function* writeJsonArrays(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
+export function* rowsAsJsonArrays(columns: readonly ResultColumn[], rows: Rows): Generator<string> {
   yield `{"columns":${JSON.stringify(columns.map(({ name }) => name))},"rows":[`;
   let separator = "";
   for (const row of rows) {
@@ -35,7 +35,7 @@ export function* writeJsonArrays(columns: readonly ResultColumn[], rows: Rows): 
 }
 
 /** Formats a cell as JSON. Integers keep all of their digits, even if a JavaScript number cannot represent them. */
-function jsonOf(type: ResultType, cell: Cell): string {
+function jsonOf(type: SqlResultType, cell: SqlCell): string {
   if (cell === null) return "null";
   switch (type) {
     case "boolean":
@@ -54,6 +54,6 @@ function jsonOf(type: ResultType, cell: Cell): string {
     case "instant":
     case "duration":
     case "binary":
-      return JSON.stringify(cellText(cell));
+      return JSON.stringify(sqliteCellText(cell));
   }
 }

@@ -5,7 +5,7 @@ import { object } from "@holdfast/sdk";
 
 import { servePartitions } from "../hosts/standalone/testing/partitions.ts";
 import { runQuery } from "./run-query.ts";
-import { views } from "./views/views.ts";
+import { sqlViews } from "./views/views.ts";
 
 const box = object("box", {
   put: async (ctx, value: string) => ctx.state.set("value", value),
@@ -53,7 +53,7 @@ it("runs SQL over the rows of all partitions", async (t) => {
 
   await t.test("reads all columns of all views, and applies conditions and limits", () => {
     assert.deepEqual(
-      run(views.map(({ name }) => `SELECT 1 FROM (SELECT * FROM ${name}) WHERE 0`).join(" UNION ")),
+      run(sqlViews.map(({ name }) => `SELECT 1 FROM (SELECT * FROM ${name}) WHERE 0`).join(" UNION ")),
       [],
     );
     const sql =

@@ -2,9 +2,9 @@
 
 import { deserialize, serialize } from "node:v8";
 
-import type { Cell } from "./cell.ts";
+import type { SqlCell } from "./cell.ts";
 import { planPushdown } from "./query-pushdown.ts";
-import { QueryRefusal, type PartitionsTask, type QueryTask } from "./query-task.ts";
+import { QueryRefusal, type MultiPartitionSql, type QueryTask } from "./query-task.ts";
 import type { SqlSnapshot } from "./snapshot.ts";
 import { sqlRuntimeError } from "./statement-failure.ts";
 import { partitionedViews } from "./views/views.ts";
@@ -15,11 +15,11 @@ const MEMORY_SHARE = 1 / 8;
 const CHUNK_BYTES = 256 * 1024;
 const CELL_BYTES = 8;
 
-type Batch = readonly [view: string, rows: ReadonlyArray<readonly Cell[]>];
-type Task = QueryTask & { readonly partitions: PartitionsTask };
+type Batch = readonly [view: string, rows: ReadonlyArray<readonly SqlCell[]>];
+type Task = QueryTask & { readonly partitions: MultiPartitionSql };
 
 /** Calls `send` with each chunk of this partition's rows. `sql` is the task's statement in SQLite's dialect. */
-export function exportRows(
+export function exportQueryRowChunks(
   snapshot: SqlSnapshot,
   sql: string,
   task: Task,
@@ -31,7 +31,7 @@ export function exportRows(
     const statement = snapshot.prepare(select);
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
-    let rows: Cell[][] = [];
+    let rows: SqlCell[][] = [];
     let bytes = 0;
     const flush = (): void => {
       const chunk = serialize([view, rows] satisfies Batch);
@@ -41,7 +41,7 @@ export function exportRows(
       [rows, bytes] = [[], 0];
     };
     try {
-      for (const row of statement.iterate(...parameters) as unknown as Iterable<Cell[]>) {
+      for (const row of statement.iterate(...parameters) as unknown as Iterable<SqlCell[]>) {
         rows.push(row);
         for (const cell of row)
           bytes += typeof cell === "string" || cell instanceof Uint8Array ? cell.length + 1 : CELL_BYTES;
@@ -55,9 +55,9 @@ export function exportRows(
 }
 
 /** Makes the snapshot's views contain its own rows and those of the other partitions. */
-export function importRows(snapshot: SqlSnapshot, sql: string, task: Task): void {
+export function loadPeerRowsIntoSqlSnapshot(snapshot: SqlSnapshot, sql: string, task: Task): void {
   const chunks = [...(task.partitions.rows ?? [])];
-  exportRows(snapshot, sql, task, (chunk) => chunks.push(chunk));
+  exportQueryRowChunks(snapshot, sql, task, (chunk) => chunks.push(chunk));
   const plans = planPushdown(sql, task.parameters);
   const inserts = new Map(
     partitionedViews.map(({ name }) => [

@@ -7,8 +7,8 @@ import { constants, type DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { invalidQuery, QueryRefusal } from "./query-task.ts";
 import { ALLOWED_SQL_FUNCTIONS } from "./sql-functions.ts";
-import { statementFailure } from "./statement-failure.ts";
-import { TIME_FUNCTIONS } from "./time-comparisons.ts";
+import { sqlPrepareError } from "./statement-failure.ts";
+import { SQL_TIME_FUNCTIONS } from "./time-comparisons.ts";
 import { PUBLIC_VIEWS } from "./view-sql.ts";
 
 /** Allowed table functions, which compute their rows from the arguments. */
@@ -63,7 +63,7 @@ export class QueryAuthorizer {
     } catch (error) {
       if (error instanceof QueryRefusal) throw error;
       if (this.#denied !== undefined) throw invalidQuery(`it is not allowed to use ${this.#denied}`);
-      throw statementFailure(error, sql);
+      throw sqlPrepareError(error, sql);
     }
   }
 
@@ -89,7 +89,7 @@ export class QueryAuthorizer {
       return (
         isInside ||
         ALLOWED_SQL_FUNCTIONS.has((second ?? "").toLowerCase()) ||
-        TIME_FUNCTIONS.has(second ?? "") ||
+        SQL_TIME_FUNCTIONS.has(second ?? "") ||
         this.#deny(`the function ${second ?? "?"}`)
       );
     }

@@ -7,8 +7,8 @@ import { spawn, type ChildProcess } from "node:child_process";
 import module from "node:module";
 import { dirname } from "node:path";
 
-import type { QueryProgram } from "./query-program.ts";
-import { QueryRefusal, type QueryReply, type QueryTask } from "./query-task.ts";
+import type { SqlProcessSpawnSpec } from "./query-program.ts";
+import { QueryRefusal, type QueryProcessReply, type QueryTask } from "./query-task.ts";
 
 /**
  * The query process enforces the timeout itself. If it has not responded this long after the timeout, it is considered hung
@@ -16,11 +16,11 @@ import { QueryRefusal, type QueryReply, type QueryTask } from "./query-task.ts";
  */
 const GRACE_MS = 30_000;
 
-export type QueryResponse = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
+export type SqlResultChunks = { readonly chunks: readonly Uint8Array[]; readonly rows: number };
 
 type Waiting = {
   readonly chunks: Uint8Array[];
-  readonly resolve: (response: QueryResponse) => void;
+  readonly resolve: (response: SqlResultChunks) => void;
   readonly reject: (reason: Error) => void;
   readonly late: NodeJS.Timeout;
 };
@@ -41,7 +41,7 @@ export class QueryProcess {
   #waiting: Waiting | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
 
-  constructor({ file, args }: QueryProgram, onEnded: () => void) {
+  constructor({ file, args }: SqlProcessSpawnSpec, onEnded: () => void) {
     this.#onEnded = onEnded;
     this.#child = spawn(file, args, {
       // The process writes to stderr only to report its own failure.
@@ -50,7 +50,7 @@ export class QueryProcess {
       env: environment(),
       windowsHide: true,
     });
-    this.#child.on("message", (reply: QueryReply) => this.#onReply(reply));
+    this.#child.on("message", (reply: QueryProcessReply) => this.#onReply(reply));
     this.#child.on("error", (error) => this.#ended(`it could not be started: ${error.message}`));
     this.#child.on("exit", (code, signal) => this.#ended(`it exited with ${signal ?? `code ${code}`}`));
     this.#child.unref();
@@ -61,10 +61,10 @@ export class QueryProcess {
     return this.#child.pid;
   }
 
-  run(task: QueryTask): Promise<QueryResponse> {
+  run(task: QueryTask): Promise<SqlResultChunks> {
     clearTimeout(this.#idleTimer);
     this.#child.channel?.ref();
-    const { promise, resolve, reject } = Promise.withResolvers<QueryResponse>();
+    const { promise, resolve, reject } = Promise.withResolvers<SqlResultChunks>();
     const late = setTimeout(() => this.kill(), task.limits.timeMs + GRACE_MS);
     this.#waiting = { chunks: [], resolve, reject, late };
     this.#child.send(task, (error) => {
@@ -87,7 +87,7 @@ export class QueryProcess {
     this.#idleTimer.unref();
   }
 
-  #onReply(reply: QueryReply): void {
+  #onReply(reply: QueryProcessReply): void {
     const waiting = this.#waiting;
     if (waiting === undefined) return;
     switch (reply.kind) {

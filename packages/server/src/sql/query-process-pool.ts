@@ -5,9 +5,9 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { QueryProcess, type QueryResponse } from "./query-process-handle.ts";
-import { queryProgram, type QueryProgram } from "./query-program.ts";
-import { QueryRefusal, type PartitionsTask, type QueryLimits, type QueryTask } from "./query-task.ts";
+import { QueryProcess, type SqlResultChunks } from "./query-process-handle.ts";
+import { sqlProcessCommand, type SqlProcessSpawnSpec } from "./query-program.ts";
+import { QueryRefusal, type MultiPartitionSql, type QueryLimits, type QueryTask } from "./query-task.ts";
 
 /** How long an idle process is kept. Starting a process takes about 100 ms. */
 const IDLE_MS = 30_000;
@@ -17,7 +17,7 @@ export type QueryPoolOptions = {
   readonly runningMax: number;
   readonly waitingMax: number;
   /** The program that runs queries. Defaults to the built-in one. */
-  readonly program?: QueryProgram;
+  readonly program?: SqlProcessSpawnSpec;
   /** How long an idle process is kept. Defaults to 30 seconds. */
   readonly idleMs?: number;
 };
@@ -26,7 +26,7 @@ type SlotWaiter = { take(): void; reject(reason: unknown): void };
 
 export class QueryPool {
   readonly #options: QueryPoolOptions;
-  readonly #program: QueryProgram;
+  readonly #program: SqlProcessSpawnSpec;
   readonly #processes = new Set<QueryProcess>();
   readonly #idle: QueryProcess[] = [];
   /** Waiting queries, in order. */
@@ -36,7 +36,7 @@ export class QueryPool {
 
   constructor(options: QueryPoolOptions) {
     this.#options = options;
-    this.#program = options.program ?? queryProgram();
+    this.#program = options.program ?? sqlProcessCommand();
   }
 
   get limits(): QueryLimits {
@@ -54,8 +54,8 @@ export class QueryPool {
     task: Omit<QueryTask, "limits">,
     signal: AbortSignal,
     freshen: () => Promise<void>,
-    collect?: () => Promise<PartitionsTask>,
-  ): Promise<QueryResponse> {
+    collect?: () => Promise<MultiPartitionSql>,
+  ): Promise<SqlResultChunks> {
     await this.#acquireSlot(signal);
     try {
       signal.throwIfAborted();
@@ -119,7 +119,7 @@ export class QueryPool {
     }
   }
 
-  async #run(task: QueryTask, signal: AbortSignal): Promise<QueryResponse> {
+  async #run(task: QueryTask, signal: AbortSignal): Promise<SqlResultChunks> {
     const process = this.#idle.pop() ?? this.#start();
     const stop = (): void => process.kill();
     signal.addEventListener("abort", stop, { once: true });

@@ -3,13 +3,13 @@ import { fileURLToPath } from "node:url";
 /** The subcommand that starts the `holdfast` executable as a query process. */
 export const QUERY_PROCESS_COMMAND = "query-process";
 
-export type QueryProgram = { readonly file: string; readonly args: readonly string[] };
+export type SqlProcessSpawnSpec = { readonly file: string; readonly args: readonly string[] };
 
 /**
  * Returns the command that starts a query process on the same runtime. A single executable application runs itself with a
  * subcommand.
  */
-export function queryProgram(): QueryProgram {
+export function sqlProcessCommand(): SqlProcessSpawnSpec {
   // Bun and Deno do not have the `node:sea` module.
   if (process.getBuiltinModule("node:sea")?.isSea() === true)
     return { file: process.execPath, args: [QUERY_PROCESS_COMMAND] };

@@ -3,10 +3,10 @@
  * rows, so a plan may select too much. A view or column that a plan misses does not exist there, and the statement fails.
  */
 
-import type { QueryParameter } from "./query-task.ts";
+import type { SqlBindValue } from "./query-task.ts";
 import { ALLOWED_SQL_FUNCTIONS } from "./sql-functions.ts";
-import { isSymbol, isWord, identifierName, tokenize, type Token } from "./sql-tokens.ts";
-import { TIME_FUNCTIONS } from "./time-comparisons.ts";
+import { isSqlSymbol, isWord, sqlTokenName, tokenizeSql, type SqlToken } from "./sql-tokens.ts";
+import { SQL_TIME_FUNCTIONS } from "./time-comparisons.ts";
 import type { SqlView } from "./view.ts";
 import { partitionedViews } from "./views/views.ts";
 
@@ -14,11 +14,11 @@ export type ViewPushdown = {
   readonly view: string;
   readonly columns: readonly string[];
   readonly sql: string;
-  readonly parameters: readonly QueryParameter[];
+  readonly parameters: readonly SqlBindValue[];
 };
 
 /** One use of a view. `conditions` refer only to its columns, and `rest` is an ORDER BY and LIMIT that each partition can apply. */
-type Use = { readonly conditions: ReadonlyArray<readonly Token[]>; readonly rest: readonly Token[] };
+type Use = { readonly conditions: ReadonlyArray<readonly SqlToken[]>; readonly rest: readonly SqlToken[] };
 
 const words = (text: string): ReadonlySet<string> => new Set(text.split(" "));
 const CLAUSE_ENDS = words("group order limit having union except intersect");
@@ -33,19 +33,20 @@ const ORDERING = words("order by asc desc limit");
 const UNFILTERED: Use = { conditions: [], rest: [] };
 
 /** `sql` is a valid statement in SQLite's dialect. */
-export function planPushdown(sql: string, parameters: readonly QueryParameter[]): ViewPushdown[] {
-  const tokens = tokenize(sql);
+export function planPushdown(sql: string, parameters: readonly SqlBindValue[]): ViewPushdown[] {
+  const tokens = tokenizeSql(sql);
   const names = new Set(tokens.map(lowerName));
   const needsAll =
-    names.has("natural") || tokens.some((token, at) => isSymbol(token, "*") && startsColumn(tokens[at - 1]));
+    names.has("natural") ||
+    tokens.some((token, at) => isSqlSymbol(token, "*") && startsColumn(tokens[at - 1]));
   const mayFilter = isUnambiguous(tokens);
-  const placeholders = tokens.filter((token) => isSymbol(token, "?"));
+  const placeholders = tokens.filter((token) => isSqlSymbol(token, "?"));
   return partitionedViews
     .filter(({ name }) => names.has(name))
     .map((view) => {
       const columns = view.columns.map(({ name }) => name).filter((name) => needsAll || names.has(name));
       const uses = tokens.flatMap((token, at) =>
-        lowerName(token) === view.name && !isSymbol(tokens[at + 1], ".")
+        lowerName(token) === view.name && !isSqlSymbol(tokens[at + 1], ".")
           ? [mayFilter ? useAt(tokens, at, view, names) : UNFILTERED]
           : [],
       );
@@ -55,7 +56,7 @@ export function planPushdown(sql: string, parameters: readonly QueryParameter[])
       );
       const used = filtered
         .flatMap(({ conditions }) => conditions.flat())
-        .filter((token) => isSymbol(token, "?"));
+        .filter((token) => isSqlSymbol(token, "?"));
       const list = columns.length === 0 ? "NULL" : columns.map((name) => `"${name}"`).join(", ");
       const rest = uses.length === 1 ? textOf(uses[0]?.rest ?? []) : "";
       return {
@@ -68,44 +69,46 @@ export function planPushdown(sql: string, parameters: readonly QueryParameter[])
 }
 
 /** Returns false if the statement has a name that this module could mistake for something else. */
-function isUnambiguous(tokens: readonly Token[]): boolean {
+function isUnambiguous(tokens: readonly SqlToken[]): boolean {
   const count = (word: string) => tokens.filter((token) => isWord(token, word)).length;
   // SQLite accepts a string as the name of a view.
-  const isViewInString = ({ kind, text }: Token, at: number) =>
+  const isViewInString = ({ kind, text }: SqlToken, at: number) =>
     kind === "string" &&
     partitionedViews.some(({ name }) => name === text.slice(1, -1).toLowerCase()) &&
     (isAmong(tokens[at - 1], words("from join")) || ",(.".includes(tokens[at - 1]?.text ?? ""));
   // "end" can be a name, and the tokenizer does not recognize names in square brackets.
   return (
     count("case") === count("end") &&
-    !tokens.some((token, at) => isSymbol(token, "[") || isViewInString(token, at))
+    !tokens.some((token, at) => isSqlSymbol(token, "[") || isViewInString(token, at))
   );
 }
 
 /** "window" starts a clause only in `WINDOW name AS`. Elsewhere it is a name. */
-function endsClause(tokens: readonly Token[], at: number): boolean {
+function endsClause(tokens: readonly SqlToken[], at: number): boolean {
   return isAmong(tokens[at], CLAUSE_ENDS) || (isWord(tokens[at], "window") && isWord(tokens[at + 2], "as"));
 }
 
-function lowerName(token: Token | undefined): string {
-  return identifierName(token)?.toLowerCase() ?? "";
+function lowerName(token: SqlToken | undefined): string {
+  return sqlTokenName(token)?.toLowerCase() ?? "";
 }
 
-function isAmong(token: Token | undefined, known: ReadonlySet<string>): boolean {
+function isAmong(token: SqlToken | undefined, known: ReadonlySet<string>): boolean {
   return token?.kind === "word" && known.has(lowerName(token));
 }
 
-function startsColumn(before: Token | undefined): boolean {
-  return isAmong(before, words("select distinct all")) || isSymbol(before, ",") || isSymbol(before, ".");
+function startsColumn(before: SqlToken | undefined): boolean {
+  return (
+    isAmong(before, words("select distinct all")) || isSqlSymbol(before, ",") || isSqlSymbol(before, ".")
+  );
 }
 
-function textOf(tokens: readonly Token[]): string {
-  const touches = (token: Token, last: Token | undefined) =>
+function textOf(tokens: readonly SqlToken[]): string {
+  const touches = (token: SqlToken, last: SqlToken | undefined) =>
     last === undefined || last.at + last.text.length === token.at;
   return tokens.map((token, at) => (touches(token, tokens[at - 1]) ? "" : " ") + token.text).join("");
 }
 
-function useAt(tokens: readonly Token[], at: number, view: SqlView, names: ReadonlySet<string>): Use {
+function useAt(tokens: readonly SqlToken[], at: number, view: SqlView, names: ReadonlySet<string>): Use {
   // A condition must not remove rows from the optional side of an outer join, because that would create rows of NULLs.
   const isRequired = isWord(tokens[at - 1], "from") || (isWord(tokens[at - 1], "join") && !names.has("left"));
   if (!isRequired || names.has("right") || names.has("full")) return UNFILTERED;
@@ -117,7 +120,7 @@ function useAt(tokens: readonly Token[], at: number, view: SqlView, names: Reado
   const { where, end, parts } = conditionsAfter(tokens, from);
   // An unqualified name of a column that two tables share refers to the left table.
   const needsQualifier = isWord(tokens[at - 1], "join") && (names.has("using") || names.has("natural"));
-  const own = (part: readonly Token[]) =>
+  const own = (part: readonly SqlToken[]) =>
     ownTokens(part, view, hasAlias ? lowerName(alias) : view.name, needsQualifier);
   const conditions = parts.map(own).filter((part) => part !== undefined);
   const isAlone = (where ?? end) === from && conditions.length === parts.length;
@@ -128,15 +131,15 @@ function useAt(tokens: readonly Token[], at: number, view: SqlView, names: Reado
 }
 
 /** Finds the WHERE clause of the SELECT that contains `from`, and splits it into parts that must all be true. */
-function conditionsAfter(tokens: readonly Token[], from: number) {
+function conditionsAfter(tokens: readonly SqlToken[], from: number) {
   let where: number | undefined;
   let [end, depth, betweens, hasOr] = [from, 0, 0, false];
   const cuts: number[] = [];
   for (; end < tokens.length; end++) {
     const token = tokens[end];
-    if (depth === 0 && (isSymbol(token, ")") || endsClause(tokens, end))) break;
-    if (isSymbol(token, "(") || isWord(token, "case")) depth += 1;
-    else if (isSymbol(token, ")") || isWord(token, "end")) depth -= 1;
+    if (depth === 0 && (isSqlSymbol(token, ")") || endsClause(tokens, end))) break;
+    if (isSqlSymbol(token, "(") || isWord(token, "case")) depth += 1;
+    else if (isSqlSymbol(token, ")") || isWord(token, "end")) depth -= 1;
     else if (depth !== 0) continue;
     else if (where === undefined) where = isWord(token, "where") ? end : undefined;
     else if (isWord(token, "or")) hasOr = true;
@@ -152,48 +155,52 @@ function conditionsAfter(tokens: readonly Token[], from: number) {
   };
 }
 
-function isColumn(token: Token | undefined, view: SqlView): boolean {
+function isColumn(token: SqlToken | undefined, view: SqlView): boolean {
   return view.columns.some(({ name }) => name === lowerName(token));
 }
 
 /** Returns a condition without its qualifiers, or undefined if it depends on anything except one row of the view. */
 function ownTokens(
-  part: readonly Token[],
+  part: readonly SqlToken[],
   view: SqlView,
   alias: string,
   needsQualifier: boolean,
-): readonly Token[] | undefined {
+): readonly SqlToken[] | undefined {
   const isQualifier = (at: number) =>
-    lowerName(part[at]) === alias && isSymbol(part[at + 1], ".") && isColumn(part[at + 2], view);
+    lowerName(part[at]) === alias && isSqlSymbol(part[at + 1], ".") && isColumn(part[at + 2], view);
   const own = part.filter((_, at) => !isQualifier(at) && !isQualifier(at - 1));
   const isOwn = own.every((token, at) => {
     const name = lowerName(token);
-    if (name === "") return !isSymbol(token, ".");
+    if (name === "") return !isSqlSymbol(token, ".");
     if (isAmong(token, OPERATORS) || (isAmong(token, TYPES) && isWord(own[at - 1], "as"))) return true;
-    if (!isSymbol(own[at + 1], "("))
+    if (!isSqlSymbol(own[at + 1], "("))
       return isColumn(token, view) && (!needsQualifier || isQualifier(part.indexOf(token) - 2));
     if (DATE_FUNCTIONS.has(name)) return isTimeOfColumn(name, own.slice(at + 2, at + 5), view);
-    return name !== "random" && (ALLOWED_SQL_FUNCTIONS.has(name) || TIME_FUNCTIONS.has(name));
+    return name !== "random" && (ALLOWED_SQL_FUNCTIONS.has(name) || SQL_TIME_FUNCTIONS.has(name));
   });
   return isOwn ? own : undefined;
 }
 
 /** Returns true if the arguments of a date function take the time from a column. */
-function isTimeOfColumn(name: string, [first, second, third]: readonly Token[], view: SqlView): boolean {
-  if (name === "strftime") return isSymbol(second, ",") && isColumn(third, view);
+function isTimeOfColumn(name: string, [first, second, third]: readonly SqlToken[], view: SqlView): boolean {
+  if (name === "strftime") return isSqlSymbol(second, ",") && isColumn(third, view);
   return name !== "timediff" && isColumn(first, view);
 }
 
 /** Returns true for `SELECT columns … [ORDER BY columns] LIMIT number`. */
-function isPlainList([select, ...list]: readonly Token[], rest: readonly Token[], view: SqlView): boolean {
-  const isItem = (token: Token | undefined) => isSymbol(token, "*") || isColumn(token, view);
+function isPlainList(
+  [select, ...list]: readonly SqlToken[],
+  rest: readonly SqlToken[],
+  view: SqlView,
+): boolean {
+  const isItem = (token: SqlToken | undefined) => isSqlSymbol(token, "*") || isColumn(token, view);
   return (
     isWord(select, "select") &&
-    list.every((token, at) => (at % 2 === 0 ? isItem(token) : isSymbol(token, ","))) &&
+    list.every((token, at) => (at % 2 === 0 ? isItem(token) : isSqlSymbol(token, ","))) &&
     isWord(rest.at(-2), "limit") &&
     rest.at(-1)?.kind === "number" &&
     rest
       .slice(0, -1)
-      .every((token) => isAmong(token, ORDERING) || isColumn(token, view) || isSymbol(token, ","))
+      .every((token) => isAmong(token, ORDERING) || isColumn(token, view) || isSqlSymbol(token, ","))
   );
 }

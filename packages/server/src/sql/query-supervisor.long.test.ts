@@ -6,7 +6,7 @@ import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { QueryProcess } from "./query-process-handle.ts";
-import { queryProgram } from "./query-program.ts";
+import { sqlProcessCommand } from "./query-program.ts";
 
 const limits = { timeMs: 60_000, rowsMax: 10, resultBytesMax: 1_000, memoryBytesMax: 2 ** 30 };
 const LOWEST_PRIORITY = 19;
@@ -16,7 +16,7 @@ for (const lowered of [0, 15]) {
     const dir = new TemporaryDirectory().path;
 
     await using store = await SqliteStore.open({ dir });
-    const { file, args } = queryProgram();
+    const { file, args } = sqlProcessCommand();
     const program = { file: "nice", args: ["-n", String(lowered), file, ...args] };
     const child = new QueryProcess(program, () => undefined);
     t.after(() => child.kill());

@@ -10,7 +10,7 @@ import type { Worker } from "node:worker_threads";
 
 import { startWorker } from "@holdfast/storage/internals";
 
-import type { QueryFailure, QueryLimits, QueryReply, QueryTask } from "./query-task.ts";
+import type { QueryFailure, QueryLimits, QueryProcessReply, QueryTask } from "./query-task.ts";
 
 /** The interval between memory checks. A statement can allocate tens of megabytes between two checks. */
 const POLL_MS = 20;
@@ -37,13 +37,13 @@ function die(): void {
 }
 
 class Supervisor {
-  readonly #send: (reply: QueryReply, sent: () => void) => void;
+  readonly #send: (reply: QueryProcessReply, sent: () => void) => void;
   /** Resolves when the worker thread has started. Its startup does not count toward the query's timeout. */
   readonly #ready = Promise.withResolvers<void>();
   #worker: Worker | undefined;
   #stopWatching: (() => void) | undefined;
 
-  constructor(send: (reply: QueryReply, sent: () => void) => void) {
+  constructor(send: (reply: QueryProcessReply, sent: () => void) => void) {
     this.#send = send;
   }
 
@@ -62,12 +62,12 @@ class Supervisor {
       // Limit the heap, so that garbage is collected before the process exceeds its memory limit.
       resourceLimits: { maxOldGenerationSizeMb: Math.floor((memoryBytesMax * HEAP_SHARE) / MIB) },
     });
-    worker.on("message", (reply: QueryReply) => this.#onReply(reply));
+    worker.on("message", (reply: QueryProcessReply) => this.#onReply(reply));
     worker.on("error", (error: Error) => this.#failAndExit(failureOf(error, memoryBytesMax)));
     return worker;
   }
 
-  #onReply(reply: QueryReply): void {
+  #onReply(reply: QueryProcessReply): void {
     if (reply.kind === "ready") {
       this.#ready.resolve();
       return;

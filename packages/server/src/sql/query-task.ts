@@ -5,7 +5,7 @@ export type QueryFormat = "json" | "table" | "arrow";
 
 export const ARROW_STREAM_TYPE = "application/vnd.apache.arrow.stream";
 
-export type QueryParameter = string | number | null;
+export type SqlBindValue = string | number | null;
 
 export type QueryLimits = {
   /** The timeout, measured from when the store is up to date. The process is killed when it expires. */
@@ -17,7 +17,7 @@ export type QueryLimits = {
   readonly memoryBytesMax: number;
 };
 
-export type PartitionsTask = {
+export type MultiPartitionSql = {
   readonly count: number;
   /** The time for `now()` and `ago()`. A condition must select the same rows in a partition as it does after the copy. */
   readonly now: number;
@@ -28,13 +28,13 @@ export type PartitionsTask = {
 export type QueryTask = {
   readonly path: string;
   readonly sql: string;
-  readonly parameters: readonly QueryParameter[];
+  readonly parameters: readonly SqlBindValue[];
   readonly format: QueryFormat;
   /** If true, payload columns are NULL, including in conditions. */
   readonly hidesPayloads: boolean;
   readonly limits: QueryLimits;
   /** Set if there are several partitions. */
-  readonly partitions?: PartitionsTask;
+  readonly partitions?: MultiPartitionSql;
 };
 
 /**
@@ -59,7 +59,7 @@ export type QueryLimitName =
   | "query.memoryBytesMax";
 
 /** A response consists of any number of chunks, followed by "done" or "refused". */
-export type QueryReply =
+export type QueryProcessReply =
   /** Sent once, when the worker thread has started. */
   | { readonly kind: "ready" }
   | { readonly kind: "chunk"; readonly bytes: Uint8Array }

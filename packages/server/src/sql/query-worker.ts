@@ -3,12 +3,12 @@
 import module from "node:module";
 import { parentPort } from "node:worker_threads";
 
-import { QueryRefusal, type QueryFailure, type QueryReply, type QueryTask } from "./query-task.ts";
+import { QueryRefusal, type QueryFailure, type QueryProcessReply, type QueryTask } from "./query-task.ts";
 import { runQuery } from "./run-query.ts";
 
 const port = parentPort;
 if (port === null) throw new Error("Cannot run queries: not in a worker thread");
-const reply = (message: QueryReply): void => port.postMessage(message);
+const reply = (message: QueryProcessReply): void => port.postMessage(message);
 // Flush the compile cache now. Node writes it only on a normal exit, and this process is always killed.
 module.flushCompileCache?.();
 reply({ kind: "ready" });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 
-import { CANCEL_SIGNAL } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX } from "@holdfast/protocol";
 import { tableFromIPC } from "@uwdata/flechette";
 
 import type { Row } from "./testing/query-harness.ts";
@@ -107,7 +107,7 @@ describe("sys_invocation", () => {
   it("shows what a suspended invocation is waiting for and when a scheduled one starts", async () => {
     const suspended = await invocation(ids.suspended);
     assert.deepEqual(suspended["suspended_waiting_for_completions"], [1]);
-    assert.ok(suspended["suspended_waiting_for_signals"].includes(CANCEL_SIGNAL));
+    assert.ok(suspended["suspended_waiting_for_signals"].includes(CANCEL_SIGNAL_INDEX));
     const { scheduled_start_at: until, created_at: from } = await invocation(ids.scheduled);
     const wait = Date.parse(until) - Date.parse(from);
     assert.ok(wait > 3_500_000 && wait <= 3_600_000, `${wait}`);

@@ -4,14 +4,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { encodeArrowBatch } from "./arrow-stream.ts";
-import { durationCell, type Cell } from "./cell.ts";
-import { resultColumns, type ResultType } from "./result-column.ts";
+import { toSqlDuration, type SqlCell } from "./cell.ts";
+import { inferSqlResultColumns, type SqlResultType } from "./result-column.ts";
 
-const cases: ReadonlyArray<[column: string, cell: Cell, type: ResultType]> = [
+const cases: ReadonlyArray<[column: string, cell: SqlCell, type: SqlResultType]> = [
   ["created_at", "2026-02-28T23:59:59.999Z", "instant"],
   ["created_at", "9999-99-99T99:99:99.999Z", "text"],
-  ["completion_retention", durationCell(90_500), "duration"],
-  ["completion_retention", durationCell(Number.MAX_SAFE_INTEGER), "duration"],
+  ["completion_retention", toSqlDuration(90_500), "duration"],
+  ["completion_retention", toSqlDuration(Number.MAX_SAFE_INTEGER), "duration"],
   ["completion_retention", "PT1.2.3S", "text"],
   ["completion_retention", `PT${"9".repeat(400)}S`, "text"],
   ["suspended_waiting_for_completions", "[1,4294967295]", "integers"],
@@ -25,7 +25,7 @@ describe("a column named", () => {
   for (const [column, cell, type] of cases) {
     it(`${column} that contains ${String(cell).slice(0, 40)} has the type ${type} and can be encoded`, () => {
       const rows = [[cell], [null]];
-      const columns = resultColumns([column], rows, new Set());
+      const columns = inferSqlResultColumns([column], rows, new Set());
       assert.deepEqual(columns, [{ name: column, type }]);
       assert.ok(encodeArrowBatch(columns, rows).length > 0);
     });

@@ -4,13 +4,13 @@
  * inferred from the values.
  */
 
-import type { Cell, ColumnType } from "./cell.ts";
-import { views } from "./views/views.ts";
+import type { SqlCell, ColumnType } from "./cell.ts";
+import { sqlViews } from "./views/views.ts";
 
 /** The type of a result column. "whole" is a 64-bit integer. */
-export type ResultType = ColumnType | "whole" | "float";
+export type SqlResultType = ColumnType | "whole" | "float";
 
-export type ResultColumn = { readonly name: string; readonly type: ResultType };
+export type ResultColumn = { readonly name: string; readonly type: SqlResultType };
 
 const INSTANT = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 /** Matches a duration. The digit limits are large enough for any safe integer number of milliseconds. */
@@ -20,9 +20,9 @@ const UINT32_MAX = 2 ** 32 - 1;
 /** The types of the view columns, by name. Undefined if views use the name with different types. */
 const documented: ReadonlyMap<string, ColumnType | undefined> = documentedTypes();
 
-export function resultColumns(
+export function inferSqlResultColumns(
   names: readonly string[],
-  rows: ReadonlyArray<readonly Cell[]>,
+  rows: ReadonlyArray<readonly SqlCell[]>,
   conditions: ReadonlySet<string>,
 ): readonly ResultColumn[] {
   return names.map((name, index) => {
@@ -35,7 +35,7 @@ export function resultColumns(
 
 function documentedTypes(): Map<string, ColumnType | undefined> {
   const types = new Map<string, ColumnType | undefined>();
-  for (const { columns } of views) {
+  for (const { columns } of sqlViews) {
     for (const { name, type } of columns) {
       types.set(name, types.has(name) && types.get(name) !== type ? undefined : type);
     }
@@ -43,7 +43,7 @@ function documentedTypes(): Map<string, ColumnType | undefined> {
   return types;
 }
 
-function isOf(type: ColumnType, cell: Exclude<Cell, null>): boolean {
+function isOf(type: ColumnType, cell: Exclude<SqlCell, null>): boolean {
   switch (type) {
     case "text":
       return typeof cell === "string";
@@ -70,7 +70,7 @@ function isUint32(value: unknown): boolean {
   return typeof value === "number" && Number.isInteger(value) && value >= 0 && value <= UINT32_MAX;
 }
 
-function listOf(cell: Exclude<Cell, null>): unknown[] | undefined {
+function listOf(cell: Exclude<SqlCell, null>): unknown[] | undefined {
   if (typeof cell !== "string" || !cell.startsWith("[")) return undefined;
   try {
     return JSON.parse(cell) as unknown[];
@@ -79,7 +79,7 @@ function listOf(cell: Exclude<Cell, null>): unknown[] | undefined {
   }
 }
 
-function typeOfValues(cells: ReadonlyArray<Exclude<Cell, null>>): ResultType {
+function typeOfValues(cells: ReadonlyArray<Exclude<SqlCell, null>>): SqlResultType {
   if (cells.length === 0) return "text";
   if (cells.every((cell) => typeof cell === "bigint")) return "whole";
   if (cells.every((cell) => typeof cell === "bigint" || typeof cell === "number")) return "float";

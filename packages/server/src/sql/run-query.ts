@@ -3,18 +3,18 @@
 import type { StatementSync } from "node:sqlite";
 
 import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
-import { booleanColumnNames } from "./boolean-columns.ts";
-import type { Cell } from "./cell.ts";
-import { writeJsonArrays, writeJsonObjects } from "./json-response.ts";
-import { exportRows, importRows } from "./partition-row-transfer.ts";
+import { booleanResultColumns } from "./boolean-columns.ts";
+import type { SqlCell } from "./cell.ts";
+import { rowsAsJsonArrays, rowsAsJsonObjects } from "./json-response.ts";
+import { exportQueryRowChunks, loadPeerRowsIntoSqlSnapshot } from "./partition-row-transfer.ts";
 import { type QueryLimitName, type QueryLimits, QueryRefusal, type QueryTask } from "./query-task.ts";
-import { resultColumns, type ResultColumn } from "./result-column.ts";
+import { inferSqlResultColumns, type ResultColumn } from "./result-column.ts";
 import { SqlSnapshot } from "./snapshot.ts";
 import { sqlRuntimeError } from "./statement-failure.ts";
-import { comparesColumn, stringLiterals, readStatement, requireParameters } from "./statement.ts";
-import { withoutInsertions } from "./time-comparisons.ts";
-import { CALLER_COLUMN } from "./view-sql.ts";
-import { SEARCHED_STATUSES } from "./views/invocation-views.ts";
+import { sqlFiltersOnColumn, sqlStringLiterals, toSqliteSelect, requireSqlParameters } from "./statement.ts";
+import { unmarkSqlColumnName } from "./time-comparisons.ts";
+import { CALLER_ID_COLUMN } from "./view-sql.ts";
+import { INDEX_LOOKUP_STATUSES } from "./views/invocation-views.ts";
 
 /** The size of a chunk. The engine's thread handles one chunk per tick. */
 const CHUNK_BYTES = 256 * 1024;
@@ -22,40 +22,40 @@ const BATCH_ROWS = 4_096;
 /** The memory overhead of a value in addition to its bytes. */
 const CELL_BYTES = 16;
 
-type Rows = ReadonlyArray<readonly Cell[]>;
+type Rows = ReadonlyArray<readonly SqlCell[]>;
 
 /** Calls `send` with each chunk of the response and returns the number of rows. Throws a `QueryRefusal`. */
 export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): number {
-  const sql = readStatement(task.sql);
+  const sql = toSqliteSelect(task.sql);
   const snapshot = SqlSnapshot.open(task.path, {
     valueBytesMax: Math.floor(task.limits.memoryBytesMax / 2),
     searched: {
-      byStatus: [...stringLiterals(task.sql), ...task.parameters].some((text) =>
-        SEARCHED_STATUSES.has(String(text)),
+      byStatus: [...sqlStringLiterals(task.sql), ...task.parameters].some((text) =>
+        INDEX_LOOKUP_STATUSES.has(String(text)),
       ),
-      byCaller: comparesColumn(task.sql, CALLER_COLUMN),
+      byCaller: sqlFiltersOnColumn(task.sql, CALLER_ID_COLUMN),
     },
     hidesPayloads: task.hidesPayloads,
     now: task.partitions?.now,
   });
   try {
     let statement = snapshot.prepare(sql);
-    requireParameters(task.sql, task.parameters.length);
+    requireSqlParameters(task.sql, task.parameters.length);
     const { partitions } = task;
     if (partitions !== undefined) {
       if (partitions.rows === undefined) {
-        exportRows(snapshot, sql, { ...task, partitions }, send);
+        exportQueryRowChunks(snapshot, sql, { ...task, partitions }, send);
         return 0;
       }
-      importRows(snapshot, sql, { ...task, partitions });
+      loadPeerRowsIntoSqlSnapshot(snapshot, sql, { ...task, partitions });
       statement = snapshot.prepare(sql);
     }
-    const names = statement.columns().map(({ name }) => withoutInsertions(name));
+    const names = statement.columns().map(({ name }) => unmarkSqlColumnName(name));
     const rows = collect(statement, task);
     const bounded = boundedSend(send, task.limits);
-    const columns = resultColumns(names, rows, booleanColumnNames(task.sql));
+    const columns = inferSqlResultColumns(names, rows, booleanResultColumns(task.sql));
     if (task.format === "arrow") sendArrow(columns, rows, bounded);
-    else sendText((task.format === "json" ? writeJsonObjects : writeJsonArrays)(columns, rows), bounded);
+    else sendText((task.format === "json" ? rowsAsJsonObjects : rowsAsJsonArrays)(columns, rows), bounded);
     return rows.length;
   } finally {
     snapshot.close();
@@ -64,12 +64,12 @@ export function runQuery(task: QueryTask, send: (bytes: Uint8Array) => void): nu
 
 function collect(statement: StatementSync, { parameters, limits }: QueryTask): Rows {
   const { rowsMax, resultBytesMax } = limits;
-  const rows: Cell[][] = [];
+  const rows: SqlCell[][] = [];
   let bytes = 0;
   try {
     statement.setReadBigInts(true);
     statement.setReturnArrays(true);
-    for (const row of statement.iterate(...parameters) as unknown as Iterable<Cell[]>) {
+    for (const row of statement.iterate(...parameters) as unknown as Iterable<SqlCell[]>) {
       if (rows.length === rowsMax) throw limitError("The result", "query.rowsMax", rowsMax);
       for (const cell of row)
         bytes += CELL_BYTES + (typeof cell === "string" || cell instanceof Uint8Array ? cell.length : 0);

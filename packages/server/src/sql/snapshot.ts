@@ -10,28 +10,28 @@
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
 import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
-import { StoreRows } from "@holdfast/storage/internals";
+import { StoreRowReader } from "@holdfast/storage/internals";
 
 import { decodeCallerId } from "./caller-id-column.ts";
-import { toCell, type Cell } from "./cell.ts";
-import { JournalReader, type LazyJournal } from "./journal-reader.ts";
+import { toSqlCell, type SqlCell } from "./cell.ts";
+import { SqlJournalCache, type LazyJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
 import { defineSqlFunctions } from "./sql-functions.ts";
-import { STATEMENT_LENGTH_MAX } from "./statement.ts";
+import { SQL_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
 import {
-  CALLER_COLUMN,
-  copiedColumns,
+  CALLER_ID_COLUMN,
+  viewCopySelectList,
   createViews,
   internalViewPrefix,
-  type UsedFilters,
-  viewFunctionName,
+  type QueryFilterUsage,
+  viewSqlFunctionName,
 } from "./view-sql.ts";
 import type { SnapshotRows } from "./view.ts";
-import { numbersBelow } from "./views/journal-views.ts";
-import { isExclusive } from "./views/lock-views.ts";
-import { objectKeyPart, listEntryNames } from "./views/object-views.ts";
-import { views } from "./views/views.ts";
+import { integerSequenceJsonArray } from "./views/journal-views.ts";
+import { isExclusiveCall } from "./views/lock-views.ts";
+import { objectKeyPart, listEntityNamesAsJson } from "./views/object-views.ts";
+import { sqlViews } from "./views/views.ts";
 
 /** The number of decoded rows to cache. Without the cache, each column would decode its row again. */
 const INVOCATIONS_KEPT = 256;
@@ -41,9 +41,9 @@ const INVOCATION_BYTES_KEPT = 8 * 1024 * 1024;
 const BUSY_TIMEOUT_MS = 5_000;
 
 const STATEMENT_LIMITS = {
-  // The limit in bytes. It needs headroom, because `STATEMENT_LENGTH_MAX` counts characters and translation makes the
+  // The limit in bytes. It needs headroom, because `SQL_LENGTH_MAX` counts characters and translation makes the
   // statement longer.
-  sqlLength: 8 * STATEMENT_LENGTH_MAX,
+  sqlLength: 8 * SQL_LENGTH_MAX,
   column: 500,
   exprDepth: 200,
   compoundSelect: 100,
@@ -57,7 +57,7 @@ const STATEMENT_LIMITS = {
 export type SqlSnapshotOptions = {
   /** The maximum size of a string or blob, whether stored or computed. */
   readonly valueBytesMax: number;
-  readonly searched: UsedFilters;
+  readonly searched: QueryFilterUsage;
   readonly hidesPayloads: boolean;
   /** The time for `now()` and `ago()`. Defaults to the current time. */
   readonly now?: number | undefined;
@@ -66,9 +66,9 @@ export type SqlSnapshotOptions = {
 export class SqlSnapshot implements SnapshotRows {
   readonly tables: Tables;
   readonly #database: DatabaseSync;
-  readonly #rows: Pick<StoreRows, "get" | "scan" | "invocationByNumber">;
+  readonly #rows: Pick<StoreRowReader, "get" | "scan" | "invocationByNumber">;
   readonly #invocations = new Map<number, Invocation>();
-  readonly #journals: JournalReader;
+  readonly #journals: SqlJournalCache;
   readonly #authorizer: QueryAuthorizer;
   readonly #prefix = internalViewPrefix();
   #invocationBytes = 0;
@@ -98,7 +98,7 @@ export class SqlSnapshot implements SnapshotRows {
       // From its first read on, the transaction sees one consistent snapshot.
       database.exec("BEGIN");
       createViews(database, prefix, options);
-      return new StoreRows(database, path);
+      return new StoreRowReader(database, path);
     });
     this.#rows = {
       get: (...args) => authorizer.trusted(() => rows.get(...args)),
@@ -106,7 +106,7 @@ export class SqlSnapshot implements SnapshotRows {
       invocationByNumber: (number) => authorizer.trusted(() => rows.invocationByNumber(number)),
     };
     this.tables = new Tables(this.#rows);
-    this.#journals = new JournalReader(this.tables);
+    this.#journals = new SqlJournalCache(this.tables);
   }
 
   prepare(sql: string): StatementSync {
@@ -128,13 +128,13 @@ export class SqlSnapshot implements SnapshotRows {
       // Derive the table from the view, so that its columns convert values in the same way in comparisons.
       database.exec(`CREATE TEMP TABLE "${table}" AS SELECT ${list.join(", ")} FROM "${view}" LIMIT 0;
         DROP VIEW temp."${view}";
-        CREATE TEMP VIEW "${view}" AS SELECT ${copiedColumns(name, columns)} FROM "${table}";
+        CREATE TEMP VIEW "${view}" AS SELECT ${viewCopySelectList(name, columns)} FROM "${table}";
         CREATE TEMP VIEW "${name}" AS SELECT * FROM "${view}"`);
-      for (const column of columns.filter((each) => each === "id" || each === CALLER_COLUMN))
+      for (const column of columns.filter((each) => each === "id" || each === CALLER_ID_COLUMN))
         database.exec(`CREATE INDEX temp."${table}_${column}" ON "${table}" (${column})`);
       return database.prepare(`INSERT INTO "${table}" VALUES (${list.map(() => "?").join(", ")})`);
     });
-    return (rows: ReadonlyArray<readonly Cell[]>): void =>
+    return (rows: ReadonlyArray<readonly SqlCell[]>): void =>
       authorizer.trusted(() => {
         for (const row of rows) insert.run(...row);
       });
@@ -164,25 +164,29 @@ export class SqlSnapshot implements SnapshotRows {
   }
 
   #defineViewFunctions(): void {
-    for (const view of views) {
+    for (const view of sqlViews) {
       this.#database.function(
-        viewFunctionName(view),
+        viewSqlFunctionName(view),
         { varargs: true, deterministic: true },
-        (index, ...row) => toCell(view.read(this, Number(index), row.map(argumentOf))),
+        (index, ...row) => toSqlCell(view.read(this, Number(index), row.map(argumentOf))),
       );
     }
     // These functions return lists that `json_each` expands into rows.
     const number = (input: unknown): Invocation => this.invocation(Number(input));
-    this.#database.function("holdfast_entries", (input) => numbersBelow(number(input).journalLength));
-    this.#database.function("holdfast_events", (input) => numbersBelow(number(input).events.length));
+    this.#database.function("holdfast_entries", (input) =>
+      integerSequenceJsonArray(number(input).journalLength),
+    );
+    this.#database.function("holdfast_events", (input) =>
+      integerSequenceJsonArray(number(input).events.length),
+    );
     this.#database.function("holdfast_address", { deterministic: true }, (part, rowKey) =>
-      toCell(objectKeyPart(String(part), String(argumentOf(rowKey)))),
+      toSqlCell(objectKeyPart(String(part), String(argumentOf(rowKey)))),
     );
     this.#database.function("holdfast_caller", (value) => decodeCallerId(value));
-    this.#database.function("holdfast_is_exclusive", (input) => toCell(isExclusive(number(input))));
-    this.#database.function("holdfast_has_begun", (input) => toCell(number(input).attempt > 0));
+    this.#database.function("holdfast_is_exclusive", (input) => toSqlCell(isExclusiveCall(number(input))));
+    this.#database.function("holdfast_has_begun", (input) => toSqlCell(number(input).attempt > 0));
     this.#database.function("holdfast_names", { varargs: true }, (what, key) =>
-      listEntryNames(this, String(what), String(argumentOf(key))),
+      listEntityNamesAsJson(this, String(what), String(argumentOf(key))),
     );
   }
 }

@@ -6,7 +6,7 @@ import { assertGenerated } from "@holdfast/testkit";
 import { QueryHarness, type Row } from "./testing/query-harness.ts";
 import { startWorld } from "./testing/query-world.ts";
 import { generateSqlDocs } from "./testing/sql-docs.ts";
-import { views } from "./views/views.ts";
+import { sqlViews } from "./views/views.ts";
 
 test("docs/reference/sql.md matches the view definitions", () => {
   assertGenerated("docs/reference/sql.md", generateSqlDocs());
@@ -14,7 +14,7 @@ test("docs/reference/sql.md matches the view definitions", () => {
 
 test("every column of every view can be selected on an empty server", async (t) => {
   const harness = await QueryHarness.start(t);
-  for (const { name } of views) assert.deepEqual(await harness.rows(`SELECT * FROM ${name}`), []);
+  for (const { name } of sqlViews) assert.deepEqual(await harness.rows(`SELECT * FROM ${name}`), []);
 });
 
 test("every example query in docs/reference/sql.md returns the rows that it describes", async (t) => {

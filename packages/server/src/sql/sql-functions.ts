@@ -4,7 +4,7 @@ import type { AggregateOptions, DatabaseSync, SQLOutputValue } from "node:sqlite
 
 import { parseDuration } from "@holdfast/protocol";
 
-import { instantCell } from "./cell.ts";
+import { toSqlTime } from "./cell.ts";
 import { invalidQuery, type QueryRefusal } from "./query-task.ts";
 
 const SQLITE_FUNCTIONS = `
@@ -62,11 +62,11 @@ function payloadContains(payload: Uint8Array, text: string): boolean {
 
 /** Defines the helper functions. All instants that they return have the same format, so they compare chronologically. */
 export function defineSqlFunctions(database: DatabaseSync, now = Date.now()): void {
-  database.function("now", () => instantCell(now) ?? null);
-  database.function("ago", (length) => instantCell(Math.max(1, now - durationOf(String(length)))) ?? null);
+  database.function("now", () => toSqlTime(now) ?? null);
+  database.function("ago", (length) => toSqlTime(Math.max(1, now - durationOf(String(length)))) ?? null);
   database.function("to_timestamp", (value) => {
     const at = typeof value === "number" ? value * 1_000 : Date.parse(String(value));
-    return at >= 0 ? (instantCell(at) ?? null) : null;
+    return at >= 0 ? (toSqlTime(at) ?? null) : null;
   });
   database.function("date_trunc", (unit, value) => {
     const truncated = TRUNCATED.get(String(unit).toLowerCase());

@@ -7,7 +7,7 @@ import { invalidQuery } from "./query-task.ts";
 
 export type SqlTokenKind = "word" | "quoted" | "string" | "number" | "symbol";
 
-export type Token = {
+export type SqlToken = {
   readonly kind: SqlTokenKind;
   readonly text: string;
   /** The token's offset in the statement. */
@@ -26,8 +26,8 @@ const QUOTES: Readonly<Record<string, { readonly end: string; readonly kind: Sql
 };
 
 /** Splits a statement into tokens. Throws if a string, quoted name or comment is not terminated. */
-export function tokenize(sql: string): Token[] {
-  const tokens: Token[] = [];
+export function tokenizeSql(sql: string): SqlToken[] {
+  const tokens: SqlToken[] = [];
   let at = 0;
   const match = (pattern: RegExp): string | undefined => {
     pattern.lastIndex = at;
@@ -47,7 +47,7 @@ export function tokenize(sql: string): Token[] {
   return tokens;
 }
 
-type Found = Pick<Token, "kind" | "text">;
+type Found = Pick<SqlToken, "kind" | "text">;
 
 function plain(word: string | undefined, number: string | undefined, symbol: string | undefined): Found {
   if (word !== undefined) return { kind: "word", text: word };
@@ -68,16 +68,16 @@ function quoted(sql: string, at: number): Found | undefined {
   return { kind: quote.kind, text: sql.slice(at, end + 1) };
 }
 
-export function isWord(token: Token | undefined, word: string): boolean {
+export function isWord(token: SqlToken | undefined, word: string): boolean {
   return token?.kind === "word" && token.text.toLowerCase() === word;
 }
 
-export function isSymbol(token: Token | undefined, symbol: string): boolean {
+export function isSqlSymbol(token: SqlToken | undefined, symbol: string): boolean {
   return token?.kind === "symbol" && token.text === symbol;
 }
 
 /** Returns the identifier in a token, without quotes. */
-export function identifierName(token: Token | undefined): string | undefined {
+export function sqlTokenName(token: SqlToken | undefined): string | undefined {
   if (token?.kind === "word") return token.text.toLowerCase();
   if (token?.kind !== "quoted") return undefined;
   const quote = token.text[0] ?? "";

@@ -4,8 +4,8 @@ import { closestName, errorMessage } from "@holdfast/protocol";
 import { StoreCorruptError } from "@holdfast/storage";
 
 import { invalidQuery, QueryRefusal } from "./query-task.ts";
-import { identifierName, tokenize } from "./sql-tokens.ts";
-import { views } from "./views/views.ts";
+import { sqlTokenName, tokenizeSql } from "./sql-tokens.ts";
+import { sqlViews } from "./views/views.ts";
 
 /** The maximum number of characters to quote, because an error may contain the whole statement. */
 const DISPLAY_LENGTH = 200;
@@ -13,11 +13,11 @@ const NO_TABLE = /^no such table: (?:\w+\.)?(.+)$/;
 const NO_COLUMN =
   /^no such column: (?:.*\.)?(.+?)(?: - should this be a string literal in single-quotes\?)?$/;
 
-export function statementFailure(error: unknown, sql: string): QueryRefusal {
+export function sqlPrepareError(error: unknown, sql: string): QueryRefusal {
   const message = truncate(errorMessage(error));
   const table = NO_TABLE.exec(message)?.[1];
   if (table !== undefined) {
-    const names = views.map(({ name }) => name);
+    const names = sqlViews.map(({ name }) => name);
     return invalidQuery(`table "${table}" does not exist`, hint(table, names, "Available tables:"));
   }
   const column = NO_COLUMN.exec(message)?.[1];
@@ -41,9 +41,9 @@ function hint(name: string, known: readonly string[], before: string): string | 
   return [meant === undefined ? "" : `Did you mean "${meant}"?`, all].filter((text) => text !== "").join(" ");
 }
 
-function referencedViews(sql: string): typeof views {
-  const names = new Set(tokenize(sql).map((token) => identifierName(token)));
-  return views.filter(({ name }) => names.has(name));
+function referencedViews(sql: string): typeof sqlViews {
+  const names = new Set(tokenizeSql(sql).map((token) => sqlTokenName(token)));
+  return sqlViews.filter(({ name }) => names.has(name));
 }
 
 /** Converts an error that occurred while the statement was running. */

@@ -9,8 +9,8 @@ import fc from "fast-check";
 
 import { QueryRefusal } from "./query-task.ts";
 import { SqlSnapshot } from "./snapshot.ts";
-import { tokenize } from "./sql-tokens.ts";
-import { readStatement, STATEMENT_LENGTH_MAX } from "./statement.ts";
+import { tokenizeSql } from "./sql-tokens.ts";
+import { toSqliteSelect, SQL_LENGTH_MAX } from "./statement.ts";
 
 const CANARY = "canary-of-a-closed-table";
 
@@ -38,7 +38,7 @@ test("random statements fail only with statement errors, and none reads a privat
   t.after(() => snapshot.close());
   const read = (sql: string): readonly unknown[] | undefined => {
     try {
-      const statement = snapshot.prepare(readStatement(sql));
+      const statement = snapshot.prepare(toSqliteSelect(sql));
       // The first row is enough to show what the statement can read.
       for (const row of statement.iterate()) return Object.values(row);
     } catch (error) {
@@ -94,7 +94,7 @@ test("any string can be tokenized, and the tokens plus the gaps between them rep
     fc.property(text, (sql) => {
       let tokens;
       try {
-        tokens = tokenize(sql);
+        tokens = tokenizeSql(sql);
       } catch (error) {
         assert.ok(error instanceof QueryRefusal, String(error));
         return;
@@ -131,7 +131,7 @@ test("parsing time is linear in the statement length, and an oversized statement
       const before = process.threadCpuUsage();
       for (let time = 0; time < times; time++) {
         try {
-          readStatement(sql);
+          toSqliteSelect(sql);
         } catch (error) {
           assert.ok(error instanceof QueryRefusal, String(error));
         }
@@ -141,10 +141,10 @@ test("parsing time is linear in the statement length, and an oversized statement
     const best = (length: number, times: number): number =>
       Math.min(...Array.from({ length: 5 }, () => took(length, times)));
     // CPU time is counted in ticks, and one short statement can take less than a tick.
-    const [short, long] = [best(STATEMENT_LENGTH_MAX / 10, 10), best(STATEMENT_LENGTH_MAX, 1)];
+    const [short, long] = [best(SQL_LENGTH_MAX / 10, 10), best(SQL_LENGTH_MAX, 1)];
     // Quadratic behavior would take a hundred times as long.
     assert.ok(long < 30 * short + 50, `${JSON.stringify(chunk)}: ${short} ms and ${long} ms`);
   }
-  const tooLong = `SELECT ${" ".repeat(STATEMENT_LENGTH_MAX)}1`;
-  assert.throws(() => readStatement(tooLong), /longer than 100000 characters/);
+  const tooLong = `SELECT ${" ".repeat(SQL_LENGTH_MAX)}1`;
+  assert.throws(() => toSqliteSelect(tooLong), /longer than 100000 characters/);
 });

@@ -5,21 +5,20 @@
 
 import { toSqliteDialect } from "./dialect.ts";
 import { invalidQuery } from "./query-task.ts";
-import { isSymbol, isWord, identifierName, tokenize, type Token } from "./sql-tokens.ts";
+import { isSqlSymbol, isWord, sqlTokenName, tokenizeSql, type SqlToken } from "./sql-tokens.ts";
 
 /** The maximum statement length in characters. It is enough for a list of a thousand ids. */
-export const STATEMENT_LENGTH_MAX = 100_000;
+export const SQL_LENGTH_MAX = 100_000;
 
 /** The tokens that a statement may start with. */
 const BEGINNINGS: ReadonlySet<string> = new Set(["select", "with", "values", "("]);
 
 /** Returns the statement in SQLite's dialect. Throws a `QueryRefusal` if it is not exactly one SELECT. */
-export function readStatement(sql: string): string {
-  if (sql.length > STATEMENT_LENGTH_MAX)
-    throw invalidQuery(`it is longer than ${STATEMENT_LENGTH_MAX} characters`);
-  const tokens = tokenize(sql);
-  while (isSymbol(tokens.at(-1), ";")) tokens.pop();
-  if (tokens.some((token) => isSymbol(token, ";")))
+export function toSqliteSelect(sql: string): string {
+  if (sql.length > SQL_LENGTH_MAX) throw invalidQuery(`it is longer than ${SQL_LENGTH_MAX} characters`);
+  const tokens = tokenizeSql(sql);
+  while (isSqlSymbol(tokens.at(-1), ";")) tokens.pop();
+  if (tokens.some((token) => isSqlSymbol(token, ";")))
     throw invalidQuery("it contains more than one statement", "Send one SELECT at a time.");
   const [first] = tokens;
   if (first === undefined) throw invalidQuery("it is empty");
@@ -30,26 +29,27 @@ export function readStatement(sql: string): string {
   return toSqliteDialect(sql, tokens);
 }
 
-export function stringLiterals(sql: string): readonly string[] {
-  return tokenize(sql)
+export function sqlStringLiterals(sql: string): readonly string[] {
+  return tokenizeSql(sql)
     .filter(({ kind }) => kind === "string")
     .map(({ text }) => text.slice(1, -1));
 }
 
 /** Returns true if the statement contains `column = x`, `x = v.column` or `column IN (…)`. */
-export function comparesColumn(sql: string, column: string): boolean {
-  const tokens = tokenize(sql);
-  const isEqual = (token: Token | undefined): boolean => isSymbol(token, "=") || isSymbol(token, "==");
+export function sqlFiltersOnColumn(sql: string, column: string): boolean {
+  const tokens = tokenizeSql(sql);
+  const isEqual = (token: SqlToken | undefined): boolean =>
+    isSqlSymbol(token, "=") || isSqlSymbol(token, "==");
   return tokens.some((token, index) => {
-    if (identifierName(token) !== column) return false;
-    const first = isSymbol(tokens[index - 1], ".") ? index - 2 : index;
+    if (sqlTokenName(token) !== column) return false;
+    const first = isSqlSymbol(tokens[index - 1], ".") ? index - 2 : index;
     return isEqual(tokens[first - 1]) || isEqual(tokens[index + 1]) || isWord(tokens[index + 1], "in");
   });
 }
 
 /** Throws a `QueryRefusal` unless every `?` in a valid statement has a value. SQLite would use NULL for a missing value. */
-export function requireParameters(sql: string, given: number): void {
-  const tokens = withoutBrackets(tokenize(sql));
+export function requireSqlParameters(sql: string, given: number): void {
+  const tokens = withoutBrackets(tokenizeSql(sql));
   let count = 0;
   for (const [index, token] of tokens.entries()) {
     if (token.kind !== "symbol" || !"?:@$".includes(token.text)) continue;
@@ -72,27 +72,27 @@ export function requireParameters(sql: string, given: number): void {
 }
 
 /** Removes identifiers in square brackets, which may contain any character. */
-function withoutBrackets(tokens: readonly Token[]): readonly Token[] {
+function withoutBrackets(tokens: readonly SqlToken[]): readonly SqlToken[] {
   let isInside = false;
   return tokens.filter((token) => {
-    if (isSymbol(token, "[")) isInside = true;
+    if (isSqlSymbol(token, "[")) isInside = true;
     const isKept = !isInside;
-    if (isSymbol(token, "]")) isInside = false;
+    if (isSqlSymbol(token, "]")) isInside = false;
     return isKept;
   });
 }
 
 /** Translates `SHOW TABLES`, `SHOW COLUMNS FROM view` and `DESCRIBE view`. */
-function showStatement(tokens: readonly Token[]): string | undefined {
+function showStatement(tokens: readonly SqlToken[]): string | undefined {
   const [first, second, third] = tokens;
   const columns = (view: string | undefined): string =>
     `SELECT * FROM information_schema_columns WHERE table_name = '${(view ?? "").replaceAll("'", "''")}'`;
   if (isWord(first, "show") && isWord(second, "tables") && tokens.length === 2)
     return "SELECT table_catalog, table_schema, table_name, table_type FROM information_schema_tables";
   if (isWord(first, "show") && isWord(second, "columns") && isWord(third, "from") && tokens.length === 4)
-    return columns(identifierName(tokens[3]));
+    return columns(sqlTokenName(tokens[3]));
   if ((isWord(first, "describe") || isWord(first, "desc")) && tokens.length === 2)
-    return columns(identifierName(second));
+    return columns(sqlTokenName(second));
   return undefined;
 }
 

@@ -11,14 +11,14 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { invalidQuery } from "./query-task.ts";
 import { isTimeUnit } from "./sql-functions.ts";
-import { isSymbol, isWord, identifierName, type Token } from "./sql-tokens.ts";
-import { views } from "./views/views.ts";
+import { isSqlSymbol, isWord, sqlTokenName, type SqlToken } from "./sql-tokens.ts";
+import { sqlViews } from "./views/views.ts";
 
 /** The SQL function that wraps an operand compared with a time column. It rejects any value that is not a time. */
 const TIME = "time_to_compare";
 /** The SQL function that wraps an operand compared with an expression. It also accepts other values, such as a day count. */
 const MAYBE_TIME = "maybe_time_to_compare";
-export const TIME_FUNCTIONS: ReadonlySet<string> = new Set([TIME, MAYBE_TIME]);
+export const SQL_TIME_FUNCTIONS: ReadonlySet<string> = new Set([TIME, MAYBE_TIME]);
 
 /** Marks the insertions around an operand, so that the original column names can be restored. */
 const MARK = "/**/";
@@ -31,7 +31,7 @@ const KEYWORDS: ReadonlySet<string> = new Set(
   ),
 );
 
-const columns = views.flatMap((view) => view.columns);
+const columns = sqlViews.flatMap((view) => view.columns);
 const INSTANT_COLUMNS: ReadonlySet<string> = new Set(
   columns.filter(({ type }) => type === "instant").map(({ name }) => name),
 );
@@ -61,7 +61,7 @@ export type TokenInsertions = {
 /** The indexes of an operand's first and last tokens. */
 type Operand = { readonly first: number; readonly last: number };
 
-export function timeComparisons(tokens: readonly Token[]): TokenInsertions {
+export function timeComparisonRewrites(tokens: readonly SqlToken[]): TokenInsertions {
   const before = new Map<number, string>();
   const behind = new Map<number, string>();
   const statement = new Operands(tokens);
@@ -81,27 +81,27 @@ export function timeComparisons(tokens: readonly Token[]): TokenInsertions {
 }
 
 /** Restores a column name by removing the insertions. */
-export function withoutInsertions(name: string): string {
+export function unmarkSqlColumnName(name: string): string {
   if (!name.includes(MARK)) return name;
   const opened = [MAYBE_TIME, TIME].reduce((text, each) => text.replaceAll(`${each}(${MARK}`, ""), name);
   return opened.replaceAll(`${MARK})`, "");
 }
 
 class Operands {
-  readonly #tokens: readonly Token[];
+  readonly #tokens: readonly SqlToken[];
   /** Maps the first token of each group to its last, and back. Groups are parentheses, CASE … END and `interval '1' hour`. */
   readonly #partners = new Map<number, number>();
   /** For each token, the number of time-related tokens before it. */
   readonly #timesBefore: readonly number[];
 
-  constructor(tokens: readonly Token[]) {
+  constructor(tokens: readonly SqlToken[]) {
     this.#tokens = tokens;
     const open: number[] = [];
     const timesBefore = [0];
     for (const [index, token] of tokens.entries()) {
       timesBefore.push((timesBefore[index] ?? 0) + (isTimeToken(token) ? 1 : 0));
-      if (isSymbol(token, "(") || isWord(token, "case")) open.push(index);
-      if (isSymbol(token, ")") || isWord(token, "end")) this.#join(open.pop(), index);
+      if (isSqlSymbol(token, "(") || isWord(token, "case")) open.push(index);
+      if (isSqlSymbol(token, ")") || isWord(token, "end")) this.#join(open.pop(), index);
       if (isWord(token, "interval"))
         this.#join(index, index + (isTimeUnit(tokens[index + 2]?.text ?? "") ? 2 : 1));
     }
@@ -135,15 +135,15 @@ class Operands {
 
   /** Returns the column name if the operand is a bare column, such as `created_at` or `i.created_at`. */
   columnIn({ first, last }: Operand): string | undefined {
-    const isName = first === last || (last === first + 2 && isSymbol(this.#tokens[first + 1], "."));
-    return isName ? identifierName(this.#tokens[last]) : undefined;
+    const isName = first === last || (last === first + 2 && isSqlSymbol(this.#tokens[first + 1], "."));
+    return isName ? sqlTokenName(this.#tokens[last]) : undefined;
   }
 
   #beginningAt(first: number): Operand | undefined {
     let last = first - 1;
     for (;;) {
       const next = this.#tokens[last + 1];
-      if (next === undefined || this.#isBorder(next) || isSymbol(next, ")")) break;
+      if (next === undefined || this.#isBorder(next) || isSqlSymbol(next, ")")) break;
       if (last >= first && this.#isValueEnd(last) && next.kind !== "symbol") break;
       last = Math.max(last + 1, this.#partners.get(last + 1) ?? 0);
     }
@@ -154,9 +154,10 @@ class Operands {
     let first = last + 1;
     for (;;) {
       const next = this.#tokens[first - 1];
-      if (next === undefined || this.#isBorder(next) || isSymbol(next, "(")) break;
+      if (next === undefined || this.#isBorder(next) || isSqlSymbol(next, "(")) break;
       const behind = this.#tokens[first];
-      const isCall = next.kind === "word" && isSymbol(behind, "(") && !KEYWORDS.has(next.text.toLowerCase());
+      const isCall =
+        next.kind === "word" && isSqlSymbol(behind, "(") && !KEYWORDS.has(next.text.toLowerCase());
       if (first <= last && !isCall && this.#isValueEnd(first - 1) && !this.#isOperator(behind)) break;
       if (first <= last && next.kind === "word" && KEYWORDS.has(next.text.toLowerCase())) break;
       first = Math.min(first - 1, this.#partners.get(first - 1) ?? first);
@@ -167,18 +168,18 @@ class Operands {
   /** Returns the operand in this token range, or undefined if the range is empty or is a row value such as `(a, b)`. */
   #operand(first: number, last: number): Operand | undefined {
     if (last < first) return undefined;
-    const isInBrackets = isSymbol(this.#tokens[first], "(") && this.#partners.get(first) === last;
+    const isInBrackets = isSqlSymbol(this.#tokens[first], "(") && this.#partners.get(first) === last;
     return isInBrackets && this.#hasComma(first, last) ? undefined : { first, last };
   }
 
   #hasComma(open: number, close: number): boolean {
     if (isWord(this.#tokens[open + 1], "select") || isWord(this.#tokens[open + 1], "with")) return false;
     for (let at = open + 1; at < close; at = (this.#partners.get(at) ?? at) + 1)
-      if (isSymbol(this.#tokens[at], ",")) return true;
+      if (isSqlSymbol(this.#tokens[at], ",")) return true;
     return false;
   }
 
-  #isBorder(token: Token): boolean {
+  #isBorder(token: SqlToken): boolean {
     return (
       token.kind === "symbol" && (token.text === "," || token.text === ";" || COMPARISONS.has(token.text))
     );
@@ -190,14 +191,14 @@ class Operands {
     return token !== undefined && (token.kind !== "symbol" || ")?]".includes(token.text));
   }
 
-  #isOperator(token: Token | undefined): boolean {
+  #isOperator(token: SqlToken | undefined): boolean {
     return token?.kind === "symbol" && !"(?:@$[~".includes(token.text);
   }
 }
 
-function isTimeToken(token: Token): boolean {
+function isTimeToken(token: SqlToken): boolean {
   if (token.kind === "string") return TIME_OF_DAY.test(token.text.slice(1, -1));
-  return TIME_WORDS.has(identifierName(token) ?? "");
+  return TIME_WORDS.has(sqlTokenName(token) ?? "");
 }
 
 export function defineTimeFunctions(database: DatabaseSync): void {

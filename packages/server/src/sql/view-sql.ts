@@ -5,8 +5,8 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { CALLER_ID_SQL } from "./caller-id-column.ts";
 import type { ColumnType } from "./cell.ts";
-import type { ViewBranch, SqlView } from "./view.ts";
-import { views } from "./views/views.ts";
+import type { ViewRowSource, SqlView } from "./view.ts";
+import { sqlViews } from "./views/views.ts";
 
 /** The names that Restate's query engine uses for these types. */
 const TYPE_NAMES: Readonly<Record<ColumnType, string>> = {
@@ -21,12 +21,12 @@ const TYPE_NAMES: Readonly<Record<ColumnType, string>> = {
   texts: "List(Utf8)",
 };
 
-export const CALLER_COLUMN = "invoked_by_id";
+export const CALLER_ID_COLUMN = "invoked_by_id";
 const INFORMATION_TABLES = "information_schema_tables";
 const INFORMATION_COLUMNS = "information_schema_columns";
 
 export const PUBLIC_VIEWS: ReadonlySet<string> = new Set([
-  ...views.map(({ name }) => name),
+  ...sqlViews.map(({ name }) => name),
   INFORMATION_TABLES,
   INFORMATION_COLUMNS,
 ]);
@@ -40,23 +40,23 @@ export function internalViewPrefix(): string {
 }
 
 /** The filters that a statement uses. Specialized view definitions answer these faster. */
-export type UsedFilters = {
+export type QueryFilterUsage = {
   /** True if the statement filters by a status that few invocations have. */
   readonly byStatus: boolean;
   /** True if the statement looks up invocations by their caller. */
   readonly byCaller: boolean;
 };
 
-type ViewOptions = { readonly searched: UsedFilters; readonly hidesPayloads: boolean };
+type ViewOptions = { readonly searched: QueryFilterUsage; readonly hidesPayloads: boolean };
 
 /**
- * Creates the views. The functions named by `viewFunctionName` must already be defined. Call this in the same transaction as the
+ * Creates the views. The functions named by `viewSqlFunctionName` must already be defined. Call this in the same transaction as the
  * user's statement.
  */
 export function createViews(database: DatabaseSync, prefix: string, options: ViewOptions): void {
   const { byStatus, byCaller } = options.searched;
   if (byCaller) database.exec(CALLERS);
-  for (const view of views) {
+  for (const view of sqlViews) {
     const { whole, byStatus: several } = view.branches;
     const branches = byStatus && several !== undefined ? several : [whole];
     const selects = branches.map((branch) =>
@@ -81,24 +81,24 @@ const CALLERS = `
   WHERE caller IS NOT NULL;
   CREATE INDEX callers_by_caller ON callers (caller);`;
 
-function withCallers(view: SqlView, branch: ViewBranch): ViewBranch {
-  if (!view.columns.some(({ name }) => name === CALLER_COLUMN)) return branch;
+function withCallers(view: SqlView, branch: ViewRowSource): ViewRowSource {
+  if (!view.columns.some(({ name }) => name === CALLER_ID_COLUMN)) return branch;
   return {
     ...branch,
     from: `${branch.from} LEFT JOIN temp.callers AS c ON c.number = i.number`,
-    columns: { ...branch.columns, [CALLER_COLUMN]: "c.caller" },
+    columns: { ...branch.columns, [CALLER_ID_COLUMN]: "c.caller" },
   };
 }
 
 /** Names the SQL function of a view. Its arguments are the column index and the values that identify the row. */
-export function viewFunctionName(view: SqlView): string {
+export function viewSqlFunctionName(view: SqlView): string {
   return `holdfast_${view.name}`;
 }
 
-function selectOf(view: SqlView, branch: ViewBranch, hidesPayloads: boolean): string {
+function selectOf(view: SqlView, branch: ViewRowSource, hidesPayloads: boolean): string {
   const columns = view.columns.map(({ name, isPayload = false }, index) => {
     if (isPayload && hidesPayloads) return `NULL AS "${name}"`;
-    const call = `${viewFunctionName(view)}(${[index, ...view.row].join(", ")})`;
+    const call = `${viewSqlFunctionName(view)}(${[index, ...view.row].join(", ")})`;
     return `${branch.columns?.[name] ?? view.sqlOf(index) ?? call} AS "${name}"`;
   });
   return `SELECT ${columns.join(", ")} FROM ${branch.from}${branch.where === undefined ? "" : ` WHERE ${branch.where}`}`;
@@ -108,8 +108,8 @@ function selectOf(view: SqlView, branch: ViewBranch, hidesPayloads: boolean): st
  * Returns the select list that reads a copy of a view's columns. SQLite converts a computed number when it is compared with
  * text, but not a stored one. The unary plus makes a stored number behave like a computed one.
  */
-export function copiedColumns(viewName: string, names: readonly string[]): string {
-  const view = views.find(({ name }) => name === viewName);
+export function viewCopySelectList(viewName: string, names: readonly string[]): string {
+  const view = sqlViews.find(({ name }) => name === viewName);
   const list = view?.columns.flatMap(({ name, type }, index) => {
     if (!names.includes(name)) return [];
     const isNumber = type === "integer" || type === "unsigned" || type === "boolean";
@@ -120,13 +120,13 @@ export function copiedColumns(viewName: string, names: readonly string[]): strin
 }
 
 function informationTables(): string {
-  const rows = views.map(({ name }) => `('restate', 'public', ${quoted(name)}, 'VIEW')`);
+  const rows = sqlViews.map(({ name }) => `('restate', 'public', ${quoted(name)}, 'VIEW')`);
   return `SELECT column1 AS table_catalog, column2 AS table_schema, column3 AS table_name, column4 AS table_type
     FROM (VALUES ${rows.join(", ")})`;
 }
 
 function informationColumns(): string {
-  const rows = views.flatMap((view) =>
+  const rows = sqlViews.flatMap((view) =>
     view.columns.map(({ name, type, meaning }, index) => {
       const texts = [view.name, name].map(quoted).join(", ");
       return `('restate', 'public', ${texts}, ${index + 1}, ${quoted(TYPE_NAMES[type])}, 'YES', ${quoted(meaning)})`;

@@ -3,7 +3,7 @@
 import type { Invocation, Tables } from "@holdfast/engine";
 
 import { truncateForDetail } from "../base/truncation.ts";
-import type { ColumnType, CellInput } from "./cell.ts";
+import type { ColumnType, SqlCellInput } from "./cell.ts";
 import type { LazyJournal } from "./journal-reader.ts";
 
 /** The engine's rows as of one commit. View columns are computed from them. */
@@ -31,7 +31,7 @@ export type ViewColumn<Row> = {
     }
 );
 
-type ReadCell<Row> = (row: Row, snapshot: SnapshotRows) => CellInput;
+type ReadCell<Row> = (row: Row, snapshot: SnapshotRows) => SqlCellInput;
 
 export function sqlColumn(name: string, type: ColumnType, meaning: string, sql: string): ViewColumn<unknown> {
   return { name, type, meaning, sql };
@@ -46,7 +46,7 @@ export function column<Row>(
   return { name, type, meaning, read };
 }
 
-export type ViewBranch = {
+export type ViewRowSource = {
   /** The contents of the FROM and WHERE clauses. */
   readonly from: string;
   readonly where?: string;
@@ -59,13 +59,13 @@ export type ViewBranch = {
  * columns that appear only in the output. With `byStatus`, SQLite reads only the branches that can contain the requested
  * status.
  */
-export type ViewBranches = { readonly whole: ViewBranch; readonly byStatus?: readonly ViewBranch[] };
+export type ViewRowSources = { readonly whole: ViewRowSource; readonly byStatus?: readonly ViewRowSource[] };
 
 export type ViewDefinition<Row> = {
   readonly name: string;
   readonly meaning: string;
   readonly columns: ReadonlyArray<ViewColumn<Row>>;
-  readonly branches: ViewBranches;
+  readonly branches: ViewRowSources;
   /** SQL expressions that identify a row. Their values are passed to `find`. */
   readonly row: readonly string[];
   readonly find: (snapshot: SnapshotRows, ...row: ReadonlyArray<string | number>) => Row;
@@ -76,7 +76,7 @@ export type SqlView = Omit<ViewDefinition<never>, "find"> & {
   /** Returns the SQL for a column that needs no decoding, and undefined for other columns. */
   readonly sqlOf: (index: number) => string | undefined;
   /** Computes a column for the row with these identifying values. */
-  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => CellInput;
+  readonly read: (snapshot: SnapshotRows, index: number, row: ReadonlyArray<string | number>) => SqlCellInput;
 };
 
 export function defineView<Row>(view: ViewDefinition<Row>): SqlView {

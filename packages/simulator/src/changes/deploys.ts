@@ -16,12 +16,12 @@ import {
   type HandlerEndpoint,
   type InputCommand,
   type LogEntry,
-  type Message,
+  type ProtocolMessage,
   type Verdict,
 } from "@holdfast/protocol";
 import { inProcessEndpoint } from "@holdfast/sdk";
 import { OrphanedExecutions } from "@holdfast/sdk/internals";
-import { checkInvocations, Engine, LocalClient, VirtualClock } from "@holdfast/server/internals";
+import { runCompatCheck, Engine, LocalClient, VirtualClock } from "@holdfast/server/internals";
 import { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { PlainHost } from "../programs/plain-host.ts";
@@ -83,13 +83,13 @@ type Changed = Pick<Comparison, "change" | "before" | "after"> & {
   readonly checked: Pick<Invocation, "attempt" | "journalLength" | "awaiting">;
 };
 
-function isBeyondLookAhead(message: Message): boolean {
+function isBeyondLookAhead(message: ProtocolMessage): boolean {
   if (message.type === MessageType.Run) return stepRole(message) !== "clock" && !isUndoStep(message);
   if (message.type === MessageType.Signal) return message.note === undefined;
   return UNKNOWN_RESULTS.has(message.type);
 }
 
-function hasPendingStep(journal: readonly Message[]): boolean {
+function hasPendingStep(journal: readonly ProtocolMessage[]): boolean {
   const pending = new Set<number>();
   for (const message of journal) {
     if (message.type === MessageType.Run) pending.add(message.completionId);
@@ -183,7 +183,7 @@ export class Deploys extends PlainHost {
 
     const verdicts = new Map<string, Verdict>();
     const [executions, progress] = [this.executions, this.#engine.progress];
-    await checkInvocations(this.#engine, code, { onVerdict: ({ id, verdict }) => verdicts.set(id, verdict) });
+    await runCompatCheck(this.#engine, code, { onVerdict: ({ id, verdict }) => verdicts.set(id, verdict) });
     if (executions !== this.executions || progress !== this.#engine.progress)
       throw new Error("The replay check executed a step or changed the engine's state");
 

@@ -1,6 +1,6 @@
 /** WORK-1: The work of a record depends on the record's own size, and not on the size of a backlog or a call tree. */
 
-import { budgetPerRecord, type RecordBody } from "@holdfast/engine";
+import { workBudgetPerRecord, type RecordBody } from "@holdfast/engine";
 
 import type { DurableState, AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor } from "./monitor.ts";
@@ -20,7 +20,7 @@ export class BoundedWorkMonitor implements Monitor {
   }
 
   follow({ record: { body }, rowAccesses }: AppliedRecord): void {
-    const limit = ACCESSES_PER_UNIT * (budgetPerRecord(this.#durable.tables.settings) + itemsIn(body));
+    const limit = ACCESSES_PER_UNIT * (workBudgetPerRecord(this.#durable.tables.settings) + itemsIn(body));
     this.#checker.holds(
       ID,
       rowAccesses <= limit,

@@ -3,7 +3,7 @@
  * has ended the wait. No invocation waits forever for a cancelled callee that needs its key.
  */
 
-import { isWaitingForCallees, toObjectKey } from "@holdfast/engine";
+import { isWaitingForCallees, toObjectRowKey } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
@@ -46,7 +46,7 @@ export class CalleeMonitor implements Monitor {
 
   atRest({ tables }: FinalState): void {
     for (const [, { status, target, source }] of tables.invocations.all()) {
-      const id = status === "queued" ? tables.objects.get(toObjectKey(target))?.holder : undefined;
+      const id = status === "queued" ? tables.objects.get(toObjectRowKey(target))?.holder : undefined;
       const holder = tables.invocations.get(id ?? "");
       if (holder === undefined || !isWaitingForCallees(holder)) continue;
       if ([...holder.open.values()].some(({ detail }) => detail === source.id))

@@ -6,13 +6,13 @@
 import {
   StateMachine,
   latestWorkflowRun,
-  type ObjectName,
+  type ObjectRef,
   Tables,
   type Effect,
   type LogRecord,
   type ApplyOutcome,
   type RecordBody,
-  type RowSource,
+  type StoreReader,
 } from "@holdfast/engine";
 import type {
   Invocation,
@@ -89,7 +89,7 @@ export class DurableState {
     return this.#partition.tables;
   }
 
-  #open(rows: RowSource): StateMachine {
+  #open(rows: StoreReader): StateMachine {
     return new StateMachine(new Tables(rows), {
       created: (row) => this.#born.set(row.id, row),
       entering() {},
@@ -99,7 +99,7 @@ export class DurableState {
   }
 
   /** Continues with the rows that a growth has produced. Returns their changes as the step of an empty record. */
-  adopt(rows: RowSource, position: number): AppliedRecord {
+  adopt(rows: StoreReader, position: number): AppliedRecord {
     this.#partition = this.#open(rows);
     const { invocations, meta } = this.tables;
     const created: InvocationHistory[] = [];
@@ -211,7 +211,7 @@ export class DurableState {
    * Returns the id of a workflow's current run. If that run ended before its first attempt, the next call to the workflow
    * removes it. The new call has a different id, so the old run must be looked up separately.
    */
-  #runOf(workflow: ObjectName): string[] {
+  #runOf(workflow: ObjectRef): string[] {
     const run = latestWorkflowRun(this.tables, workflow);
     return run === undefined ? [] : [run.id];
   }

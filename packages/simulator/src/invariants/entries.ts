@@ -2,11 +2,11 @@
 
 import type { JournalEntry, RecordBody } from "@holdfast/engine";
 import {
-  decodeListRange,
+  decodeListSlice,
   decodeMessage,
   isNotificationType,
   MessageType,
-  type Message,
+  type ProtocolMessage,
   type Notification,
 } from "@holdfast/protocol";
 
@@ -25,11 +25,11 @@ function rangeOf(entry: JournalEntry): string {
   if (!("result" in message) || message.result.kind !== "value") return JSON.stringify(message);
   return JSON.stringify({
     ...message,
-    result: { ...decodeListRange(message.result.value), items: [], hash: 0 },
+    result: { ...decodeListSlice(message.result.value), items: [], hash: 0 },
   });
 }
 
-export function messageOf(entry: JournalEntry): Message {
+export function messageOf(entry: JournalEntry): ProtocolMessage {
   return decodeMessage(entry.type, entry.body);
 }
 
@@ -55,7 +55,7 @@ const ENDS: ReadonlySet<number> = new Set([MessageType.Suspension, MessageType.E
 /** Returns the message that ended the attempt in this record, if any. Anything after the first such message is ignored. */
 export function findEndMessage({
   messages,
-}: RecordBody & { readonly kind: "attempt-messages" }): Message | undefined {
+}: RecordBody & { readonly kind: "attempt-messages" }): ProtocolMessage | undefined {
   const end = messages.find(({ type }) => ENDS.has(type));
   return end === undefined ? undefined : (end.message ?? decodeMessage(end.type, end.body));
 }

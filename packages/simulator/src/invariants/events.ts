@@ -7,7 +7,7 @@
  *   repetition, in every attempt.
  */
 
-import { decodeValue, isInheritedEffect, MessageType } from "@holdfast/protocol";
+import { decodeValue, isInheritedAsApplied, MessageType } from "@holdfast/protocol";
 
 import { SUBSCRIBERS } from "../programs/subscribers.ts";
 import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
@@ -44,7 +44,7 @@ export class EventMonitor implements Monitor {
       // A restart sends neither the events of the entries that it copies as attempt 0, nor the events that it keeps.
       const message =
         entry.type === MessageType.EmitEvent && entry.attempt > 0 ? messageOf(entry) : undefined;
-      if (message?.type === MessageType.EmitEvent && !isInheritedEffect(message))
+      if (message?.type === MessageType.EmitEvent && !isInheritedAsApplied(message))
         this.#accept(message.event, message.key, message.id, message.value);
     }
     for (const account of created) if (account.source.kind === "event") this.#checkStart(account);

@@ -5,10 +5,10 @@ import {
   partitionOfId,
   routeToPartition,
   callRoutingKey,
-  splitObjectKey,
+  splitObjectRowKey,
   Tables,
   type PartitionLayout,
-  type RowSource,
+  type StoreReader,
 } from "@holdfast/engine";
 
 import { isSameEntry } from "./entries.ts";
@@ -18,7 +18,7 @@ import { isSameValue } from "./same-value.ts";
 export function checkGrowth(
   old: readonly MonitoredPartition[],
   layout: PartitionLayout,
-  rows: readonly RowSource[],
+  rows: readonly StoreReader[],
 ): void {
   const grown = rows.map((each) => new Tables(each));
   const ownerOf = (id: string): Tables | undefined => grown[partitionOfId(layout, id) ?? 0];
@@ -44,7 +44,7 @@ export function checkGrowth(
       );
     }
     for (const [key, { state }] of tables.objects.all()) {
-      const owner = grown[routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "")];
+      const owner = grown[routeToPartition(layout, callRoutingKey(layout, splitObjectRowKey(key)) ?? "")];
       const isKept = isSameValue(state, owner?.objects.get(key)?.state ?? new Map());
       side.checker.holds("PAR-7", isKept, () => `the growth changed the state of ${JSON.stringify(key)}`);
     }

@@ -6,7 +6,7 @@
  * cannot see: the log, what the engine sends, what handlers and clients observe, and that all work eventually finishes.
  */
 
-import type { RowSource } from "@holdfast/engine";
+import type { StoreReader } from "@holdfast/engine";
 
 import { ModelMonitor } from "../model/model-monitor.ts";
 import type { ModelState } from "../model/model-state.ts";
@@ -114,7 +114,7 @@ export class Invariants {
   }
 
   /** Continues with the rows of a new partition. The model does not read them, because it predicts the growth itself. */
-  adopt(rows: RowSource, position: number): void {
+  adopt(rows: StoreReader, position: number): void {
     const step = this.#durable.adopt(rows, position);
     for (const monitor of this.#monitors) if (monitor !== this.#model) monitor.follow?.(step);
   }

@@ -8,7 +8,7 @@
  * - CAN-3 and SIG-2: The responses to a cancel, a kill and a signal are accurate.
  */
 
-import { decodeMessage, MessageType, type CompletionResponse } from "@holdfast/protocol";
+import { decodeMessage, MessageType, type CompleteAwakeableResponse } from "@holdfast/protocol";
 
 import { describeResult } from "../../../engine/src/testing/format-values.ts";
 import type { InvocationHistory, DurableState, AppliedRecord } from "./durable-state.ts";
@@ -21,7 +21,7 @@ const RESULT_VERBS = new Set(["call", "attach", "output"]);
 /** The response status for a cancel or kill that arrives after the invocation has completed. */
 const HAS_COMPLETED = 409;
 /** The response to a signal for an invocation that does not exist. */
-const IGNORED = JSON.stringify({ status: "ignored" } satisfies CompletionResponse);
+const IGNORED = JSON.stringify({ status: "ignored" } satisfies CompleteAwakeableResponse);
 
 type Sent = Pick<EventOf<"client-sent">, "verb" | "idempotencyKey" | "invocation">;
 /** The outcome that the first client received. */

@@ -13,7 +13,7 @@ import {
   routeToPartition,
   callRoutingKey,
   type PartitionLayout,
-  type ReceiveMessagesRecord,
+  type PartitionMessagesRecord,
   type Tables,
 } from "@holdfast/engine";
 
@@ -99,7 +99,7 @@ export class PartitionExchange {
   /** Returns the messages that the record must apply. */
   #receive(
     side: MonitoredPartition,
-    { from, first, messages }: ReceiveMessagesRecord,
+    { from, first, messages }: PartitionMessagesRecord,
     { outcome, effects }: AppliedRecord,
   ): Uint8Array[] {
     const { partition } = side;

@@ -3,7 +3,7 @@
  * (INV-9).
  */
 
-import { checkTables, type Tables } from "@holdfast/engine";
+import { verifyTables, type Tables } from "@holdfast/engine";
 
 import {
   differences,
@@ -61,7 +61,7 @@ export class RecoveryMonitor implements Monitor {
   }
 
   #checkConsistent(tables: Tables): void {
-    const { problems } = checkTables(tables);
+    const { problems } = verifyTables(tables);
     this.#checker.holds("INV-9", problems.length === 0, () =>
       problems
         .slice(0, SHOWN_MAX)

@@ -11,7 +11,7 @@ import {
   scheduleSettings,
   type PlannedOccurrence,
   type ScheduleRow,
-  type ScheduleTick,
+  type DueOccurrences,
 } from "@holdfast/engine";
 import { MINUTE, parseDuration, type ScheduleSettings } from "@holdfast/protocol";
 
@@ -80,7 +80,7 @@ export class ScheduleMonitor implements Monitor {
     }
   }
 
-  #check(before: Before, tick: ScheduleTick, now: number): void {
+  #check(before: Before, tick: DueOccurrences, now: number): void {
     const { name, settings } = before;
     const { late, times, next } = tick;
     const told = (): string =>

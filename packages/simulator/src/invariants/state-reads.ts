@@ -3,7 +3,7 @@
  * The engine trusts the handler's result for such a read, so the reference model cannot check it.
  */
 
-import { toObjectKey, type JournalEntry } from "@holdfast/engine";
+import { toObjectRowKey, type JournalEntry } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
 import { describeValue } from "../../../engine/src/testing/format-values.ts";
@@ -37,7 +37,7 @@ export class StateReadMonitor implements Monitor {
   /** A restart reads an unchanged entry as its original did, until it writes that entry (docs/reference/restarts.md). */
   #stateAtStart({ id, target }: InvocationHistory): Map<string, Uint8Array> {
     const { objects, invocations } = this.#durable.tables;
-    const state = new Map(objects.get(toObjectKey(target))?.state);
+    const state = new Map(objects.get(toObjectRowKey(target))?.state);
     const { earlier = [], changed = [] } = invocations.get(id)?.inherited?.state ?? {};
     for (const { name, value } of earlier) {
       if (changed.includes(name)) continue;

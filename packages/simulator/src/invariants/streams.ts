@@ -7,7 +7,7 @@
  * - STR-3: A reader receives the end of every writer, unless retention has overtaken it.
  */
 
-import { defaultApplySettings, isCancelSignal, streamKey, type SequenceEntry } from "@holdfast/engine";
+import { defaultApplySettings, isCancelSignal, streamKey, type StreamPageEntry } from "@holdfast/engine";
 import { decodeValue, MessageType, type StreamEvent } from "@holdfast/protocol";
 
 import { BRIEF_STREAM, type StreamedResult } from "../programs/interpret-streams.ts";
@@ -24,7 +24,7 @@ type Writer = { readonly account: InvocationHistory | undefined; readonly start:
 
 type Stream = {
   /** All durable entries, by the creation time of the stream. */
-  readonly entries: Map<number, Array<SequenceEntry & { readonly of: Writer }>>;
+  readonly entries: Map<number, Array<StreamPageEntry & { readonly of: Writer }>>;
   readonly inFlight: Map<string, Writer>;
   readonly ended: Writer[];
 };

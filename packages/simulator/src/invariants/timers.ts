@@ -3,7 +3,7 @@
  * order (TIM-3).
  */
 
-import { timerDue } from "@holdfast/engine";
+import { timerDueAt } from "@holdfast/engine";
 
 import type { AppliedRecord } from "./durable-state.ts";
 import type { Checker, Monitor, FinalState } from "./monitor.ts";
@@ -34,7 +34,7 @@ export class TimerMonitor implements Monitor {
   }
 
   atRest({ tables, now, timerSlackMs }: FinalState): void {
-    const overdue = [...tables.timers.all()].find(([key]) => timerDue(key) + timerSlackMs < now);
+    const overdue = [...tables.timers.all()].find(([key]) => timerDueAt(key) + timerSlackMs < now);
     this.#checker.holds(
       "TIM-2",
       overdue === undefined,

@@ -4,7 +4,7 @@
  * what the product did, not what it reports.
  */
 
-import type { JournalEntry, PartitionLayout, LogRecord, RowSource, Tables } from "@holdfast/engine";
+import type { JournalEntry, PartitionLayout, LogRecord, StoreReader, Tables } from "@holdfast/engine";
 import type { SdkMessage, StreamEvent } from "@holdfast/protocol";
 
 import type { ObservedRead, StepExecution } from "../programs/host.ts";
@@ -145,7 +145,7 @@ export type WorldEvent =
       readonly kind: "grown";
       readonly layout: PartitionLayout;
       readonly position: number;
-      readonly rows: readonly RowSource[];
+      readonly rows: readonly StoreReader[];
     }
   /** A handler process has closed its endpoint. */
   | { readonly kind: "handlers-stopping"; readonly process: number }

@@ -12,16 +12,16 @@
 
 import { type RecordBody, type SessionMessage } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   decodeMessage,
   ErrorBehavior,
   isCommandType,
   MessageType,
   ProtocolError,
-  type AwaitingSet,
+  type AwaitedIds,
   type ErrorMessage,
   type Failure,
-  type Message,
+  type ProtocolMessage,
   type ProposeRunCompletionMessage,
   type Result,
   type RunAttemptFailedMessage,
@@ -84,7 +84,7 @@ function tooLong(): Unacceptable {
   return new Unacceptable("journal-too-long", true);
 }
 
-function read({ type, body }: SessionMessage): Message {
+function read({ type, body }: SessionMessage): ProtocolMessage {
   try {
     return decodeMessage(type, body);
   } catch (error) {
@@ -96,7 +96,7 @@ function read({ type, body }: SessionMessage): Message {
 function applyMessage(
   state: ModelState,
   invocation: ModelInvocation,
-  message: Message,
+  message: ProtocolMessage,
   context: RecordContext,
 ): void {
   switch (message.type) {
@@ -198,13 +198,13 @@ function suspend(state: ModelState, invocation: ModelInvocation, message: Suspen
  * ends the wait, because it can never arrive. A cancellation counts only if it arrived during this attempt. An earlier
  * cancellation was in the attempt's initial journal and might already have been consumed.
  */
-function hasArrived(invocation: ModelInvocation, awaiting: AwaitingSet): boolean {
+function hasArrived(invocation: ModelInvocation, awaiting: AwaitedIds): boolean {
   const { journal, knownEntries } = invocation;
   const open = pendingCommands(invocation);
   return (
     awaiting.completions.some((id) => !open.has(id)) ||
     awaiting.signals.some((index) =>
-      hasSignal(invocation, index, index === CANCEL_SIGNAL ? knownEntries : 0),
+      hasSignal(invocation, index, index === CANCEL_SIGNAL_INDEX ? knownEntries : 0),
     ) ||
     awaiting.namedSignals.some(([name, consumed]) => signalsNamed(journal, name) > consumed)
   );

@@ -14,7 +14,7 @@ import { hashBytes, hashJson, type InheritedCall, matchesJsonHash } from "@holdf
 import {
   type AttachInvocationCommand,
   type CallCommand,
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   decodeBase64,
   encodeMessage,
   type GetInvocationOutputCommand,
@@ -74,7 +74,7 @@ export function call(
 function precedesCancel(caller: ModelInvocation, { type, cancelsBefore = Infinity }: Calling): boolean {
   if (type !== MessageType.Call || caller.cancel === "none") return false;
   const cancels = caller.journal.filter(
-    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL,
+    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX,
   );
   return cancelsBefore < cancels.length;
 }

@@ -1,7 +1,12 @@
 /** Models which events cancel an invocation (docs/reference/stopping.md#business-keys). */
 
-import type { CancelOnKey, CancelEventCutoff, SenderCancelInfo, HandlerTarget } from "@holdfast/engine";
-import { CANCEL_SIGNAL, MessageType, type Command } from "@holdfast/protocol";
+import type {
+  CancelOnFilter,
+  CancelEventStartPosition,
+  CancelOnSender,
+  HandlerTarget,
+} from "@holdfast/engine";
+import { CANCEL_SIGNAL_INDEX, MessageType, type Command } from "@holdfast/protocol";
 
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 import { handlerOf, serviceOf } from "./services.ts";
@@ -25,10 +30,10 @@ export function isCancelEvent(state: ModelState, name: string): boolean {
 export function predecessorOf(
   { cancelKey, target: { scope }, journal }: ModelInvocation,
   { cancelsBefore = 0 }: Command,
-): SenderCancelInfo | undefined {
+): CancelOnSender | undefined {
   if (cancelKey === undefined) return undefined;
   const cancels = journal.filter(
-    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL,
+    ({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX,
   );
   const hasReceivedCancel = cancelsBefore >= Math.max(1, cancels.length);
   return { key: cancelKey.key, events: cancelKey.events, hasReceivedCancel, ...(scope && { scope }) };
@@ -39,9 +44,9 @@ export function cancelKeyFor(
   state: ModelState,
   target: HandlerTarget,
   group: string | undefined,
-  predecessor?: SenderCancelInfo,
-  startedBy?: Partial<ModelEvent> & { readonly clock?: CancelEventCutoff["clock"] },
-): CancelOnKey | undefined {
+  predecessor?: CancelOnSender,
+  startedBy?: Partial<ModelEvent> & { readonly clock?: CancelEventStartPosition["clock"] },
+): CancelOnFilter | undefined {
   const names = cancelOnOf(state, target);
   const sharedCutoff = (name: string) =>
     name === startedBy?.name ? undefined : predecessor?.events.find((each) => each.name === name);
@@ -52,7 +57,7 @@ export function cancelKeyFor(
   const isSuccessor =
     predecessor?.hasReceivedCancel === false && predecessor.key === key && predecessor.scope === target.scope;
   const clock = startedBy === undefined ? state.cancelClock : startedBy.clock;
-  const now: CancelEventCutoff = { after: state.eventPosition, ...(clock && { clock }) };
+  const now: CancelEventStartPosition = { after: state.eventPosition, ...(clock && { clock }) };
   return {
     key,
     events: names.map((name) => (isSuccessor ? sharedCutoff(name) : undefined) ?? { name, ...now }),
@@ -66,7 +71,7 @@ export function cancelKeyOfCallee(
   group: string | undefined,
   caller: ModelInvocation,
   command: Command,
-): CancelOnKey | undefined {
+): CancelOnFilter | undefined {
   const cancelKey = cancelKeyFor(state, target, group, predecessorOf(caller, command));
   return command.type === MessageType.Call && command.isCleanup === true
     ? cancelKey && { key: cancelKey.key, events: [] }
@@ -88,12 +93,12 @@ export function hasCancelEvent(
 
 function follows(
   { position, origin: [partition, sequence] = [0, position] }: ModelEvent,
-  { after, clock = {} }: CancelEventCutoff,
+  { after, clock = {} }: CancelEventStartPosition,
 ): boolean {
   return position > Math.max(after, clock[0] ?? 0) && sequence > (clock[partition] ?? 0);
 }
 
-export function advanceClock(state: ModelState, clock: NonNullable<CancelEventCutoff["clock"]>): void {
+export function advanceClock(state: ModelState, clock: NonNullable<CancelEventStartPosition["clock"]>): void {
   for (const [partition, value] of Object.entries(clock)) {
     if (value <= (state.cancelClock?.[Number(partition)] ?? 0)) continue;
     state.cancelClock = { ...state.cancelClock, [partition]: value };

@@ -10,14 +10,14 @@
  */
 
 import {
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   isCommandType,
-  isInheritedEffect,
+  isInheritedAsApplied,
   MessageType,
   parseAwakeableId,
   type Command,
   type InputCommand,
-  type Message,
+  type ProtocolMessage,
 } from "@holdfast/protocol";
 
 import { modeOf } from "./call-state.ts";
@@ -55,7 +55,7 @@ export type RecordContext = {
 export function applyCommand(
   state: ModelState,
   invocation: ModelInvocation,
-  message: Message,
+  message: ProtocolMessage,
   { takeId, hasStep }: RecordContext,
 ): void {
   if (!isHandlerCommand(message)) throw violation();
@@ -66,7 +66,7 @@ export function applyCommand(
   });
   const isFull = capacity.entries <= 0 || capacity.bytes < entry.bytes - ENTRY_OVERHEAD_BYTES;
   if (isFull && message.type !== MessageType.Output) throw new Unacceptable("journal-too-long", true);
-  if (!isInheritedEffect(message)) requireState(invocation, message);
+  if (!isInheritedAsApplied(message)) requireState(invocation, message);
   const ids = claimedIds(message);
   const open = pendingCommands(invocation);
   if (ids.some((id) => id === 0 || open.has(id)) || new Set(ids).size < ids.length) throw violation();
@@ -86,7 +86,7 @@ export function applyCommand(
   }
 }
 
-function isHandlerCommand(message: Message): message is HandlerCommand {
+function isHandlerCommand(message: ProtocolMessage): message is HandlerCommand {
   return isCommandType(message.type) && message.type !== MessageType.Input;
 }
 
@@ -97,8 +97,8 @@ function perform(
   record: () => void,
   takeId: () => string,
 ): void {
-  if (isInheritedEffect(command) && command.type === MessageType.EmitEvent) takeId();
-  if (isInheritedEffect(command)) return record();
+  if (isInheritedAsApplied(command) && command.type === MessageType.EmitEvent) takeId();
+  if (isInheritedAsApplied(command)) return record();
   switch (command.type) {
     case MessageType.Output:
     case MessageType.Run:
@@ -124,7 +124,7 @@ function perform(
       return sendSignal(state, invocation, command);
     case MessageType.CompleteAwakeable: {
       const awakeable = parseAwakeableId(command.awakeableId);
-      if (awakeable === undefined || awakeable.signalIndex < FIRST_AWAKEABLE_SIGNAL)
+      if (awakeable === undefined || awakeable.signalIndex < FIRST_AWAKEABLE_INDEX)
         throw new Unacceptable("awakeable-id-invalid", false);
       record();
       const { invocationId: target, signalIndex: index } = awakeable;

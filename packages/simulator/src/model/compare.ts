@@ -1,6 +1,12 @@
 /** Describes the differences between the model and the product, using readable names. */
 
-import { toObjectKey, type Effect, type ObjectName, type ApplyOutcome, type Tables } from "@holdfast/engine";
+import {
+  toObjectRowKey,
+  type Effect,
+  type ObjectRef,
+  type ApplyOutcome,
+  type Tables,
+} from "@holdfast/engine";
 
 import { objectName } from "../object-name.ts";
 import { ANY_TEXT, resultText, textOf } from "./formatting.ts";
@@ -57,8 +63,8 @@ export function compareInvocation(model: Model, tables: Tables, id: string): Dif
   );
 }
 
-export function compareObject(model: Model, tables: Tables, address: ObjectName): Difference[] {
-  const [name, key] = [objectName(address), toObjectKey(address)];
+export function compareObject(model: Model, tables: Tables, address: ObjectRef): Difference[] {
+  const [name, key] = [objectName(address), toObjectRowKey(address)];
   const expected = model.state.objects.get(name);
   const row = tables.objects.get(key);
   return compareFields(

@@ -13,9 +13,9 @@
 
 import {
   defaultApplySettings,
-  type CancelOnKey,
-  type NewEvent,
-  type SenderCancelInfo,
+  type CancelOnFilter,
+  type EventInput,
+  type CancelOnSender,
   type EventRecipient,
 } from "@holdfast/engine";
 import {
@@ -24,12 +24,12 @@ import {
   eventValidationError,
   EVENTS_HEADER,
   expiredEventFailure,
-  flowControlProblem,
-  joinEventBatch,
+  scopeLimitKeyProblem,
+  encodeEventBatch,
   MessageType,
   type EventBatchRule,
   type EmitEventCommand,
-  type RequestEventCommand,
+  type WaitForEventCommand,
 } from "@holdfast/protocol";
 
 import { closesCycle } from "./calls.ts";
@@ -51,7 +51,7 @@ type Subscriber = MessageOf<"emit">["starts"][number];
 type Sender = {
   readonly invocation: ModelInvocation;
   readonly record: () => void;
-  readonly predecessor?: SenderCancelInfo | undefined;
+  readonly predecessor?: CancelOnSender | undefined;
 };
 
 export function emitCommand(
@@ -70,7 +70,7 @@ export function emitCommand(
 
 export function emit(
   state: ModelState,
-  sent: NewEvent,
+  sent: EventInput,
   recipients: readonly EventRecipient[],
   sender?: Sender,
 ) {
@@ -100,7 +100,7 @@ export function emit(
   return { id: event.id, existed: false, started };
 }
 
-function isRetained(state: ModelState, { name, scope = "", id }: NewEvent): boolean {
+function isRetained(state: ModelState, { name, scope = "", id }: EventInput): boolean {
   return state.events.some(
     (each) => each.hasOwnId && each.id === id && each.name === name && each.scope === scope,
   );
@@ -112,7 +112,7 @@ export function receiveEvent(state: ModelState, message: MessageOf<"emit" | "eve
   else if (!isRetained(state, sent)) accept(state, sent, message.starts);
 }
 
-function accept(state: ModelState, sent: NewEvent, subscribers: readonly Subscriber[]): ModelEvent {
+function accept(state: ModelState, sent: EventInput, subscribers: readonly Subscriber[]): ModelEvent {
   const event = store(state, sent);
   const { value: bytes, ...fields } = sent;
   for (const to of otherPartitions(state))
@@ -136,10 +136,10 @@ function publish(state: ModelState, event: ModelEvent, subscribers: readonly Sub
   }
 }
 
-function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
+function isValid(address: Omit<EventInput, "value">, bytes = 0): boolean {
   const { scope } = address;
   return (
-    (eventValidationError(address, bytes) ?? flowControlProblem(scope === undefined ? {} : { scope })) ===
+    (eventValidationError(address, bytes) ?? scopeLimitKeyProblem(scope === undefined ? {} : { scope })) ===
     undefined
   );
 }
@@ -147,7 +147,7 @@ function isValid(address: Omit<NewEvent, "value">, bytes = 0): boolean {
 /** Returns nothing if the recipient no longer subscribes to the event. */
 function resolve(
   state: ModelState,
-  { name, key, scope }: NewEvent,
+  { name, key, scope }: EventInput,
   { service, handler, id }: EventRecipient,
   sender: Sender | undefined,
 ): Subscriber[] {
@@ -175,7 +175,7 @@ function resolve(
 
 function store(
   state: ModelState,
-  { name, key, scope = "", id, value, origin }: NewEvent,
+  { name, key, scope = "", id, value, origin }: EventInput,
   assigned?: number,
 ): ModelEvent {
   const topic = topicName(name, key, scope);
@@ -242,7 +242,7 @@ function start(
   state: ModelState,
   { id, target, events }: ModelBatch,
   isBatch: boolean,
-  cancelKey: CancelOnKey | undefined,
+  cancelKey: CancelOnFilter | undefined,
 ): void {
   const last = events.at(-1);
   if (last === undefined || existing(state, id, target) !== undefined) return;
@@ -255,7 +255,7 @@ function start(
   const input = {
     type: MessageType.Input,
     headers: [[EVENTS_HEADER, JSON.stringify(described)]],
-    value: isBatch ? joinEventBatch(events.map(({ value }) => value)) : last.value,
+    value: isBatch ? encodeEventBatch(events.map(({ value }) => value)) : last.value,
   } as const;
   const call = {
     id,
@@ -279,7 +279,7 @@ function start(
 export function requestEvent(
   state: ModelState,
   invocation: ModelInvocation,
-  { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry }: RequestEventCommand,
+  { event: name, key, scope, after, lookBackMs, completionId, reportsExpiry }: WaitForEventCommand,
   record: () => void = () => {},
 ): void {
   if (!isValid({ name, key, scope: scope || undefined })) throw violation();

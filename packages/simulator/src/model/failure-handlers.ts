@@ -7,7 +7,7 @@
  */
 
 import { failureHandlerId } from "@holdfast/engine";
-import { encodeMessage, FAILURE_HEADER, MessageType, type Failure } from "@holdfast/protocol";
+import { encodeMessage, FAILURE_INFO_HEADER, MessageType, type Failure } from "@holdfast/protocol";
 
 import { entryOf } from "./journal.ts";
 import { remoteOwnerOf, send } from "./links.ts";
@@ -25,7 +25,7 @@ export function createFailureHandler(
   const original = failed.journal[0]?.message;
   if (onFailure === undefined || original?.type !== MessageType.Input) return undefined;
   if (failed.isOutdated === true) return undefined;
-  if (original.headers.some(([name]) => name === FAILURE_HEADER)) return undefined;
+  if (original.headers.some(([name]) => name === FAILURE_INFO_HEADER)) return undefined;
   if (failed.attempt === 0 && ["superseded", "dropped"].includes(failure.metadata?.[0]?.[1] ?? ""))
     return undefined;
   const { service, handler, key, scope } = failed.target;
@@ -53,7 +53,7 @@ export function createFailureHandler(
     isRaw,
     takesBatches: batch && true,
   });
-  const input = { ...original, headers: [...original.headers, [FAILURE_HEADER, header] as const] };
+  const input = { ...original, headers: [...original.headers, [FAILURE_INFO_HEADER, header] as const] };
   const source = { kind: "failure", id: failed.id } as const;
   const call = { id, target, source, idempotencyKey: undefined, inputHash: 0, startAt: 0 };
   const to = remoteOwnerOf(state, id);

@@ -1,7 +1,7 @@
 /** Models the longer retention of failures (docs/concepts/invocation-lifecycle.md). */
 
 import { hasFailedPermanently } from "@holdfast/engine";
-import { CANCEL_SIGNAL, readCancelReason, MessageType } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX, readCancelReason, MessageType } from "@holdfast/protocol";
 
 import { findSuccessor } from "./inheritance.ts";
 import type { ModelInvocation, ModelState } from "./model-state.ts";
@@ -14,7 +14,7 @@ export function isNeededForRestart(invocation: ModelInvocation): boolean {
   if ((readCancelReason(result.failure) ?? cancelReason) === "caller") return true;
   const isCancelled = journal
     .slice(invocation.copiedEntries ?? 0)
-    .some(({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL);
+    .some(({ message }) => message.type === MessageType.Signal && message.index === CANCEL_SIGNAL_INDEX);
   // The classification of failures depends on strings of Restate's protocol, which the model does not duplicate.
   const extras = cancelReason === undefined ? undefined : { cancelReason };
   return hasFailedPermanently({ result, cancelledInAttempt: Number(isCancelled), extras });

@@ -2,10 +2,10 @@
 
 import {
   messageTypeName,
-  FAILURE_HEADER,
-  type Message,
+  FAILURE_INFO_HEADER,
+  type ProtocolMessage,
   type NotificationResult,
-  type FailureHeader,
+  type OnFailureHeader,
 } from "@holdfast/protocol";
 
 /** A placeholder for message text whose wording the model does not predict. */
@@ -17,8 +17,8 @@ const decoder = new TextDecoder();
 export function textOf(value: unknown): string {
   if (value instanceof Uint8Array) return `bytes:${decoder.decode(value)}`;
   if (value instanceof Map || value instanceof Set) return textOf([...value]);
-  if (Array.isArray(value) && value[0] === FAILURE_HEADER) {
-    const header = JSON.parse(String(value[1])) as FailureHeader;
+  if (Array.isArray(value) && value[0] === FAILURE_INFO_HEADER) {
+    const header = JSON.parse(String(value[1])) as OnFailureHeader;
     return textOf({ ...header, failure: { kind: "failure", failure: header.failure } });
   }
   if (Array.isArray(value)) return `[${value.map(textOf).join(", ")}]`;
@@ -88,7 +88,7 @@ export function failure(code: number, message: string): NotificationResult & { k
   return { kind: "failure", failure: { code, message } };
 }
 
-export function messageText(message: Message): string {
+export function messageText(message: ProtocolMessage): string {
   const { type, ...fields } = message;
   return `${messageTypeName(type)} ${textOf(fields)}`;
 }

@@ -3,8 +3,8 @@
  * including stale ones.
  */
 
-import { timerDue, type ScheduleChange, type ScheduleTick } from "@holdfast/engine";
-import { OVERLAP_POLICIES, type ScheduleFields } from "@holdfast/protocol";
+import { timerDueAt, type ScheduleChange, type DueOccurrences } from "@holdfast/engine";
+import { OVERLAP_POLICIES, type ScheduleJson } from "@holdfast/protocol";
 
 import type { Draws, HistoryTheme } from "../../../engine/src/testing/history-theme.ts";
 import { object, service } from "../../../engine/src/testing/manifest-builders.ts";
@@ -31,7 +31,7 @@ export const scheduleHistories: HistoryTheme = {
   },
 };
 
-function drawFields(draws: Draws): ScheduleFields {
+function drawFields(draws: Draws): ScheduleJson {
   return {
     ...draws.oneOf([{ every: "1s" }, { cron: "* * * * *" }, { cron: "* * * * *", zone: "UTC" }]),
     overlap: draws.oneOf(["skip", ...OVERLAP_POLICIES]),
@@ -39,7 +39,7 @@ function drawFields(draws: Draws): ScheduleFields {
   };
 }
 
-function drawTimes(world: World, draws: Draws): ScheduleTick["times"] {
+function drawTimes(world: World, draws: Draws): DueOccurrences["times"] {
   const count =
     [...world.tables.invocations.all()].length > INVOCATIONS_MAX ? 0 : draws.oneOf([1, 1, 1, 2, 3]);
   // Use few distinct times, so that the same workflow run is sometimes requested twice.
@@ -116,10 +116,10 @@ function fire(world: World, draws: Draws): void {
   const timers = [...world.tables.schedules.all()].flatMap(({ timer }) => (timer === "" ? [] : timer));
   if (timers.length === 0) return;
   const timer = draws.oneOf(timers);
-  if (draws.below(4) > 0) world.advance(Math.max(0, timerDue(timer) - world.now));
+  if (draws.below(4) > 0) world.advance(Math.max(0, timerDueAt(timer) - world.now));
   const due = world.now + draws.oneOf([-5, 10, 200]);
   const late = { first: 0, last: 5, count: draws.oneOf([1, 4]), isMore: false };
-  const tick: ScheduleTick = {
+  const tick: DueOccurrences = {
     timer,
     times: drawTimes(world, draws),
     ...(draws.below(6) === 5 ? { late } : {}),

@@ -6,7 +6,7 @@
  * - Signals for the earlier invocation reach the restart that continues its work.
  */
 import {
-  callFingerprint,
+  restartCallIdentity,
   hashText,
   stableCallFingerprint,
   type RestartCarryOver,
@@ -53,7 +53,7 @@ export function inheritedCall(
   { id, seedId, inherited }: ModelInvocation,
   command: CallCommand | OneWayCallCommand,
 ): InheritedCall | undefined {
-  const { target, input } = callFingerprint(command);
+  const { target, input } = restartCallIdentity(command);
   const hasIds = inherited?.calls.some((each) => each.neutral !== undefined) === true;
   const neutral = (hasIds ? stableCallFingerprint(command, { id, seedId }) : undefined) ?? {
     target: NaN,

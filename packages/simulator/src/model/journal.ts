@@ -4,7 +4,7 @@
  */
 
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   getCompletionId,
   getCompletionType,
   encodeMessage,
@@ -165,7 +165,7 @@ export function prefixOf(
     }
     const answered = getCompletionId(entry.message);
     if (answered !== undefined) return unanswered.delete(answered);
-    const isCancel = entry.message.type === MessageType.Signal && entry.message.index === CANCEL_SIGNAL;
+    const isCancel = entry.message.type === MessageType.Signal && entry.message.index === CANCEL_SIGNAL_INDEX;
     const isNote = entry.message.type === MessageType.Signal && entry.message.note !== undefined;
     return index < (isCancel ? last : keepsSignals && !isNote ? journal.length : end);
   });

@@ -12,7 +12,7 @@
 
 import { isInputRejection, type InvocationStatus } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   getCompletionId,
   DAY,
   isCommandType,
@@ -455,7 +455,7 @@ export function deliverHeldCancel(state: ModelState, invocation: ModelInvocation
     .flatMap(({ message }) => (isCommandType(message.type) ? [getCompletionId(message)] : []));
   const isCleaningUp =
     awaiting.completions.some((id) => cleanUp.includes(id)) ||
-    awaiting.signals.some((index) => index !== CANCEL_SIGNAL) ||
+    awaiting.signals.some((index) => index !== CANCEL_SIGNAL_INDEX) ||
     awaiting.namedSignals.length > 0;
   if (isCleaningUp) return;
   invocation.cancel = "told";
@@ -463,7 +463,7 @@ export function deliverHeldCancel(state: ModelState, invocation: ModelInvocation
   notify(state, invocation, CANCEL, "cancel");
 }
 
-const CANCEL = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
+const CANCEL = { type: MessageType.Signal, index: CANCEL_SIGNAL_INDEX, result: { kind: "void" } } as const;
 
 /**
  * Returns the ids of the invocations that a Restate SDK handler created, excluding those that it only joined through an

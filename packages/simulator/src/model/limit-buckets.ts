@@ -4,7 +4,7 @@
  * debts of rate limits and the due times of their timers.
  */
 
-import type { Rate } from "@holdfast/protocol";
+import type { RateLimit } from "@holdfast/protocol";
 
 import { limitsOf, prefixes, scopeBuckets } from "./limit-rules.ts";
 import type { ModelDebt, ModelInvocation, ModelState } from "./model-state.ts";
@@ -39,7 +39,7 @@ export function slotsTakenIn(state: ModelState, bucket: string): number {
  * Returns the debt, scaled so that one start costs `periodMs`. A debt that accrued under an earlier rule is capped at the
  * new burst size.
  */
-function owed(debt: ModelDebt | undefined, { periodMs, burst }: Rate): number {
+function owed(debt: ModelDebt | undefined, { periodMs, burst }: RateLimit): number {
   if (debt === undefined) return 0;
   const amount =
     debt.rate.periodMs === periodMs ? debt.amount : Math.ceil((debt.amount / debt.rate.periodMs) * periodMs);

@@ -8,7 +8,7 @@
  * in the scope's queue or at the front of the handler's queue.
  */
 
-import { PRIORITY_STEP_MS } from "@holdfast/protocol";
+import { PRIORITY_HEAD_START_MS } from "@holdfast/protocol";
 
 import { areOpen } from "./limit-buckets.ts";
 import { limitsOf, prefixes, scopeBuckets, SCOPES, SERVICES } from "./limit-rules.ts";
@@ -145,7 +145,7 @@ export function byAge(a: ModelInvocation, b: ModelInvocation): number {
   const since = ({ attempt, createdAt, dueAt, queueing }: ModelInvocation): number =>
     attempt > 0
       ? Number.MIN_SAFE_INTEGER
-      : Math.max(createdAt, dueAt) - (queueing.priority ?? 0) * PRIORITY_STEP_MS;
+      : Math.max(createdAt, dueAt) - (queueing.priority ?? 0) * PRIORITY_HEAD_START_MS;
   const claims = Number(b.claim !== undefined) - Number(a.claim !== undefined);
   return since(a) - since(b) || claims || (a.id < b.id ? -1 : 1);
 }

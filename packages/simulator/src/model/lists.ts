@@ -3,7 +3,7 @@
  * as long as its key has it or a journal contains a read of it. The limits of one read are not modeled.
  */
 
-import { encodeListRange, type AppendListCommand, type ReadListCommand } from "@holdfast/protocol";
+import { encodeListReadResult, type AppendListCommand, type ReadListCommand } from "@holdfast/protocol";
 
 import { completeCommand } from "./lifecycle.ts";
 import { Unacceptable, type ModelInvocation, type ModelState } from "./model-state.ts";
@@ -40,7 +40,10 @@ export function readList(state: ModelState, invocation: ModelInvocation, command
     !isEmpty && from >= command.cachedFrom && from < command.cachedTo && command.cachedTo <= length;
   const { cachedTo, cachedHash } = usesCache ? command : { cachedTo: 0, cachedHash: 0 };
   const range = { list: list?.id ?? 0, length, from, to, cachedTo, cachedHash, items: [], hash: 0 };
-  completeCommand(state, invocation, command.completionId, { kind: "value", value: encodeListRange(range) });
+  completeCommand(state, invocation, command.completionId, {
+    kind: "value",
+    value: encodeListReadResult(range),
+  });
 }
 
 /** Returns the lists that must be stored. */

@@ -4,16 +4,16 @@
  */
 
 import {
-  type CancelOnKey,
+  type CancelOnFilter,
   defaultApplySettings,
-  type AwaitingSet,
+  type AwaitedIds,
   type ApplySettings,
   type RestartInheritance,
   type InvocationSource,
   type InvocationStatus,
   type LimitRule,
-  type NotRunReason,
-  type Placement,
+  type RunSkipReason,
+  type OwnPartition,
   type PlannedOccurrence,
   type HandlerTarget,
 } from "@holdfast/engine";
@@ -24,7 +24,7 @@ import type {
   HandlerOptions,
   JournalMessage,
   Queueing,
-  Rate,
+  RateLimit,
   Result,
   RunAttemptFailedMessage,
   ScheduleSettings,
@@ -67,7 +67,7 @@ export type ModelInvocation = {
   readonly createdAt: number;
   /** The queueing options, including those inherited from limit rules. */
   queueing: Queueing;
-  cancelKey?: CancelOnKey | undefined;
+  cancelKey?: CancelOnFilter | undefined;
   /** True while a call that itself set `singleton: "replace"` is waiting for its delay to end. */
   isDelayedReplacement?: boolean;
   /** True if a newer call replaced this one on acceptance. Its idempotency key then stays in use. */
@@ -123,7 +123,7 @@ export type ModelInvocation = {
    * overwritten by later attempts that are lost before they reach the handler.
    */
   lastFailure: string | undefined;
-  awaiting: AwaitingSet | undefined;
+  awaiting: AwaitedIds | undefined;
   /** The invocation that each open call or attach is waiting for, keyed by completion id. */
   readonly targets: Map<number, string>;
   /** The latest failure report of each step. */
@@ -161,7 +161,12 @@ export type ModelClaim = {
 };
 
 /** The debt of a bucket's rate limit. See `limit-buckets.ts`. `due` is the due time of the debt's timer. */
-export type ModelDebt = { readonly amount: number; readonly at: number; readonly rate: Rate; due: number };
+export type ModelDebt = {
+  readonly amount: number;
+  readonly at: number;
+  readonly rate: RateLimit;
+  due: number;
+};
 
 export type ModelPromise = {
   result: Result | undefined;
@@ -230,7 +235,7 @@ export type ModelTime = {
   readonly id?: string;
   readonly calendar?: number | undefined;
   kind?: "backfill" | "delayed" | "catch-up" | undefined;
-  state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | NotRunReason;
+  state: "waiting" | "running" | "succeeded" | "failed" | "cancelled" | RunSkipReason;
 };
 
 /** An inclusive time range. */
@@ -327,7 +332,7 @@ export class ModelState {
   /** The effects of the current record. */
   effects: ModelEffect[] = [];
   /** Undefined if the engine is the only partition. */
-  placement: Placement | undefined;
+  placement: OwnPartition | undefined;
   /** The number of configuration changes that the partition has applied since it got its placement. */
   configVersion = 0;
   /** Keyed by the number of the other partition. */

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ACTION_KINDS, defaultApplySettings, toObjectKey, type RecordBody } from "@holdfast/engine";
+import {
+  OPERATOR_RECORD_KINDS,
+  defaultApplySettings,
+  toObjectRowKey,
+  type RecordBody,
+} from "@holdfast/engine";
 import { MessageType, messageTypeName } from "@holdfast/protocol";
 import fc from "fast-check";
 
@@ -39,7 +44,7 @@ const MAY_BE_REFUSED: ReadonlyArray<RecordBody["kind"]> = [
   "attempt-lost",
   "signal",
   "complete-promise",
-  ...ACTION_KINDS,
+  ...OPERATOR_RECORD_KINDS,
   "register-deployment",
   "remove-deployment",
   "patch-state",
@@ -135,7 +140,7 @@ test("removing a run keeps the state of an idle key after the workflow has becom
   attempt.set("balance", "7");
   attempt.return("done");
   for (const id of runs) w.must({ kind: "purge", id, journalOnly: false });
-  const stateOf = (key) => w.tables.objects.get(toObjectKey({ service: "flow", key }))?.state;
+  const stateOf = (key) => w.tables.objects.get(toObjectRowKey({ service: "flow", key }))?.state;
   assert.equal(stateOf("used")?.has("balance"), true);
   assert.equal(stateOf("unused"), undefined);
 });

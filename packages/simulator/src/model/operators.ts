@@ -1,6 +1,6 @@
 /** Models operator actions and retention (docs/reference/http-api.md "Actions"). */
 
-import { unreachable, type ActionRecord, type RecordBody } from "@holdfast/engine";
+import { assertNever, type OperatorRecord, type RecordBody } from "@holdfast/engine";
 import { MessageType, type JournalMessage } from "@holdfast/protocol";
 
 import { isDetached } from "./call-state.ts";
@@ -30,7 +30,7 @@ type RecordOf<Kind extends RecordBody["kind"]> = Extract<RecordBody, { readonly 
 const DAY_MS = 24 * 3_600_000;
 
 /** Applies an action record. */
-export function applyAction(state: ModelState, record: ActionRecord) {
+export function applyAction(state: ModelState, record: OperatorRecord) {
   switch (record.kind) {
     case "cancel":
       return cancelOne(state, record.id);
@@ -55,7 +55,7 @@ export function applyAction(state: ModelState, record: ActionRecord) {
     case "record-outcome":
       return recordOutcome(state, record);
     default:
-      return unreachable(record, "action without a case in model/operators.ts");
+      return assertNever(record, "action without a case in model/operators.ts");
   }
 }
 

@@ -1,6 +1,6 @@
 /** Converts the placement, the links and the deferred tasks of the model and of the product to comparable fields. */
 
-import type { Placement, Tables } from "@holdfast/engine";
+import type { OwnPartition, Tables } from "@holdfast/engine";
 
 import { textOf } from "./formatting.ts";
 import { linkTo, otherPartitions } from "./links.ts";
@@ -30,7 +30,7 @@ export function partitionRowParts({ partitions, tasks }: Tables): Parts {
   return { ...parts, "deferred tasks": tasksText(deferred) };
 }
 
-function placementParts(placement: Placement | undefined, configVersion: number): Parts {
+function placementParts(placement: OwnPartition | undefined, configVersion: number): Parts {
   return {
     placement: placement && `${placement.partition} of ${placement.count}`,
     "configuration changes": configVersion,

@@ -3,7 +3,7 @@
  * exactly once, and in order. A message leaves its outbox only when its receiver has acknowledged it.
  */
 
-import { decodePartitionMessage, decodeRecords, must, type ReceiveMessagesRecord } from "@holdfast/engine";
+import { decodePartitionMessage, decodeRecords, must, type PartitionMessagesRecord } from "@holdfast/engine";
 
 import { probe } from "./callees.ts";
 import { advanceClock } from "./cancel-keys.ts";
@@ -20,7 +20,7 @@ import type { Stack } from "./tasks.ts";
 
 export function receive(
   state: ModelState,
-  { from, first, messages, acknowledged }: ReceiveMessagesRecord,
+  { from, first, messages, acknowledged }: PartitionMessagesRecord,
 ): void {
   const link = linkTo(state, from);
   const hasGap = messages.length > 0 && first > link.received + 1;

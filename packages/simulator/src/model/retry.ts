@@ -5,7 +5,7 @@
  * corresponding engine test is `lifecycle/retry.test.ts`.
  */
 
-import { CANCEL_SIGNAL, type AwaitingSet, type Failure, type RetryPolicy } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX, type AwaitedIds, type Failure, type RetryPolicy } from "@holdfast/protocol";
 
 import { failAfterCallees } from "./callees.ts";
 import { hasSignal } from "./journal.ts";
@@ -37,7 +37,7 @@ export type AttemptFailure = {
    * The notifications that the handler awaits concurrently with the failed operation. Any of them starts the next attempt
    * early.
    */
-  readonly awaiting?: AwaitingSet | undefined;
+  readonly awaiting?: AwaitedIds | undefined;
   /** True if one of the `awaiting` notifications has already arrived. */
   readonly isWoken?: boolean;
   /**
@@ -51,7 +51,7 @@ export function failAttempt(state: ModelState, invocation: ModelInvocation, fail
   const { code, failure, as, delayMs } = failed;
   closeExecutions(state, invocation, "withdrawn");
   if (!staysInCrashCount(invocation, failed)) invocation.lastFailure = code;
-  if (failed.mayMissCancel === true && hasSignal(invocation, CANCEL_SIGNAL, invocation.knownEntries)) {
+  if (failed.mayMissCancel === true && hasSignal(invocation, CANCEL_SIGNAL_INDEX, invocation.knownEntries)) {
     invocation.failuresSinceCommand += 1;
     return startAttempt(state, invocation);
   }
@@ -95,7 +95,7 @@ function retryAfter(
   state: ModelState,
   invocation: ModelInvocation,
   [from, to]: Window,
-  awaiting: AwaitingSet | undefined,
+  awaiting: AwaitedIds | undefined,
 ): void {
   if (to === 0) return startAttempt(state, invocation);
   invocation.isRetriedSoon = from <= SLOT_KEPT_MS;
@@ -106,7 +106,7 @@ function retryAfter(
 }
 
 /** Pauses an invocation. A notification in `awaiting` resumes it automatically. */
-export function pause(state: ModelState, invocation: ModelInvocation, awaiting?: AwaitingSet): void {
+export function pause(state: ModelState, invocation: ModelInvocation, awaiting?: AwaitedIds): void {
   closeExecutions(state, invocation, "withdrawn");
   stopWaiting(state, invocation);
   stopRunning(state, invocation, "paused");

@@ -3,13 +3,13 @@
  * all times from the records.
  */
 
-import type { DueOccurrence, RecordBody, ScheduleTick } from "@holdfast/engine";
+import type { DueOccurrence, RecordBody, DueOccurrences } from "@holdfast/engine";
 import {
   encodeValue,
   pickFlowControl,
   MessageType,
-  type Header,
-  type Overlap,
+  type HeaderPair,
+  type OverlapPolicy,
   type ScheduleSettings,
 } from "@holdfast/protocol";
 
@@ -199,7 +199,7 @@ export function syncDeclaredSchedules(state: ModelState): void {
 }
 
 /** Applies a tick. It is ignored unless it refers to the schedule's current timer and that timer is due. */
-export function tick(state: ModelState, given: ScheduleTick): void {
+export function tick(state: ModelState, given: DueOccurrences): void {
   const { timer: key, late, times, next, problem, afterOutage = false } = given;
   const [due, number] = key.split("-").map(Number);
   const timer = state.timers.get(number ?? 0);
@@ -237,7 +237,7 @@ function offer(
   state: ModelState,
   schedule: ModelSchedule,
   { due, id, covers }: DueOccurrence,
-  policy: Overlap | undefined,
+  policy: OverlapPolicy | undefined,
   origin: Origin,
 ): void {
   const overlap = policy ?? "skip";
@@ -278,7 +278,7 @@ function offer(
     for (const run of timesInState(schedule, "running")) if (run.kind !== "backfill") run.kind = undefined;
 }
 
-function kindOf(schedule: ModelSchedule, overlap: Overlap, origin: Origin): ModelTime["kind"] {
+function kindOf(schedule: ModelSchedule, overlap: OverlapPolicy, origin: Origin): ModelTime["kind"] {
   if (origin === "backfill") return origin;
   if (origin === "outage" && settingsOf(schedule).catchUp !== undefined) return "catch-up";
   if (origin === "run" || (overlap !== "skip" && overlap !== "queue-one")) return undefined;
@@ -317,7 +317,7 @@ function begin(state: ModelState, schedule: ModelSchedule, time: ModelTime): voi
     time.state = existing(state, id, target) === undefined ? "running" : "exists";
     if (time.state === "exists") return;
     requireCapacity(state, target);
-    const headers: Header[] = [
+    const headers: HeaderPair[] = [
       ["x-holdfast-schedule", schedule.name],
       ["x-holdfast-due", iso],
     ];

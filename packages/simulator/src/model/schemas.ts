@@ -3,7 +3,7 @@
  * same extra journal capacity as an undo step.
  */
 
-import { MessageType, SCHEMA_SIGNAL, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
+import { MessageType, SCHEMA_SIGNAL_INDEX, type ProposeSchemaNoteMessage } from "@holdfast/protocol";
 
 import { remainingCapacity } from "./journal-limits.ts";
 import { notify } from "./lifecycle.ts";
@@ -17,5 +17,10 @@ export function recordSchemaResult(
   const undo = { type: MessageType.Run, completionId: 1, role: "undo" } as const;
   const { entries, bytes } = remainingCapacity(state, invocation, { next: undo, hasMargin: true });
   if (entries <= 0 || bytes <= 0) throw new Unacceptable("journal-too-long", true);
-  notify(state, invocation, { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result }, "handler");
+  notify(
+    state,
+    invocation,
+    { type: MessageType.Signal, index: SCHEMA_SIGNAL_INDEX, note, result },
+    "handler",
+  );
 }

@@ -5,7 +5,7 @@
  */
 
 import type { RecordBody } from "@holdfast/engine";
-import { CANCEL_SIGNAL, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX, MessageType, type Result, type SignalNotification } from "@holdfast/protocol";
 
 import { findSuccessor } from "./inheritance.ts";
 import { remainingCapacity } from "./journal-limits.ts";
@@ -27,7 +27,7 @@ type Sent = {
 /** Sends a signal from a handler to another invocation or to itself. */
 export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sent): void {
   const { target: id, index, signalName: name, result } = sent;
-  const mayRepeatCancel = (index === CANCEL_SIGNAL && sender.cancel !== "none") || undefined;
+  const mayRepeatCancel = (index === CANCEL_SIGNAL_INDEX && sender.cancel !== "none") || undefined;
   const message = { kind: "signal", id, index, name, result, sender: sender.id, mayRepeatCancel } as const;
   const to = remoteOwnerOf(state, id);
   if (to === undefined) applySignal(state, message);
@@ -37,9 +37,9 @@ export function sendSignal(state: ModelState, sender: ModelInvocation, sent: Sen
 /** Applies a signal from a handler in any partition. */
 export function applySignal(state: ModelState, message: MessageOf<"signal">): void {
   const { id, index, name, result, sender } = message;
-  const target = state.invocations.get(index === CANCEL_SIGNAL ? id : receiverOf(state, id));
+  const target = state.invocations.get(index === CANCEL_SIGNAL_INDEX ? id : receiverOf(state, id));
   if (target === undefined || target.status === "completed") return;
-  if (index === CANCEL_SIGNAL) {
+  if (index === CANCEL_SIGNAL_INDEX) {
     if (!isPassedOn(message, target)) cancel(state, target, sender);
     return;
   }
@@ -108,7 +108,7 @@ export function cancelOne(state: ModelState, id: string, by = "") {
 
 export function signal(state: ModelState, record: SignalRecord) {
   const { id, index, name, result, cause } = record;
-  if (index === CANCEL_SIGNAL) return cancelOne(state, id, cause);
+  if (index === CANCEL_SIGNAL_INDEX) return cancelOne(state, id, cause);
   if (index === 0) throw new Refused("awakeable-id-invalid");
   const target = state.live(receiverOf(state, id));
   if (index !== undefined && hasSignal(target, index)) return { unchanged: true };

@@ -5,8 +5,8 @@ import { test } from "node:test";
 import {
   digestStateValue,
   digestStateKeys,
-  endedByRequest,
-  callFingerprint,
+  wasTerminated,
+  restartCallIdentity,
   isAbortedRestart,
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
@@ -59,7 +59,7 @@ function restart(world, id, newId, inherited) {
 
 function inheritedCall(address, fields, command = {}) {
   const call = { type: MessageType.Call, ...parseAddress(address), parameter: bytesOf("before"), ...command };
-  return { ...callFingerprint(call), takesAnyInput: false, inherited: NOTHING, ...fields };
+  return { ...restartCallIdentity(call), takesAnyInput: false, inherited: NOTHING, ...fields };
 }
 
 const append = (attempt) => attempt.send({ type: MessageType.AppendList, key: "log", items: [bytesOf("1")] });
@@ -87,7 +87,7 @@ for (const [expected, change, name] of [
     assert.deepEqual(second.result.failure.metadata, [["holdfast.code", "restart-unsafe"]]);
     assert.match(second.result.failure.message, new RegExp(`${name}.*--reread-state`));
     assert.deepEqual([second.attempt, second.extras.failureHandler], [0, undefined]);
-    assert.deepEqual([isAbortedRestart(second), endedByRequest(second)], [true, false]);
+    assert.deepEqual([isAbortedRestart(second), wasTerminated(second)], [true, false]);
     const third = rowOf(world, "third");
     assert.deepEqual([third.status, third.inherited.state.changed], ["running", [expected.name]]);
     world.replayAll();

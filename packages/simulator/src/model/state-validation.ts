@@ -1,6 +1,6 @@
 /** Models the validation of inherited state at the lock (docs/reference/restarts.md). */
 
-import { digestStateValue, digestStateKeys, type ExpectedState } from "@holdfast/engine";
+import { digestStateValue, digestStateKeys, type InheritedStateRead } from "@holdfast/engine";
 
 import type { ModelInvocation, ModelState } from "./model-state.ts";
 
@@ -9,7 +9,7 @@ export function checkOutdated(state: ModelState, invocation: ModelInvocation): b
   const { inherited, attempt, target } = invocation;
   if (inherited?.state === undefined || attempt > 0) return false;
   const object = state.object(target);
-  const differs = (expected: ExpectedState): boolean => {
+  const differs = (expected: InheritedStateRead): boolean => {
     if (expected.kind === "keys") return expected.digest !== digestStateKeys(object.state.keys());
     if (expected.kind === "value" && expected.digest === "" && object.lists.has(expected.name)) return true;
     if (expected.kind === "value")

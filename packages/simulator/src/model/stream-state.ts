@@ -1,8 +1,8 @@
 /** The model's state of streams, lists and events. */
 
-import type { NewEvent, SequenceEntry, HandlerTarget } from "@holdfast/engine";
+import type { EventInput, StreamPageEntry, HandlerTarget } from "@holdfast/engine";
 
-export type ModelStreamEntry = SequenceEntry & { readonly at: number };
+export type ModelStreamEntry = StreamPageEntry & { readonly at: number };
 
 export type ModelStream = {
   readonly createdAt: number;
@@ -26,7 +26,7 @@ export type ModelEvent = {
   readonly scope: string;
   readonly position: number;
   readonly id: string;
-  readonly origin: NewEvent["origin"];
+  readonly origin: EventInput["origin"];
   readonly hasOwnId: boolean;
   readonly value: Uint8Array;
 };

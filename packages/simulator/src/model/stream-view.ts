@@ -1,6 +1,12 @@
 /** Converts the streams, lists and events of the model and of the product to named fields. See `view.ts`. */
 
-import { firstOffset, pageEntries, type SequenceEntry, type StreamRow, type Tables } from "@holdfast/engine";
+import {
+  oldestOffset,
+  sequencePageEntries,
+  type StreamPageEntry,
+  type StreamRow,
+  type Tables,
+} from "@holdfast/engine";
 
 import { rowsUnder } from "../../../engine/src/testing/dump-tables.ts";
 import { textOf } from "./formatting.ts";
@@ -31,13 +37,13 @@ export function modelStreamParts(state: ModelState): Viewed[] {
 }
 
 export function streamRowParts({ sequences, events }: Tables): Viewed[] {
-  const entriesOf = ({ id }: { readonly id: number }): SequenceEntry[] =>
-    rowsUnder(sequences.pages, `pages/${id}/`).flatMap(([, page]) => pageEntries(page));
+  const entriesOf = ({ id }: { readonly id: number }): StreamPageEntry[] =>
+    rowsUnder(sequences.pages, `pages/${id}/`).flatMap(([, page]) => sequencePageEntries(page));
   const numbered = <Row>(rows: ReadonlyArray<readonly [string, Row]>): Row[] =>
     rows.toSorted(([a], [b]) => a.length - b.length).map(([, row]) => row);
   return [
     ...rowsUnder(sequences.streams, "streams/").map(([key, row]) =>
-      streamView(key, row, firstOffset(row), entriesOf(row)),
+      streamView(key, row, oldestOffset(row), entriesOf(row)),
     ),
     ...rowsUnder(sequences.lists, "lists/").map(([, row]) =>
       listView(
@@ -60,7 +66,7 @@ function streamView(
   key: string,
   { createdAt, writers }: Pick<StreamRow, "createdAt" | "writers">,
   first: number,
-  entries: readonly SequenceEntry[],
+  entries: readonly StreamPageEntry[],
 ): Viewed {
   const parts = entries.map(
     ({ kind, writer, tag, value }, index) =>

@@ -10,10 +10,10 @@
  * The limits on the number of streams and writers are not modeled.
  */
 
-import { defaultApplySettings, streamKey, type RecordBody, type SequenceEntry } from "@holdfast/engine";
+import { defaultApplySettings, streamKey, type RecordBody, type StreamPageEntry } from "@holdfast/engine";
 import {
   readCancelReason,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
   streamNameProblem,
@@ -44,7 +44,7 @@ export function write(
 ): void {
   if (items.some(({ length }) => length > STREAM_ITEM_BYTES_MAX))
     throw new Unacceptable("message-too-large", true);
-  if ((streamNameProblem(name) ?? flowControlProblem(scope === "" ? {} : { scope })) !== undefined)
+  if ((streamNameProblem(name) ?? scopeLimitKeyProblem(scope === "" ? {} : { scope })) !== undefined)
     throw violation();
   record();
   if (items.length === 0) return;
@@ -93,7 +93,7 @@ export function closeExecutions(
     const closed = [...executions].filter(([each]) => each === (step ?? each));
     if (stream === undefined || closed.length === 0) continue;
     for (const [each] of closed) executions.delete(each);
-    const closing: SequenceEntry["kind"] =
+    const closing: StreamPageEntry["kind"] =
       kind === "withdrawn" && stream.keepFailed ? "execution-failed" : kind;
     const entries = closed.map(([, tag]) => ({ kind: closing, writer, tag, value: EMPTY }));
     append(state, key, stream, entries);
@@ -109,7 +109,7 @@ export function endStreams(state: ModelState, invocation: ModelInvocation, resul
   }
 }
 
-function outcomeOf({ cancel }: ModelInvocation, result: Result): SequenceEntry["kind"] {
+function outcomeOf({ cancel }: ModelInvocation, result: Result): StreamPageEntry["kind"] {
   if (result.kind !== "failure") return "succeeded";
   const reason = readCancelReason(result.failure);
   if (reason !== undefined) return ["request", "caller", "callee"].includes(reason) ? "cancelled" : "failed";
@@ -125,7 +125,7 @@ function append(
   state: ModelState,
   key: string,
   stream: ModelStream,
-  entries: readonly SequenceEntry[],
+  entries: readonly StreamPageEntry[],
 ): void {
   for (const each of entries) {
     const entry = { ...each, at: state.now };

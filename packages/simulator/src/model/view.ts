@@ -4,9 +4,9 @@
  */
 
 import {
-  documentKey,
-  splitObjectKey,
-  timerDue,
+  documentRowKey,
+  splitObjectRowKey,
+  timerDueAt,
   type Invocation,
   type InvocationStatus,
   type JournalEntry,
@@ -127,7 +127,7 @@ export function viewRow(tables: Tables, row: Readonly<Invocation>): Fields {
     ([completionId, { kind, detail, failures }]) =>
       `${completionId} ${kind} ${kind === "sleep" ? "" : detail} ${failures}`,
   );
-  const due = row.timer === "" ? undefined : timerDue(row.timer);
+  const due = row.timer === "" ? undefined : timerDueAt(row.timer);
   return fields({
     ...invocationParts({ ...row, isLive, lastFailure: row.lastFailure?.code }),
     "restart seed": row.seedId,
@@ -307,11 +307,11 @@ export function viewTables(tables: Tables): View {
   view.set("partition", viewPartitionRows(tables));
   for (const [id, row] of tables.invocations.all()) view.set(`invocation ${id}`, viewRow(tables, row));
   for (const [key, row] of tables.objects.all()) {
-    view.set(`object ${objectName(splitObjectKey(key))}`, viewObjectRow(tables, key, row));
+    view.set(`object ${objectName(splitObjectRowKey(key))}`, viewObjectRow(tables, key, row));
   }
   for (const [key, row] of tables.timers.all()) {
-    const due = timerDue(key);
-    const id = row.kind === "promises" ? objectName(splitObjectKey(row.id)) : row.id;
+    const due = timerDueAt(key);
+    const id = row.kind === "promises" ? objectName(splitObjectRowKey(row.id)) : row.id;
     const number = String(Number(key.split("-")[1]));
     view.set(...timerView({ ...row, id: row.kind === "tasks" ? number : id, due: [due, due] }));
   }
@@ -330,7 +330,7 @@ export function viewTables(tables: Tables): View {
 
 function documentsIn(tables: Tables): Record<string, string> {
   const rows = documentRows(tables);
-  return Object.fromEntries(rows.map(([key, { text }]) => [key.slice(documentKey("").length), text]));
+  return Object.fromEntries(rows.map(([key, { text }]) => [key.slice(documentRowKey("").length), text]));
 }
 
 function ruleView(rule: LimitRule): Fields {

@@ -16,7 +16,7 @@ export const backlogMutants: readonly Mutant[] = [
     theme: "backlog",
     breaks: "An invocation that leaves the backlog keeps its reserved start, which blocks a rate limit.",
     file: "packages/engine/src/rules/dispatch/backlog.ts",
-    find: "reserveStart(context, heldSlotBuckets(row), -1);",
+    find: "reserveRateSlot(context, heldSlotBuckets(row), -1);",
     replace: "",
   },
 ];

@@ -18,8 +18,8 @@ export const bucketMutants: readonly Mutant[] = [
     name: "limit-key-not-limited",
     breaks: "Only the limit of the scope is checked, not that of the limit key.",
     file: BUCKETS,
-    find: "return buckets.every((bucket) => isBucketOpen(tables, bucket));",
-    replace: "return buckets.slice(0, 2).every((bucket) => isBucketOpen(tables, bucket));",
+    find: "return buckets.every((bucket) => bucketAllowsStart(tables, bucket));",
+    replace: "return buckets.slice(0, 2).every((bucket) => bucketAllowsStart(tables, bucket));",
   },
   {
     name: "room-given-to-nobody",
@@ -61,7 +61,7 @@ export const bucketMutants: readonly Mutant[] = [
     breaks: "One record starts the whole queue of a service.",
     theme: "slices",
     file: TURNS,
-    find: "else if (spendBudget(context)) serveHandlerQueue(",
+    find: "else if (spendWorkBudget(context)) serveHandlerQueue(",
     replace: "else if (true) serveHandlerQueue(",
   },
   {
@@ -69,7 +69,7 @@ export const bucketMutants: readonly Mutant[] = [
     breaks: "A rule change reaches only the queues that fit into its first slice.",
     theme: "slices",
     file: "packages/engine/src/rules/dispatch/bucket-sweeps.ts",
-    find: 'scheduleSlice(context, "limit-sweep", top);',
+    find: 'scheduleWorkSlice(context, "limit-sweep", top);',
     replace: "row.sweep = undefined;",
   },
   {

@@ -11,7 +11,7 @@ export const cancelMutants: readonly Mutant[] = [
     theme: "cancels",
     breaks: "A call that was issued before a cancellation, but is recorded after it, is not cancelled.",
     file: "packages/engine/src/records/attempt-messages/call.ts",
-    find: "precedesCancel(row, command)",
+    find: "wasIssuedBeforeCancel(row, command)",
     replace: "false",
   },
   {

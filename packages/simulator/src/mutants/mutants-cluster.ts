@@ -27,7 +27,7 @@ export const clusterMutants: readonly Mutant[] = [
     find: "        outcome = await this.#store.put(append.position, append.bytes);",
     replace: `        const [entry] = await readVerifiedEntries(this.#store, append.position, undefined, [append]);
         const again = { ...entry, writer: "again 10.0.0.9:1" };
-        outcome = await this.#store.put(append.position, encodeEntry(again).bytes);`,
+        outcome = await this.#store.put(append.position, encodeSharedLogEntry(again).bytes);`,
   },
   {
     name: "late-answer-believed",
@@ -68,15 +68,15 @@ export const clusterMutants: readonly Mutant[] = [
     name: "lost-end-not-noticed",
     breaks: "A server whose log has lost its newest entries waits for entries that never arrive.",
     file: LOG,
-    find: "    if (last < this.tail()) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);",
-    replace: "    if (last < 0) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);",
+    find: "    if (last < this.tail()) throw sharedLogError(this.tail(), `it now ends at ${last}`);",
+    replace: "    if (last < 0) throw sharedLogError(this.tail(), `it now ends at ${last}`);",
   },
   {
     name: "store-of-another-history",
     breaks: "A server resumes from its own checkpoint, although the log has a different history.",
     file: LOG,
     find: `    if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw sharedLogCorruption(position, "its history does not match the checkpoint");
+      throw sharedLogError(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);`,
     replace: "    this.#marks.set(position, entry?.previous ?? this.#end.mark);",
   },

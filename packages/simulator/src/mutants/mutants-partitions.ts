@@ -52,7 +52,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "An invocation gets the result that was meant for a previous invocation with its ID.",
     file: "packages/engine/src/rules/partitions/remote-tasks.ts",
-    find: "operation === undefined || isUnconfirmedCall(operation) ?",
+    find: "operation === undefined || isUnackedRemoteCall(operation) ?",
     replace: "operation === undefined ?",
   },
   {
@@ -68,8 +68,8 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "partitions",
     breaks: "A cancellation or kill does not leave its partition.",
     file: "packages/engine/src/rules/lifecycle/run-deferred-tasks.ts",
-    find: '(isStopTask(task) || task.kind === "leave") && forwardTask',
-    replace: 'task.kind === "leave" && forwardTask',
+    find: '(isCancelOrKillTask(task) || task.kind === "leave") && sendTaskToOwner',
+    replace: 'task.kind === "leave" && sendTaskToOwner',
   },
   {
     name: "remote-waiter-never-removed",
@@ -133,7 +133,7 @@ export const PARTITION_MUTANTS: readonly Mutant[] = [
     theme: "growth",
     breaks: "An object stays in its old partition, although its key now selects another one.",
     file: "packages/engine/src/growth/partition-splitter.ts",
-    find: 'return routeToPartition(layout, callRoutingKey(layout, splitObjectKey(key)) ?? "");',
+    find: 'return routeToPartition(layout, callRoutingKey(layout, splitObjectRowKey(key)) ?? "");',
     replace: "return this.#old.partition;",
   },
   {

@@ -59,7 +59,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "starved-between-two-limits",
     breaks: "An invocation starves if its handler and its scope never have a free slot at the same time.",
     file: `${RULES}limits/limit-queues.ts`,
-    find: "row.turns.has(OWN_QUEUES_ENTRY) ? [OWN_QUEUES_ENTRY] : row.turns;",
+    find: "row.turns.has(OWN_QUEUE_TURN) ? [OWN_QUEUE_TURN] : row.turns;",
     replace: "row.turns;",
   },
   {
@@ -73,7 +73,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "low-priority-starves",
     breaks: "Priority does not age, so a call waits as long as there are calls with a higher priority.",
     file: `${RULES}limits/limit-queues.ts`,
-    find: "?? 0) * PRIORITY_STEP_MS;",
+    find: "?? 0) * PRIORITY_HEAD_START_MS;",
     replace: "?? 0) * 1e12;",
   },
   {
@@ -87,7 +87,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "retries-starve-new-calls",
     breaks: "A new call waits as long as retries and resumptions fill its queue.",
     file: `${RULES}limits/limit-queues.ts`,
-    find: "row.resumeStreak >= RESUME_STREAK_MAX",
+    find: "row.resumeStreak >= CONSECUTIVE_RESUMES_MAX",
     replace: "false",
   },
   {
@@ -108,14 +108,14 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "expired-work-starts",
     breaks: "A call starts after it has expired, because its expiry timer fires late.",
     file: `${RULES}dispatch/fair-scheduling.ts`,
-    find: "timerDue(extras.expiry) < at;",
-    replace: "timerDue(extras.expiry) < 0;",
+    find: "timerDueAt(extras.expiry) < at;",
+    replace: "timerDueAt(extras.expiry) < 0;",
   },
   {
     name: "expiry-ends-what-runs",
     breaks: "A call that started in time is still ended by its expiry timer.",
     file: `${RULES}dispatch/attempt-start.ts`,
-    find: "  clearStartDeadline(context, row);\n",
+    find: "  clearQueueExpiryTimer(context, row);\n",
     replace: "",
   },
   {
@@ -136,8 +136,8 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "singleton-runs-twice",
     breaks: "The call that replaces a singleton starts while the singleton is still cleaning up.",
     file: `${RULES}lifecycle/admission.ts`,
-    find: '    enterStatus(context, row, "ready");\n',
-    replace: "    startOrQueue(context, row);\n",
+    find: '    setCallStatus(context, row, "ready");\n',
+    replace: "    startOrQueueForLock(context, row);\n",
   },
   {
     name: "singleton-never-free",
@@ -157,7 +157,7 @@ const bugs: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "rule-misses-the-running",
     breaks: "A new rule does not count attempts that are already running.",
     file: CHANGE,
-    find: "for (const id of running) reassignSlot(tables, id);",
+    find: "for (const id of running) moveSlotToNewBucket(tables, id);",
     replace: "void running;",
   },
 ];

@@ -57,7 +57,7 @@ const all: readonly Mutant[] = [
     name: "schedule-fires-early",
     breaks: "A tick is accepted before its timer is due.",
     file: DUE,
-    find: "timerDue(tick.timer) > context.at",
+    find: "timerDueAt(tick.timer) > context.at",
     replace: "false",
   },
   {
@@ -134,21 +134,21 @@ const all: readonly Mutant[] = [
     name: "schedule-change-forgets-outage",
     breaks: "A change of settings drops the occurrences that were due and had no outcome.",
     file: RULES,
-    find: "retireScheduleTiming(context, row, before);",
+    find: "archiveScheduleTiming(context, row, before);",
     replace: "",
   },
   {
     name: "schedule-undeclared-forgets-outage",
     breaks: "Code that drops a schedule leaves its due occurrences without an outcome.",
     file: DECLARED,
-    find: "retireScheduleTiming(context, row, scheduleSettings(row));",
+    find: "archiveScheduleTiming(context, row, scheduleSettings(row));",
     replace: "",
   },
   {
     name: "schedule-backfill-trusts-history",
     breaks: "A backfill repeats runs that are no longer in the history.",
     file: RULES,
-    find: "addCoveredRun(row, run, context.at);",
+    find: "markOccurrenceAsRun(row, run, context.at);",
     replace: "row.covered = [];",
   },
   {

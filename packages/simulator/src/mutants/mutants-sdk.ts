@@ -39,8 +39,8 @@ export const sdkMutants: readonly Mutant[] = [
     name: "changed-schema-draws-again",
     breaks: "A changed schema replaces the recorded value with its own output.",
     file: "packages/sdk/src/context/validate-stored-value.ts",
-    find: "backfillFields(recorded, checked.value, ",
-    replace: "backfillFields(checked.value, recorded, ",
+    find: "addNewSchemaDefaults(recorded, checked.value, ",
+    replace: "addNewSchemaDefaults(checked.value, recorded, ",
   },
   {
     name: "step-before-its-default-is-durable",
@@ -60,7 +60,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "step-key-of-the-attempt",
     breaks: "A retried step has a different idempotency key.",
     file: `${REPLAY}step-executions.ts`,
-    find: "return this.#keptKey ?? stepKey(this.invocationId, this.completionId);",
+    find: "return this.#keptKey ?? stepIdempotencyKey(this.invocationId, this.completionId);",
     replace: "return `${this.invocationId}:${this.completionId * 1_000 + this.attempt}`;",
   },
   {
@@ -96,7 +96,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "steps-repeated-for-another",
     breaks: "When one of several steps fails, the others are stopped and executed again.",
     file: `${REPLAY}session.ts`,
-    find: "if (isThrownError(error)) this.#steps.leave();",
+    find: "if (isFromThrownError(error)) this.#steps.leave();",
     replace: "",
   },
   {
@@ -146,7 +146,7 @@ export const sdkMutants: readonly Mutant[] = [
     name: "all-refused-and-tried-again",
     breaks: "The handler is retried when all branches of a Promise.any have failed permanently.",
     file: "packages/sdk/src/errors.ts",
-    find: "if (!isInstance(error, AggregateError) || !Array.isArray(error.errors)) return undefined;",
+    find: "if (!safeInstanceOf(error, AggregateError) || !Array.isArray(error.errors)) return undefined;",
     replace: "return undefined;",
   },
   {

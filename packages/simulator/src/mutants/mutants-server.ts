@@ -52,8 +52,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "running-attempts-forgotten",
     breaks: "A restarted engine does not resume invocations that were running.",
     file: PROCESSOR,
-    find: "restartAttempts(running, {",
-    replace: "restartAttempts([], {",
+    find: "restartInterruptedAttempts(running, {",
+    replace: "restartInterruptedAttempts([], {",
   },
   {
     name: "timers-not-loaded",
@@ -108,8 +108,8 @@ export const serverMutants: readonly Mutant[] = [
     name: "failed-step-kept",
     breaks: "A restart from the failed step keeps its failure, and fails again.",
     file: `${RESTART}restart-point.ts`,
-    find: "...results,\n      ...staleSignals(decisions),",
-    replace: "...staleSignals(decisions),",
+    find: "...results,\n      ...signalsToDrop(decisions),",
+    replace: "...signalsToDrop(decisions),",
   },
   {
     name: "undone-step-kept",

@@ -83,14 +83,14 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "cancel-lost-at-suspension",
     breaks: "A cancellation that arrives during a suspension does not wake the invocation.",
     file: JOURNAL,
-    find: "index === CANCEL_SIGNAL ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index)",
-    replace: "index !== CANCEL_SIGNAL && row.settledSignals.has(index)",
+    find: "index === CANCEL_SIGNAL_INDEX ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index)",
+    replace: "index !== CANCEL_SIGNAL_INDEX && row.settledSignals.has(index)",
   },
   {
     name: "operation-stays-open",
     breaks: "An operation stays open after it has completed.",
     file: JOURNAL,
-    find: "removeOperation(context, row, completionId);\n  appendNotification(",
+    find: "removeOpenOperation(context, row, completionId);\n  appendNotification(",
     replace: "appendNotification(",
   },
   {
@@ -161,7 +161,7 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "wait-lost-in-a-restart",
     breaks: "A restart keeps a command without its result, and nothing completes it.",
     file: `${RECORDS}restart.ts`,
-    find: "for (const command of kept.unanswered.values()) reopenWait(context, row, command);",
+    find: "for (const command of kept.unanswered.values()) reopenWaitForRestart(context, row, command);",
     replace: "",
   },
   {
@@ -203,8 +203,8 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "removed-too-early",
     breaks: "An outcome is removed with the journal although its idempotency key still needs it.",
     file: COMPLETION,
-    find: "row.keptUntil = timeAfter(context, keptMs);",
-    replace: "row.keptUntil = timeAfter(context, Math.min(keptMs, journalMs));",
+    find: "row.keptUntil = recordTimePlus(context, keptMs);",
+    replace: "row.keptUntil = recordTimePlus(context, Math.min(keptMs, journalMs));",
   },
   {
     name: "attempt-moves-to-newest-deployment",
@@ -225,8 +225,8 @@ export const stateMachineMutants: readonly Mutant[] = [
     name: "attached-not-told",
     breaks: "An attached caller does not get the invocation's outcome.",
     file: COMPLETION,
-    find: "deliverToWaiters(context, deliveries, result);",
-    replace: 'deliverToWaiters(context, deliveries.filter(({ kind }) => kind !== "attach"), result);',
+    find: "sendResultToWaiters(context, deliveries, result);",
+    replace: 'sendResultToWaiters(context, deliveries.filter(({ kind }) => kind !== "attach"), result);',
   },
   {
     name: "output-not-the-outcome",

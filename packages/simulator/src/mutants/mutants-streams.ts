@@ -38,7 +38,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "lists-are-released-too-early",
     breaks: "A list is removed when it is cleared, although a journal still contains a read of it.",
     file: `${ENGINE}records/attempt-messages/list.ts`,
-    find: "retainList(attempt.context, attempt.row, list.id);",
+    find: "retainListForJournal(attempt.context, attempt.row, list.id);",
     replace: "",
   },
   {
@@ -59,7 +59,7 @@ const MUTANTS: ReadonlyArray<Omit<Mutant, "theme">> = [
     name: "events-before-the-wait-are-lost",
     breaks: "A wait does not see an event that arrived between the creation of its invocation and the wait.",
     file: `${ENGINE}rules/journal/event-waits.ts`,
-    find: "const since = eventStartPosition(row) -",
+    find: "const since = callEventsStartPosition(row) -",
     replace: "const since = tables.events.log.position -",
   },
   {

@@ -17,7 +17,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
     name: "tasks-ignore-the-budget",
     breaks: "The second slice of a cancellation or kill visits all remaining callees.",
     file: `${ENGINE}rules/lifecycle/run-deferred-tasks.ts`,
-    find: " && spendBudget(context)",
+    find: " && spendWorkBudget(context)",
     replace: "",
     theme: "slices",
   },

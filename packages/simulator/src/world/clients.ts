@@ -4,9 +4,9 @@
  */
 
 import {
-  actionInfo,
+  callActionInfo,
   encodeValue,
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   formatAwakeableId,
   formatInvocationId,
   IngressHeader,
@@ -126,7 +126,7 @@ export class Clients {
         return this.#callCell(operation);
       case "stray": {
         const invocation = formatInvocationId(Uint8Array.from(operation.bytes));
-        const id = formatAwakeableId(invocation, FIRST_AWAKEABLE_SIGNAL);
+        const id = formatAwakeableId(invocation, FIRST_AWAKEABLE_INDEX);
         this.settle({ kind: "awakeable", id, reject: false }, false);
         return;
       }
@@ -174,7 +174,7 @@ export class Clients {
 
   /** Performs an operator action on an invocation. */
   act(id: string, verb: InvocationAction, how?: ActionVariant): void {
-    const body = how === undefined ? JSON.stringify(actionInfo(verb).sample) : BODIES[how];
+    const body = how === undefined ? JSON.stringify(callActionInfo(verb).sample) : BODIES[how];
     this.#request({
       verb,
       to: ADMIN,

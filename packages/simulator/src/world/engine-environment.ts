@@ -2,7 +2,7 @@
 
 import type { DeploymentRow, Tables } from "@holdfast/engine";
 import {
-  createAdmin,
+  createAdminApi,
   createIngress,
   type Clock,
   type Engine,
@@ -10,7 +10,7 @@ import {
   type HttpHandler,
   NativeTransport,
   FastPathConnection,
-  type WhenLeading,
+  type RunIfLeader,
 } from "@holdfast/server/internals";
 
 import type { Effect } from "../invariants/world-event.ts";
@@ -75,7 +75,7 @@ export class EngineEnvironment {
 
   #connect(
     { id: deployment, url }: Pick<DeploymentRow, "id" | "url">,
-    whenLeading: WhenLeading | undefined,
+    whenLeading: RunIfLeader | undefined,
     life: number,
     tables: () => Tables | undefined,
   ): ObservedTransport {
@@ -117,7 +117,7 @@ export class EngineEnvironment {
     const { defect } = this.#options;
     return {
       ingress: createIngress(engine, { ...this.#http.ingress, partitions }, defect),
-      admin: createAdmin(engine, this.#http.admin, defect),
+      admin: createAdminApi(engine, this.#http.admin, defect),
     };
   }
 

@@ -2,15 +2,15 @@
 
 import type { EndpointManifest, Servable } from "@holdfast/protocol";
 import {
-  createDrainTracker,
-  toDefinitions,
+  trackMicrotaskDrain,
+  toRuntimeDefinitions,
   endpointManifest,
-  NativeConnection,
-  HandlerTable,
-  systemDefer,
+  SdkNativeConnection,
+  HandlerRegistry,
+  pickDeferFunction,
   OrphanedExecutions,
-  systemEnvironment,
-  LeaderTerms,
+  defaultSessionEnvironment,
+  LeaderEpochTracker,
 } from "@holdfast/sdk/internals";
 
 import type { Lifetime } from "./lifetime.ts";
@@ -58,32 +58,32 @@ export class HandlerProcess {
   readonly number: number;
   readonly manifest: EndpointManifest;
   readonly #machine: HandlerMachine;
-  readonly #programs: HandlerTable;
-  readonly #connections = new Map<NativeConnection, Peer>();
+  readonly #programs: HandlerRegistry;
+  readonly #connections = new Map<SdkNativeConnection, Peer>();
   #isStopping = false;
-  readonly #terms = new LeaderTerms();
-  readonly #environment: ReturnType<typeof systemEnvironment>;
+  readonly #terms = new LeaderEpochTracker();
+  readonly #environment: ReturnType<typeof defaultSessionEnvironment>;
 
   constructor(machine: HandlerMachine) {
     const { scheduler, network, wall, address, number, services } = machine;
     this.number = number;
     this.#machine = machine;
     this.lifetime = machine.lifetime;
-    const definitions = toDefinitions(services);
+    const definitions = toRuntimeDefinitions(services);
     // Enable `takesPassed` only on request. A longer Start message would be split at different offsets, which would change
     // the runs of seeds that do not use `ctx.since`. No simulated handler needs `takesFailures`.
     const { takesPassed: _, takesFailures: _unused, ...manifest } = endpointManifest(definitions, ["native"]);
     this.manifest = machine.takesPassed ? { ...manifest, takesPassed: true } : manifest;
-    this.#programs = new HandlerTable(definitions);
+    this.#programs = new HandlerRegistry(definitions);
     const clock = processClock(scheduler, wall, this.lifetime);
-    this.#environment = systemEnvironment(
+    this.#environment = defaultSessionEnvironment(
       { log: () => {} },
       {
         now: () => clock.now(),
         elapsed: () => Math.floor(clock.elapsed()),
         // Like `setTimeout`, these timers are unaffected by the wall clock.
         timers: { set: (ms, callback) => this.lifetime.after(ms, callback) },
-        turns: createDrainTracker(systemDefer()),
+        turns: trackMicrotaskDrain(pickDeferFunction()),
         left: machine.hasReplicas ? new OrphanedExecutions() : new NonBlockingExecutions(),
       },
     );
@@ -123,7 +123,7 @@ export class HandlerProcess {
       socket.destroy();
       return;
     }
-    const connection = new NativeConnection({
+    const connection = new SdkNativeConnection({
       pipe: {
         write: (bytes) => socket.write(bytes),
         end: () => void socket.end(),

@@ -3,8 +3,8 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords } from "@holdfast/engine";
-import { joinParts } from "@holdfast/engine/byte-parts";
-import type { AppendOutcome, LogBatch, NewBatch, PartitionLog } from "@holdfast/storage";
+import { joinByteParts } from "@holdfast/engine/byte-parts";
+import type { AppendOutcome, LogBatch, BatchToAppend, PartitionLog } from "@holdfast/storage";
 
 import type { LoggedBatch, WorldEvent } from "../invariants/world-event.ts";
 
@@ -31,7 +31,7 @@ export class ObservedLog implements PartitionLog {
     return this.#log.head();
   }
 
-  async append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
+  async append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const { position } = batch;
     this.#emit({ kind: "appended", life: this.#life, epoch: this.epoch, ...logged(batch) });
     const outcome = await this.#log.append(batch, expectedTail);
@@ -68,8 +68,8 @@ export async function batchesOf(log: PartitionLog): Promise<LoggedBatch[]> {
   return batches;
 }
 
-function logged({ position, payload }: NewBatch): LoggedBatch {
+function logged({ position, payload }: BatchToAppend): LoggedBatch {
   // Copy the payload, because the writer reuses its buffer and decoded records refer to it.
-  const copy = joinParts(payload).slice();
+  const copy = joinByteParts(payload).slice();
   return { position, records: decodeRecords(copy), hash: hash("sha1", copy) };
 }

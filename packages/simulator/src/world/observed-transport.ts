@@ -2,14 +2,19 @@
 
 import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
-import type { RestateAttempt, Session, SessionListener, Transport } from "@holdfast/server/internals";
+import type {
+  RestateAttemptInfo,
+  SdkSession,
+  SessionListener,
+  DeploymentLink,
+} from "@holdfast/server/internals";
 
 import type { Effect } from "../invariants/world-event.ts";
 
-export class ObservedTransport implements Transport {
+export class ObservedTransport implements DeploymentLink {
   /** Only the native transport is simulated. */
   readonly handsOver = true;
-  readonly #transport: Transport;
+  readonly #transport: DeploymentLink;
   readonly #deployment: string;
   readonly #life: number;
   readonly #emit: (event: Effect) => void;
@@ -17,7 +22,7 @@ export class ObservedTransport implements Transport {
   readonly #attemptOf: (invocation: string) => number;
 
   constructor(
-    transport: Transport,
+    transport: DeploymentLink,
     context: {
       readonly deployment: string;
       readonly life: number;
@@ -43,8 +48,8 @@ export class ObservedTransport implements Transport {
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
-    restate: RestateAttempt,
-  ): Session {
+    restate: RestateAttemptInfo,
+  ): SdkSession {
     const invocation = start.invocationId;
     const attempt = this.#attemptOf(invocation);
     const of = { life: this.#life, invocation, attempt };

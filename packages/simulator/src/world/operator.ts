@@ -3,13 +3,13 @@
  * simulated listener's plain-request parser does not handle.
  */
 
-import { objectKey } from "@holdfast/engine";
+import { objectRowKey } from "@holdfast/engine";
 import { encodeValue, type LimitRuleOptions } from "@holdfast/protocol";
-import { changeRules, requireRule, type Engine } from "@holdfast/server/internals";
+import { changeRules, validateLimitRule, type Engine } from "@holdfast/server/internals";
 
 /** Adds an entry to the state of an object, if the object has state. */
 export function patchState(engine: Engine | undefined, key: string): void {
-  const state = engine?.tables.objects.get(objectKey("thing", key))?.state;
+  const state = engine?.tables.objects.get(objectRowKey("thing", key))?.state;
   if (engine === undefined || state === undefined) return;
   const entries = [...new Map([...state, ["patched", encodeValue(1)] as const])];
   // The engine rejects this while the disk is full, which is valid behavior.
@@ -37,6 +37,6 @@ export async function setRule(
   options: LimitRuleOptions,
 ): Promise<boolean> {
   if (engine === undefined) return false;
-  const changes = [{ pattern, rule: requireRule(pattern, options), expectedVersion: -1 }];
+  const changes = [{ pattern, rule: validateLimitRule(pattern, options), expectedVersion: -1 }];
   return (await changeRules(engine, changes).catch(() => undefined)) !== undefined;
 }

@@ -1,5 +1,5 @@
 /** Generates each action in the protocol's action table, together with an invocation that it applies to. */
-import { ACTION_NAMES, actionInfo, type InvocationAction } from "@holdfast/protocol";
+import { CALL_ACTION_NAMES, callActionInfo, type InvocationAction } from "@holdfast/protocol";
 
 import type { Program } from "../programs/program.ts";
 import type { Random } from "../random.ts";
@@ -10,7 +10,7 @@ type Drawn =
   | { readonly kind: InvocationAction; readonly of: number };
 
 /** `move` is excluded because these operations use a single deployment. The model's random histories cover the move record. */
-export const DRAWN_ACTIONS: readonly InvocationAction[] = ACTION_NAMES.filter((name) => name !== "move");
+export const DRAWN_ACTIONS: readonly InvocationAction[] = CALL_ACTION_NAMES.filter((name) => name !== "move");
 
 const STEP = { kind: "run", plan: "value", times: 1, ms: 1 } as const;
 const SLOW_STEP = { ...STEP, plan: "slow", ms: 4_000 } as const;
@@ -20,7 +20,7 @@ export function drawActions(random: Random, span: number, add: (at: number, body
   if (random.chance(5 / 6)) return;
   for (const kind of DRAWN_ACTIONS) {
     const at = random.below(span);
-    const status = random.pick(actionInfo(kind).appliesTo);
+    const status = random.pick(callActionInfo(kind).appliesTo);
     const body = status === "completed" ? [STEP] : [STEP, SLOW_STEP, STEP];
     const delayMs = status === "scheduled" ? 3_600_000 : 0;
     const of = add(at, {

@@ -1,7 +1,7 @@
 /** Adds schedules to a plan. Each runs one of the plan's programs at most a dozen times, while operators interfere with it. */
 
 import { SCHEDULE_HISTORY_MAX } from "@holdfast/engine";
-import { OVERLAP_POLICIES, scheduleJson } from "@holdfast/protocol";
+import { OVERLAP_POLICIES, toScheduleJson } from "@holdfast/protocol";
 
 import type { Random } from "../random.ts";
 import type { Operation, OperationBody, Plan } from "./plan.ts";
@@ -62,7 +62,7 @@ function drawSchedule(
       ? { cron, zone: "Europe/Berlin" }
       : { every: `${seconds}s` };
   };
-  const settings = scheduleJson({
+  const settings = toScheduleJson({
     name,
     ...(target.service === "plain" ? { service: "plain", handler: "go" } : target),
     input: program,

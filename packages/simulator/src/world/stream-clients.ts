@@ -4,7 +4,7 @@
  */
 
 import { decodeValue, encodeValue, HoldfastError, type StreamEvent } from "@holdfast/protocol";
-import { eventRecord, StreamFeed, type Engine } from "@holdfast/server/internals";
+import { buildEmitEventRecord, StreamFeed, type Engine } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../invariants/world-event.ts";
 import type { Lifetime } from "./lifetime.ts";
@@ -72,7 +72,7 @@ export class StreamClients {
     server.lifetime.after(0, () => {
       const event = { name, key, id: eventId, value: encodeValue(`operation ${id}`) };
       engine
-        .propose(eventRecord(engine, event))
+        .propose(buildEmitEventRecord(engine, event))
         .then(({ ok }) => (ok ? work.end() : work.again()), work.again);
     });
   }

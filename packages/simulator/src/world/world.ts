@@ -6,7 +6,7 @@
 import type { PartitionLayout } from "@holdfast/engine";
 import { HoldfastError, type EndpointManifest } from "@holdfast/protocol";
 import { TimeoutError, type Servable } from "@holdfast/sdk";
-import { parseManifest } from "@holdfast/server/internals";
+import { parseEndpointManifest } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../invariants/world-event.ts";
 import { DrawnDefaults } from "../programs/drawn-defaults.ts";
@@ -268,7 +268,7 @@ export class World {
     const [process] = this.#handlers[version];
     return process === undefined
       ? Promise.reject(new HoldfastError("deployment-unreachable", { url, reason: "ECONNREFUSED" }))
-      : Promise.resolve(parseManifest(url, JSON.stringify(process.manifest)));
+      : Promise.resolve(parseEndpointManifest(url, JSON.stringify(process.manifest)));
   }
 
   /** Returns the host interface for the handlers of one process. A dead process emits no events. */

@@ -17,13 +17,19 @@ import { createHash, type Hash } from "node:crypto";
 
 import type { PartitionLayout } from "@holdfast/engine";
 
-import { readTarHeader, TAR_BLOCK_BYTES, tarHeader, tarPadding, type TarEntry } from "./tar.ts";
+import {
+  decodeUstarHeader,
+  TAR_BLOCK_BYTES,
+  encodeUstarHeader,
+  tarPaddingSize,
+  type TarFileInfo,
+} from "./tar.ts";
 
-export const BACKUP_FORMAT = 1;
+export const BACKUP_VERSION = 1;
 /** The format of a backup with several partitions. Versions without partitions reject it. */
 const PARTITIONED_FORMAT = 2;
 /** The generation of the partitions in a backup, and therefore in a restored directory. */
-export const BACKUP_GENERATION = 1;
+export const BACKUP_PARTITION_GENERATION = 1;
 const MANIFEST_FILE = "backup.json";
 const HASHES_FILE = "SHA256SUMS";
 const TEXT_BYTES_MAX = 1024 * 1024;
@@ -49,10 +55,10 @@ export type BackupManifest = {
 
 /** Returns the name under which a backup stores a file of a partition. */
 export function backupEntryName(partition: number, name: string): string {
-  return `partitions-${BACKUP_GENERATION}/${partition}/${name}`;
+  return `partitions-${BACKUP_PARTITION_GENERATION}/${partition}/${name}`;
 }
 
-export type BackupFile = TarEntry & {
+export type BackupFile = TarFileInfo & {
   readonly contents: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Returns the hex hash of the contents after they have been read. If absent, the hash is computed in this thread. */
   readonly sha256?: () => string;
@@ -87,7 +93,7 @@ export function packBackup(
   const entries = [...all, { bytes: hashesBytes }];
   return {
     bytes: entries.reduce(
-      (sum, entry) => sum + TAR_BLOCK_BYTES + entry.bytes + tarPadding(entry.bytes),
+      (sum, entry) => sum + TAR_BLOCK_BYTES + entry.bytes + tarPaddingSize(entry.bytes),
       TAR_END_BYTES,
     ),
     contents: pack(all, Date.parse(about.time) / 1_000),
@@ -96,7 +102,7 @@ export function packBackup(
 }
 
 function backupFormat({ layout }: Pick<BackupManifest, "layout">): number {
-  return layout === undefined ? BACKUP_FORMAT : PARTITIONED_FORMAT;
+  return layout === undefined ? BACKUP_VERSION : PARTITIONED_FORMAT;
 }
 
 async function* pack(
@@ -105,7 +111,7 @@ async function* pack(
 ): AsyncGenerator<Uint8Array, void, undefined> {
   let hashes = "";
   for (const file of files) {
-    yield tarHeader(file, modifiedAtS);
+    yield encodeUstarHeader(file, modifiedAtS);
     const hash = file.sha256 === undefined ? createHash("sha256") : undefined;
     let sent = 0;
     for await (const chunk of file.contents) {
@@ -114,35 +120,35 @@ async function* pack(
       yield chunk;
     }
     if (sent !== file.bytes) throw new Error(`${file.name} has ${sent} bytes, expected ${file.bytes}`);
-    yield new Uint8Array(tarPadding(sent));
+    yield new Uint8Array(tarPaddingSize(sent));
     hashes += hashLine(hash?.digest("hex") ?? file.sha256?.() ?? "", file.name);
   }
   const last = textFile(HASHES_FILE, hashes);
-  yield tarHeader(last, modifiedAtS);
+  yield encodeUstarHeader(last, modifiedAtS);
   yield* last.contents;
-  yield new Uint8Array(tarPadding(last.bytes) + TAR_END_BYTES);
+  yield new Uint8Array(tarPaddingSize(last.bytes) + TAR_END_BYTES);
 }
 
 function hashLine(hash: string, name: string): string {
   return `${hash}  ${name}\n`;
 }
 
-function textFile(name: string, text: string): TarEntry & { readonly contents: readonly Uint8Array[] } {
+function textFile(name: string, text: string): TarFileInfo & { readonly contents: readonly Uint8Array[] } {
   const contents = Buffer.from(text);
   return { name, bytes: contents.length, contents: [contents] };
 }
 
-export type BackupSink = {
+export type BackupReadCallbacks = {
   /** Called before the first file. May throw to reject the backup. */
   readonly onManifest: (manifest: BackupManifest) => void;
   /** Called for each file. The returned function receives the contents in chunks, followed by undefined. */
-  readonly onFile: (file: TarEntry) => (chunk: Uint8Array | undefined) => void;
+  readonly onFile: (file: TarFileInfo) => (chunk: Uint8Array | undefined) => void;
 };
 
 /** Reads and verifies a whole backup. If this rejects, everything that the sink has received must be discarded. */
 export async function unpackBackup(
   stream: AsyncIterable<Uint8Array>,
-  sink: BackupSink,
+  sink: BackupReadCallbacks,
 ): Promise<BackupManifest> {
   const reader = new Reader(stream);
   const hashes = new Map<string, string>();
@@ -187,13 +193,13 @@ async function takeManifest(reader: Reader, hashes: Map<string, string>): Promis
   return parseManifest(await readText(reader, head, hashes));
 }
 
-async function readEntry(reader: Reader): Promise<TarEntry | undefined> {
-  const entry = readTarHeader(await reader.take(TAR_BLOCK_BYTES));
+async function readEntry(reader: Reader): Promise<TarFileInfo | undefined> {
+  const entry = decodeUstarHeader(await reader.take(TAR_BLOCK_BYTES));
   if (entry === undefined) throw new BackupDamagedError("The file is not a Holdfast backup, or is damaged");
   return entry === "end" ? undefined : entry;
 }
 
-async function readText(reader: Reader, entry: TarEntry, hashes: Map<string, string>): Promise<string> {
+async function readText(reader: Reader, entry: TarFileInfo, hashes: Map<string, string>): Promise<string> {
   if (entry.bytes > TEXT_BYTES_MAX)
     throw new BackupDamagedError(`The backup is damaged: ${entry.name} is too large`);
   const bytes = await reader.take(entry.bytes);
@@ -203,12 +209,12 @@ async function readText(reader: Reader, entry: TarEntry, hashes: Map<string, str
 
 async function finish(
   reader: Reader,
-  entry: TarEntry,
+  entry: TarFileInfo,
   hash: Hash,
   hashes: Map<string, string>,
 ): Promise<void> {
   hashes.set(entry.name, hash.digest("hex"));
-  await reader.take(tarPadding(entry.bytes));
+  await reader.take(tarPaddingSize(entry.bytes));
 }
 
 function requireHashes(text: string, hashes: ReadonlyMap<string, string>): void {

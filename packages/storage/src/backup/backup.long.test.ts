@@ -31,7 +31,7 @@ import {
 } from "./archive.ts";
 import { backUpOffline } from "./offline-backup.ts";
 import { DirectoryNotEmptyError, restoreBackup } from "./restore.ts";
-import { readTarHeader, tarHeader } from "./tar.ts";
+import { decodeUstarHeader, encodeUstarHeader } from "./tar.ts";
 
 type Bytes = Uint8Array<ArrayBufferLike>;
 
@@ -127,7 +127,7 @@ test("a damaged or truncated backup is rejected and leaves no files behind", asy
 /** Returns true if the offset is in the zero padding after a file, which carries no data. */
 function isPadding(backup: Buffer, at: number): boolean {
   for (let header = 0; header < backup.length;) {
-    const entry = readTarHeader(backup.subarray(header, header + 512));
+    const entry = decodeUstarHeader(backup.subarray(header, header + 512));
     if (entry === undefined || entry === "end") return true;
     const end = header + 512 + entry.bytes;
     const next = Math.ceil(end / 512) * 512;
@@ -243,6 +243,6 @@ test("the error for a backup in a newer format names the version that created it
 test("a tar header encodes files of any size", () => {
   for (const bytes of [0, 1, 0o777_7777_7777, 0o1_0000_0000_0000, 2 ** 45]) {
     const entry = { name: "checkpoint.db", bytes };
-    assert.deepEqual(readTarHeader(tarHeader(entry, 1_900_000_000)), entry);
+    assert.deepEqual(decodeUstarHeader(encodeUstarHeader(entry, 1_900_000_000)), entry);
   }
 });

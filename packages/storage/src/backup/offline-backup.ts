@@ -14,12 +14,12 @@ import { inspectLog } from "../log/inspect.ts";
 import { parseSegmentFileName } from "../log/segment.ts";
 import {
   partitionDirectories,
-  readLayout,
-  requireLayoutFile,
-  type StoredLayout,
+  readLayoutFile,
+  requirePartitionLayoutFile,
+  type LayoutFileData,
 } from "../partition-layout.ts";
 import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "./archive.ts";
-import { directoryOwner } from "./directory-owner.ts";
+import { dataDirectoryFingerprint } from "./directory-owner.ts";
 
 const CHUNK_BYTES = 256 * 1024;
 
@@ -34,8 +34,8 @@ export class DirectoryDamagedError extends Error {
  * `DirectoryDamagedError` if the log or checkpoint is damaged.
  */
 export async function backUpOffline(directory: string, version: string): Promise<PackedBackup> {
-  requireLayoutFile(directory);
-  if (readLayout(directory) === undefined && !existsSync(join(directory, "log")))
+  requirePartitionLayoutFile(directory);
+  if (readLayoutFile(directory) === undefined && !existsSync(join(directory, "log")))
     throw new Error(`There is no Holdfast data in ${directory}: log/ is missing`);
   // Fail early if a server is running. Without this check, the inspection would first read the whole directory.
   await (await lockDirectory(directory)).release();
@@ -46,7 +46,7 @@ export async function backUpOffline(directory: string, version: string): Promise
   const lock = async (path: string): Promise<void> =>
     void locks.adopt(await lockDirectory(path), (each) => each.release());
   await lock(directory);
-  const stored = readLayout(directory);
+  const stored = readLayoutFile(directory);
   const files = toBackupFile(directory, "identity.pem");
   let position = 0;
   const paths = stored ? partitionDirectories(directory, stored) : [directory];
@@ -61,7 +61,7 @@ export async function backUpOffline(directory: string, version: string): Promise
       files.push(stored === undefined ? file : { ...file, name: backupEntryName(partition, file.name) });
   }
   // A running server creates its backups in partition 0.
-  const installation = directoryOwner(paths[0] ?? directory);
+  const installation = dataDirectoryFingerprint(paths[0] ?? directory);
   const about = { version, time: new Date().toISOString(), position, installation };
   const held = locks.move();
   return packBackup(stored ? { ...about, layout: withoutGeneration(stored) } : about, files, () =>
@@ -69,7 +69,7 @@ export async function backUpOffline(directory: string, version: string): Promise
   );
 }
 
-function withoutGeneration({ generation: _generation, ...layout }: StoredLayout): PartitionLayout {
+function withoutGeneration({ generation: _generation, ...layout }: LayoutFileData): PartitionLayout {
   return layout;
 }
 

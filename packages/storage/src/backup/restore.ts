@@ -28,10 +28,20 @@ import { EmbeddedLog } from "../log/embedded-log.ts";
 import { NONCE_BYTES } from "../log/frame.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "../log/segment.ts";
-import { generationDirName, LAYOUT_FILE, partitionDirectories, writeLayout } from "../partition-layout.ts";
+import {
+  partitionsDirName,
+  PARTITIONS_FILE,
+  partitionDirectories,
+  writeLayoutFile,
+} from "../partition-layout.ts";
 import { SqliteStore } from "../store/sqlite-store.ts";
 import { isOsCreatedFile, FILE_MODE, DIRECTORY_MODE } from "../system-files.ts";
-import { BACKUP_GENERATION, BackupDamagedError, unpackBackup, type BackupManifest } from "./archive.ts";
+import {
+  BACKUP_PARTITION_GENERATION,
+  BackupDamagedError,
+  unpackBackup,
+  type BackupManifest,
+} from "./archive.ts";
 
 const WORK = "restoring";
 const STORE_FILE = "checkpoint.db";
@@ -44,14 +54,14 @@ const PARTS = [
   "identity.pem",
   `${STORE_FILE}-wal`,
   STORE_FILE,
-  generationDirName(BACKUP_GENERATION),
-  LAYOUT_FILE,
+  partitionsDirName(BACKUP_PARTITION_GENERATION),
+  PARTITIONS_FILE,
 ];
 const LOCK_FILES = ["lock.db", "lock.json"];
 /** Entries that do not count as data, because an interrupted restore created them. */
 const NO_DATA = new Set([WORK, ...LOCK_FILES]);
 /** Written data is synced in chunks of this size, so that a server on the same disk never waits for a large sync. */
-export const SYNC_CHUNK_BYTES = 8 * 1024 * 1024;
+export const FSYNC_CHUNK_BYTES = 8 * 1024 * 1024;
 
 /**
  * After a restore, the log skips as many positions as the server could have used since the backup, plus a margin for clock
@@ -121,11 +131,11 @@ export async function restoreBackup(
 /** Writes the layout, if the backup has one. Returns the directory of each partition. */
 function restoreLayout(work: string, { layout }: BackupManifest): string[] {
   if (layout === undefined) return [work];
-  const stored = { ...layout, generation: BACKUP_GENERATION };
+  const stored = { ...layout, generation: BACKUP_PARTITION_GENERATION };
   const paths = partitionDirectories(work, stored);
   const missing = paths.findIndex((path) => !existsSync(path));
   if (missing >= 0) throw new BackupDamagedError(`The backup is damaged: partition ${missing} is missing`);
-  writeLayout(work, stored);
+  writeLayoutFile(work, stored);
   return paths;
 }
 
@@ -139,13 +149,13 @@ export function fsyncPartitionDirectory(path: string): void {
  * crash during the replacement can leave the directory without a store, so use this only for directories whose data also
  * exists elsewhere.
  */
-export async function replaceStore(stream: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
+export async function restoreStore(stream: AsyncIterable<Uint8Array>, directory: string): Promise<void> {
   const work = join(directory, WORK);
   rmSync(work, { recursive: true, force: true });
   mkdirSync(work, { mode: DIRECTORY_MODE });
   try {
     await unpackInto(work, stream);
-    removeStore(directory);
+    removeStoreFiles(directory);
     new NodeDisk().rename(join(work, STORE_FILE), join(directory, STORE_FILE));
     new NodeDisk().syncDirectory(directory);
   } finally {
@@ -153,7 +163,7 @@ export async function replaceStore(stream: AsyncIterable<Uint8Array>, directory:
   }
 }
 
-export function removeStore(directory: string): void {
+export function removeStoreFiles(directory: string): void {
   for (const ending of ["-wal", "-shm", ""]) rmSync(join(directory, STORE_FILE + ending), { force: true });
 }
 
@@ -194,7 +204,7 @@ function fileWriter(path: string): (chunk: Uint8Array | undefined) => void {
   return (chunk) => {
     for (let at = 0; chunk !== undefined && at < chunk.length;) at += writeSync(file, chunk, at);
     unsynced += chunk?.length ?? 0;
-    if (chunk !== undefined && unsynced < SYNC_CHUNK_BYTES) return;
+    if (chunk !== undefined && unsynced < FSYNC_CHUNK_BYTES) return;
     fdatasyncSync(file);
     unsynced = 0;
     if (chunk === undefined) closeSync(file);

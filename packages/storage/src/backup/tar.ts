@@ -17,9 +17,9 @@ const MAGIC_AT = 257;
 const OCTAL_SIZE_MAX = 0o777_7777_7777;
 const BINARY = 0x80;
 
-export type TarEntry = { readonly name: string; readonly bytes: number };
+export type TarFileInfo = { readonly name: string; readonly bytes: number };
 
-export function tarHeader({ name, bytes }: TarEntry, modifiedAtS: number): Uint8Array {
+export function encodeUstarHeader({ name, bytes }: TarFileInfo, modifiedAtS: number): Uint8Array {
   const header = Buffer.alloc(TAR_BLOCK_BYTES);
   if (Buffer.byteLength(name) > NAME_BYTES) throw new Error(`The name is too long for a backup: ${name}`);
   header.write(name);
@@ -40,10 +40,10 @@ export function tarHeader({ name, bytes }: TarEntry, modifiedAtS: number): Uint8
 }
 
 /**
- * Parses a header. Returns "end" for the zero block after the last file, and undefined for anything that `tarHeader` does
+ * Parses a header. Returns "end" for the zero block after the last file, and undefined for anything that `encodeUstarHeader` does
  * not write.
  */
-export function readTarHeader(block: Uint8Array): TarEntry | "end" | undefined {
+export function decodeUstarHeader(block: Uint8Array): TarFileInfo | "end" | undefined {
   const header = Buffer.from(block.buffer, block.byteOffset, block.length);
   if (header.every((byte) => byte === 0)) return "end";
   const isOurs = header.toString("latin1", MAGIC_AT, MAGIC_AT + 5) === "ustar" && header[TYPE_AT] === 0x30;
@@ -58,7 +58,7 @@ export function readTarHeader(block: Uint8Array): TarEntry | "end" | undefined {
 }
 
 /** Returns the number of zero bytes that follow a file of this size. */
-export function tarPadding(bytes: number): number {
+export function tarPaddingSize(bytes: number): number {
   return (TAR_BLOCK_BYTES - (bytes % TAR_BLOCK_BYTES)) % TAR_BLOCK_BYTES;
 }
 

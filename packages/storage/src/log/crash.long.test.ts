@@ -3,8 +3,8 @@ import { describe, it } from "node:test";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { errorCode } from "./disk.ts";
-import { packFrameGroup } from "./frame-group.ts";
+import { systemErrorCode } from "./disk.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
 import { sequence } from "./log.contract.ts";
 import type { LogBatch } from "./log.ts";
@@ -83,7 +83,7 @@ function work(writer: LogWriter, ledger: Ledger, random: () => number, steps: nu
     const dice = random();
     if (dice < 0.7) {
       ledger.pending = ledger.next(random);
-      const outcome = writer.append(packFrameGroup(ledger.pending));
+      const outcome = writer.append(packLogFrameGroup(ledger.pending));
       if (outcome === "ok") ledger.acknowledge(ledger.pending);
       else {
         ledger.pending = [];
@@ -110,7 +110,7 @@ function untilStopped(step: () => void): void {
     step();
   } catch (error) {
     const cause = error instanceof Error ? (error.cause ?? error) : error;
-    if (errorCode(cause) !== STOPPED) throw error;
+    if (systemErrorCode(cause) !== STOPPED) throw error;
   }
 }
 

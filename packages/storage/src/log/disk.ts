@@ -64,10 +64,10 @@ export function preadAll(file: DiskFile, into: Uint8Array, offset: number): numb
  * either changed nothing or can be undone. These are the only failures after which the log can continue.
  */
 export function isOutOfSpace(error: unknown): boolean {
-  return OUT_OF_SPACE_CODES.has(errorCode(error) ?? "");
+  return OUT_OF_SPACE_CODES.has(systemErrorCode(error) ?? "");
 }
 
-export function errorCode(error: unknown): string | undefined {
+export function systemErrorCode(error: unknown): string | undefined {
   if (!(error instanceof Error) || !("code" in error)) return undefined;
   return typeof error.code === "string" ? error.code : undefined;
 }

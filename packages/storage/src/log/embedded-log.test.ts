@@ -9,7 +9,7 @@ import { crc32 } from "node:zlib";
 import { seededRandom, until } from "@holdfast/testkit";
 
 import { EmbeddedLog } from "./embedded-log.ts";
-import { packFrameGroup } from "./frame-group.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
 import { inspectLog } from "./inspect.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, logContract, readAll, sequence } from "./log.contract.ts";
@@ -18,7 +18,11 @@ import { NodeDisk } from "./node-disk.ts";
 import { scanLog } from "./recover.ts";
 import { FaultDisk } from "./testing/fault-disk.ts";
 import { newLogFixture } from "./testing/log-fixture.ts";
-import { WriterRequestHandler, type WriterReply, type WriterRequest } from "./writer-request-handler.ts";
+import {
+  LogWriterRequestHandler,
+  type LogWriterReply,
+  type LogWriterRequest,
+} from "./writer-request-handler.ts";
 
 logContract(
   "the embedded log in its thread",
@@ -74,8 +78,8 @@ describe("the embedded log", () => {
 
   it("stores requests that queued while a sync was in flight with one write and one sync", () => {
     const { disk, options } = newLogFixture(1, 65_536);
-    const replies: WriterReply[] = [];
-    const host = new WriterRequestHandler(LogWriter.open(options), (reply) => replies.push(reply));
+    const replies: LogWriterReply[] = [];
+    const host = new LogWriterRequestHandler(LogWriter.open(options), (reply) => replies.push(reply));
     const [writes, syncs] = [disk.writes, disk.syncs];
     host.handle([appendRequest(1, 2), appendRequest(3, 3), appendRequest(4, 9)]);
     assert.deepEqual([disk.writes - writes, disk.syncs - syncs], [1, 1]);
@@ -247,9 +251,9 @@ describe("the embedded log's thread", () => {
   });
 });
 
-function appendRequest(first: number, last: number): WriterRequest {
+function appendRequest(first: number, last: number): LogWriterRequest {
   return {
     kind: "append",
-    group: packFrameGroup(sequence(first, last).map((position) => batchOf(position, 100))),
+    group: packLogFrameGroup(sequence(first, last).map((position) => batchOf(position, 100))),
   };
 }

@@ -1,27 +1,27 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
 
-import { partsLength } from "@holdfast/engine/byte-parts";
+import { bytePartsLength } from "@holdfast/engine/byte-parts";
 
 import type { Disk } from "./disk.ts";
-import { NONCE_BYTES, PAYLOAD_BYTES_MAX, alignUp } from "./frame.ts";
-import { readBatches, type ReadableSegment } from "./log-reader.ts";
+import { NONCE_BYTES, LOG_PAYLOAD_BYTES_MAX, alignUp } from "./frame.ts";
+import { readLogBatches, type ReadableSegment } from "./log-reader.ts";
 import {
   LogFailedError,
   LogTrimmedError,
   type AppendOutcome,
   type LogBatch,
-  type NewBatch,
+  type BatchToAppend,
   type PartitionLog,
   checkAppendPosition,
 } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 import { NodeDisk } from "./node-disk.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
-import type { DurableTailRecord } from "./recover.ts";
+import type { DurableTailFile } from "./recover.ts";
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
-import { LocalWriterLink, ThreadWriterLink, type Defer, type WriterLink } from "./writer-link.ts";
-import { deserializeWriterError, type WriterReply } from "./writer-request-handler.ts";
+import { InlineLogWriter, ThreadLogWriter, type DeferFn, type LogWriterLink } from "./writer-link.ts";
+import { deserializeWriterError, type LogWriterReply } from "./writer-request-handler.ts";
 
 /** The maximum payload bytes in one request. A larger batch is sent in a request of its own. */
 const REQUEST_BYTES_MAX = 1024 * 1024;
@@ -32,7 +32,7 @@ export type EmbeddedLogOptions = {
   readonly segmentBytes?: number;
   /** The position that the newest checkpoint reflects. The log is damaged if it cannot continue from this position. */
   readonly minimumTail?: number;
-  readonly tailWitness?: DurableTailRecord | undefined;
+  readonly tailWitness?: DurableTailFile | undefined;
   readonly onDurable?: (tail: number) => void;
   /**
    * A substitute disk, for tests. The writer then runs in this thread, because a disk object cannot be sent to another
@@ -42,11 +42,11 @@ export type EmbeddedLogOptions = {
   /** Returns an 8-byte nonce on each call. Tests set this to make the files reproducible. Used only with `disk`. */
   readonly nonce?: () => Uint8Array;
   /** Schedules the writer's work and its replies. Defaults to a microtask. Used only with `disk`. */
-  readonly defer?: Defer;
+  readonly defer?: DeferFn;
 };
 
 type Outstanding = {
-  readonly batch: NewBatch;
+  readonly batch: BatchToAppend;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -59,7 +59,7 @@ export class EmbeddedLog implements PartitionLog {
   readonly report: LogOpenReport;
   readonly #disk: Disk;
   readonly #directory: string;
-  readonly #link: WriterLink;
+  readonly #link: LogWriterLink;
   readonly #onDurable: EmbeddedLogOptions["onDurable"];
   #segments: readonly ReadableSegment[];
   #tail: number;
@@ -89,8 +89,8 @@ export class EmbeddedLog implements PartitionLog {
   static async open(options: EmbeddedLogOptions): Promise<EmbeddedLog> {
     const opened = Promise.withResolvers<EmbeddedLog>();
     let log: EmbeddedLog | undefined;
-    const early: { link?: WriterLink; reply?: Extract<WriterReply, { kind: "opened" }> } = {};
-    const onReply = (reply: WriterReply): void => {
+    const early: { link?: LogWriterLink; reply?: Extract<LogWriterReply, { kind: "opened" }> } = {};
+    const onReply = (reply: LogWriterReply): void => {
       if (log !== undefined) log.#onReply(reply);
       else if (reply.kind === "failed") opened.reject(deserializeWriterError(reply.failure));
       else if (reply.kind === "opened") {
@@ -116,8 +116,8 @@ export class EmbeddedLog implements PartitionLog {
 
   private constructor(
     options: EmbeddedLogOptions,
-    link: WriterLink,
-    opened: Extract<WriterReply, { kind: "opened" }>,
+    link: LogWriterLink,
+    opened: Extract<LogWriterReply, { kind: "opened" }>,
   ) {
     this.#disk = options.disk ?? new NodeDisk();
     this.#directory = options.dir;
@@ -139,7 +139,7 @@ export class EmbeddedLog implements PartitionLog {
     return this.#segments[0]?.firstPosition ?? this.#tail + 1;
   }
 
-  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const rejection = this.#rejection(batch, expectedTail);
     if (rejection !== undefined) return Promise.reject(rejection);
     this.#next += 1;
@@ -154,7 +154,7 @@ export class EmbeddedLog implements PartitionLog {
     const to = this.#tail;
     if (from < this.head()) throw new LogTrimmedError(from, this.head());
     const head = (): number => this.head();
-    yield* readBatches({
+    yield* readLogBatches({
       disk: this.#disk,
       directory: this.#directory,
       crc32,
@@ -215,15 +215,15 @@ export class EmbeddedLog implements PartitionLog {
     await this.close();
   }
 
-  #rejection(batch: NewBatch, expectedTail: number): Error | undefined {
+  #rejection(batch: BatchToAppend, expectedTail: number): Error | undefined {
     if (this.#closing !== undefined) return new LogFailedError("Cannot append to the log: it is closed");
     if (this.#failure !== undefined) return this.#failure;
     const { position, payload } = batch;
     const positionError = checkAppendPosition(position, expectedTail, this.#next);
     if (positionError !== undefined) return positionError;
-    if (partsLength(payload) > PAYLOAD_BYTES_MAX) {
+    if (bytePartsLength(payload) > LOG_PAYLOAD_BYTES_MAX) {
       return new Error(
-        `Cannot append ${partsLength(payload)} bytes to the log: the maximum batch size is ${PAYLOAD_BYTES_MAX}`,
+        `Cannot append ${bytePartsLength(payload)} bytes to the log: the maximum batch size is ${LOG_PAYLOAD_BYTES_MAX}`,
       );
     }
     return undefined;
@@ -268,7 +268,7 @@ export class EmbeddedLog implements PartitionLog {
     let bytes = 0;
     let count = 0;
     for (const { batch } of this.#gathered) {
-      bytes += partsLength(batch.payload);
+      bytes += bytePartsLength(batch.payload);
       if (count > 0 && bytes > REQUEST_BYTES_MAX) break;
       count += 1;
     }
@@ -280,7 +280,7 @@ export class EmbeddedLog implements PartitionLog {
     return this.#gathered.splice(0, count);
   }
 
-  #onReply(reply: WriterReply): void {
+  #onReply(reply: LogWriterReply): void {
     switch (reply.kind) {
       case "appended":
         this.#onAppended(reply);
@@ -303,7 +303,7 @@ export class EmbeddedLog implements PartitionLog {
     this.#holdWhileBusy();
   }
 
-  #onAppended(reply: Extract<WriterReply, { kind: "appended" }>): void {
+  #onAppended(reply: Extract<LogWriterReply, { kind: "appended" }>): void {
     if (reply.segments !== undefined) this.#segments = reply.segments;
     if (this.#rejected > 0) {
       this.#rejected -= reply.groups;
@@ -322,7 +322,7 @@ export class EmbeddedLog implements PartitionLog {
     }
   }
 
-  #onTrimmed(reply: Extract<WriterReply, { kind: "trimmed" }>): void {
+  #onTrimmed(reply: Extract<LogWriterReply, { kind: "trimmed" }>): void {
     this.#segments = reply.segments;
     const waiting = this.#waiting.shift();
     if (reply.failure === undefined) waiting?.resolve();
@@ -366,7 +366,7 @@ export class EmbeddedLog implements PartitionLog {
   }
 }
 
-function createLink(options: EmbeddedLogOptions, onReply: (reply: WriterReply) => void): WriterLink {
+function createLink(options: EmbeddedLogOptions, onReply: (reply: LogWriterReply) => void): LogWriterLink {
   const { dir: directory, minimumTail, tailWitness, disk } = options;
   const segmentBytes = alignUp(options.segmentBytes ?? SEGMENT_BYTES_DEFAULT);
   if (segmentBytes < SEGMENT_BYTES_MIN) {
@@ -375,9 +375,9 @@ function createLink(options: EmbeddedLogOptions, onReply: (reply: WriterReply) =
     );
   }
   if (disk === undefined)
-    return new ThreadWriterLink({ directory, segmentBytes, minimumTail, tailWitness }, onReply);
+    return new ThreadLogWriter({ directory, segmentBytes, minimumTail, tailWitness }, onReply);
   const nonce = options.nonce ?? ((): Uint8Array => randomBytes(NONCE_BYTES));
-  return new LocalWriterLink(
+  return new InlineLogWriter(
     { disk, directory, segmentBytes, minimumTail, tailWitness, crc32, nonce },
     onReply,
     options.defer,

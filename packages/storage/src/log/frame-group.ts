@@ -1,13 +1,13 @@
-import { partsLength, toByteParts, type ByteParts } from "@holdfast/engine/byte-parts";
+import { bytePartsLength, toByteParts, type ByteParts } from "@holdfast/engine/byte-parts";
 
-import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
-import type { NewBatch } from "./log.ts";
+import { LOG_FRAME_HEADER_BYTES, logFrameSize } from "./frame.ts";
+import type { BatchToAppend } from "./log.ts";
 
 /**
  * Consecutive batches in their on-disk layout, with space left for the headers. This is the unit that is sent to the
  * writer's thread. Payloads are copied once, into `bytes`, and the writer completes the frames in place.
  */
-export type FrameGroup = {
+export type LogFrameGroup = {
   readonly firstPosition: number;
   readonly payloadBytes: readonly number[];
   /** The buffer, which may be longer than the frames. The group owns it until the writer responds to its request. */
@@ -19,23 +19,23 @@ const LARGE_PART_BYTES = 2_048;
 
 export function frameGroupBytes(payloadBytes: readonly number[]): number {
   let total = 0;
-  for (const bytes of payloadBytes) total += frameBytes(bytes);
+  for (const bytes of payloadBytes) total += logFrameSize(bytes);
   return total;
 }
 
 /** Packs batches into a group. Uses the memory of `reuse` if it is large enough. */
-export function packFrameGroup(batches: readonly NewBatch[], reuse?: Uint8Array): FrameGroup {
+export function packLogFrameGroup(batches: readonly BatchToAppend[], reuse?: Uint8Array): LogFrameGroup {
   const [first] = batches;
   if (first === undefined) throw new Error("Cannot write a group without batches");
-  const payloadBytes = batches.map(({ payload }) => partsLength(payload));
+  const payloadBytes = batches.map(({ payload }) => bytePartsLength(payload));
   const total = frameGroupBytes(payloadBytes);
   const bytes = reuse !== undefined && reuse.length >= total ? reuse : new Uint8Array(total);
 
   let offset = 0;
   for (const { payload } of batches) {
-    const length = partsLength(payload);
-    const next = offset + frameBytes(length);
-    const start = offset + FRAME_HEADER_BYTES;
+    const length = bytePartsLength(payload);
+    const next = offset + logFrameSize(length);
+    const start = offset + LOG_FRAME_HEADER_BYTES;
     copyPayload(payload, bytes, start);
     bytes.fill(0, start + length, next);
     offset = next;
@@ -57,7 +57,7 @@ function copyPayload(payload: ByteParts, target: Uint8Array, offset: number): vo
 }
 
 /** Merges groups that wait for the same sync, so that they need only one write. */
-export function mergeFrameGroups(groups: readonly FrameGroup[]): FrameGroup {
+export function mergeFrameGroups(groups: readonly LogFrameGroup[]): LogFrameGroup {
   const [first] = groups;
   if (first === undefined) throw new Error("Cannot merge an empty list of groups");
   if (groups.length === 1) return first;

@@ -6,20 +6,20 @@ import fc from "fast-check";
 
 import {
   alignUp,
-  decodeFrame,
+  decodeLogFrame,
   decodeFrameHeader,
-  encodeFrame,
+  encodeLogFrame,
   FRAME_ALIGNMENT,
-  FRAME_HEADER_BYTES,
-  frameBytes,
-  type FrameHeader,
+  LOG_FRAME_HEADER_BYTES,
+  logFrameSize,
+  type LogFrameHeader,
 } from "./frame.ts";
 
 const NONCE = Uint8Array.of(1, 2, 3, 4, 5, 6, 7, 8);
 
-const THIRD: FrameHeader = { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 };
+const THIRD: LogFrameHeader = { kind: "batch", position: 3, epoch: 1, durable: 2, payloadBytes: 0 };
 
-const header = fc.record<FrameHeader>({
+const header = fc.record<LogFrameHeader>({
   kind: fc.constantFrom("batch", "seal"),
   position: fc.maxSafeNat(),
   epoch: fc.maxSafeNat(),
@@ -28,10 +28,10 @@ const header = fc.record<FrameHeader>({
 });
 const payload = fc.uint8Array({ maxLength: 1500 });
 
-function encode(values: FrameHeader, content: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(frameBytes(content.length));
-  bytes.set(content, FRAME_HEADER_BYTES);
-  encodeFrame(bytes, 0, { ...values, payloadBytes: content.length }, NONCE, crc32);
+function encode(values: LogFrameHeader, content: Uint8Array): Uint8Array {
+  const bytes = new Uint8Array(logFrameSize(content.length));
+  bytes.set(content, LOG_FRAME_HEADER_BYTES);
+  encodeLogFrame(bytes, 0, { ...values, payloadBytes: content.length }, NONCE, crc32);
   return bytes;
 }
 
@@ -42,7 +42,7 @@ describe("a frame", () => {
         const frame = encode(values, content);
         const bytes = new Uint8Array(slot * FRAME_ALIGNMENT + frame.length + 100).fill(0xaa);
         bytes.set(frame, slot * FRAME_ALIGNMENT);
-        const result = decodeFrame(bytes, slot * FRAME_ALIGNMENT, NONCE, crc32);
+        const result = decodeLogFrame(bytes, slot * FRAME_ALIGNMENT, NONCE, crc32);
         assert.ok(result.kind === "frame");
         assert.deepEqual(result.header, { ...values, payloadBytes: content.length });
         assert.deepEqual(result.payload, content);
@@ -51,9 +51,9 @@ describe("a frame", () => {
   });
 
   it("occupies a multiple of the sector size, including padding", () => {
-    assert.equal(frameBytes(0), 512);
-    assert.equal(frameBytes(444), 512);
-    assert.equal(frameBytes(445), 1024);
+    assert.equal(logFrameSize(0), 512);
+    assert.equal(logFrameSize(444), 512);
+    assert.equal(logFrameSize(445), 1024);
     assert.equal(alignUp(0), 0);
     assert.equal(alignUp(513), 1024);
   });
@@ -61,7 +61,7 @@ describe("a frame", () => {
   it("decodes arbitrary bytes at any offset without throwing", () => {
     fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(400), (bytes, offset) => {
-        assert.equal(decodeFrame(bytes, offset, NONCE, crc32).kind, "torn");
+        assert.equal(decodeLogFrame(bytes, offset, NONCE, crc32).kind, "torn");
       }),
     );
   });
@@ -78,7 +78,7 @@ describe("a frame", () => {
           for (const [at, value] of edits) bytes[at % bytes.length] = value;
           const part = bytes.subarray(0, cut % (bytes.length + 1));
           assert.ok(
-            ["frame", "torn", "foreign", "unsupported"].includes(decodeFrame(part, 0, NONCE, crc32).kind),
+            ["frame", "torn", "foreign", "unsupported"].includes(decodeLogFrame(part, 0, NONCE, crc32).kind),
           );
         },
       ),
@@ -89,10 +89,10 @@ describe("a frame", () => {
     fc.assert(
       fc.property(header, payload, fc.integer({ min: 1, max: 255 }), (values, content, mask) => {
         const bytes = encode(values, content);
-        const end = FRAME_HEADER_BYTES + content.length + 4;
+        const end = LOG_FRAME_HEADER_BYTES + content.length + 4;
         for (let at = 0; at < bytes.length; at++) {
           bytes[at] = (bytes[at] ?? 0) ^ mask;
-          const kind = decodeFrame(bytes, 0, NONCE, crc32).kind;
+          const kind = decodeLogFrame(bytes, 0, NONCE, crc32).kind;
           // The padding after the frame is ignored.
           assert.equal(kind, at < end ? "torn" : "frame", `byte ${at}`);
           bytes[at] = (bytes[at] ?? 0) ^ mask;
@@ -104,14 +104,14 @@ describe("a frame", () => {
 
   it("truncated at any point is torn", () => {
     const bytes = encode(THIRD, new Uint8Array(700));
-    for (let length = 0; length < FRAME_HEADER_BYTES + 700 + 4; length++) {
-      assert.equal(decodeFrame(bytes.subarray(0, length), 0, NONCE, crc32).kind, "torn");
+    for (let length = 0; length < LOG_FRAME_HEADER_BYTES + 700 + 4; length++) {
+      assert.equal(decodeLogFrame(bytes.subarray(0, length), 0, NONCE, crc32).kind, "torn");
     }
   });
 
   it("from another segment is foreign, even if it is intact", () => {
     const bytes = encode(THIRD, new Uint8Array(7));
-    assert.equal(decodeFrame(bytes, 0, NONCE.toReversed(), crc32).kind, "foreign");
+    assert.equal(decodeLogFrame(bytes, 0, NONCE.toReversed(), crc32).kind, "foreign");
   });
 
   it("of another version or kind is reported as unsupported, not as damage", () => {
@@ -133,7 +133,7 @@ describe("a frame", () => {
     for (const length of [8, 444, 445, 0x4000_0000, 0xffff_ffff]) {
       view.setUint32(8, length, true);
       view.setUint32(60, crc32(bytes.subarray(0, 60)), true);
-      assert.equal(decodeFrame(bytes, 0, NONCE, crc32).kind, "torn");
+      assert.equal(decodeLogFrame(bytes, 0, NONCE, crc32).kind, "torn");
     }
   });
 
@@ -142,7 +142,7 @@ describe("a frame", () => {
       const bytes = encode(THIRD, new Uint8Array(7));
       new DataView(bytes.buffer).setUint32(field + 4, 0x0020_0000, true);
       new DataView(bytes.buffer).setUint32(60, crc32(bytes.subarray(0, 60)), true);
-      assert.equal(decodeFrame(bytes, 0, NONCE, crc32).kind, "torn");
+      assert.equal(decodeLogFrame(bytes, 0, NONCE, crc32).kind, "torn");
     }
   });
 });

@@ -21,13 +21,13 @@
  * History: 1 = first version.
  */
 export const FRAME_VERSION = 1;
-export const FRAME_HEADER_BYTES = 64;
+export const LOG_FRAME_HEADER_BYTES = 64;
 export const FRAME_TRAILER_BYTES = 4;
 export const FRAME_ALIGNMENT = 512;
 export const NONCE_BYTES = 8;
 
 /** The maximum payload size. It keeps the frame length within an unsigned 32-bit number and a single buffer. */
-export const PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024;
+export const LOG_PAYLOAD_BYTES_MAX: number = 1024 * 1024 * 1024;
 
 const MAGIC = 0x52464648;
 const FIRST_BYTE = MAGIC & 0xff;
@@ -41,7 +41,7 @@ const HEADER_BYTES_MAX = 512;
 /** The checksum function, which is injected. Production uses zlib's. */
 export type Crc32 = (bytes: Uint8Array, value?: number) => number;
 
-export type FrameHeader = {
+export type LogFrameHeader = {
   /** A seal has no payload and no position of its own. It repeats the position of the preceding batch. */
   readonly kind: "batch" | "seal";
   readonly position: number;
@@ -52,7 +52,7 @@ export type FrameHeader = {
 };
 
 export type FrameHeaderResult =
-  | { readonly kind: "header"; readonly header: FrameHeader }
+  | { readonly kind: "header"; readonly header: LogFrameHeader }
   /** Not a frame: never written, partially written or damaged. */
   | { readonly kind: "torn" }
   /** Intact, but it belongs to another segment file. */
@@ -61,36 +61,36 @@ export type FrameHeaderResult =
   | { readonly kind: "unsupported"; readonly version: number };
 
 export type FrameResult =
-  | { readonly kind: "frame"; readonly header: FrameHeader; readonly payload: Uint8Array }
+  | { readonly kind: "frame"; readonly header: LogFrameHeader; readonly payload: Uint8Array }
   | Exclude<FrameHeaderResult, { kind: "header" }>;
 
 /** Returns the size of a frame in the file, including padding. */
-export function frameBytes(payloadBytes: number): number {
-  return alignUp(FRAME_HEADER_BYTES + payloadBytes + FRAME_TRAILER_BYTES);
+export function logFrameSize(payloadBytes: number): number {
+  return alignUp(LOG_FRAME_HEADER_BYTES + payloadBytes + FRAME_TRAILER_BYTES);
 }
 
 export function alignUp(bytes: number): number {
   return Math.ceil(bytes / FRAME_ALIGNMENT) * FRAME_ALIGNMENT;
 }
 
-export const SEAL_FRAME_BYTES: number = frameBytes(0);
+export const SEAL_FRAME_BYTES: number = logFrameSize(0);
 
 /**
  * Completes a frame in place by writing the header and checksums. The payload must already be at `offset +
  * FRAME_HEADER_BYTES`, and the padding must already be zero.
  */
-export function encodeFrame(
+export function encodeLogFrame(
   into: Uint8Array,
   offset: number,
-  header: FrameHeader,
+  header: LogFrameHeader,
   nonce: Uint8Array,
   crc32: Crc32,
 ): void {
-  const view = new DataView(into.buffer, into.byteOffset + offset, FRAME_HEADER_BYTES);
+  const view = new DataView(into.buffer, into.byteOffset + offset, LOG_FRAME_HEADER_BYTES);
   view.setUint32(0, MAGIC, true);
   view.setUint8(4, FRAME_VERSION);
   view.setUint8(5, header.kind === "batch" ? KIND_BATCH : KIND_SEAL);
-  view.setUint16(6, FRAME_HEADER_BYTES, true);
+  view.setUint16(6, LOG_FRAME_HEADER_BYTES, true);
   view.setUint32(8, header.payloadBytes, true);
   view.setUint32(12, 0, true);
   setUint53(view, 16, header.position);
@@ -100,7 +100,7 @@ export function encodeFrame(
   into.fill(0, offset + 48, offset + 60);
   view.setUint32(60, crc32(into.subarray(offset, offset + 60)), true);
 
-  const end = offset + FRAME_HEADER_BYTES + header.payloadBytes;
+  const end = offset + LOG_FRAME_HEADER_BYTES + header.payloadBytes;
   const checksum = crc32(into.subarray(offset, end));
   into[end] = checksum;
   into[end + 1] = checksum >>> 8;
@@ -120,7 +120,7 @@ export function decodeFrameHeader(
   nonce: Uint8Array,
   crc32: Crc32,
 ): FrameHeaderResult {
-  if (bytes.length - offset < FRAME_HEADER_BYTES) return { kind: "torn" };
+  if (bytes.length - offset < LOG_FRAME_HEADER_BYTES) return { kind: "torn" };
   const view = new DataView(bytes.buffer, bytes.byteOffset + offset, bytes.length - offset);
   if (view.getUint32(0, true) !== MAGIC) return { kind: "torn" };
 
@@ -136,7 +136,7 @@ export function decodeFrameHeader(
   const version = view.getUint8(4);
   const kind = view.getUint8(5);
   const known = kind === KIND_BATCH || kind === KIND_SEAL;
-  if (version !== FRAME_VERSION || headerBytes !== FRAME_HEADER_BYTES || !known)
+  if (version !== FRAME_VERSION || headerBytes !== LOG_FRAME_HEADER_BYTES || !known)
     return { kind: "unsupported", version };
 
   const payloadBytes = view.getUint32(8, true);
@@ -144,7 +144,7 @@ export function decodeFrameHeader(
   const epoch = getUint53(view, 24);
   const durable = getUint53(view, 32);
   if (position === undefined || epoch === undefined || durable === undefined) return { kind: "torn" };
-  if (payloadBytes > PAYLOAD_BYTES_MAX) return { kind: "torn" };
+  if (payloadBytes > LOG_PAYLOAD_BYTES_MAX) return { kind: "torn" };
   return {
     kind: "header",
     header: { kind: kind === KIND_BATCH ? "batch" : "seal", position, epoch, durable, payloadBytes },
@@ -152,12 +152,17 @@ export function decodeFrameHeader(
 }
 
 /** Decodes the whole frame at `offset`. The payload is a view into `bytes`. */
-export function decodeFrame(bytes: Uint8Array, offset: number, nonce: Uint8Array, crc32: Crc32): FrameResult {
+export function decodeLogFrame(
+  bytes: Uint8Array,
+  offset: number,
+  nonce: Uint8Array,
+  crc32: Crc32,
+): FrameResult {
   const result = decodeFrameHeader(bytes, offset, nonce, crc32);
   if (result.kind !== "header") return result;
 
   const { header } = result;
-  const start = offset + FRAME_HEADER_BYTES;
+  const start = offset + LOG_FRAME_HEADER_BYTES;
   const end = start + header.payloadBytes;
   if (end + FRAME_TRAILER_BYTES > bytes.length) return { kind: "torn" };
   const checksum = new DataView(bytes.buffer, bytes.byteOffset + end, FRAME_TRAILER_BYTES).getUint32(0, true);

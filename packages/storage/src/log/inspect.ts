@@ -9,7 +9,7 @@ import {
   type LogRecovery,
   type ScannedSegment,
   type TornTail,
-  type DurableTailRecord,
+  type DurableTailFile,
 } from "./recover.ts";
 import { parseSegmentFileName } from "./segment.ts";
 
@@ -44,7 +44,7 @@ export type InspectLogOptions = {
   readonly dir: string;
   /** The position that the checkpoint reflects, if it is known. */
   readonly minimumTail?: number;
-  readonly tailWitness?: DurableTailRecord | undefined;
+  readonly tailWitness?: DurableTailFile | undefined;
   readonly disk?: Disk;
 };
 

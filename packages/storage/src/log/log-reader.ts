@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
-import { errorCode, preadAll, type Disk, type DiskFile } from "./disk.ts";
-import { frameBytes, type Crc32 } from "./frame.ts";
+import { systemErrorCode, preadAll, type Disk, type DiskFile } from "./disk.ts";
+import { logFrameSize, type Crc32 } from "./frame.ts";
 import { LogTrimmedError, type LogBatch } from "./log.ts";
 import { logCorruptError } from "./recover.ts";
 import { SegmentCursor } from "./segment-scan.ts";
@@ -24,7 +24,7 @@ export type LogReadOptions = {
 };
 
 /** Yields the batches `from` to `to`, verifying them again as they are read. Each payload is a separate copy. */
-export function* readBatches(options: LogReadOptions): Generator<LogBatch, void, undefined> {
+export function* readLogBatches(options: LogReadOptions): Generator<LogBatch, void, undefined> {
   const { disk, directory, crc32, segments, from, to } = options;
   for (const [index, entry] of segments.entries()) {
     const lastPosition = Math.min(to, (segments[index + 1]?.firstPosition ?? Infinity) - 1);
@@ -48,7 +48,7 @@ function openSegment(disk: Disk, path: string, from: number, head: () => number)
   try {
     return disk.open(path, "read");
   } catch (error) {
-    if (errorCode(error) === "ENOENT" && head() > from) throw new LogTrimmedError(from, head());
+    if (systemErrorCode(error) === "ENOENT" && head() > from) throw new LogTrimmedError(from, head());
     throw error;
   }
 }
@@ -76,7 +76,7 @@ function* readSegment(read: SegmentRead): Generator<LogBatch, void, undefined> {
     if (result.kind !== "frame" || result.header.position !== expected) {
       throw corruptionError(path, offset, position + 1);
     }
-    offset += frameBytes(result.header.payloadBytes);
+    offset += logFrameSize(result.header.payloadBytes);
     if (result.header.kind === "seal") continue;
     position = expected;
     if (position >= from) yield { position, payload: result.payload.slice() };

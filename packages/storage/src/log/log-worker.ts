@@ -12,13 +12,13 @@ import { crc32 } from "node:zlib";
 import { NONCE_BYTES } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { NodeDisk } from "./node-disk.ts";
-import type { LogWorkerMessage, LogWorkerOptions } from "./writer-link.ts";
-import { MailboxReceiver } from "./writer-mailbox.ts";
+import type { LogWorkerReply, LogWorkerOptions } from "./writer-link.ts";
+import { LogWriterMailboxReceiver } from "./writer-mailbox.ts";
 import {
   serializeWriterError,
-  WriterRequestHandler,
-  type WriterReply,
-  type WriterRequest,
+  LogWriterRequestHandler,
+  type LogWriterReply,
+  type LogWriterRequest,
 } from "./writer-request-handler.ts";
 
 /**
@@ -36,12 +36,12 @@ function main(): void {
   const options = workerData as LogWorkerOptions;
   const disk = new NodeDisk();
   const host = openHost(disk, options, (reply) => port.postMessage(toWorkerMessage(reply)));
-  if (host !== undefined) serve(host, port, new MailboxReceiver(options.mailbox));
+  if (host !== undefined) serve(host, port, new LogWriterMailboxReceiver(options.mailbox));
   disk.close();
   port.close();
 }
 
-function serve(host: WriterRequestHandler, port: MessagePort, mailbox: MailboxReceiver): void {
+function serve(host: LogWriterRequestHandler, port: MessagePort, mailbox: LogWriterMailboxReceiver): void {
   const incoming = new Requests(port, mailbox);
   let hasToPrepare = false;
   let hasToSeal = true;
@@ -75,17 +75,17 @@ function serve(host: WriterRequestHandler, port: MessagePort, mailbox: MailboxRe
  */
 class Requests {
   readonly #port: MessagePort;
-  readonly #mailbox: MailboxReceiver;
-  readonly #early: WriterRequest[] = [];
-  #others: WriterRequest[] = [];
+  readonly #mailbox: LogWriterMailboxReceiver;
+  readonly #early: LogWriterRequest[] = [];
+  #others: LogWriterRequest[] = [];
 
-  constructor(port: MessagePort, mailbox: MailboxReceiver) {
+  constructor(port: MessagePort, mailbox: LogWriterMailboxReceiver) {
     this.#port = port;
     this.#mailbox = mailbox;
   }
 
-  takeAll(): WriterRequest[] {
-    const requests: WriterRequest[] = [];
+  takeAll(): LogWriterRequest[] {
+    const requests: LogWriterRequest[] = [];
     for (;;) {
       const taken = this.#mailbox.take();
       if (taken === undefined) break;
@@ -97,7 +97,7 @@ class Requests {
     return requests;
   }
 
-  #nextAppend(): WriterRequest {
+  #nextAppend(): LogWriterRequest {
     if (this.#early.length === 0) this.#receive();
     const append = this.#early.shift();
     if (append === undefined) throw new Error("An append was announced but never sent");
@@ -106,7 +106,7 @@ class Requests {
 
   #receive(): void {
     for (;;) {
-      const received = receiveMessageOnPort(this.#port) as { readonly message: WriterRequest } | undefined;
+      const received = receiveMessageOnPort(this.#port) as { readonly message: LogWriterRequest } | undefined;
       if (received === undefined) return;
       const { message } = received;
       if (message.kind === "append") this.#early.push(message);
@@ -115,7 +115,7 @@ class Requests {
   }
 }
 
-function toWorkerMessage(reply: WriterReply): LogWorkerMessage {
+function toWorkerMessage(reply: LogWriterReply): LogWorkerReply {
   const isPlain = reply.kind === "appended" && reply.outcome === "ok" && reply.segments === undefined;
   return isPlain ? reply.groups : reply;
 }
@@ -123,13 +123,13 @@ function toWorkerMessage(reply: WriterReply): LogWorkerMessage {
 function openHost(
   disk: NodeDisk,
   options: LogWorkerOptions,
-  reply: (message: WriterReply) => void,
-): WriterRequestHandler | undefined {
+  reply: (message: LogWriterReply) => void,
+): LogWriterRequestHandler | undefined {
   const nonce = (): Uint8Array => randomBytes(NONCE_BYTES);
   try {
     const writer = LogWriter.open({ ...options, disk, crc32, nonce });
     disk.keepOpen(options.directory);
-    return new WriterRequestHandler(writer, reply);
+    return new LogWriterRequestHandler(writer, reply);
   } catch (error) {
     reply({ kind: "failed", failure: serializeWriterError(error) });
     return undefined;

@@ -2,8 +2,14 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 import { crc32 } from "node:zlib";
 
-import { packFrameGroup } from "./frame-group.ts";
-import { encodeFrame, FRAME_ALIGNMENT, FRAME_HEADER_BYTES, FRAME_VERSION, frameBytes } from "./frame.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
+import {
+  encodeLogFrame,
+  FRAME_ALIGNMENT,
+  LOG_FRAME_HEADER_BYTES,
+  FRAME_VERSION,
+  logFrameSize,
+} from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
 import { LogFailedError, LogTrimmedError } from "./log.ts";
@@ -28,12 +34,12 @@ function headersOf(disk: FaultDisk): SegmentHeader[] {
 
 /** Returns an intact frame header of the next format version, from another segment. */
 function laterHeader(): Uint8Array {
-  const bytes = new Uint8Array(frameBytes(0));
+  const bytes = new Uint8Array(logFrameSize(0));
   const header = { kind: "batch", position: 1, epoch: 1, durable: 0, payloadBytes: 0 } as const;
-  encodeFrame(bytes, 0, header, new Uint8Array(8), crc32);
+  encodeLogFrame(bytes, 0, header, new Uint8Array(8), crc32);
   bytes[4] = FRAME_VERSION + 1;
   new DataView(bytes.buffer).setUint32(60, crc32(bytes.subarray(0, 60)), true);
-  return bytes.subarray(0, FRAME_HEADER_BYTES);
+  return bytes.subarray(0, LOG_FRAME_HEADER_BYTES);
 }
 
 describe("the log writer", () => {
@@ -258,11 +264,11 @@ describe("the log writer", () => {
   it("does not mistake old caller data in a reused file for a frame of a later version", () => {
     const { disk, options, writer } = openLog();
     const payload = new Uint8Array(6000);
-    const sectorAt = FRAME_ALIGNMENT - FRAME_HEADER_BYTES;
-    for (let at = sectorAt; at < payload.length - FRAME_HEADER_BYTES; at += FRAME_ALIGNMENT)
+    const sectorAt = FRAME_ALIGNMENT - LOG_FRAME_HEADER_BYTES;
+    for (let at = sectorAt; at < payload.length - LOG_FRAME_HEADER_BYTES; at += FRAME_ALIGNMENT)
       payload.set(laterHeader(), at);
     for (let count = 1; count <= 4; count++) {
-      writer.append(packFrameGroup([{ position: writer.tail + 1, payload }]));
+      writer.append(packLogFrameGroup([{ position: writer.tail + 1, payload }]));
       writer.trim(writer.tail);
     }
     const { segments } = writer;
@@ -390,7 +396,7 @@ describe("the log writer", () => {
 
   it("rejects a group that does not start at the next position", () => {
     const { writer } = openLog();
-    assert.throws(() => writer.append(packFrameGroup([batchOf(2, 10)])), /the next one is 1/);
+    assert.throws(() => writer.append(packLogFrameGroup([batchOf(2, 10)])), /the next one is 1/);
     assert.equal(append(writer, 10), "ok");
   });
 });

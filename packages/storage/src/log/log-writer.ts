@@ -2,8 +2,8 @@ import { join } from "node:path";
 
 import { errorMessage } from "../error-message.ts";
 import { isOutOfSpace, pwriteAll } from "./disk.ts";
-import { frameGroupBytes, type FrameGroup } from "./frame-group.ts";
-import { encodeFrame, frameBytes, SEAL_FRAME_BYTES } from "./frame.ts";
+import { frameGroupBytes, type LogFrameGroup } from "./frame-group.ts";
+import { encodeLogFrame, logFrameSize, SEAL_FRAME_BYTES } from "./frame.ts";
 import type { ReadableSegment } from "./log-reader.ts";
 import { LogFailedError } from "./log.ts";
 import {
@@ -104,7 +104,7 @@ export class LogWriter {
    * acknowledged until phase 4 returns, so until then recovery might find all, part or none of it. After phase 4, its frames
    * are intact on disk, and the next frame, seal or segment header records that they were durable.
    */
-  append(group: FrameGroup): "ok" | "full" {
+  append(group: LogFrameGroup): "ok" | "full" {
     this.#requireUsable();
     const { epoch } = this;
     if (group.firstPosition !== this.#tail + 1) {
@@ -125,8 +125,8 @@ export class LogWriter {
     for (const payloadBytes of group.payloadBytes) {
       position += 1;
       const header = { kind: "batch", position, epoch, durable, payloadBytes } as const;
-      encodeFrame(group.bytes, offset, header, active.header.nonce, this.#options.crc32);
-      offset += frameBytes(payloadBytes);
+      encodeLogFrame(group.bytes, offset, header, active.header.nonce, this.#options.crc32);
+      offset += logFrameSize(payloadBytes);
     }
 
     // 3. Write the group with one call.
@@ -150,7 +150,7 @@ export class LogWriter {
     const bytes = new Uint8Array(SEAL_FRAME_BYTES);
     const position = this.#tail;
     const header = { kind: "seal", position, epoch: this.epoch, durable: position, payloadBytes: 0 } as const;
-    encodeFrame(bytes, 0, header, active.header.nonce, this.#options.crc32);
+    encodeLogFrame(bytes, 0, header, active.header.nonce, this.#options.crc32);
     if (!this.#write(bytes)) return;
     this.#run("sync", () => active.file.datasync());
     active.offset += SEAL_FRAME_BYTES;

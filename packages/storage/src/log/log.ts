@@ -26,7 +26,7 @@ export type LogBatch = {
   readonly payload: Uint8Array;
 };
 
-export type NewBatch = {
+export type BatchToAppend = {
   /** Must equal `tail() + 1` plus the number of appends in flight. */
   readonly position: number;
   /** The caller must not modify these bytes until the append has resolved. */
@@ -45,7 +45,7 @@ export interface PartitionLog {
    * the next is a caller error: the promise rejects and nothing changes. After one append resolves with "full", so do all
    * appends that were made before the caller could see that result. The next position is then `tail() + 1` again.
    */
-  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome>;
+  append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome>;
   /**
    * Yields the durable batches from `from` (inclusive) to the tail at the time of the call. The payloads are copies that the
    * reader owns. Fails with a `LogTrimmedError` if `from` is before the head.

@@ -1,11 +1,11 @@
-import { joinParts, partsLength } from "@holdfast/engine/byte-parts";
+import { joinByteParts, bytePartsLength } from "@holdfast/engine/byte-parts";
 
 import {
   LogFailedError,
   LogTrimmedError,
   type AppendOutcome,
   type LogBatch,
-  type NewBatch,
+  type BatchToAppend,
   type PartitionLog,
   checkAppendPosition,
 } from "./log.ts";
@@ -27,7 +27,7 @@ export type MemoryLogOptions = {
   readonly defer?: (run: () => void) => void;
 };
 
-type Waiting = { readonly batch: NewBatch; readonly resolve: (outcome: AppendOutcome) => void };
+type Waiting = { readonly batch: BatchToAppend; readonly resolve: (outcome: AppendOutcome) => void };
 
 /** An in-memory log for tests and the test engine. It implements the whole contract without files. */
 export class MemoryLog implements PartitionLog {
@@ -59,7 +59,7 @@ export class MemoryLog implements PartitionLog {
     return this.#memory.head;
   }
 
-  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const { position } = batch;
     if (this.#closed) return Promise.reject(new LogFailedError("Cannot append to the log: it is closed"));
     const rejection = checkAppendPosition(position, expectedTail, this.#next);
@@ -117,10 +117,10 @@ export class MemoryLog implements PartitionLog {
     }
     let full = false;
     for (const { batch, resolve } of waiting) {
-      full ||= memory.usedBytes + partsLength(batch.payload) > memory.capacityBytes;
+      full ||= memory.usedBytes + bytePartsLength(batch.payload) > memory.capacityBytes;
       if (!full) {
-        memory.payloads.push(joinParts(batch.payload).slice());
-        memory.usedBytes += partsLength(batch.payload);
+        memory.payloads.push(joinByteParts(batch.payload).slice());
+        memory.usedBytes += bytePartsLength(batch.payload);
       }
       resolve(full ? "full" : "ok");
     }

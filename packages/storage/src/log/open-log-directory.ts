@@ -1,16 +1,16 @@
 import { join } from "node:path";
 
 import { isOutOfSpace, type Disk, type DiskFile } from "./disk.ts";
-import { packFrameGroup } from "./frame-group.ts";
-import { alignUp, encodeFrame, frameBytes, SEAL_FRAME_BYTES, type Crc32 } from "./frame.ts";
-import { readBatches, type ReadableSegment } from "./log-reader.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
+import { alignUp, encodeLogFrame, logFrameSize, SEAL_FRAME_BYTES, type Crc32 } from "./frame.ts";
+import { readLogBatches, type ReadableSegment } from "./log-reader.ts";
 import type { LogBatch } from "./log.ts";
 import {
   recoverLog,
   scanLog,
   type LogRecovery,
   type TornTail,
-  type DurableTailRecord,
+  type DurableTailFile,
   type RecoveredSegment,
 } from "./recover.ts";
 import { FIRST_SEGMENT_BYTES, SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
@@ -22,7 +22,7 @@ export type LogWriterOptions = {
   readonly segmentBytes: number;
   /** A position known to have been durable, usually the one that the checkpoint reflects. */
   readonly minimumTail: number | undefined;
-  readonly tailWitness?: DurableTailRecord | undefined;
+  readonly tailWitness?: DurableTailFile | undefined;
   readonly crc32: Crc32;
   /** Returns 8 new random bytes on each call. */
   readonly nonce: () => Uint8Array;
@@ -119,7 +119,7 @@ function readUnproven(
   const segments = recovery.segments.map(toReadable);
   const head = segments[0]?.firstPosition ?? 1;
   const from = recovery.durable + 1;
-  return readBatches({ disk, directory, crc32, segments, from, to: recovery.tail, head: () => head });
+  return readLogBatches({ disk, directory, crc32, segments, from, to: recovery.tail, head: () => head });
 }
 
 function startSegment(
@@ -196,17 +196,17 @@ function packFrames(
   durable: number,
 ): Uint8Array {
   if (batches.length === 0) return new Uint8Array(0);
-  const { bytes } = packFrameGroup(batches);
+  const { bytes } = packLogFrameGroup(batches);
   let offset = 0;
   for (const { position, payload } of batches) {
-    encodeFrame(
+    encodeLogFrame(
       bytes,
       offset,
       { kind: "batch", position, epoch, durable, payloadBytes: payload.length },
       nonce,
       crc32,
     );
-    offset += frameBytes(payload.length);
+    offset += logFrameSize(payload.length);
   }
   return bytes;
 }

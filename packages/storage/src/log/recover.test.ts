@@ -5,8 +5,8 @@ import { crc32 } from "node:zlib";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { packFrameGroup } from "./frame-group.ts";
-import { encodeFrame, FRAME_VERSION } from "./frame.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
+import { encodeLogFrame, FRAME_VERSION } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { batchOf, sequence } from "./log.contract.ts";
 import { LogCorruptError, LogVersionError, type LogBatch, type LogCorruptionReport } from "./log.ts";
@@ -127,7 +127,7 @@ describe("recovery", () => {
       const writer = LogWriter.open({ ...options, segmentBytes: 16_384 });
       appendTo(writer, 100, 700);
       disk.stopAfter(2);
-      const group = packFrameGroup([batchOf(3, 900), batchOf(4, 10), batchOf(5, 1500)]);
+      const group = packLogFrameGroup([batchOf(3, 900), batchOf(4, 10), batchOf(5, 1500)]);
       assert.throws(() => writer.append(group), /STOPPED/);
       disk.cutPower({ garbage: 0.2 });
       const recovery = recover(disk);
@@ -214,10 +214,10 @@ describe("recovery", () => {
 
     const { nonce } = recover(other.disk).segments[0]?.header ?? assert.fail();
     const frame = { kind: "batch", position: 2, durable: 1, payloadBytes: 0 } as const;
-    encodeFrame(bytes, 1024, { ...frame, epoch: 7 }, nonce, crc32);
+    encodeLogFrame(bytes, 1024, { ...frame, epoch: 7 }, nonce, crc32);
     other.disk.place(path, bytes);
     assert.equal(recover(other.disk).tail, 1);
-    encodeFrame(bytes, 1024, { ...frame, epoch: 1 }, nonce, crc32);
+    encodeLogFrame(bytes, 1024, { ...frame, epoch: 1 }, nonce, crc32);
     other.disk.place(path, bytes);
     assert.equal(recover(other.disk).tail, 2);
   });

@@ -11,7 +11,7 @@
  * - a later segment file, because a segment gets its name only once everything before it is durable;
  * - the header of the segment itself, for batches that were rewritten into it when the log was opened;
  * - the checkpoint, because it includes `minimumTail` and only durable batches are applied;
- * - a `DurableTailRecord`, which is a file outside the log that survives damage to the last frames and their seal.
+ * - a `DurableTailFile`, which is a file outside the log that survives damage to the last frames and their seal.
  *
  * If there is a witness, the region is damaged, and recovery stops, changes nothing and reports it. Otherwise the region is
  * a torn tail. The frames of a group are written together and reach the disk in any order, so an intact frame after a torn
@@ -20,13 +20,13 @@
 
 import { join } from "node:path";
 
-import { errorCode, preadAll, type Disk, type DiskFile } from "./disk.ts";
+import { systemErrorCode, preadAll, type Disk, type DiskFile } from "./disk.ts";
 import type { Crc32 } from "./frame.ts";
 import { LogCorruptError, LogVersionError, type LogCorruptionReport } from "./log.ts";
 import { scanSegment, type SegmentScan } from "./segment-scan.ts";
 import {
   decodeSegmentHeader,
-  isSpareFileName,
+  isSpareSegmentFileName,
   parseSegmentFileName,
   SEGMENT_HEADER_BYTES,
   type SegmentHeader,
@@ -56,7 +56,7 @@ export type RecoveredSegment = {
 };
 
 /** A file that records that the log was durable up to `position`. */
-export type DurableTailRecord = { readonly file: string; readonly position: number };
+export type DurableTailFile = { readonly file: string; readonly position: number };
 
 export type TornTail = { readonly file: string; readonly offset: number; readonly position: number };
 
@@ -86,7 +86,7 @@ export function scanLog(disk: Disk, directory: string, crc32: Crc32): LogScan {
         sequence: name.sequence,
         contents: scanSegmentFile(disk, directory, fileName, crc32),
       });
-    } else if (isSpareFileName(fileName)) {
+    } else if (isSpareSegmentFileName(fileName)) {
       spares.push(fileName);
     } else {
       ignoredFiles.push(fileName);
@@ -109,7 +109,7 @@ function scanSegmentFile(
   try {
     file = disk.open(join(directory, fileName), "read");
   } catch (error) {
-    if (errorCode(error) === "ENOENT") return { kind: "damaged", reason: "it no longer exists" };
+    if (systemErrorCode(error) === "ENOENT") return { kind: "damaged", reason: "it no longer exists" };
     throw error;
   }
   try {
@@ -134,7 +134,7 @@ function scanSegmentFile(
     return { kind: "scanned", header, scan: scanSegment(file, header, crc32) };
   } catch (error) {
     // The drive can no longer read a sector.
-    if (errorCode(error) === "EIO") return { kind: "damaged", reason: "the disk cannot read it" };
+    if (systemErrorCode(error) === "EIO") return { kind: "damaged", reason: "the disk cannot read it" };
     throw error;
   } finally {
     file.close();
@@ -149,7 +149,7 @@ export function recoverLog(
   logScan: LogScan,
   directory: string,
   minimumTail: number | undefined,
-  tailWitness?: DurableTailRecord,
+  tailWitness?: DurableTailFile,
 ): LogRecovery {
   const scanned = logScan.segments.map((segment) => requireScanned(segment, directory));
   const { retained, redundantFiles } = dropSuperseded(scanned);
@@ -285,7 +285,7 @@ function requireTail(last: Scanned, directory: string, minimumTail: number | und
   }
 }
 
-function requireDurableTail(last: Scanned | undefined, directory: string, witness: DurableTailRecord): void {
+function requireDurableTail(last: Scanned | undefined, directory: string, witness: DurableTailFile): void {
   const tail = last?.scan.lastPosition ?? 0;
   if (witness.position <= tail) return;
   throw logCorruptError(

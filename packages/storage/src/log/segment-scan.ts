@@ -1,13 +1,13 @@
 import { preadAll, type DiskFile } from "./disk.ts";
 import {
-  decodeFrame,
+  decodeLogFrame,
   decodeFrameHeader,
   FRAME_ALIGNMENT,
-  FRAME_HEADER_BYTES,
-  frameBytes,
+  LOG_FRAME_HEADER_BYTES,
+  logFrameSize,
   mayBeFrame,
   type Crc32,
-  type FrameHeader,
+  type LogFrameHeader,
   type FrameResult,
 } from "./frame.ts";
 import { SEGMENT_HEADER_BYTES, type SegmentHeader } from "./segment.ts";
@@ -43,9 +43,9 @@ export class SegmentCursor {
   frame(offset: number, nonce: Uint8Array, crc32: Crc32): FrameResult {
     const result = decodeFrameHeader(this.view(offset, FRAME_ALIGNMENT), 0, nonce, crc32);
     if (result.kind !== "header") return result;
-    const length = frameBytes(result.header.payloadBytes);
+    const length = logFrameSize(result.header.payloadBytes);
     if (offset + length > this.#capacity) return { kind: "torn" };
-    return decodeFrame(this.view(offset, length), 0, nonce, crc32);
+    return decodeLogFrame(this.view(offset, length), 0, nonce, crc32);
   }
 
   #load(offset: number, requested: number): void {
@@ -92,7 +92,7 @@ export function scanSegment(file: DiskFile, segment: SegmentHeader, crc32: Crc32
     if (!continues(result.header, segment, lastPosition)) break;
     lastPosition = result.header.position;
     durable = Math.max(durable, result.header.durable);
-    endOffset += frameBytes(result.header.payloadBytes);
+    endOffset += logFrameSize(result.header.payloadBytes);
   }
 
   const { isBlank, laterFrame } = scanRemainder(cursor, endOffset, segment, crc32);
@@ -100,7 +100,7 @@ export function scanSegment(file: DiskFile, segment: SegmentHeader, crc32: Crc32
   return { lastPosition, endOffset, durable, unsupportedVersion, isTorn, laterFrame };
 }
 
-function continues(frame: FrameHeader, segment: SegmentHeader, lastPosition: number): boolean {
+function continues(frame: LogFrameHeader, segment: SegmentHeader, lastPosition: number): boolean {
   if (frame.epoch !== segment.epoch) return false;
   if (frame.kind === "seal") return frame.position === lastPosition && frame.durable <= frame.position;
   return frame.position === lastPosition + 1 && frame.durable < frame.position;
@@ -125,7 +125,7 @@ function scanRemainder(
 
     for (let at = 0; at < bytes.length; at += FRAME_ALIGNMENT) {
       if (!mayBeFrame(bytes, at)) continue;
-      const header = bytes.subarray(at, at + FRAME_HEADER_BYTES);
+      const header = bytes.subarray(at, at + LOG_FRAME_HEADER_BYTES);
       const result = decodeFrameHeader(header, 0, segment.nonce, crc32);
       if (result.kind !== "header" || result.header.epoch !== segment.epoch) continue;
       const { position, durable } = result.header;

@@ -123,10 +123,10 @@ export function parseSegmentFileName(fileName: string): SegmentName | undefined 
 }
 
 /** Returns the name of a file that is being prepared as the next segment. Such a file is useless after a crash. */
-export function spareFileName(number: number): string {
+export function spareSegmentFileName(number: number): string {
   return `${String(number).padStart(8, "0")}.spare`;
 }
 
-export function isSpareFileName(fileName: string): boolean {
+export function isSpareSegmentFileName(fileName: string): boolean {
   return /^\d{8,16}\.spare$/.test(fileName);
 }

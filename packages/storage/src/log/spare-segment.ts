@@ -2,7 +2,7 @@ import { join } from "node:path";
 
 import { pwriteAll, type Disk, type DiskFile } from "./disk.ts";
 import type { Crc32 } from "./frame.ts";
-import { encodeSegmentHeader, segmentFileName, spareFileName, type SegmentHeader } from "./segment.ts";
+import { encodeSegmentHeader, segmentFileName, spareSegmentFileName, type SegmentHeader } from "./segment.ts";
 
 const ZEROS_BYTES = 256 * 1024;
 
@@ -30,7 +30,7 @@ export class SpareSegment {
 
   /** Creates an empty spare. `number` must not have been used by an earlier spare in this process. */
   static create(disk: Disk, directory: string, number: number): SpareSegment {
-    const path = join(directory, spareFileName(number));
+    const path = join(directory, spareSegmentFileName(number));
     return new SpareSegment(disk, directory, path, disk.open(path, "create"), 0);
   }
 
@@ -51,7 +51,7 @@ export class SpareSegment {
     const file = disk.open(join(directory, segment), "write");
     try {
       if (file.size() === bytes) {
-        const path = join(directory, spareFileName(number));
+        const path = join(directory, spareSegmentFileName(number));
         disk.rename(join(directory, segment), path);
         return new SpareSegment(disk, directory, path, file, bytes);
       }

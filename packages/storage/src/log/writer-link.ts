@@ -2,26 +2,26 @@ import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
 import { startWorker } from "../start-worker.ts";
-import { packFrameGroup } from "./frame-group.ts";
+import { packLogFrameGroup } from "./frame-group.ts";
 import { LogWriter } from "./log-writer.ts";
-import { LogFailedError, type NewBatch } from "./log.ts";
+import { LogFailedError, type BatchToAppend } from "./log.ts";
 import { queueMicrotask } from "./microtask.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
-import { MAILBOX_SLOTS, MailboxSender } from "./writer-mailbox.ts";
+import { LOG_MAILBOX_SLOTS, LogWriterMailboxSender } from "./writer-mailbox.ts";
 import {
   serializeWriterError,
-  WriterRequestHandler,
-  type WriterReply,
-  type WriterRequest,
+  LogWriterRequestHandler,
+  type LogWriterReply,
+  type LogWriterRequest,
 } from "./writer-request-handler.ts";
 
 /** The connection to the writer, which replies to requests in order. */
-export interface WriterLink {
+export interface LogWriterLink {
   /** True if `append` may be called. Each reply can change this. */
   readonly canAppend: boolean;
   /** Sends one request to append consecutive batches. The batches are copied. */
-  append(batches: readonly NewBatch[]): void;
-  post(request: WriterControlRequest): void;
+  append(batches: readonly BatchToAppend[]): void;
+  post(request: LogWriterControlRequest): void;
   /** Keeps the process alive until `release`. */
   hold(): void;
   release(): void;
@@ -29,34 +29,34 @@ export interface WriterLink {
   close(): Promise<void>;
 }
 
-export type WriterControlRequest = Exclude<WriterRequest, { readonly kind: "append" }>;
+export type LogWriterControlRequest = Exclude<LogWriterRequest, { readonly kind: "append" }>;
 
 /**
  * A message from the thread: either a reply, or just the number of completed append requests if there is nothing else to
  * report. Sending a number costs a third as much as sending an object.
  */
-export type LogWorkerMessage = WriterReply | number;
+export type LogWorkerReply = LogWriterReply | number;
 
 export type LogWorkerOptions = Omit<LogWriterOptions, "disk" | "crc32" | "nonce"> & {
   readonly mailbox: SharedArrayBuffer;
 };
 
 /** Runs the writer in its own thread, so that a slow disk blocks only the log. */
-export class ThreadWriterLink implements WriterLink {
+export class ThreadLogWriter implements LogWriterLink {
   readonly #worker: Worker;
-  readonly #mailbox = new MailboxSender();
+  readonly #mailbox = new LogWriterMailboxSender();
   readonly #exited: Promise<unknown>;
   #isHeld = true;
 
-  constructor(options: Omit<LogWorkerOptions, "mailbox">, onReply: (reply: WriterReply) => void) {
+  constructor(options: Omit<LogWorkerOptions, "mailbox">, onReply: (reply: LogWriterReply) => void) {
     const workerData: LogWorkerOptions = { ...options, mailbox: this.#mailbox.memory };
     this.#worker = startWorker(new URL("./log-worker.ts", import.meta.url), {
       workerData,
       name: "holdfast-log",
     });
     this.#exited = once(this.#worker, "exit").catch(() => undefined);
-    this.#worker.on("message", (message: LogWorkerMessage) => {
-      const reply: WriterReply =
+    this.#worker.on("message", (message: LogWorkerReply) => {
+      const reply: LogWriterReply =
         typeof message === "number"
           ? { kind: "appended", groups: message, outcome: "ok", segments: undefined }
           : message;
@@ -77,16 +77,16 @@ export class ThreadWriterLink implements WriterLink {
     return this.#mailbox.hasFreeSlot;
   }
 
-  append(batches: readonly NewBatch[]): void {
+  append(batches: readonly BatchToAppend[]): void {
     const group = this.#mailbox.send(batches);
     if (group !== undefined) {
-      const request: WriterRequest = { kind: "append", group };
+      const request: LogWriterRequest = { kind: "append", group };
       this.#worker.postMessage(request, [group.bytes.buffer as ArrayBuffer]);
     }
     this.#mailbox.ring();
   }
 
-  post(request: WriterControlRequest): void {
+  post(request: LogWriterControlRequest): void {
     this.#worker.postMessage(request);
     this.#mailbox.ring();
   }
@@ -111,29 +111,33 @@ export class ThreadWriterLink implements WriterLink {
 }
 
 /** Schedules a function to run later. Functions run in the order in which they were scheduled. */
-export type Defer = (run: () => void) => void;
+export type DeferFn = (run: () => void) => void;
 
-/** The maximum number of requests in flight. It matches `ThreadWriterLink`, so that both links behave alike. */
-const LOCAL_REQUESTS_MAX = MAILBOX_SLOTS;
+/** The maximum number of requests in flight. It matches `ThreadLogWriter`, so that both links behave alike. */
+const LOCAL_REQUESTS_MAX = LOG_MAILBOX_SLOTS;
 
 /**
  * Runs the writer in the caller's thread, for determinism and for a disk that cannot be sent to another thread. `defer`
  * schedules the requests and the replies.
  */
-export class LocalWriterLink implements WriterLink {
-  readonly #host: WriterRequestHandler | undefined;
-  readonly #defer: Defer;
-  #requests: WriterRequest[] = [];
+export class InlineLogWriter implements LogWriterLink {
+  readonly #host: LogWriterRequestHandler | undefined;
+  readonly #defer: DeferFn;
+  #requests: LogWriterRequest[] = [];
   #unanswered = 0;
 
-  constructor(options: LogWriterOptions, onReply: (reply: WriterReply) => void, defer: Defer | undefined) {
+  constructor(
+    options: LogWriterOptions,
+    onReply: (reply: LogWriterReply) => void,
+    defer: DeferFn | undefined,
+  ) {
     this.#defer = defer ?? queueMicrotask;
-    const deliver = (reply: WriterReply): void => {
+    const deliver = (reply: LogWriterReply): void => {
       if (reply.kind === "appended") this.#unanswered -= reply.groups;
       onReply(reply);
     };
     try {
-      this.#host = new WriterRequestHandler(LogWriter.open(options), (reply) => {
+      this.#host = new LogWriterRequestHandler(LogWriter.open(options), (reply) => {
         if (defer === undefined || reply.kind === "opened") deliver(reply);
         else defer(() => deliver(reply));
       });
@@ -146,16 +150,16 @@ export class LocalWriterLink implements WriterLink {
     return this.#unanswered < LOCAL_REQUESTS_MAX;
   }
 
-  append(batches: readonly NewBatch[]): void {
+  append(batches: readonly BatchToAppend[]): void {
     this.#unanswered += 1;
-    this.#push({ kind: "append", group: packFrameGroup(batches) });
+    this.#push({ kind: "append", group: packLogFrameGroup(batches) });
   }
 
-  post(request: WriterControlRequest): void {
+  post(request: LogWriterControlRequest): void {
     this.#push(request);
   }
 
-  #push(request: WriterRequest): void {
+  #push(request: LogWriterRequest): void {
     this.#requests.push(request);
     if (this.#requests.length === 1) this.#defer(() => this.#drain());
   }

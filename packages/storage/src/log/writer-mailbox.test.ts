@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { FRAME_HEADER_BYTES, frameBytes } from "./frame.ts";
+import { LOG_FRAME_HEADER_BYTES, logFrameSize } from "./frame.ts";
 import type { LogBatch } from "./log.ts";
-import { MAILBOX_SLOTS, MailboxSender, MailboxReceiver } from "./writer-mailbox.ts";
+import { LOG_MAILBOX_SLOTS, LogWriterMailboxSender, LogWriterMailboxReceiver } from "./writer-mailbox.ts";
 
 function batchOf(position: number, bytes: number): LogBatch {
   return { position, payload: new Uint8Array(bytes).fill(position % 251) };
 }
 
-function mailbox(): { sender: MailboxSender; taker: MailboxReceiver } {
-  const sender = new MailboxSender();
-  return { sender, taker: new MailboxReceiver(sender.memory) };
+function mailbox(): { sender: LogWriterMailboxSender; taker: LogWriterMailboxReceiver } {
+  const sender = new LogWriterMailboxSender();
+  return { sender, taker: new LogWriterMailboxReceiver(sender.memory) };
 }
 
 describe("the mailbox of the log's thread", () => {
@@ -24,8 +24,11 @@ describe("the mailbox of the log's thread", () => {
     const first = taker.take();
     assert.ok(typeof first === "object");
     assert.deepEqual([first.firstPosition, first.payloadBytes], [7, [10, 600]]);
-    assert.deepEqual(first.bytes.slice(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + 10), batchOf(7, 10).payload);
-    const second = frameBytes(10) + FRAME_HEADER_BYTES;
+    assert.deepEqual(
+      first.bytes.slice(LOG_FRAME_HEADER_BYTES, LOG_FRAME_HEADER_BYTES + 10),
+      batchOf(7, 10).payload,
+    );
+    const second = logFrameSize(10) + LOG_FRAME_HEADER_BYTES;
     assert.deepEqual(first.bytes.slice(second, second + 600), batchOf(8, 600).payload);
     const next = taker.take();
     assert.ok(typeof next === "object");
@@ -57,7 +60,9 @@ describe("the mailbox of the log's thread", () => {
     const large = taker.take();
     assert.ok(typeof large === "object");
     assert.ok(
-      Buffer.alloc(size, 2).equals(large.bytes.subarray(FRAME_HEADER_BYTES, FRAME_HEADER_BYTES + size)),
+      Buffer.alloc(size, 2).equals(
+        large.bytes.subarray(LOG_FRAME_HEADER_BYTES, LOG_FRAME_HEADER_BYTES + size),
+      ),
     );
     sender.freed(1);
     assert.equal(sender.send([batchOf(4, size)]), undefined);
@@ -75,18 +80,18 @@ describe("the mailbox of the log's thread", () => {
     const { sender, taker } = mailbox();
     let position = 1;
     for (let round = 0; round < 3; round++) {
-      for (let slot = 0; slot < MAILBOX_SLOTS; slot++) {
+      for (let slot = 0; slot < LOG_MAILBOX_SLOTS; slot++) {
         assert.ok(sender.hasFreeSlot);
         sender.send([batchOf(position++, 100 + round)]);
       }
       assert.ok(!sender.hasFreeSlot);
       sender.ring();
-      for (let slot = 0; slot < MAILBOX_SLOTS; slot++) {
+      for (let slot = 0; slot < LOG_MAILBOX_SLOTS; slot++) {
         const taken = taker.take();
         assert.ok(typeof taken === "object");
         assert.deepEqual(taken.payloadBytes, [100 + round]);
       }
-      sender.freed(MAILBOX_SLOTS);
+      sender.freed(LOG_MAILBOX_SLOTS);
     }
   });
 

@@ -3,7 +3,7 @@
  * more than the write itself. The sender lays out the frames in shared memory, and the writer completes them there and
  * passes them to the kernel. The writer sleeps on the futex instead of in an event loop.
  *
- * There is one producer (`MailboxSender`) and one consumer (`MailboxReceiver`). A slot belongs to the producer until it is
+ * There is one producer (`LogWriterMailboxSender`) and one consumer (`LogWriterMailboxReceiver`). A slot belongs to the producer until it is
  * sent. It then belongs to the consumer until the producer receives the response and calls `freed`. Words that both threads
  * write or wait on are accessed only with Atomics. The producer writes the other words of a slot first, and then publishes
  * them with an atomic store to the `SENT` counter.
@@ -12,13 +12,13 @@
  * messages. The consumer must read this counter (`listen`) before it checks for requests. It then cannot miss a wake-up.
  */
 
-import { partsLength } from "@holdfast/engine/byte-parts";
+import { bytePartsLength } from "@holdfast/engine/byte-parts";
 
-import { frameGroupBytes, packFrameGroup, type FrameGroup } from "./frame-group.ts";
-import type { NewBatch } from "./log.ts";
+import { frameGroupBytes, packLogFrameGroup, type LogFrameGroup } from "./frame-group.ts";
+import type { BatchToAppend } from "./log.ts";
 
 /** The maximum number of requests in flight. */
-export const MAILBOX_SLOTS = 4;
+export const LOG_MAILBOX_SLOTS = 4;
 /**
  * The size of a slot, which is enough for batches of the usual maximum size. Only the used part of a slot takes up memory
  * and CPU cache.
@@ -37,11 +37,11 @@ const HEADER_WORDS = 2;
 const BELL = 0;
 const SENT = 1;
 const WORD_BYTES = 4;
-const FRAMES_AT = Math.ceil((HEADER_WORDS + MAILBOX_SLOTS * SLOT_WORDS) / 128) * 128 * WORD_BYTES;
+const FRAMES_AT = Math.ceil((HEADER_WORDS + LOG_MAILBOX_SLOTS * SLOT_WORDS) / 128) * 128 * WORD_BYTES;
 const TWO_32 = 2 ** 32;
-const OVERFLOW_AT = FRAMES_AT + MAILBOX_SLOTS * SLOT_BYTES;
+const OVERFLOW_AT = FRAMES_AT + LOG_MAILBOX_SLOTS * SLOT_BYTES;
 
-export const MAILBOX_BYTES: number = OVERFLOW_AT + OVERFLOW_BYTES;
+export const LOG_MAILBOX_BYTES: number = OVERFLOW_AT + OVERFLOW_BYTES;
 
 function slotBytes(memory: SharedArrayBuffer, slot: number): Uint8Array {
   return new Uint8Array(memory, FRAMES_AT + slot * SLOT_BYTES, SLOT_BYTES);
@@ -51,8 +51,8 @@ function fitsSlot(payloadBytes: readonly number[]): boolean {
   return frameGroupBytes(payloadBytes) <= SLOT_BYTES;
 }
 
-export class MailboxSender {
-  readonly memory = new SharedArrayBuffer(MAILBOX_BYTES);
+export class LogWriterMailboxSender {
+  readonly memory = new SharedArrayBuffer(LOG_MAILBOX_BYTES);
   readonly #words = new Int32Array(this.memory, 0, FRAMES_AT / WORD_BYTES);
   readonly #slots: Uint8Array[] = [];
   readonly #overflow = new Uint8Array(this.memory, OVERFLOW_AT);
@@ -62,21 +62,21 @@ export class MailboxSender {
   #freed = 0;
 
   constructor() {
-    for (let slot = 0; slot < MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(this.memory, slot));
+    for (let slot = 0; slot < LOG_MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(this.memory, slot));
   }
 
   get hasFreeSlot(): boolean {
-    return this.#sent - this.#freed < MAILBOX_SLOTS;
+    return this.#sent - this.#freed < LOG_MAILBOX_SLOTS;
   }
 
   /**
    * Puts the batches into the next slot, which must be free. If they do not fit, returns them as a group. The slot then only
    * reserves their place in the order, and the caller must send the group as a message before calling `ring`.
    */
-  send(batches: readonly NewBatch[]): FrameGroup | undefined {
-    const slot = this.#sent % MAILBOX_SLOTS;
+  send(batches: readonly BatchToAppend[]): LogFrameGroup | undefined {
+    const slot = this.#sent % LOG_MAILBOX_SLOTS;
     const memory = batches.length <= BATCHES_MAX ? this.#memoryFor(batches, slot) : undefined;
-    const group = packFrameGroup(batches, memory);
+    const group = packLogFrameGroup(batches, memory);
     const fits = group.bytes === memory;
     const words = this.#words;
     let at = HEADER_WORDS + slot * SLOT_WORDS;
@@ -89,8 +89,8 @@ export class MailboxSender {
     return fits ? undefined : group;
   }
 
-  #memoryFor(batches: readonly NewBatch[], slot: number): Uint8Array | undefined {
-    if (fitsSlot(batches.map(({ payload }) => partsLength(payload)))) return this.#slots[slot];
+  #memoryFor(batches: readonly BatchToAppend[], slot: number): Uint8Array | undefined {
+    if (fitsSlot(batches.map(({ payload }) => bytePartsLength(payload)))) return this.#slots[slot];
     return this.#freed >= this.#overflowFreeAt ? this.#overflow : undefined;
   }
 
@@ -107,7 +107,7 @@ export class MailboxSender {
   }
 }
 
-export class MailboxReceiver {
+export class LogWriterMailboxReceiver {
   readonly #words: Int32Array;
   readonly #slots: Uint8Array[] = [];
   readonly #overflow: Uint8Array;
@@ -117,7 +117,7 @@ export class MailboxReceiver {
   constructor(memory: SharedArrayBuffer) {
     this.#overflow = new Uint8Array(memory, OVERFLOW_AT);
     this.#words = new Int32Array(memory, 0, FRAMES_AT / WORD_BYTES);
-    for (let slot = 0; slot < MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(memory, slot));
+    for (let slot = 0; slot < LOG_MAILBOX_SLOTS; slot++) this.#slots.push(slotBytes(memory, slot));
   }
 
   /**
@@ -137,9 +137,9 @@ export class MailboxReceiver {
    * Returns the next request, "message" if the request was sent as a message, or undefined if there is none. The returned
    * group is valid until the writer responds to the request.
    */
-  take(): FrameGroup | "message" | undefined {
+  take(): LogFrameGroup | "message" | undefined {
     if (Atomics.load(this.#words, SENT) === (this.#taken | 0)) return undefined;
-    const slot = this.#taken % MAILBOX_SLOTS;
+    const slot = this.#taken % LOG_MAILBOX_SLOTS;
     this.#taken += 1;
     const words = this.#words;
     const at = HEADER_WORDS + slot * SLOT_WORDS;

@@ -1,19 +1,19 @@
-import { errorCode } from "./disk.ts";
-import { mergeFrameGroups, frameGroupBytes, type FrameGroup } from "./frame-group.ts";
+import { systemErrorCode } from "./disk.ts";
+import { mergeFrameGroups, frameGroupBytes, type LogFrameGroup } from "./frame-group.ts";
 import type { ReadableSegment } from "./log-reader.ts";
 import type { LogWriter } from "./log-writer.ts";
 import { LogCorruptError, LogFailedError, LogVersionError, type LogCorruptionReport } from "./log.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
 
-export type WriterRequest =
-  | { readonly kind: "append"; readonly group: FrameGroup }
+export type LogWriterRequest =
+  | { readonly kind: "append"; readonly group: LogFrameGroup }
   | { readonly kind: "trim"; readonly upTo: number }
   | { readonly kind: "seal" }
   /** This request gets no reply. */
   | { readonly kind: "make-room" }
   | { readonly kind: "close" };
 
-export type WriterReply =
+export type LogWriterReply =
   | {
       readonly kind: "opened";
       readonly epoch: number;
@@ -34,15 +34,15 @@ export type WriterReply =
       readonly kind: "trimmed";
       readonly segments: readonly ReadableSegment[];
       /** The reason that some segments could not be removed. */
-      readonly failure: WriterFailure | undefined;
+      readonly failure: SerializedLogWriterError | undefined;
     }
   | { readonly kind: "sealed" }
   /** The idle log has replaced its segment. This is not a reply to a request. */
   | { readonly kind: "shrunk"; readonly segments: readonly ReadableSegment[] }
-  | { readonly kind: "failed"; readonly failure: WriterFailure };
+  | { readonly kind: "failed"; readonly failure: SerializedLogWriterError };
 
 /** An error as plain fields, because errors lose their class when they are sent between threads. */
-export type WriterFailure = {
+export type SerializedLogWriterError = {
   readonly name: string;
   readonly message: string;
   /** The system error code, such as "EIO". */
@@ -53,12 +53,12 @@ export type WriterFailure = {
 /** The maximum size of merged groups, so that one write stays bounded when many batches are waiting. */
 const MERGED_BYTES_MAX = 8 * 1024 * 1024;
 
-export class WriterRequestHandler {
+export class LogWriterRequestHandler {
   readonly #writer: LogWriter;
-  readonly #reply: (reply: WriterReply) => void;
+  readonly #reply: (reply: LogWriterReply) => void;
   #knownSegments: readonly ReadableSegment[];
 
-  constructor(writer: LogWriter, reply: (reply: WriterReply) => void) {
+  constructor(writer: LogWriter, reply: (reply: LogWriterReply) => void) {
     this.#writer = writer;
     this.#reply = reply;
     this.#knownSegments = writer.segments;
@@ -67,7 +67,7 @@ export class WriterRequestHandler {
   }
 
   /** Handles all requests that have arrived. Consecutive appends become one write and one sync. */
-  handle(requests: readonly WriterRequest[]): void {
+  handle(requests: readonly LogWriterRequest[]): void {
     for (let index = 0; index < requests.length;) {
       const groups = appendsFrom(requests, index);
       const request = requests[index];
@@ -95,7 +95,7 @@ export class WriterRequestHandler {
     this.#reply({ kind: "shrunk", segments: this.#knownSegments });
   }
 
-  #append(groups: readonly FrameGroup[]): void {
+  #append(groups: readonly LogFrameGroup[]): void {
     const group = mergeFrameGroups(groups);
     // Reject appends that were in flight when an earlier one found the disk full.
     const isNext = group.firstPosition === this.#writer.tail + 1;
@@ -111,7 +111,7 @@ export class WriterRequestHandler {
     });
   }
 
-  #handleOther(request: WriterRequest): void {
+  #handleOther(request: LogWriterRequest): void {
     switch (request.kind) {
       case "trim":
         this.#trim(request.upTo);
@@ -132,7 +132,7 @@ export class WriterRequestHandler {
   }
 
   #trim(upTo: number): void {
-    let failure: WriterFailure | undefined;
+    let failure: SerializedLogWriterError | undefined;
     try {
       this.#writer.trim(upTo);
     } catch (error) {
@@ -155,8 +155,8 @@ export class WriterRequestHandler {
 }
 
 /** Returns the longest run of appends with consecutive positions that starts at `index`. */
-function appendsFrom(requests: readonly WriterRequest[], index: number): FrameGroup[] {
-  const groups: FrameGroup[] = [];
+function appendsFrom(requests: readonly LogWriterRequest[], index: number): LogFrameGroup[] {
+  const groups: LogFrameGroup[] = [];
   let bytes = 0;
   let nextPosition: number | undefined;
   for (let at = index; at < requests.length; at++) {
@@ -172,13 +172,13 @@ function appendsFrom(requests: readonly WriterRequest[], index: number): FrameGr
   return groups;
 }
 
-export function serializeWriterError(error: unknown): WriterFailure {
+export function serializeWriterError(error: unknown): SerializedLogWriterError {
   const { name, message } = error instanceof Error ? error : new Error(String(error));
   const report = error instanceof LogCorruptError ? error.report : undefined;
-  return { name, message, code: errorCode(error), report };
+  return { name, message, code: systemErrorCode(error), report };
 }
 
-export function deserializeWriterError(failure: WriterFailure): Error {
+export function deserializeWriterError(failure: SerializedLogWriterError): Error {
   const { name, message, code, report } = failure;
   if (report !== undefined) return new LogCorruptError(message, report);
   if (name === "LogVersionError") return new LogVersionError(message);

@@ -2,7 +2,7 @@
  * The binary encoding of a shared log entry. Numbers are big-endian.
  *
  *     0  "HFE" and the version of this format, 1
- *     4  kind, see ENTRY_KINDS
+ *     4  kind, see SHARED_LOG_ENTRY_KINDS
  *     5  length of the writer's name in bytes
  *     6  edition, 2 bytes
  *     8  epoch, a 64-bit float
@@ -18,7 +18,7 @@
 
 import { hash } from "node:crypto";
 
-import { copyParts, partsLength, type ByteParts } from "@holdfast/engine/byte-parts";
+import { copyParts, bytePartsLength, type ByteParts } from "@holdfast/engine/byte-parts";
 
 import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
 
@@ -29,11 +29,11 @@ import { LogCorruptError, LogVersionError, SHARED_LOG } from "../log/log.ts";
  * - `end`: the writer has resigned as leader.
  * - `moved`: the log has ended, and the entry's `writer` names where it continues.
  */
-export const ENTRY_KINDS = ["records", "begin", "end", "moved"] as const;
-export type EntryKind = (typeof ENTRY_KINDS)[number];
+export const SHARED_LOG_ENTRY_KINDS = ["records", "begin", "end", "moved"] as const;
+export type LogEntryKind = (typeof SHARED_LOG_ENTRY_KINDS)[number];
 
 export type SharedLogEntry<Payload = Uint8Array> = {
-  readonly kind: EntryKind;
+  readonly kind: LogEntryKind;
   /** The edition of the records. A program that supports only lower editions would compute different results from them. */
   readonly edition: number;
   readonly epoch: number;
@@ -44,30 +44,30 @@ export type SharedLogEntry<Payload = Uint8Array> = {
   readonly payload: Payload;
 };
 
-export type DecodedEntry = SharedLogEntry & { readonly mark: EntryHash };
+export type DecodedEntry = SharedLogEntry & { readonly mark: LogEntryHash };
 
 /** A 16-byte hash as a Latin-1 string, which is faster to compare than a buffer. */
-export type EntryHash = string;
+export type LogEntryHash = string;
 
-export const NO_HASH: EntryHash = "\0".repeat(16);
+export const ZERO_ENTRY_HASH: LogEntryHash = "\0".repeat(16);
 const MARK_BYTES = 16;
 /** The mark stored in a checkpoint that precedes the first entry. */
-export const NO_HASH_BYTES: Uint8Array = new Uint8Array(MARK_BYTES);
+export const ZERO_HASH_BYTES: Uint8Array = new Uint8Array(MARK_BYTES);
 const HEADER_BYTES = 40;
 const MAGIC = 0x48464501;
 const WRITER_BYTES_MAX = 255;
 
-export function encodeEntry(entry: SharedLogEntry<ByteParts>): {
+export function encodeSharedLogEntry(entry: SharedLogEntry<ByteParts>): {
   readonly bytes: Uint8Array;
-  readonly mark: EntryHash;
+  readonly mark: LogEntryHash;
 } {
   const writer = Buffer.from(entry.writer);
   if (writer.length > WRITER_BYTES_MAX) throw new Error(`The writer's name is too long: ${entry.writer}`);
   const payloadAt = HEADER_BYTES + writer.length;
-  const markAt = payloadAt + partsLength(entry.payload);
+  const markAt = payloadAt + bytePartsLength(entry.payload);
   const bytes = Buffer.allocUnsafe(markAt + MARK_BYTES);
   bytes.writeUInt32BE(MAGIC, 0);
-  bytes[4] = ENTRY_KINDS.indexOf(entry.kind);
+  bytes[4] = SHARED_LOG_ENTRY_KINDS.indexOf(entry.kind);
   bytes[5] = writer.length;
   bytes.writeUInt16BE(entry.edition, 6);
   bytes.writeDoubleBE(entry.epoch, 8);
@@ -81,7 +81,7 @@ export function encodeEntry(entry: SharedLogEntry<ByteParts>): {
 }
 
 /** Decodes the entry that was found at `position`. Throws `LogCorruptError`, or `LogVersionError` for a newer format. */
-export function decodeEntry(stored: Uint8Array, position: number): DecodedEntry {
+export function decodeLogEntry(stored: Uint8Array, position: number): DecodedEntry {
   const bytes = Buffer.from(stored.buffer, stored.byteOffset, stored.length);
   const markAt = bytes.length - MARK_BYTES;
   const isEntry = markAt >= HEADER_BYTES && bytes.readUInt32BE(0) >>> 8 === MAGIC >>> 8;
@@ -91,8 +91,8 @@ export function decodeEntry(stored: Uint8Array, position: number): DecodedEntry 
     );
   const mark = isEntry ? bytes.toString("latin1", markAt) : "";
   if (!isEntry || mark !== hashEntry(bytes.subarray(0, markAt)) || bytes.readDoubleBE(16) !== position)
-    throw sharedLogCorruption(position, "the entry does not match its checksum");
-  const kind = ENTRY_KINDS[bytes[4] ?? 0];
+    throw sharedLogError(position, "the entry does not match its checksum");
+  const kind = SHARED_LOG_ENTRY_KINDS[bytes[4] ?? 0];
   if (kind === undefined)
     throw new LogVersionError(
       `Entry ${position} of the shared log is of a kind that requires a newer version of Holdfast`,
@@ -110,7 +110,7 @@ export function decodeEntry(stored: Uint8Array, position: number): DecodedEntry 
   };
 }
 
-export function sharedLogCorruption(position: number, what: string): LogCorruptError {
+export function sharedLogError(position: number, what: string): LogCorruptError {
   return new LogCorruptError(`The shared log is damaged at position ${position}: ${what}`, {
     file: SHARED_LOG,
     offset: 0,
@@ -119,6 +119,6 @@ export function sharedLogCorruption(position: number, what: string): LogCorruptE
   });
 }
 
-function hashEntry(bytes: Uint8Array): EntryHash {
+function hashEntry(bytes: Uint8Array): LogEntryHash {
   return hash("sha256", bytes, "binary").slice(0, MARK_BYTES);
 }

@@ -4,12 +4,12 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { logContract, type LogUnderTest } from "../log/log.contract.ts";
-import type { EntryStore, PutOutcome } from "./entry-store.ts";
+import type { SharedLogStore, LogPutOutcome } from "./entry-store.ts";
 import { SharedLog } from "./shared-log.ts";
 
 export interface EntriesUnderTest {
   /** Opens a separate connection, as another server would. */
-  open(): Promise<EntryStore>;
+  open(): Promise<SharedLogStore>;
   dispose(): Promise<void>;
 }
 
@@ -20,7 +20,7 @@ const CONTENDERS = 8;
  * Runs the entry store contract and the log contract for a backend that tests cannot fill. `open` connects to the log with
  * the given name.
  */
-export function testSharedLogIn(system: string, open: (name: string) => Promise<EntryStore>): void {
+export function testSharedLogIn(system: string, open: (name: string) => Promise<SharedLogStore>): void {
   let count = 0;
   testEntryStore(system, async () => {
     const name = `entries${++count}`;
@@ -50,7 +50,7 @@ export function testSharedLogIn(system: string, open: (name: string) => Promise<
   logContract(`the shared log in ${system}`, newLog, { cannotFill: true });
 }
 
-export async function leading(store: EntryStore): Promise<SharedLog> {
+export async function leading(store: SharedLogStore): Promise<SharedLog> {
   const log = await SharedLog.open({ store, writer: "test", edition: 1 });
   await log.lead();
   return log;
@@ -60,7 +60,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
   describe(`${name} keeps the entry store contract:`, () => {
     const check = (
       title: string,
-      body: (system: EntriesUnderTest, store: EntryStore) => Promise<void>,
+      body: (system: EntriesUnderTest, store: SharedLogStore) => Promise<void>,
     ): void => {
       it(title, async () => {
         const system = await factory();
@@ -77,7 +77,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
     check("only the exact next entry is stored", async (_system, store) => {
       const { first, last } = await store.range();
       assert.deepEqual([first, last], [1, 0]);
-      const outcomes: PutOutcome[] = [];
+      const outcomes: LogPutOutcome[] = [];
       for (const position of [2, 1, 1, 3, 2, 4, 3])
         outcomes.push(await store.put(position, bytesOf(position)));
       assert.deepEqual(outcomes, ["refused", "stored", "refused", "refused", "stored", "refused", "stored"]);
@@ -191,7 +191,7 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
   });
 }
 
-async function positionsFrom(store: EntryStore, from: number): Promise<number[]> {
+async function positionsFrom(store: SharedLogStore, from: number): Promise<number[]> {
   return (await store.read(from)).map(({ position }) => position);
 }
 

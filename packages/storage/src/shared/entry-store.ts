@@ -15,22 +15,22 @@
  * - No method waits indefinitely. A call that takes longer than a few seconds rejects.
  */
 
-export type EntryRange = {
+export type LogPositionRange = {
   /** The position of the oldest entry. If there is none, the position that the first entry will have. */
   readonly first: number;
   /** The position of the newest entry, or `first - 1` if there is none. */
   readonly last: number;
 };
 
-export type StoredEntry = { readonly position: number; readonly bytes: Uint8Array };
+export type StoredLogEntry = { readonly position: number; readonly bytes: Uint8Array };
 
 /**
  * "refused" means that the position is not the next one, and "full" means that there is no space. In both cases, nothing was
  * stored.
  */
-export type PutOutcome = "stored" | "refused" | "full";
+export type LogPutOutcome = "stored" | "refused" | "full";
 
-export interface EntryStore {
+export interface SharedLogStore {
   /** This machine's address on the network over which it reached the backend. */
   readonly localAddress: string;
   /**
@@ -42,23 +42,23 @@ export interface EntryStore {
   readonly caution?: string | undefined;
   /** The space available for entries, in bytes. Undefined if only the disks limit it. */
   readonly bytesMax?: number | undefined;
-  range(): Promise<EntryRange>;
+  range(): Promise<LogPositionRange>;
   /** Returns true if entries inside `range` are missing, for example because an operator deleted them. It may scan the log. */
   hasGaps(): Promise<boolean>;
   /** Sets the position of the first entry, for a log that continues another one. Has no effect once an entry has been stored. */
   beginAt(position: number): Promise<void>;
-  /** Stores an entry. The very first entry must be stored at `EntryRange.first`. */
-  put(position: number, bytes: Uint8Array): Promise<PutOutcome>;
+  /** Stores an entry. The very first entry must be stored at `LogPositionRange.first`. */
+  put(position: number, bytes: Uint8Array): Promise<LogPutOutcome>;
   /**
    * Returns up to a few megabytes of entries, in order, starting at `from`. The result is empty if there are none yet. If
    * the first entry is not at `from`, that position was trimmed or is missing from the replica that responded.
    */
-  read(from: number): Promise<readonly StoredEntry[]>;
+  read(from: number): Promise<readonly StoredLogEntry[]>;
   /**
    * Like `read`, but reads from another replica. Absent if the backend hides its replicas and keeps them consistent
    * automatically.
    */
-  readElsewhere?(from: number): Promise<readonly StoredEntry[]>;
+  readElsewhere?(from: number): Promise<readonly StoredLogEntry[]>;
   /** Removes the entries up to this position. The newest entry is always kept. */
   trim(upTo: number): Promise<void>;
   /** Returns the agreed value with this name. The first caller's `value` is stored, and never changes afterward. */

@@ -1,19 +1,19 @@
 /** A log that several servers share, stored in an external system. */
 export type {
-  EntryRange,
-  EntryStore,
+  LogPositionRange,
+  SharedLogStore,
   BeforeLogOpenHook,
-  PutOutcome,
+  LogPutOutcome,
   SharedFiles,
-  StoredEntry,
+  StoredLogEntry,
 } from "./entry-store.ts";
 export { FileIncompleteError } from "./entry-store.ts";
-export { decodeEntry, NO_HASH_BYTES } from "./entry-codec.ts";
+export { decodeLogEntry, ZERO_HASH_BYTES } from "./entry-codec.ts";
 export {
   newPartitionMarkerId,
   putPartitionMarker,
-  readPartitionMarker,
-  type PartitionMarker,
+  readLogPartitionMarker,
+  type PartitionLayoutMarker,
 } from "./partition-marker.ts";
 export { rechunk } from "./rechunk.ts";
 export { scanForGaps } from "./scan-for-gaps.ts";

@@ -7,13 +7,13 @@ import { randomBytes } from "node:crypto";
 
 import type { PartitionLayout } from "@holdfast/engine";
 
-import { decodeEntry, encodeEntry, NO_HASH } from "./entry-codec.ts";
-import type { EntryStore } from "./entry-store.ts";
+import { decodeLogEntry, encodeSharedLogEntry, ZERO_ENTRY_HASH } from "./entry-codec.ts";
+import type { SharedLogStore } from "./entry-store.ts";
 
 /** No program supports this edition, so servers from before partitions reject the log. */
 const EDITION = 0xffff;
 
-export type PartitionMarker = {
+export type PartitionLayoutMarker = {
   /** Distinguishes this log from all others. */
   readonly id: string;
   readonly layout: PartitionLayout;
@@ -22,12 +22,16 @@ export type PartitionMarker = {
 };
 
 /** Returns undefined if the log is empty or has one partition. */
-export async function readPartitionMarker(store: EntryStore): Promise<PartitionMarker | undefined> {
+export async function readLogPartitionMarker(
+  store: SharedLogStore,
+): Promise<PartitionLayoutMarker | undefined> {
   const { first, last } = await store.range();
   const [stored] = first === 1 && last === 1 ? await store.read(1) : [];
   if (stored?.position !== 1) return undefined;
-  const { edition, payload } = decodeEntry(stored.bytes, 1);
-  return edition === EDITION ? (JSON.parse(Buffer.from(payload).toString()) as PartitionMarker) : undefined;
+  const { edition, payload } = decodeLogEntry(stored.bytes, 1);
+  return edition === EDITION
+    ? (JSON.parse(Buffer.from(payload).toString()) as PartitionLayoutMarker)
+    : undefined;
 }
 
 export function newPartitionMarkerId(): string {
@@ -36,18 +40,18 @@ export function newPartitionMarkerId(): string {
 
 /** Returns the stored marker, or undefined if the log already had an entry. */
 export async function putPartitionMarker(
-  store: EntryStore,
+  store: SharedLogStore,
   layout: PartitionLayout,
   isCopy: boolean,
   id: string = newPartitionMarkerId(),
-): Promise<PartitionMarker | undefined> {
+): Promise<PartitionLayoutMarker | undefined> {
   const marker = { id, layout, isCopy };
-  const { bytes } = encodeEntry({
+  const { bytes } = encodeSharedLogEntry({
     kind: "moved",
     edition: EDITION,
     epoch: 0,
     position: 1,
-    previous: NO_HASH,
+    previous: ZERO_ENTRY_HASH,
     writer: `the logs of ${layout.count} partitions`,
     payload: Buffer.from(JSON.stringify(marker)),
   });

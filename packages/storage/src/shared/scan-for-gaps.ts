@@ -1,4 +1,4 @@
-/** Implements `EntryStore.hasGaps` for backends that must count their entries. */
+/** Implements `SharedLogStore.hasGaps` for backends that must count their entries. */
 
 /**
  * The maximum number of entries that one request counts. A leader verifies a slow append over the same connection, so a long

@@ -6,7 +6,7 @@ import { seededRandom } from "@holdfast/testkit";
 import { batchOf, readAll } from "../log/log.contract.ts";
 import { LogCorruptError, LogTrimmedError, LogVersionError } from "../log/log.ts";
 import { EntryMemory, MemoryEntryStore, type RequestTransport } from "../testing/memory-entry-store.ts";
-import { encodeEntry } from "./entry-codec.ts";
+import { encodeSharedLogEntry } from "./entry-codec.ts";
 import { LogMovedError, SharedLog } from "./shared-log.ts";
 
 const soon = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
@@ -213,7 +213,7 @@ test("a server that is older than the leader does not misread its records", asyn
   await leading(memory);
   const reader = await openLog(memory, "two");
   const entry = { kind: "records", edition: 2, epoch: 1, position: 2, writer: "one" } as const;
-  const { bytes } = encodeEntry({ ...entry, previous: reader.end.mark, payload: new Uint8Array(9) });
+  const { bytes } = encodeSharedLogEntry({ ...entry, previous: reader.end.mark, payload: new Uint8Array(9) });
   memory.entries.set(2, bytes);
   await assert.rejects(reader.next(), LogVersionError);
 });

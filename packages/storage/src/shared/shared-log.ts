@@ -2,7 +2,7 @@
  * A log that several servers share. One server leads and writes. The others read, and any of them can take over.
  *
  * Safety does not depend on any clock, lease or lock. It rests on three things:
- * - An entry is stored only at the next position (`EntryStore.put`).
+ * - An entry is stored only at the next position (`SharedLogStore.put`).
  * - To become leader, a server stores a `begin` entry directly after everything that it has read. From then on, every
  *   append by an older leader is rejected, because it expects a different position.
  * - The marks of the entries form a hash chain, which reveals if the backend has lost or replaced entries.
@@ -27,20 +27,20 @@ import {
   LogVersionError,
   type AppendOutcome,
   type LogBatch,
-  type NewBatch,
+  type BatchToAppend,
   type PartitionLog,
   checkAppendPosition,
 } from "../log/log.ts";
 import {
-  sharedLogCorruption,
-  encodeEntry,
-  NO_HASH,
+  sharedLogError,
+  encodeSharedLogEntry,
+  ZERO_ENTRY_HASH,
   type SharedLogEntry,
-  type EntryKind,
-  type EntryHash,
+  type LogEntryKind,
+  type LogEntryHash,
   type DecodedEntry,
 } from "./entry-codec.ts";
-import type { EntryStore, StoredEntry } from "./entry-store.ts";
+import type { SharedLogStore, StoredLogEntry } from "./entry-store.ts";
 import { readVerifiedEntries } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */
@@ -60,7 +60,7 @@ const EMPTY = new Uint8Array(0);
 export const LOG_NONEMPTY_KEY = "is used";
 
 export type SharedLogOptions = {
-  readonly store: EntryStore;
+  readonly store: SharedLogStore;
   /** This server's name and address, for the other servers. At most 255 bytes. */
   readonly writer: string;
   /** The highest record edition that this program supports, which is also the one that it writes. */
@@ -74,12 +74,12 @@ export type SharedLogOptions = {
 };
 
 /** The newest entry that this process has seen, which identifies the leader. */
-export type LogEnd = Pick<DecodedEntry, "kind" | "epoch" | "position" | "writer" | "mark">;
+export type LastSharedLogEntry = Pick<DecodedEntry, "kind" | "epoch" | "position" | "writer" | "mark">;
 
 type Append = {
   readonly position: number;
   readonly bytes: Uint8Array;
-  readonly end: LogEnd;
+  readonly end: LastSharedLogEntry;
   readonly resolve: (outcome: AppendOutcome) => void;
   readonly reject: (reason: Error) => void;
 };
@@ -91,15 +91,15 @@ export class LogMovedError extends Error {
 
 export class SharedLog implements PartitionLog {
   readonly #options: SharedLogOptions;
-  readonly #store: EntryStore;
+  readonly #store: SharedLogStore;
   readonly #nonce: () => Uint8Array;
   readonly #now: () => number;
   readonly #wait: (ms: number) => Promise<void>;
   #first: number;
-  #end: LogEnd;
+  #end: LastSharedLogEntry;
   #followsOlderEdition = false;
   /** The marks of the entries that a checkpoint may still need. */
-  readonly #marks = new Map<number, EntryHash>();
+  readonly #marks = new Map<number, LogEntryHash>();
   #epoch = 0;
   #isLeading = false;
   #isFenced = false;
@@ -115,7 +115,7 @@ export class SharedLog implements PartitionLog {
   /** Appends that have not resolved, oldest first. */
   #appends: Append[] = [];
   /** The entry that the next append must follow. */
-  #last: LogEnd;
+  #last: LastSharedLogEntry;
   #working: Promise<void> | undefined;
   #isClosed = false;
   #trouble: string | undefined;
@@ -130,20 +130,20 @@ export class SharedLog implements PartitionLog {
     const { first, last } = await store.range();
     if (last >= first) {
       const [entry] = await readVerifiedEntries(store, last);
-      if (entry === undefined) throw sharedLogCorruption(last, "the newest entry cannot be read");
+      if (entry === undefined) throw sharedLogError(last, "the newest entry cannot be read");
       return new SharedLog(options, first, toLogEnd(entry));
     }
-    if (isUsed) throw sharedLogCorruption(first, "it previously had entries, but is now empty");
+    if (isUsed) throw sharedLogError(first, "it previously had entries, but is now empty");
     return new SharedLog(options, first, {
       kind: "end",
       epoch: 0,
       position: last,
       writer: "",
-      mark: NO_HASH,
+      mark: ZERO_ENTRY_HASH,
     });
   }
 
-  private constructor(options: SharedLogOptions, first: number, end: LogEnd) {
+  private constructor(options: SharedLogOptions, first: number, end: LastSharedLogEntry) {
     this.#options = options;
     this.#store = options.store;
     this.#nonce = options.nonce ?? (() => randomBytes(8));
@@ -160,7 +160,7 @@ export class SharedLog implements PartitionLog {
     return this.#epoch;
   }
 
-  get end(): LogEnd {
+  get end(): LastSharedLogEntry {
     return this.#end;
   }
 
@@ -224,7 +224,7 @@ export class SharedLog implements PartitionLog {
     // Other servers may have appended entries and taken the checkpoint since this log was opened.
     while (position > this.tail()) {
       if ((await this.next()).length === 0)
-        throw sharedLogCorruption(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
+        throw sharedLogError(position, `it ends at ${this.tail()}, before the position of a checkpoint`);
     }
     const isEnd = position === this.tail();
     const [entry] = isEnd ? [] : await readVerifiedEntries(this.#store, position + 1);
@@ -233,7 +233,7 @@ export class SharedLog implements PartitionLog {
       return false;
     }
     if ((entry?.previous ?? this.#end.mark) !== mark)
-      throw sharedLogCorruption(position, "its history does not match the checkpoint");
+      throw sharedLogError(position, "its history does not match the checkpoint");
     this.#marks.set(position, mark);
     return true;
   }
@@ -316,8 +316,8 @@ export class SharedLog implements PartitionLog {
   /** Reads and verifies at least one entry, starting at `at`. `stored` holds the entries if they were already read. */
   async #readEntries(
     at: number,
-    previous: EntryHash | undefined,
-    stored?: readonly StoredEntry[],
+    previous: LogEntryHash | undefined,
+    stored?: readonly StoredLogEntry[],
   ): Promise<readonly DecodedEntry[]> {
     const entries = await readVerifiedEntries(this.#store, at, previous, stored);
     const newest = entries.find(({ edition }) => edition > this.#options.edition);
@@ -334,7 +334,7 @@ export class SharedLog implements PartitionLog {
   /** Checks that an entry that cannot be found was trimmed, and fails otherwise. Returns the first remaining position. */
   async #requireTrimmed(position: number): Promise<number> {
     const { first } = await this.#store.range();
-    if (first <= position) throw sharedLogCorruption(position, "an entry is missing");
+    if (first <= position) throw sharedLogError(position, "an entry is missing");
     return first;
   }
 
@@ -367,7 +367,7 @@ export class SharedLog implements PartitionLog {
     return true;
   }
 
-  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const next = this.#last.position + 1;
     const { position, payload } = batch;
     if (this.#isClosed || !this.#isLeading)
@@ -394,7 +394,7 @@ export class SharedLog implements PartitionLog {
     return outcome === "ok";
   }
 
-  #append(kind: EntryKind, payload: ByteParts, writer = this.#options.writer): Promise<AppendOutcome> {
+  #append(kind: LogEntryKind, payload: ByteParts, writer = this.#options.writer): Promise<AppendOutcome> {
     if (this.#failure !== undefined) return Promise.reject(this.#failure);
     const { bytes, end } = this.#entry(kind, payload, this.#epoch, this.#last, writer);
     this.#last = end;
@@ -405,15 +405,15 @@ export class SharedLog implements PartitionLog {
   }
 
   #entry(
-    kind: EntryKind,
+    kind: LogEntryKind,
     payload: ByteParts,
     epoch: number,
-    after: LogEnd,
+    after: LastSharedLogEntry,
     writer = this.#options.writer,
-  ): { readonly bytes: Uint8Array; readonly end: LogEnd } {
+  ): { readonly bytes: Uint8Array; readonly end: LastSharedLogEntry } {
     const { edition } = this.#options;
     const position = after.position + 1;
-    const { bytes, mark } = encodeEntry({
+    const { bytes, mark } = encodeSharedLogEntry({
       kind,
       edition,
       epoch,
@@ -498,7 +498,7 @@ export class SharedLog implements PartitionLog {
   async #find({ position, end }: Append): Promise<"ok" | "fenced" | "absent"> {
     const { first, last } = await this.#store.range();
     if (last < position) {
-      if (last < position - 1) throw sharedLogCorruption(position - 1, `it now ends at ${last}`);
+      if (last < position - 1) throw sharedLogError(position - 1, `it now ends at ${last}`);
       await this.#requireOwnHistory();
       return "absent";
     }
@@ -517,13 +517,13 @@ export class SharedLog implements PartitionLog {
       return "fenced";
     }
     if (stored.mark !== end.mark)
-      throw sharedLogCorruption(
+      throw sharedLogError(
         position,
         "it contains an entry that is attributed to this server, but that this server did not write",
       );
     const before = position > first ? await entryAt(position - 1) : undefined;
     if (before !== undefined && before.mark !== stored.previous)
-      throw sharedLogCorruption(position, "the entry does not follow from the previous entry");
+      throw sharedLogError(position, "the entry does not follow from the previous entry");
     return "ok";
   }
 
@@ -534,21 +534,21 @@ export class SharedLog implements PartitionLog {
     if (stored?.position !== position) return false;
     const [entry] = await readVerifiedEntries(this.#store, position, undefined, [stored]);
     if (entry !== undefined && entry.mark !== mark)
-      throw sharedLogCorruption(position, "its history does not match the entries that this server wrote");
+      throw sharedLogError(position, "its history does not match the entries that this server wrote");
     return entry !== undefined;
   }
 
   /** Fails if the log has lost entries that this process has seen, or if its next entry exists but cannot be read. */
   async #requireTail(): Promise<void> {
     const { last } = await this.#store.range();
-    if (last < this.tail()) throw sharedLogCorruption(this.tail(), `it now ends at ${last}`);
+    if (last < this.tail()) throw sharedLogError(this.tail(), `it now ends at ${last}`);
     const next = this.tail() + 1;
     // The entry is not applied here, so its edition does not matter.
     if (last >= next && (await readVerifiedEntries(this.#store, next, this.#end.mark)).length === 0)
       throw new LogTrimmedError(next, await this.#requireTrimmed(next));
   }
 
-  #advance(end: LogEnd): void {
+  #advance(end: LastSharedLogEntry): void {
     this.#end = end;
     this.#marks.set(end.position, end.mark);
   }
@@ -588,7 +588,7 @@ export class SharedLog implements PartitionLog {
   }
 }
 
-function toLogEnd({ kind, epoch, position, writer, mark }: DecodedEntry): LogEnd {
+function toLogEnd({ kind, epoch, position, writer, mark }: DecodedEntry): LastSharedLogEntry {
   return { kind, epoch, position, writer, mark };
 }
 

@@ -1,5 +1,5 @@
-import { sharedLogCorruption, decodeEntry, type EntryHash, type DecodedEntry } from "./entry-codec.ts";
-import type { EntryStore, StoredEntry } from "./entry-store.ts";
+import { sharedLogError, decodeLogEntry, type LogEntryHash, type DecodedEntry } from "./entry-codec.ts";
+import type { SharedLogStore, StoredLogEntry } from "./entry-store.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;
@@ -9,10 +9,10 @@ const ELSEWHERE_MAX = 10;
  * does not exist yet.
  */
 export async function readVerifiedEntries(
-  store: EntryStore,
+  store: SharedLogStore,
   at: number,
-  previous?: EntryHash,
-  stored?: readonly StoredEntry[],
+  previous?: LogEntryHash,
+  stored?: readonly StoredLogEntry[],
 ): Promise<readonly DecodedEntry[]> {
   let found = stored ?? (await store.read(at));
   for (let elsewhere = 0; ; elsewhere++) {
@@ -29,18 +29,18 @@ export async function readVerifiedEntries(
 }
 
 function verifyEntries(
-  stored: readonly StoredEntry[],
+  stored: readonly StoredLogEntry[],
   from: number,
-  before?: EntryHash,
+  before?: LogEntryHash,
 ): readonly DecodedEntry[] {
   const entries: DecodedEntry[] = [];
   let previous = before;
   for (const { position, bytes } of stored) {
     if (position !== from + entries.length)
-      throw sharedLogCorruption(from + entries.length, "an entry is missing");
-    const entry = decodeEntry(bytes, position);
+      throw sharedLogError(from + entries.length, "an entry is missing");
+    const entry = decodeLogEntry(bytes, position);
     if (previous !== undefined && entry.previous !== previous)
-      throw sharedLogCorruption(position, "the entry does not follow from the previous entry");
+      throw sharedLogError(position, "the entry does not follow from the previous entry");
     entries.push(entry);
     previous = entry.mark;
   }

@@ -5,13 +5,13 @@ import { seededRandom } from "@holdfast/testkit";
 
 import type {
   CheckpointStore,
-  InvocationColumns,
+  InvocationSearchRow,
   InvocationOrder,
   InvocationQuery,
   RowWrite,
   StoreTable,
 } from "./checkpoint-store.ts";
-import { sortPosition } from "./invocation-filter-sort.ts";
+import { sortCursor } from "./invocation-filter-sort.ts";
 
 /** Storage on which a store can be opened repeatedly. */
 export interface StoreUnderTest {
@@ -322,7 +322,7 @@ function checkSearch(check: Check): void {
         ids.push(...hits.map(({ id }) => id));
         const last = hits.at(-1);
         if (last === undefined) break;
-        after = sortPosition(order, last.id, last.columns);
+        after = sortCursor(order, last.id, last.columns);
       }
       assert.deepEqual(ids, expectedIds(rows, { order, limit: 1000 }));
       await store.close();
@@ -333,7 +333,7 @@ function checkSearch(check: Check): void {
 function checkCounts(check: Check): void {
   check("counts and total completed bytes reflect every row change", async (fixture) => {
     const store = await fixture.open();
-    const model = new Map<string, InvocationColumns>();
+    const model = new Map<string, InvocationSearchRow>();
     const random = seededRandom(11);
     for (let round = 1; round <= 12; round++) {
       const writes: RowWrite[] = [];
@@ -486,12 +486,15 @@ function last(value: number | string): number | string {
   return value === "" ? "~" : value;
 }
 
-function reasonIn({ reachable }: InvocationQuery, { status, deployment, reason }: InvocationColumns): string {
+function reasonIn(
+  { reachable }: InvocationQuery,
+  { status, deployment, reason }: InvocationSearchRow,
+): string {
   const isLost = status === "running" && reachable !== undefined && !reachable.includes(deployment);
   return isLost ? "no-process" : reason;
 }
 
-function countsOf(rows: Iterable<InvocationColumns>): unknown[] {
+function countsOf(rows: Iterable<InvocationSearchRow>): unknown[] {
   const groups = Map.groupBy(rows, ({ service, handler, status, deployment, result, reason }) =>
     JSON.stringify({ service, handler, status, deployment, result, reason }),
   );
@@ -502,14 +505,14 @@ function sorted(counts: readonly unknown[]): unknown[] {
   return counts.toSorted((a, b) => (JSON.stringify(a) < JSON.stringify(b) ? -1 : 1));
 }
 
-function completedBytesOf(rows: Iterable<InvocationColumns>): number {
+function completedBytesOf(rows: Iterable<InvocationSearchRow>): number {
   let total = 0;
   for (const { completedAt, size } of rows) if (completedAt !== undefined) total += size;
   return total;
 }
 
-export function row(id: string, columns: Partial<InvocationColumns>): RowWrite {
-  const complete: InvocationColumns = {
+export function row(id: string, columns: Partial<InvocationSearchRow>): RowWrite {
+  const complete: InvocationSearchRow = {
     status: "running",
     service: "cart",
     handler: "add",

@@ -13,7 +13,7 @@
  * - Keys are ordered by UTF-16 code units, like JavaScript's `<`, for the ASCII-safe keys that the engine creates.
  */
 
-import type { InvocationColumns, RowSource, Tags, TagValues } from "@holdfast/engine";
+import type { InvocationSearchRow, StoreReader, Tags, TagValueDistribution } from "@holdfast/engine";
 
 export const KEY_VALUE_TABLES = ["objects", "inbox", "promises", "timers", "deployments", "meta"] as const;
 export type KeyValueTable = (typeof KEY_VALUE_TABLES)[number];
@@ -22,7 +22,7 @@ export type StoreTable = "invocations" | "journal" | KeyValueTable;
 /** All tables except `journal`. Journal chunks are read individually, because the invocation's row lists them. */
 export type ScannableTable = Exclude<StoreTable, "journal">;
 
-export type { InvocationColumns };
+export type { InvocationSearchRow };
 
 export type RowWrite = {
   readonly table: StoreTable;
@@ -30,7 +30,7 @@ export type RowWrite = {
   /** `undefined` deletes the row. */
   readonly value: Uint8Array | undefined;
   /** Set only for `invocations` rows that are written, not for deletions. */
-  readonly columns?: InvocationColumns;
+  readonly columns?: InvocationSearchRow;
 };
 
 /** All given conditions must hold. */
@@ -65,7 +65,7 @@ export type InvocationConditions = {
 };
 
 /** The conditions that can be counted using an index. */
-export type IndexedConditions = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
+export type IndexedCallFilter = Omit<InvocationConditions, "idPrefix" | "expiredAt">;
 
 /**
  * The text columns by which a list can be sorted. Such a list is built one column value at a time, from the groups that have
@@ -91,7 +91,7 @@ export type InvocationOrder =
   | "expiry"
   | `${TextSortColumn} ${"asc" | "desc"}`;
 
-/** A row's position in an order. See `sortPosition`. */
+/** A row's position in an order. See `sortCursor`. */
 export type InvocationCursor = {
   readonly sortValue: number | string;
   readonly createdAt: number;
@@ -106,7 +106,7 @@ export type InvocationQuery = InvocationConditions & {
 };
 
 /** A query with conditions that may be slow to evaluate. */
-export type SearchQuery = InvocationQuery & {
+export type SlowCallQuery = InvocationQuery & {
   /**
    * Excludes rows whose value does not contain all of these strings. The store does not search compressed values, so the
    * result may include false positives, and the caller must check each row.
@@ -117,7 +117,7 @@ export type SearchQuery = InvocationQuery & {
 };
 
 /** Counts the invocations that meet the conditions and have `tags`, grouped by the value of the tag `name`. */
-export type TagCountQuery = IndexedConditions & {
+export type TagCountQuery = IndexedCallFilter & {
   readonly name: string;
   readonly tags?: Tags;
   /** The maximum number of values in the result. Default: 1,000. */
@@ -144,7 +144,7 @@ export type TagCounts = {
   readonly without: Counted | undefined;
 };
 
-export type FailureQuery = {
+export type FailureGroupQuery = {
   readonly service?: string;
   readonly handler?: string;
   readonly tags?: Tags;
@@ -180,7 +180,7 @@ export type FailureGroup = {
   readonly repeated: number;
   readonly parts: readonly number[];
   /** The tag values of the counted invocations, by tag name. */
-  readonly tags?: Readonly<Record<string, TagValues>>;
+  readonly tags?: Readonly<Record<string, TagValueDistribution>>;
   /** The times of the first and newest failure, including failures outside the query's time range. */
   readonly first: number;
   readonly newest: number;
@@ -195,7 +195,7 @@ export type FailureGroup = {
   }>;
 };
 
-export type FoundFailures = {
+export type FailureGroupScan = {
   /** The groups, largest first. */
   readonly groups: readonly FailureGroup[];
   readonly looked: number;
@@ -205,19 +205,19 @@ export type FoundFailures = {
 };
 
 /** A search result. It omits the row's value, because a thousand values might not fit in memory. */
-export type InvocationHit = {
+export type CallSearchHit = {
   readonly id: string;
-  readonly columns: InvocationColumns;
+  readonly columns: InvocationSearchRow;
 };
 
 /** The columns whose values many invocations share. */
-export type InvocationGroup = Pick<
-  InvocationColumns,
+export type InvocationGroupKey = Pick<
+  InvocationSearchRow,
   "service" | "handler" | "status" | "deployment" | "result" | "reason"
 >;
 
-export type InvocationCount = InvocationGroup & { readonly count: number };
-export type MatchingCount = InvocationCount & {
+export type InvocationCount = InvocationGroupKey & { readonly count: number };
+export type CallMatchCount = InvocationCount & {
   /** The `createdAt` of the oldest match. */
   readonly oldest: number;
 };
@@ -258,16 +258,16 @@ export interface CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [key: string, bytes: number]>;
-  findInvocations(query: InvocationQuery): InvocationHit[];
+  findInvocations(query: InvocationQuery): CallSearchHit[];
   /** Returns the number of invocations in each existing group, in no particular order. */
   countInvocations(): InvocationCount[];
   /**
    * Like `findInvocations`, but does not block the caller's thread. The result reflects the last resolved commit or a later
    * one.
    */
-  searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]>;
+  searchInvocations(query: SlowCallQuery): Promise<readonly CallSearchHit[]>;
   /** Counts the matching invocations in each group, as of the last resolved commit or a later one. */
-  countMatching(conditions: IndexedConditions): Promise<readonly MatchingCount[]>;
+  countMatching(conditions: IndexedCallFilter): Promise<readonly CallMatchCount[]>;
   /**
    * Counts invocations by tag value, as of the last resolved commit or a later one. Reads the rows that may have the tag,
    * without blocking the caller's thread.
@@ -281,7 +281,7 @@ export interface CheckpointStore {
   /** Finds tags and idempotency keys that start with `text`. They have no index, so older invocations may be omitted. */
   findLabels(text: string): Promise<TagAndKeyMatches>;
   /** Returns failures grouped by cause, as of the last resolved commit or a later one. */
-  findFailures(query: FailureQuery): Promise<FoundFailures>;
+  findFailures(query: FailureGroupQuery): Promise<FailureGroupScan>;
   /** The path of the SQLite file, for queries that open it directly. Absent if there is no file. */
   readonly filePath?: string;
   /** Starts a copy as of the last commit. Rejects while another copy is in progress. Absent if there is no file. */
@@ -306,7 +306,7 @@ export interface CheckpointStore {
   close(): Promise<void>;
 }
 
-export function checkCanCommit(
+export function storeCommitBlocker(
   store: CheckpointStore,
   position: number,
   isClosed: boolean,
@@ -346,7 +346,7 @@ export class StoreCorruptError extends Error {
   }
 }
 
-export function rowSource(store: CheckpointStore): RowSource {
+export function storeRowReader(store: CheckpointStore): StoreReader {
   return {
     get: (table, key) => store.get(table as StoreTable, key),
     scan: (table, from, to, limit) => store.scan(table as ScannableTable, from, to, limit),

@@ -7,7 +7,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { service } from "../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../engine/src/testing/test-world.ts";
-import type { CheckpointStore, FailureQuery, RowWrite } from "./checkpoint-store.ts";
+import type { CheckpointStore, FailureGroupQuery, RowWrite } from "./checkpoint-store.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 
@@ -55,7 +55,7 @@ async function checkStore(opened: CheckpointStore): Promise<void> {
   const { w, ids } = failing();
   await store(w, opened, 1);
   const until = w.now;
-  const query: FailureQuery = { after: until - FAILED * 1_000, until, parts: 3, limit: 1_000 };
+  const query: FailureGroupQuery = { after: until - FAILED * 1_000, until, parts: 3, limit: 1_000 };
   const { groups, looked, total } = await opened.findFailures(query);
   assert.deepEqual([looked, total], [FAILED, FAILED]);
   const [step, handler] = groups;

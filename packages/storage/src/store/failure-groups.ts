@@ -4,12 +4,12 @@ import {
   decodeInvocation,
   journalInReverse,
   failureGroupId,
-  observedFailure,
+  findCurrentFailure,
   type Invocation,
 } from "@holdfast/engine";
 import { hasTags, type Tags } from "@holdfast/engine";
 
-import type { FailureGroup, FailureQuery } from "./checkpoint-store.ts";
+import type { FailureGroup, FailureGroupQuery } from "./checkpoint-store.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
 /**
@@ -17,16 +17,16 @@ import { TagValueCounter } from "./tag-counts.ts";
  * and an operator would not read more.
  */
 const GROUPS_MAX = 500;
-export const TAG_VALUES_MAX = 5;
+export const LISTED_TAG_VALUES_MAX = 5;
 
 /** The attributes that the failures in a group share. `message` and `at` come from the newest failure that was read. */
-export type FailureCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
+export type FailureGroupCause = Pick<FailureGroup, "id" | "service" | "handler" | "where" | "byRequest"> & {
   message: string;
   at: number;
 };
 
 export type StoredFailure = {
-  readonly cause: FailureCause;
+  readonly cause: FailureGroupCause;
   /** The times of the first (`since`) and newest (`at`) of the consecutive failed attempts. */
   readonly since: number;
   readonly at: number;
@@ -43,7 +43,7 @@ export function readStoredFailure(
   chunkAt: (id: string, first: number) => Uint8Array | undefined,
 ): StoredFailure | undefined {
   const row = decodeInvocation(value);
-  const seen = observedFailure(row, () => journalInReverse(row, (first) => chunkAt(row.id, first)));
+  const seen = findCurrentFailure(row, () => journalInReverse(row, (first) => chunkAt(row.id, first)));
   if (seen === undefined) return undefined;
   const { service, handler } = row.target;
   const isOpen = row.result === undefined;
@@ -68,7 +68,7 @@ export function failingSince({ breaks, retryCount }: Pick<Invocation, "breaks" |
 
 type Deployment = { readonly id: string; count: number; first: number };
 type Counted = {
-  readonly cause: FailureCause;
+  readonly cause: FailureGroupCause;
   count: number;
   open: number;
   repeated: number;
@@ -90,10 +90,10 @@ export function largestFailureGroups<Group extends Pick<FailureGroup, "count" | 
 }
 
 export class FailureGrouper {
-  readonly #query: FailureQuery;
+  readonly #query: FailureGroupQuery;
   readonly #groups = new Map<string, Counted>();
 
-  constructor(query: FailureQuery) {
+  constructor(query: FailureGroupQuery) {
     this.#query = query;
   }
 
@@ -124,7 +124,7 @@ export class FailureGrouper {
     const { isWhole = false } = this.#query;
     const all = [...this.#groups.values()];
     const valuesOf = ([name, tally]: readonly [string, TagValueCounter]) =>
-      [name, tally.top(isWhole ? Infinity : TAG_VALUES_MAX)] as const;
+      [name, tally.top(isWhole ? Infinity : LISTED_TAG_VALUES_MAX)] as const;
     return (isWhole ? all : largestFailureGroups(all)).map(
       ({ cause: { at: _at, ...cause }, deployments, tags, ...group }) => ({
         ...cause,
@@ -135,7 +135,7 @@ export class FailureGrouper {
     );
   }
 
-  #groupOf(cause: FailureCause): Counted {
+  #groupOf(cause: FailureGroupCause): Counted {
     const known = this.#groups.get(cause.id);
     if (known !== undefined) {
       if (cause.at > known.cause.at) Object.assign(known.cause, { message: cause.message, at: cause.at });

@@ -7,15 +7,15 @@ import type { DatabaseSync } from "node:sqlite";
 
 import { journalChunkKey, mayHaveFailed } from "@holdfast/engine";
 
-import type { FailureQuery, FoundFailures } from "./checkpoint-store.ts";
+import type { FailureGroupQuery, FailureGroupScan } from "./checkpoint-store.ts";
 import {
   FailureGrouper,
   readStoredFailure,
-  type FailureCause,
+  type FailureGroupCause,
   type StoredFailure,
 } from "./failure-groups.ts";
-import { FAILURE_GROUP_FUNCTION } from "./invocation-search.ts";
-import type { StoreRows } from "./store-rows.ts";
+import { FAILURE_GROUP_SQL_FUNCTION } from "./invocation-search.ts";
+import type { StoreRowReader } from "./store-rows.ts";
 import type { InvocationGroupRow } from "./store-summary.ts";
 
 /** The maximum number of cached rows, which take about 30 MB. */
@@ -43,20 +43,20 @@ type CachedFailure = { readonly checksum: number; readonly failure: StoredFailur
 
 export class FailureSearch {
   readonly #database: DatabaseSync;
-  readonly #rows: StoreRows;
+  readonly #rows: StoreRowReader;
   readonly #cache = new Map<number, CachedFailure>();
   /** One shared cause object for all failures in a group. */
-  readonly #causes = new Map<string, FailureCause>();
+  readonly #causes = new Map<string, FailureGroupCause>();
 
-  constructor(database: DatabaseSync, rows: StoreRows) {
+  constructor(database: DatabaseSync, rows: StoreRowReader) {
     this.#database = database;
     this.#rows = rows;
-    database.function(FAILURE_GROUP_FUNCTION, (number, checksum) => {
+    database.function(FAILURE_GROUP_SQL_FUNCTION, (number, checksum) => {
       return this.#read(Number(number), Number(checksum))?.cause.id ?? null;
     });
   }
 
-  find(query: FailureQuery, all: readonly InvocationGroupRow[]): FoundFailures {
+  find(query: FailureGroupQuery, all: readonly InvocationGroupRow[]): FailureGroupScan {
     const { service, handler, limit } = query;
     const groups = all.filter(
       (group) =>
@@ -103,7 +103,7 @@ export class FailureSearch {
     return failure;
   }
 
-  #shared(cause: FailureCause): FailureCause {
+  #shared(cause: FailureGroupCause): FailureGroupCause {
     const known = this.#causes.get(cause.id);
     if (known === undefined) {
       this.#causes.set(cause.id, cause);

@@ -8,30 +8,30 @@ import { must, currentWaitReason } from "@holdfast/engine";
 import {
   TEXT_SORT_COLUMNS,
   type TextSortColumn,
-  type InvocationColumns,
+  type InvocationSearchRow,
   type InvocationConditions,
-  type InvocationGroup,
+  type InvocationGroupKey,
   type InvocationOrder,
   type InvocationCursor,
   type InvocationQuery,
-  type InvocationHit,
+  type CallSearchHit,
 } from "./checkpoint-store.ts";
 
-export function matchesQuery(query: InvocationQuery, { id, columns }: InvocationHit): boolean {
-  if (!meetsConditions(query, id, columns)) return false;
-  const position = sortPosition(query.order, id, columns);
+export function matchesInvocationQuery(query: InvocationQuery, { id, columns }: CallSearchHit): boolean {
+  if (!invocationMeetsConditions(query, id, columns)) return false;
+  const position = sortCursor(query.order, id, columns);
   if (position === undefined) return false;
   return query.after === undefined || compareSortCursors(query.order, position, query.after) > 0;
 }
 
 /** Returns true if the row meets all conditions, regardless of its position in the order. */
-export function meetsConditions(
+export function invocationMeetsConditions(
   conditions: InvocationConditions,
   id: string,
-  columns: InvocationColumns,
+  columns: InvocationSearchRow,
 ): boolean {
   const { key, idPrefix, createdBefore, createdAfter, shorterThan, longerThan, expiredAt } = conditions;
-  if (!groupMeetsConditions(conditions, columns)) return false;
+  if (!invocationGroupMayMatch(conditions, columns)) return false;
   if (key !== undefined && key !== columns.key) return false;
   if (idPrefix !== undefined && !id.startsWith(idPrefix)) return false;
   if (createdBefore !== undefined && columns.createdAt >= createdBefore) return false;
@@ -42,7 +42,10 @@ export function meetsConditions(
 }
 
 /** Returns true if the group's columns meet the conditions, so that the group can contain matching invocations. */
-export function groupMeetsConditions(conditions: InvocationConditions, group: InvocationGroup): boolean {
+export function invocationGroupMayMatch(
+  conditions: InvocationConditions,
+  group: InvocationGroupKey,
+): boolean {
   const { status, reason, service, handler, deployment, result, exceptResult, reachable } = conditions;
   if (status !== undefined && !status.includes(group.status)) return false;
   if (service !== undefined && service !== group.service) return false;
@@ -54,7 +57,7 @@ export function groupMeetsConditions(conditions: InvocationConditions, group: In
 }
 
 /** Returns the group with its current wait reason, given the reachable deployments. */
-export function withCurrentWaitReason<Group extends InvocationGroup>(
+export function withCurrentWaitReason<Group extends InvocationGroupKey>(
   group: Group,
   reachable: readonly string[] | undefined,
 ): Group {
@@ -64,22 +67,22 @@ export function withCurrentWaitReason<Group extends InvocationGroup>(
 }
 
 /** Returns the text column by which an order sorts first, if any. */
-export function groupSortColumn(order: InvocationOrder): TextSortColumn | undefined {
+export function leadingTextSortColumn(order: InvocationOrder): TextSortColumn | undefined {
   return TEXT_SORT_COLUMNS.find((name) => order.startsWith(name));
 }
 
 /** Returns the row's position in an order, or undefined if the order excludes the row. */
-export function sortPosition(
+export function sortCursor(
   order: InvocationOrder,
   id: string,
-  columns: InvocationColumns,
+  columns: InvocationSearchRow,
 ): InvocationCursor | undefined {
   const { createdAt } = columns;
   const sortValue = getSortValue(order, columns);
   return sortValue === undefined ? undefined : { sortValue, createdAt, id };
 }
 
-function getSortValue(order: InvocationOrder, columns: InvocationColumns): number | string | undefined {
+function getSortValue(order: InvocationOrder, columns: InvocationSearchRow): number | string | undefined {
   switch (order) {
     case "newest":
     case "oldest":
@@ -90,7 +93,7 @@ function getSortValue(order: InvocationOrder, columns: InvocationColumns): numbe
     case "expiry":
       return columns.nextRemovalAt;
     default:
-      return columns[must(groupSortColumn(order), order)];
+      return columns[must(leadingTextSortColumn(order), order)];
   }
 }
 
@@ -98,7 +101,8 @@ export function compareSortCursors(order: InvocationOrder, a: InvocationCursor, 
   const bySortValue = compareSortValues(a.sortValue, b.sortValue);
   if (bySortValue !== 0) return isDescending(order) ? -bySortValue : bySortValue;
   const byTime = a.createdAt - b.createdAt;
-  if (byTime !== 0) return isDescending(order) || groupSortColumn(order) !== undefined ? -byTime : byTime;
+  if (byTime !== 0)
+    return isDescending(order) || leadingTextSortColumn(order) !== undefined ? -byTime : byTime;
   return compareSortValues(a.id, b.id);
 }
 
@@ -114,11 +118,11 @@ export function isDescending(order: InvocationOrder): boolean {
 }
 
 /** Returns the time from creation to completion, in milliseconds. */
-export function invocationDuration({ createdAt, completedAt }: InvocationColumns): number | undefined {
+export function invocationDuration({ createdAt, completedAt }: InvocationSearchRow): number | undefined {
   return completedAt === undefined ? undefined : completedAt - createdAt;
 }
 
-export function compareInvocations(order: InvocationOrder, a: InvocationHit, b: InvocationHit): number {
-  const [first, second] = [sortPosition(order, a.id, a.columns), sortPosition(order, b.id, b.columns)];
+export function compareByListOrder(order: InvocationOrder, a: CallSearchHit, b: CallSearchHit): number {
+  const [first, second] = [sortCursor(order, a.id, a.columns), sortCursor(order, b.id, b.columns)];
   return first === undefined || second === undefined ? 0 : compareSortCursors(order, first, second);
 }

@@ -1,26 +1,26 @@
 /** Reads invocation rows, joined with the text columns of their groups. */
 
-import type { InvocationColumns } from "./checkpoint-store.ts";
+import type { InvocationSearchRow } from "./checkpoint-store.ts";
 import { UnreadableValueError } from "./store-damage.ts";
-import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
+import { readStoreRowKey, keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 import { decompressValue } from "./value-compression.ts";
 
 /**
- * Selects the columns that `readInvocationColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
+ * Selects the columns that `readStoreSearchColumns` reads, plus id, number, value and checksum. Callers append a condition on `i`. A row
  * whose group is missing is also returned, and its checksum then reveals the damage.
  */
 export const SELECT_INVOCATIONS = `
-  SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${selectKeySql()}, created_at, modified_at, duration, expires_at, size,
+  SELECT i.number, i.id, service, handler, status, deployment, result, reason, ${keyAsBlobSql()}, created_at, modified_at, duration, expires_at, size,
     value, checksum
   FROM main.invocations AS i LEFT JOIN main.invocation_groups AS g ON g.id = i.group_id`;
 
-export function readInvocationColumns(row: SqlRow): InvocationColumns {
+export function readStoreSearchColumns(row: SqlRow): InvocationSearchRow {
   const createdAt = Number(row["created_at"]);
   return {
     status: String(row["status"]),
     service: String(row["service"]),
     handler: String(row["handler"]),
-    key: readStoredKey(row),
+    key: readStoreRowKey(row),
     deployment: String(row["deployment"]),
     result: String(row["result"]),
     reason: String(row["reason"]),
@@ -33,7 +33,7 @@ export function readInvocationColumns(row: SqlRow): InvocationColumns {
 }
 
 /** Returns a stored value in the form in which it was written. node:sqlite gives every blob its own buffer. */
-export function readBlob(value: unknown): Uint8Array {
+export function decompressBlob(value: unknown): Uint8Array {
   if (value instanceof Uint8Array) return decompressValue(value);
   throw new UnreadableValueError(`its value is ${value === null ? "missing" : `of type ${typeof value}`}`);
 }

@@ -13,27 +13,27 @@ import { mayHaveFailed } from "@holdfast/engine";
 
 import type {
   TextSortColumn,
-  InvocationHit,
+  CallSearchHit,
   InvocationOrder,
   InvocationCursor,
-  SearchQuery,
+  SlowCallQuery,
 } from "./checkpoint-store.ts";
 import {
   compareSortCursors,
   compareSortValues,
-  groupSortColumn,
+  leadingTextSortColumn,
   isDescending,
-  groupMeetsConditions,
-  matchesQuery,
-  sortPosition,
+  invocationGroupMayMatch,
+  matchesInvocationQuery,
+  sortCursor,
   withCurrentWaitReason,
 } from "./invocation-filter-sort.ts";
-import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import { decompressBlob, readStoreSearchColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import type { InvocationGroupRow } from "./store-summary.ts";
 import type { SqlRow } from "./stored-key.ts";
-import { IS_COMPRESSED_SQL } from "./value-compression.ts";
+import { IS_VALUE_COMPRESSED_SQL } from "./value-compression.ts";
 
 const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
 
@@ -41,7 +41,7 @@ const SELECT_BY_ID = `${SELECT_INVOCATIONS} WHERE i.id = ?`;
 const PREFIX_LENGTH_MIN = 8;
 
 /** The SQL function, defined by `FailureSearch`, that returns a row's failure group from its number and checksum. */
-export const FAILURE_GROUP_FUNCTION = "failure_group";
+export const FAILURE_GROUP_SQL_FUNCTION = "failure_group";
 
 /**
  * The maximum number of matching rows that a text search collects before it scans the index. If more rows match, the search
@@ -51,7 +51,7 @@ const CONTAINING_MAX = 10_000;
 
 /** An order that an index provides. */
 type IndexOrder = Extract<InvocationOrder, "newest" | "oldest" | "longest" | "shortest" | "expiry">;
-type IndexQuery = SearchQuery & { readonly order: IndexOrder };
+type IndexQuery = SlowCallQuery & { readonly order: IndexOrder };
 
 const SORT_COLUMN: Readonly<Record<IndexOrder, "created_at" | "duration" | "expires_at">> = {
   newest: "created_at",
@@ -74,16 +74,16 @@ export type IndexRange = {
 };
 type Candidate = InvocationCursor & { readonly number: number };
 
-export type InvocationSearchOptions = {
+export type StoreSearchDeps = {
   readonly prepare: (sql: string) => StatementSync;
   readonly groups: () => readonly InvocationGroupRow[];
   readonly path: string;
 };
 
-export class InvocationSearch {
-  readonly #options: InvocationSearchOptions;
+export class StoreInvocationReader {
+  readonly #options: StoreSearchDeps;
 
-  constructor(options: InvocationSearchOptions) {
+  constructor(options: StoreSearchDeps) {
     this.#options = options;
   }
 
@@ -92,25 +92,25 @@ export class InvocationSearch {
     return row === undefined ? undefined : this.#checked(id, row).value;
   }
 
-  find(query: SearchQuery): InvocationHit[] {
+  find(query: SlowCallQuery): CallSearchHit[] {
     if (query.limit <= 0) return [];
     const { order } = query;
-    const text = groupSortColumn(order);
+    const text = leadingTextSortColumn(order);
     const { containing, failureGroup } = query;
     const contents = containing === undefined ? [] : [...this.#containing(query, containing)];
     if (failureGroup !== undefined)
-      contents.push(condition(`${FAILURE_GROUP_FUNCTION}(number, checksum) = ?`, failureGroup));
+      contents.push(condition(`${FAILURE_GROUP_SQL_FUNCTION}(number, checksum) = ?`, failureGroup));
     if (text !== undefined) return this.#inGroups(query, text, contents);
     return this.#inOrder({ ...query, order: order as IndexOrder }, contents);
   }
 
   /** Sorts by a group column. Reads one list per value of that column, newest first, until the limit is reached. */
-  #inGroups(query: SearchQuery, name: TextSortColumn, contents: readonly Condition[]): InvocationHit[] {
+  #inGroups(query: SlowCallQuery, name: TextSortColumn, contents: readonly Condition[]): CallSearchHit[] {
     const { order, after, limit, ...conditions } = query;
     const direction = isDescending(order) ? -1 : 1;
-    const groups = this.#options.groups().filter((group) => groupMeetsConditions(query, group));
+    const groups = this.#options.groups().filter((group) => invocationGroupMayMatch(query, group));
     const texts = new Set(groups.map((group) => withCurrentWaitReason(group, query.reachable)[name]));
-    const found: InvocationHit[] = [];
+    const found: CallSearchHit[] = [];
     for (const text of [...texts].sort((a, b) => direction * compareSortValues(a, b))) {
       const position = after === undefined ? 1 : direction * compareSortValues(text, after.sortValue);
       if (position < 0) continue;
@@ -125,9 +125,9 @@ export class InvocationSearch {
     return found;
   }
 
-  #inOrder(query: IndexQuery, contents: readonly Condition[]): InvocationHit[] {
+  #inOrder(query: IndexQuery, contents: readonly Condition[]): CallSearchHit[] {
     const all = this.#options.groups();
-    const ranges = indexRanges(query, query.failureGroup === undefined ? all : all.filter(mayHaveFailed))
+    const ranges = indexScanRanges(query, query.failureGroup === undefined ? all : all.filter(mayHaveFailed))
       .map((range) => this.#narrower(range, query.limit))
       .map((range) => ({ ...range, conditions: [...range.conditions, ...contents] }));
     return this.#first(query, ranges).map((each) => this.#hit(query, each));
@@ -139,12 +139,12 @@ export class InvocationSearch {
    * reaches its limit quickly. The first scan skips rows in groups that the query excludes, because searching the values
    * takes most of the time.
    */
-  #containing(query: SearchQuery, texts: readonly string[]): readonly Condition[] {
+  #containing(query: SlowCallQuery, texts: readonly string[]): readonly Condition[] {
     const contents = texts.map(containsTextSql);
     const all = this.#options.groups();
     const conditions = [
       ...ofGroups(
-        all.filter((group) => groupMeetsConditions(query, group)),
+        all.filter((group) => invocationGroupMayMatch(query, group)),
         all,
       ),
       ...contents,
@@ -212,23 +212,23 @@ export class InvocationSearch {
       }));
   }
 
-  #hit(query: IndexQuery, found: Candidate): InvocationHit {
+  #hit(query: IndexQuery, found: Candidate): CallSearchHit {
     const row = this.#options.prepare(`${SELECT_INVOCATIONS} WHERE i.number = ?`).get(found.number);
     if (row === undefined) throw this.#damage(found.id, "it is in an index, but not in the table");
     const hit = { id: found.id, columns: this.#checked(found.id, row).columns };
-    const position = sortPosition(query.order, hit.id, hit.columns);
+    const position = sortCursor(query.order, hit.id, hit.columns);
     if (
       position !== undefined &&
       compareSortCursors(query.order, position, found) === 0 &&
-      matchesQuery(query, hit)
+      matchesInvocationQuery(query, hit)
     )
       return { ...hit, columns: withCurrentWaitReason(hit.columns, query.reachable) };
     throw this.#damage(found.id, "it does not match its index entry");
   }
 
-  #checked(id: string, row: SqlRow): InvocationHit & { readonly value: Uint8Array } {
-    const columns = readInvocationColumns(row);
-    const value = readBlob(row["value"]);
+  #checked(id: string, row: SqlRow): CallSearchHit & { readonly value: Uint8Array } {
+    const columns = readStoreSearchColumns(row);
+    const value = decompressBlob(row["value"]);
     if (row["checksum"] === invocationChecksum(id, columns, value)) return { id, value, columns };
     throw this.#damage(id, "it does not match its checksum");
   }
@@ -239,9 +239,12 @@ export class InvocationSearch {
 }
 
 /** Returns the index ranges that together contain all matches. */
-export function indexRanges(query: IndexQuery, all: readonly InvocationGroupRow[]): readonly IndexRange[] {
+export function indexScanRanges(
+  query: IndexQuery,
+  all: readonly InvocationGroupRow[],
+): readonly IndexRange[] {
   const { key, idPrefix, order } = query;
-  const groups = all.filter((group) => groupMeetsConditions(query, group));
+  const groups = all.filter((group) => invocationGroupMayMatch(query, group));
   if (groups.length === 0) return [];
   const conditions = [...conditionsOn(query), ...continuation(query)];
   if (order === "expiry" || (idPrefix !== undefined && idPrefix.length >= PREFIX_LENGTH_MIN)) {
@@ -326,7 +329,7 @@ function upTo({ order }: IndexQuery, range: IndexRange, { sortValue }: Invocatio
  * compressed values.
  */
 export function containsTextSql(text: string): Condition {
-  return condition(`(instr(value, ?) > 0 OR ${IS_COMPRESSED_SQL})`, new TextEncoder().encode(text));
+  return condition(`(instr(value, ?) > 0 OR ${IS_VALUE_COMPRESSED_SQL})`, new TextEncoder().encode(text));
 }
 
 function condition(sql: string, ...parameters: Parameter[]): Condition {

@@ -4,14 +4,14 @@
  */
 
 /** The number of bits for an entry's index. This limits a journal to about a billion entries. */
-export const ENTRY_INDEX_BITS = 30;
+export const JOURNAL_INDEX_BITS = 30;
 
 export type JournalChunkId = { readonly id: string; readonly first: number };
 
-export function parseChunkKey(key: string): JournalChunkId {
+export function parseJournalChunkKey(key: string): JournalChunkId {
   const at = key.lastIndexOf("/");
   const first = Number(key.slice(at + 1));
-  if (at > 0 && first >= 0 && first < 2 ** ENTRY_INDEX_BITS && Number.isSafeInteger(first))
+  if (at > 0 && first >= 0 && first < 2 ** JOURNAL_INDEX_BITS && Number.isSafeInteger(first))
     return { id: key.slice(0, at), first };
   throw new Error(`Invalid journal chunk key: ${key}`);
 }
@@ -20,6 +20,6 @@ export function parseChunkKey(key: string): JournalChunkId {
  * Returns the SQL expression for a chunk's storage key, given its invocation's number and its index. The casts are needed
  * because numbers are bound as floating point.
  */
-export function chunkKeySql(number: string, first: string): string {
-  return `((CAST(${number} AS INTEGER) << ${ENTRY_INDEX_BITS}) | CAST(${first} AS INTEGER))`;
+export function journalChunkKeySql(number: string, first: string): string {
+  return `((CAST(${number} AS INTEGER) << ${JOURNAL_INDEX_BITS}) | CAST(${first} AS INTEGER))`;
 }

@@ -5,16 +5,16 @@ import { test } from "node:test";
 import fc from "fast-check";
 
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
-import { scanByCodeUnit } from "./key-range.ts";
+import { scanKeysInUtf16Order } from "./key-range.ts";
 import { rowChecksum } from "./row-checksum.ts";
-import { StoreRows } from "./store-rows.ts";
+import { StoreRowReader } from "./store-rows.ts";
 
 test("a scan selects and orders keys by UTF-16 code units", () => {
   using database = new DatabaseSync(":memory:");
   database.exec("CREATE TABLE invocations (number, id); CREATE TABLE journal (place, value, checksum)");
   for (const table of KEY_VALUE_TABLES)
     database.exec(`CREATE TABLE ${table} (key TEXT PRIMARY KEY, value, checksum)`);
-  const rows = new StoreRows(database, "store", "SELECT * FROM invocations i");
+  const rows = new StoreRowReader(database, "store", "SELECT * FROM invocations i");
   const insert = database.prepare("INSERT INTO objects VALUES (?, ?, ?)");
   const value = Uint8Array.of(1);
   const unit = fc.constantFrom("\u0000", "a", "\ud7ff", "\ue000", "\uffff", "\u{10000}", "\u{10ffff}");
@@ -38,14 +38,14 @@ test("the number of queries of a scan does not depend on the length of the keys"
     const keys = [`a${run}`, `b${run}\u{1f600}${run}`, `b${run}\uff12`, `c${run}`];
     const stored = keys.map((key) => Buffer.from(key)).sort((a, b) => a.compare(b));
     let queries = 0;
-    const read: Parameters<typeof scanByCodeUnit>[0] = (from, to, order) => {
+    const read: Parameters<typeof scanKeysInUtf16Order>[0] = (from, to, order) => {
       queries++;
       const found = stored.filter((key) => key.compare(from) >= 0 && key.compare(to) < 0);
       return (order === "DESC" ? found.toReversed() : found).map((key) => [key.toString(), key] as const);
     };
     for (const [index, from] of keys.entries())
       assert.deepEqual(
-        scanByCodeUnit(read, from, "d", 10).map(([key]) => key),
+        scanKeysInUtf16Order(read, from, "d", 10).map(([key]) => key),
         keys.slice(index),
       );
     return queries;

@@ -18,7 +18,7 @@ type Span = readonly [first: Found, last: Found];
 /** Matches the lead byte of a character on which the orders differ, in bytes and in positions. */
 const AFFECTED = /[\xee-\xf6]/;
 
-export function scanByCodeUnit(read: ReadRange, from: string, to: string, limit: number): Entry[] {
+export function scanKeysInUtf16Order(read: ReadRange, from: string, to: string, limit: number): Entry[] {
   const rows: Entry[] = [];
   const end = positionOf(keyBytes(to));
   // The orders agree on the part of the bound that precedes its first affected character.

@@ -7,10 +7,10 @@
 import type { StatementSync } from "node:sqlite";
 
 import type { ScannableTable } from "./checkpoint-store.ts";
-import { readBlob } from "./invocation-rows.ts";
+import { decompressBlob } from "./invocation-rows.ts";
 import { rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
-import { readStoredKey, type SqlRow } from "./stored-key.ts";
+import { readStoreRowKey, type SqlRow } from "./stored-key.ts";
 
 type Queries = Readonly<Record<"before" | "from" | "after", StatementSync>>;
 /** Two adjacent keys. An undefined key is the start or the end of the table. */
@@ -21,7 +21,7 @@ const GAPS_MAX = 32;
 /** The time limit of `keysAfter`, which blocks the engine's thread, in ms. */
 const SLICE_MS = 3;
 
-export class KeyVerifier {
+export class MissingRowVerifier {
   readonly #statement: (sql: string) => StatementSync;
   readonly #path: string;
   readonly #queries: Partial<Record<ScannableTable, Queries>> = {};
@@ -68,12 +68,12 @@ export class KeyVerifier {
   }
 
   #verifiedKey(table: ScannableTable, row: SqlRow): string {
-    const key = typeof row["key_bytes"] === "string" ? row["key_bytes"] : readStoredKey(row);
+    const key = typeof row["key_bytes"] === "string" ? row["key_bytes"] : readStoreRowKey(row);
     if (table === "invocations") {
       if (row["is_intact"] === 1) return key;
       throw storeCorruptError(this.#path, { table, key }, "it does not match its index entry");
     }
-    if (row["checksum"] === rowChecksum(table, key, readBlob(row["value"]))) return key;
+    if (row["checksum"] === rowChecksum(table, key, decompressBlob(row["value"]))) return key;
     throw storeCorruptError(this.#path, { table, key }, "it does not match its checksum");
   }
 }

@@ -2,37 +2,37 @@ import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engi
 
 import { queueMicrotask } from "../log/microtask.ts";
 import {
-  checkCanCommit,
+  storeCommitBlocker,
   type CheckpointStore,
-  type IndexedConditions,
-  type FailureQuery,
-  type FoundFailures,
+  type IndexedCallFilter,
+  type FailureGroupQuery,
+  type FailureGroupScan,
   type TagAndKeyMatches,
-  type InvocationColumns,
+  type InvocationSearchRow,
   type InvocationCount,
-  type InvocationHit,
+  type CallSearchHit,
   type InvocationQuery,
   type KeyPrefixQuery,
-  type MatchingCount,
+  type CallMatchCount,
   type RowWrite,
   type ScannableTable,
-  type SearchQuery,
+  type SlowCallQuery,
   type StoreTable,
   type TagCounts,
   type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { FailureGrouper, readStoredFailure, type StoredFailure } from "./failure-groups.ts";
 import {
-  compareInvocations,
+  compareByListOrder,
   compareSortValues,
-  matchesQuery,
-  meetsConditions,
+  matchesInvocationQuery,
+  invocationMeetsConditions,
   withCurrentWaitReason,
 } from "./invocation-filter-sort.ts";
 import { TagAndKeyMatcher } from "./tag-and-key-matcher.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
-type Row = { readonly value: Uint8Array; readonly columns: InvocationColumns | undefined };
+type Row = { readonly value: Uint8Array; readonly columns: InvocationSearchRow | undefined };
 
 /** The "disk" of a memory store. Reopening a store on it recovers the last commit, as after a crash. */
 export class MemoryStoreData {
@@ -98,17 +98,17 @@ export class MemoryStore implements CheckpointStore {
     return this.scan(table, `${after}\u0000`, to, limit).map(([key, { length }]) => [key, length]);
   }
 
-  findInvocations(query: InvocationQuery): InvocationHit[] {
+  findInvocations(query: InvocationQuery): CallSearchHit[] {
     const all = this.#invocations().map(({ id, columns }) => ({
       id,
       columns: withCurrentWaitReason(columns, query.reachable),
     }));
-    const hits = all.filter((hit) => matchesQuery(query, hit));
-    hits.sort((a, b) => compareInvocations(query.order, a, b));
+    const hits = all.filter((hit) => matchesInvocationQuery(query, hit));
+    hits.sort((a, b) => compareByListOrder(query.order, a, b));
     return hits.slice(0, Math.max(0, query.limit));
   }
 
-  searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]> {
+  searchInvocations(query: SlowCallQuery): Promise<readonly CallSearchHit[]> {
     const { containing = [], failureGroup, limit, ...rest } = query;
     const texts = containing.map((text) => Buffer.from(text));
     const hits = this.findInvocations({ ...rest, limit: Number.POSITIVE_INFINITY });
@@ -124,14 +124,14 @@ export class MemoryStore implements CheckpointStore {
     return this.#counted({}).map(({ oldest: _oldest, ...group }) => group);
   }
 
-  countMatching(conditions: IndexedConditions): Promise<MatchingCount[]> {
+  countMatching(conditions: IndexedCallFilter): Promise<CallMatchCount[]> {
     return Promise.resolve(this.#counted(conditions));
   }
 
   countByTag(query: TagCountQuery): Promise<TagCounts> {
     const tally = new TagValueCounter();
     for (const [id, { columns, value }] of this.#memory.tables.get("invocations") ?? [])
-      if (columns !== undefined && meetsConditions(query, id, columns)) tally.addRow(query, value);
+      if (columns !== undefined && invocationMeetsConditions(query, id, columns)) tally.addRow(query, value);
     return Promise.resolve(tally.counts(query.valuesMax));
   }
 
@@ -151,7 +151,7 @@ export class MemoryStore implements CheckpointStore {
     return Promise.resolve(labels.found());
   }
 
-  findFailures(query: FailureQuery): Promise<FoundFailures> {
+  findFailures(query: FailureGroupQuery): Promise<FailureGroupScan> {
     const { service, handler } = query;
     const tally = new FailureGrouper(query);
     const failed = this.#invocations().filter(
@@ -168,16 +168,16 @@ export class MemoryStore implements CheckpointStore {
     return Promise.resolve({ groups: tally.groups(), looked, total: looked, completeFrom: 0 });
   }
 
-  #failureOf(hit: InvocationHit): StoredFailure | undefined {
+  #failureOf(hit: CallSearchHit): StoredFailure | undefined {
     const value = this.get("invocations", hit.id);
     if (value === undefined) return undefined;
     return readStoredFailure(value, (id, first) => this.get("journal", journalChunkKey(id, first)));
   }
 
-  #counted(conditions: IndexedConditions): MatchingCount[] {
-    const counts = new Map<string, MatchingCount>();
+  #counted(conditions: IndexedCallFilter): CallMatchCount[] {
+    const counts = new Map<string, CallMatchCount>();
     for (const { id, columns } of this.#invocations()) {
-      if (!meetsConditions(conditions, id, columns)) continue;
+      if (!invocationMeetsConditions(conditions, id, columns)) continue;
       const { service, handler, status, deployment, result, reason, createdAt } = columns;
       const name = JSON.stringify([service, handler, status, deployment, result, reason]);
       const known = counts.get(name);
@@ -220,7 +220,7 @@ export class MemoryStore implements CheckpointStore {
   }
 
   #rejection(writes: Iterable<RowWrite>, appliedPosition: number): Error | undefined {
-    const rejection = checkCanCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
+    const rejection = storeCommitBlocker(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return rejection;
     const incomplete = [...writes].find(
       ({ table, value, columns }) => table === "invocations" && value !== undefined && columns === undefined,
@@ -245,8 +245,8 @@ export class MemoryStore implements CheckpointStore {
     return keys;
   }
 
-  #invocations(): InvocationHit[] {
-    const hits: InvocationHit[] = [];
+  #invocations(): CallSearchHit[] {
+    const hits: CallSearchHit[] = [];
     for (const [id, { columns }] of this.#memory.tables.get("invocations") ?? []) {
       if (columns !== undefined) hits.push({ id, columns });
     }

@@ -1,9 +1,9 @@
 /** Combines the tag counts and the failure groups of several stores. Each store must have returned all of its values. */
 
-import type { TagValues } from "@holdfast/engine";
+import type { TagValueDistribution } from "@holdfast/engine";
 
-import type { FailureGroup, FoundFailures, TagCounts } from "./checkpoint-store.ts";
-import { largestFailureGroups, TAG_VALUES_MAX as TOP_MAX } from "./failure-groups.ts";
+import type { FailureGroup, FailureGroupScan, TagCounts } from "./checkpoint-store.ts";
+import { largestFailureGroups, LISTED_TAG_VALUES_MAX as TOP_MAX } from "./failure-groups.ts";
 import { TagValueCounter } from "./tag-counts.ts";
 
 export function mergeTagCounts(all: readonly TagCounts[]): TagCounts {
@@ -16,7 +16,7 @@ export function mergeTagCounts(all: readonly TagCounts[]): TagCounts {
 }
 
 /** `all` are the results of queries with `isWhole`. */
-export function mergeFailureGroups(all: readonly FoundFailures[]): FoundFailures {
+export function mergeFailureGroups(all: readonly FailureGroupScan[]): FailureGroupScan {
   const byCause = Map.groupBy(
     all.flatMap(({ groups }) => groups),
     ({ id }) => id,
@@ -39,7 +39,7 @@ function mergeGroups(groups: readonly FailureGroup[]): FailureGroup {
     deployments.set(id, { id, count: known.count + count, first: Math.min(known.first, first) });
   }
   const names = new Set(groups.flatMap(({ tags = {} }) => Object.keys(tags)));
-  const valuesOf = (name: string): readonly [string, TagValues] => {
+  const valuesOf = (name: string): readonly [string, TagValueDistribution] => {
     const tally = new TagValueCounter();
     for (const { value, count } of groups.flatMap(({ tags }) => tags?.[name]?.top ?? []))
       tally.add(value, 0, count);

@@ -1,4 +1,4 @@
-import { readBlockWrites, type WriteBlock } from "@holdfast/engine/packed-writes";
+import { readCheckpointBlockWrites, type CheckpointBlock } from "@holdfast/engine/packed-writes";
 
 import { KEY_VALUE_TABLES, type RowWrite, type StoreTable } from "./checkpoint-store.ts";
 
@@ -7,8 +7,8 @@ export const STORE_TABLES: readonly StoreTable[] = ["invocations", "journal", ..
 const NAMES: ReadonlySet<string> = new Set(STORE_TABLES);
 
 /** Yields the writes in a block. The values are views into the block. */
-export function* unpackWrites(block: WriteBlock): Generator<RowWrite, void, undefined> {
-  for (const write of readBlockWrites(block)) {
+export function* unpackRowWrites(block: CheckpointBlock): Generator<RowWrite, void, undefined> {
+  for (const write of readCheckpointBlockWrites(block)) {
     if (!isStoreWrite(write)) throw new Error(`Cannot store ${write.key}: there is no table ${write.table}`);
     yield write;
   }

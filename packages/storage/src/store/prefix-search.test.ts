@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { DatabaseSync } from "node:sqlite";
 import { test } from "node:test";
 
-import { findKeysByPrefix, SELECT_BY_TAG_OR_KEY, SELECT_NEXT_KEY } from "./prefix-search.ts";
-import { INVOCATION_INDEXES, TABLES_SQL } from "./store-schema.ts";
+import { findKeysByPrefix, SELECT_BY_TAG_OR_KEY, SELECT_NEXT_OBJECT_KEY } from "./prefix-search.ts";
+import { INVOCATION_INDEXES, STORE_TABLES_SQL } from "./store-schema.ts";
 
 function openEmpty(): DatabaseSync {
   const database = new DatabaseSync(":memory:");
-  database.exec(`${TABLES_SQL}; ${INVOCATION_INDEXES}`);
+  database.exec(`${STORE_TABLES_SQL}; ${INVOCATION_INDEXES}`);
   return database;
 }
 
@@ -20,7 +20,7 @@ test("prefix searches read index ranges, and neither scan the table nor sort", (
       .map(({ detail }) => detail)
       .join("\n");
   assert.match(
-    planOf(SELECT_NEXT_KEY),
+    planOf(SELECT_NEXT_OBJECT_KEY),
     /^SEARCH .* invocations_by_key \(\(key,group_id\)>\(\?,\?\) AND key<\?\)$/,
   );
   assert.match(planOf(SELECT_BY_TAG_OR_KEY), /COVERING INDEX invocations_by_time \(group_id=\?\)/);

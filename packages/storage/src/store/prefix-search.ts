@@ -9,11 +9,11 @@ import { decodeInvocation } from "@holdfast/engine";
 
 import type { TagAndKeyMatches, KeyPrefixQuery } from "./checkpoint-store.ts";
 import { prefixUpperBound } from "./invocation-search.ts";
-import type { StoreRows } from "./store-rows.ts";
+import type { StoreRowReader } from "./store-rows.ts";
 import type { InvocationGroupRow } from "./store-summary.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoreRowKey, keyAsBlobSql } from "./stored-key.ts";
 import { TagAndKeyMatcher } from "./tag-and-key-matcher.ts";
-import { IS_COMPRESSED_SQL } from "./value-compression.ts";
+import { IS_VALUE_COMPRESSED_SQL } from "./value-compression.ts";
 
 type Prepare = (sql: string) => StatementSync;
 
@@ -27,13 +27,13 @@ const DECODED_ROWS_MAX = 500;
 const DECODED_BYTES_MAX = 8 * 1024 * 1024;
 
 /** Each lookup skips all other invocations with the same key and group, however many there are. */
-export const SELECT_NEXT_KEY: string = `
-  SELECT id, group_id, ${selectKeySql()} FROM invocations INDEXED BY invocations_by_key
+export const SELECT_NEXT_OBJECT_KEY: string = `
+  SELECT id, group_id, ${keyAsBlobSql()} FROM invocations INDEXED BY invocations_by_key
   WHERE key <> '' AND (key, group_id) >= (?, ?) AND key < ? ORDER BY key, group_id LIMIT 1`;
 
 /** The parameters are the group and its row limit, two strings for tags, and a string for the idempotency key. */
 export const SELECT_BY_TAG_OR_KEY: string = `
-  SELECT number, (instr(value, ?3) > 0 OR instr(value, ?4) > 0 OR ${IS_COMPRESSED_SQL}) AS is_tagged
+  SELECT number, (instr(value, ?3) > 0 OR instr(value, ?4) > 0 OR ${IS_VALUE_COMPRESSED_SQL}) AS is_tagged
   FROM (
     SELECT number AS recent FROM invocations INDEXED BY invocations_by_time
     WHERE group_id = ?1 ORDER BY created_at DESC LIMIT ?2
@@ -49,10 +49,10 @@ export function findKeysByPrefix(
   const found = new Map<string, string>();
   let [key, group] = [query.prefix, 0];
   for (let lookups = 0; lookups < KEY_LOOKUPS_MAX && found.size < query.limit; lookups++) {
-    const row = prepare(SELECT_NEXT_KEY).get(key, group, prefixUpperBound(query.prefix));
+    const row = prepare(SELECT_NEXT_OBJECT_KEY).get(key, group, prefixUpperBound(query.prefix));
     if (row === undefined) break;
     const service = services.get(Number(row["group_id"]));
-    [key, group] = [readStoredKey(row), Number(row["group_id"]) + 1];
+    [key, group] = [readStoreRowKey(row), Number(row["group_id"]) + 1];
     if (service === (query.service ?? service)) found.set(`${service}/${key}`, String(row["id"]));
   }
   return [...found.values()];
@@ -64,7 +64,7 @@ export function findKeysByPrefix(
  */
 export function findTagsAndKeys(
   prepare: Prepare,
-  rows: StoreRows,
+  rows: StoreRowReader,
   groups: readonly InvocationGroupRow[],
   text: string,
 ): TagAndKeyMatches {

@@ -1,26 +1,32 @@
 /** Performs the I/O of a growth: reads the logs of the old partitions, and commits the rows of the new ones. */
 
-import { StateMachine, Tables, type PartitionLayout, type LogRecord, type RowSource } from "@holdfast/engine";
+import {
+  StateMachine,
+  Tables,
+  type PartitionLayout,
+  type LogRecord,
+  type StoreReader,
+} from "@holdfast/engine";
 import { dividePartitions, type ReplayedPartition } from "@holdfast/engine/growth";
 import type { CheckpointWrite } from "@holdfast/engine/packed-writes";
 
 /** A checkpoint, and the records after it. */
-export type OldPartition = {
-  readonly rows: RowSource;
+export type RepartitionSource = {
+  readonly rows: StoreReader;
   readonly records: AsyncIterable<LogRecord> | Iterable<LogRecord>;
 };
 
 /** An empty store. */
-export type NewPartition = {
-  readonly rows: RowSource;
+export type RepartitionTargetStore = {
+  readonly rows: StoreReader;
   commit(writes: Iterable<CheckpointWrite>): Promise<void>;
 };
 
 /** Fills and verifies the new stores, and returns their layout. Never writes to the old ones. */
-export async function growPartitions(
+export async function repartitionStores(
   old: PartitionLayout,
-  sources: readonly OldPartition[],
-  targets: readonly NewPartition[],
+  sources: readonly RepartitionSource[],
+  targets: readonly RepartitionTargetStore[],
 ): Promise<PartitionLayout> {
   const replayed: ReplayedPartition[] = [];
   for (const { rows, records } of sources) {

@@ -8,7 +8,7 @@
 
 import { crc32 } from "node:zlib";
 
-import type { InvocationColumns, KeyValueTable } from "./checkpoint-store.ts";
+import type { InvocationSearchRow, KeyValueTable } from "./checkpoint-store.ts";
 
 const SEPARATOR = "\0";
 
@@ -16,11 +16,11 @@ export function rowChecksum(table: KeyValueTable, key: string, value: Uint8Array
   return checksum(table + SEPARATOR + key, value);
 }
 
-export function chunkChecksum(id: string, first: number, value: Uint8Array): number {
+export function journalChunkChecksum(id: string, first: number, value: Uint8Array): number {
   return checksum(`journal${SEPARATOR}${id}/${first}`, value);
 }
 
-export function invocationChecksum(id: string, columns: InvocationColumns, value: Uint8Array): number {
+export function invocationChecksum(id: string, columns: InvocationSearchRow, value: Uint8Array): number {
   const { service, handler, key, deployment, result, reason } = columns;
   // A row in an older format has neither a result nor a reason, so it keeps its original checksum.
   const status = [columns.status, result, reason].filter((text) => text !== "").join("/");

@@ -4,15 +4,18 @@ import type { Worker } from "node:worker_threads";
 import { startWorker } from "../start-worker.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import type {
-  SearchSignatures,
-  SearchKind,
-  SearchReply,
-  SearchRequest,
-  SearchResult,
+  StoreSearchTypeMap,
+  StoreSearchKind,
+  SearchWorkerReply,
+  SearchWorkerRequest,
+  StoreSearchResult,
   SearchWorkerOptions,
 } from "./search-worker.ts";
 
-type Waiting = { readonly resolve: (result: SearchResult) => void; readonly reject: (reason: Error) => void };
+type Waiting = {
+  readonly resolve: (result: StoreSearchResult) => void;
+  readonly reject: (reason: Error) => void;
+};
 /** A running thread. `waiting` has one element per pending request, in order. */
 type Running = { readonly worker: Worker; readonly waiting: Waiting[] };
 
@@ -35,17 +38,17 @@ export class SearchThread {
     const { worker } = this.#running;
     const exited = once(worker, "exit");
     worker.ref();
-    worker.postMessage({ kind: "close" } satisfies SearchRequest);
+    worker.postMessage({ kind: "close" } satisfies SearchWorkerRequest);
     await exited;
   }
 
-  async run<Kind extends SearchKind>(
+  async run<Kind extends StoreSearchKind>(
     kind: Kind,
-    query: SearchSignatures[Kind]["query"],
-  ): Promise<SearchResult<Kind>> {
+    query: StoreSearchTypeMap[Kind]["query"],
+  ): Promise<StoreSearchResult<Kind>> {
     if (this.#isClosed) throw new Error("Cannot search the store: it is closed");
     const { worker, waiting } = (this.#running ??= this.#start());
-    const { promise, resolve, reject } = Promise.withResolvers<SearchResult>();
+    const { promise, resolve, reject } = Promise.withResolvers<StoreSearchResult>();
     waiting.push({ resolve, reject });
     worker.ref();
     worker.postMessage({ kind, query });
@@ -59,7 +62,7 @@ export class SearchThread {
     });
     const waiting: Waiting[] = [];
     const running = { worker, waiting };
-    worker.on("message", (reply: SearchReply) => {
+    worker.on("message", (reply: SearchWorkerReply) => {
       const first = waiting.shift();
       // Do not unref the worker while closing. It might be the only thing that keeps the process alive until the thread
       // exits.

@@ -6,25 +6,25 @@ import { parentPort, workerData } from "node:worker_threads";
 import { errorMessage } from "../error-message.ts";
 import {
   StoreCorruptError,
-  type IndexedConditions,
-  type FailureQuery,
-  type FoundFailures,
+  type IndexedCallFilter,
+  type FailureGroupQuery,
+  type FailureGroupScan,
   type TagAndKeyMatches,
-  type InvocationHit,
+  type CallSearchHit,
   type KeyPrefixQuery,
-  type MatchingCount,
-  type SearchQuery,
+  type CallMatchCount,
+  type SlowCallQuery,
   type StoreDamageReport,
   type TagCounts,
   type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { FailureSearch } from "./failure-search.ts";
-import { InvocationSearch, containsTextSql, indexRanges } from "./invocation-search.ts";
+import { StoreInvocationReader, containsTextSql, indexScanRanges } from "./invocation-search.ts";
 import { findKeysByPrefix, findTagsAndKeys } from "./prefix-search.ts";
-import { openForReading } from "./store-connection.ts";
+import { openStoreForReading } from "./store-connection.ts";
 import { toCorruptError, UnreadableValueError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { StoreRows } from "./store-rows.ts";
+import { StoreRowReader } from "./store-rows.ts";
 import { scrubStore } from "./store-scrub.ts";
 import {
   SELECT_STORE_SUMMARY,
@@ -34,24 +34,27 @@ import {
 } from "./store-summary.ts";
 import { TagValueCounter, tagSearchStrings } from "./tag-counts.ts";
 
-export type SearchSignatures = {
-  find: { query: SearchQuery; result: readonly InvocationHit[] };
-  count: { query: IndexedConditions; result: readonly MatchingCount[] };
-  failures: { query: FailureQuery; result: FoundFailures };
+export type StoreSearchTypeMap = {
+  find: { query: SlowCallQuery; result: readonly CallSearchHit[] };
+  count: { query: IndexedCallFilter; result: readonly CallMatchCount[] };
+  failures: { query: FailureGroupQuery; result: FailureGroupScan };
   tag: { query: TagCountQuery; result: TagCounts };
   keys: { query: KeyPrefixQuery; result: readonly string[] };
   labels: { query: string; result: TagAndKeyMatches };
   /** Runs the next slice of this thread's scrub. The result is true when the whole store has been checked. */
   scrub: { query: { file: number; sliceMs: number }; result: boolean };
 };
-export type SearchKind = keyof SearchSignatures;
-export type SearchResult<Kind extends SearchKind = SearchKind> = SearchSignatures[Kind]["result"];
-type Search = { [Kind in SearchKind]: { kind: Kind; query: SearchSignatures[Kind]["query"] } }[SearchKind];
-export type SearchRequest = Search | { readonly kind: "close" };
+export type StoreSearchKind = keyof StoreSearchTypeMap;
+export type StoreSearchResult<Kind extends StoreSearchKind = StoreSearchKind> =
+  StoreSearchTypeMap[Kind]["result"];
+type Search = {
+  [Kind in StoreSearchKind]: { kind: Kind; query: StoreSearchTypeMap[Kind]["query"] };
+}[StoreSearchKind];
+export type SearchWorkerRequest = Search | { readonly kind: "close" };
 
 /** The thread sends one reply for each request except "close", in order. */
-export type SearchReply =
-  | { readonly kind: "result"; readonly result: SearchResult }
+export type SearchWorkerReply =
+  | { readonly kind: "result"; readonly result: StoreSearchResult }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport };
 
@@ -61,26 +64,26 @@ class Searcher {
   readonly #path: string;
   readonly #database: DatabaseSync;
   readonly #statement: (sql: string) => StatementSync;
-  readonly #search: InvocationSearch;
-  readonly #rows: StoreRows;
+  readonly #search: StoreInvocationReader;
+  readonly #rows: StoreRowReader;
   readonly #failures: FailureSearch;
   #scrub: Iterator<void> | undefined;
   #state: StoreSummary | undefined;
 
   constructor(path: string) {
     this.#path = path;
-    this.#database = openForReading(path);
+    this.#database = openStoreForReading(path);
     this.#statement = statementCache(this.#database);
-    this.#search = new InvocationSearch({
+    this.#search = new StoreInvocationReader({
       path,
       prepare: this.#statement,
       groups: () => this.#currentState().groups,
     });
-    this.#rows = new StoreRows(this.#database, path);
+    this.#rows = new StoreRowReader(this.#database, path);
     this.#failures = new FailureSearch(this.#database, this.#rows);
   }
 
-  run({ kind, query }: Search): SearchResult {
+  run({ kind, query }: Search): StoreSearchResult {
     // From its first read on, the transaction sees one consistent snapshot.
     this.#database.exec("BEGIN");
     this.#state = undefined;
@@ -118,13 +121,13 @@ function main({ path }: SearchWorkerOptions): void {
   // Do not lower this thread's priority. A low-priority thread could be preempted while holding a SQLite or allocator lock,
   // which would block the engine.
   let searcher: Searcher | undefined;
-  port.on("message", (request: SearchRequest) => {
+  port.on("message", (request: SearchWorkerRequest) => {
     if (request.kind === "close") {
       searcher?.close();
       port.close();
       return;
     }
-    let reply: SearchReply;
+    let reply: SearchWorkerReply;
     try {
       searcher ??= new Searcher(path);
       reply = { kind: "result", result: searcher.run(request) };
@@ -142,13 +145,13 @@ main(workerData as SearchWorkerOptions);
 function countMatching(
   prepare: (sql: string) => StatementSync,
   groups: readonly InvocationGroupRow[],
-  conditions: IndexedConditions,
-): MatchingCount[] {
+  conditions: IndexedCallFilter,
+): CallMatchCount[] {
   const isByDuration = conditions.longerThan !== undefined || conditions.shorterThan !== undefined;
   const order = isByDuration ? "shortest" : "oldest";
   return groups.flatMap((stored) => {
     const { id: _id, ...group } = stored;
-    const [range] = indexRanges({ ...conditions, order, limit: 1 }, [stored]);
+    const [range] = indexScanRanges({ ...conditions, order, limit: 1 }, [stored]);
     if (range === undefined) return [];
     const where = range.conditions.map(({ sql }) => sql).join(" AND ");
     // If the group is the only condition, skip counting. The group's size is already known, and its first index entry is the
@@ -166,14 +169,14 @@ function countMatching(
 /** Counts invocations by tag value. Decodes only the rows that contain the tags' strings. */
 function countByTag(
   prepare: (sql: string) => StatementSync,
-  rows: StoreRows,
+  rows: StoreRowReader,
   groups: readonly InvocationGroupRow[],
   query: TagCountQuery,
 ): TagCounts {
   const tally = new TagValueCounter();
   const requested = tagSearchStrings(query.tags).map(containsTextSql);
   const named = containsTextSql(`${JSON.stringify(query.name)}:"`);
-  for (const range of indexRanges({ ...query, order: "oldest", limit: 1 }, groups)) {
+  for (const range of indexScanRanges({ ...query, order: "oldest", limit: 1 }, groups)) {
     const conditions = [...range.conditions, ...requested];
     const sql = `
       SELECT number, created_at, ${named.sql} AS is_named FROM invocations INDEXED BY ${range.index}

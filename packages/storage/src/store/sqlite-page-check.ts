@@ -19,7 +19,11 @@ const CELL_BYTES_MIN = 4;
  * Checks one pointer map page's group of pages, which is about 3 MiB. The file is read without a lock, so "suspect" can also
  * result from a concurrent write.
  */
-export function checkPageGroup(file: number, pageBytes: number, group: number): "intact" | "suspect" | "end" {
+export function checkSqlitePages(
+  file: number,
+  pageBytes: number,
+  group: number,
+): "intact" | "suspect" | "end" {
   const buffer = Buffer.allocUnsafe((Math.floor(pageBytes / MAP_ENTRY_BYTES) + 1) * pageBytes);
   // The first pointer map is the file's second page.
   const length = readSync(file, buffer, 0, buffer.length, pageBytes + group * buffer.length);

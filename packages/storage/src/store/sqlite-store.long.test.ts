@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 import { beforeEach, describe, it } from "node:test";
 
-import { PackedWrites } from "@holdfast/engine/packed-writes";
+import { PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { bulk, bytes, put, removal, remove, row, storeContract } from "./checkpoint-store.contract.ts";
 import { StoreFormatError, type CheckpointStore, type RowWrite } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { openForWriting } from "./store-connection.ts";
+import { openStoreForWriting } from "./store-connection.ts";
 import { COMPRESSED_BYTES_MIN } from "./value-compression.ts";
 
 storeContract("the SQLite store", () => {
@@ -93,7 +93,7 @@ describe("the SQLite store", () => {
     };
     let immediate = setImmediate(count);
     const seen = new Set<number>();
-    const writes = PackedWrites.of(bulk("a", 10_000, 500));
+    const writes = PackedCheckpointWrites.of(bulk("a", 10_000, 500));
     const blocks = [...writes.blocks()];
     writes.blocks = function* () {
       for (const block of blocks) {
@@ -108,7 +108,7 @@ describe("the SQLite store", () => {
 
   it("syncs every commit, and disables SQLite's automatic checkpoints of the write-ahead log", async () => {
     await (await SqliteStore.open({ dir })).close();
-    const database = openForWriting(file);
+    const database = openStoreForWriting(file);
     const setting = (name: string): unknown =>
       Object.values(database.prepare(`PRAGMA ${name}`).get() ?? {})[0];
     assert.equal(setting("journal_mode"), "wal");

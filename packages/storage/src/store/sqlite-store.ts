@@ -3,43 +3,43 @@ import { join } from "node:path";
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 import { setImmediate } from "node:timers";
 
-import { readBlockKeys, PackedWrites } from "@holdfast/engine/packed-writes";
+import { checkpointKeys, PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import { DIRECTORY_MODE } from "../system-files.ts";
 import {
-  checkCanCommit,
+  storeCommitBlocker,
   type CheckpointStore,
-  type IndexedConditions,
-  type FailureQuery,
-  type FoundFailures,
+  type IndexedCallFilter,
+  type FailureGroupQuery,
+  type FailureGroupScan,
   type TagAndKeyMatches,
   type InvocationCount,
-  type InvocationHit,
+  type CallSearchHit,
   type InvocationQuery,
   type KeyPrefixQuery,
-  type MatchingCount,
+  type CallMatchCount,
   type RowWrite,
   type ScannableTable,
-  type SearchQuery,
+  type SlowCallQuery,
   StoreCorruptError,
   type StoreFileCopy,
   type StoreTable,
   type TagCounts,
   type TagCountQuery,
 } from "./checkpoint-store.ts";
-import { InvocationSearch } from "./invocation-search.ts";
-import { KeyVerifier } from "./key-verifier.ts";
+import { StoreInvocationReader } from "./invocation-search.ts";
+import { MissingRowVerifier } from "./key-verifier.ts";
 import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
-import { openForReading } from "./store-connection.ts";
-import { toCorruptError, storeCorruptError, type DamageLocation } from "./store-damage.ts";
+import { openStoreForReading } from "./store-connection.ts";
+import { toCorruptError, storeCorruptError, type StoreDamageLocation } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { markDamaged, prepareStoreFile, type PrepareStoreOptions } from "./store-preparation.ts";
-import { StoreRows } from "./store-rows.ts";
+import { markStoreDamaged, prepareStoreFile, type PrepareStoreOptions } from "./store-preparation.ts";
+import { StoreRowReader } from "./store-rows.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, type StoreSummary } from "./store-summary.ts";
 import { StoreThread } from "./store-thread.ts";
-import { readStoredKey, selectKeySql } from "./stored-key.ts";
+import { readStoreRowKey, keyAsBlobSql } from "./stored-key.ts";
 import { BLOOM_FILTERED_TABLES, TableBloomFilters } from "./table-bloom-filters.ts";
 
 const FILE_NAME = "checkpoint.db";
@@ -64,12 +64,12 @@ export class SqliteStore implements CheckpointStore {
   readonly #fileBytesMax: number | undefined;
   readonly #reader: DatabaseSync;
   readonly #statement: (sql: string) => StatementSync;
-  readonly #rows: StoreRows;
-  readonly #search: InvocationSearch;
+  readonly #rows: StoreRowReader;
+  readonly #search: StoreInvocationReader;
   readonly #searches: SearchThread;
   readonly #longSearches: SearchThread;
   readonly #scrubs: ScrubSchedule;
-  readonly #keys: KeyVerifier;
+  readonly #keys: MissingRowVerifier;
   readonly #filters: TableBloomFilters;
   /** The state as of the last commit. It is reloaded on the first use after each commit. */
   #state: StoreSummary | undefined;
@@ -90,7 +90,7 @@ export class SqliteStore implements CheckpointStore {
     mkdirSync(options.dir, { recursive: true, mode: DIRECTORY_MODE });
     const path = join(options.dir, FILE_NAME);
     await prepareStoreFile(path, options);
-    const reader = openForReading(path);
+    const reader = openStoreForReading(path);
     try {
       return new SqliteStore(path, reader, options);
     } catch (error) {
@@ -106,14 +106,14 @@ export class SqliteStore implements CheckpointStore {
     this.#statement = statementCache(reader);
     this.#searches = new SearchThread({ path });
     this.#longSearches = new SearchThread({ path });
-    this.#search = new InvocationSearch({
+    this.#search = new StoreInvocationReader({
       path,
       prepare: this.#statement,
       groups: () => this.#currentState().groups,
     });
     this.#appliedPosition = this.#reading({ table: "store" }, () => this.#currentState().appliedPosition);
-    this.#rows = this.#reading({ table: "store" }, () => new StoreRows(reader, path));
-    this.#keys = new KeyVerifier(this.#statement, path);
+    this.#rows = this.#reading({ table: "store" }, () => new StoreRowReader(reader, path));
+    this.#keys = new MissingRowVerifier(this.#statement, path);
     // With a damaged key in the filter, a lookup would report the row as missing without reading the file.
     this.#filters = new TableBloomFilters({
       readKeys: (table, after, limit) =>
@@ -176,9 +176,9 @@ export class SqliteStore implements CheckpointStore {
     to: string,
     limit: number,
   ): Array<readonly [string, number]> {
-    const sql = `SELECT ${selectKeySql()}, length(value) AS bytes FROM ${table} WHERE key > ? AND key < ? ORDER BY key LIMIT ?`;
+    const sql = `SELECT ${keyAsBlobSql()}, length(value) AS bytes FROM ${table} WHERE key > ? AND key < ? ORDER BY key LIMIT ?`;
     const rows = this.#reading({ table }, () => this.#statement(sql).all(after, to, limit));
-    return rows.map((row) => [readStoredKey(row), Number(row["bytes"])]);
+    return rows.map((row) => [readStoreRowKey(row), Number(row["bytes"])]);
   }
 
   reclaimSpace(): void {
@@ -201,7 +201,7 @@ export class SqliteStore implements CheckpointStore {
     });
   }
 
-  findInvocations(query: InvocationQuery): InvocationHit[] {
+  findInvocations(query: InvocationQuery): CallSearchHit[] {
     return this.#reading({ table: "invocations" }, () => this.#search.find(query));
   }
 
@@ -211,14 +211,14 @@ export class SqliteStore implements CheckpointStore {
     );
   }
 
-  async searchInvocations(query: SearchQuery): Promise<readonly InvocationHit[]> {
+  async searchInvocations(query: SlowCallQuery): Promise<readonly CallSearchHit[]> {
     // A search through all values takes seconds, so it uses a separate thread to avoid delaying other searches.
     const isLong = query.containing !== undefined || query.failureGroup !== undefined;
     const thread = isLong ? this.#longSearches : this.#searches;
     return this.#searched(thread.run("find", query));
   }
 
-  async countMatching(conditions: IndexedConditions): Promise<readonly MatchingCount[]> {
+  async countMatching(conditions: IndexedCallFilter): Promise<readonly CallMatchCount[]> {
     return this.#searched(this.#searches.run("count", conditions));
   }
 
@@ -234,7 +234,7 @@ export class SqliteStore implements CheckpointStore {
     return this.#searched(this.#searches.run("labels", text));
   }
 
-  async findFailures(query: FailureQuery): Promise<FoundFailures> {
+  async findFailures(query: FailureGroupQuery): Promise<FailureGroupScan> {
     return this.#searched(this.#longSearches.run("failures", query));
   }
 
@@ -260,7 +260,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   commit(writes: Iterable<RowWrite>, appliedPosition: number): Promise<void> {
-    const rejection = checkCanCommit(this, appliedPosition, this.#closed, this.#committing !== undefined);
+    const rejection = storeCommitBlocker(this, appliedPosition, this.#closed, this.#committing !== undefined);
     if (rejection !== undefined) return Promise.reject(rejection);
     const committing = this.#commit(writes, appliedPosition).finally(() => {
       this.#committing = undefined;
@@ -366,9 +366,9 @@ export class SqliteStore implements CheckpointStore {
     try {
       // 3. Send the rows in slices, so that this thread can serve callers in between.
       let sentBytes = 0;
-      for (const block of PackedWrites.of(writes).blocks()) {
+      for (const block of PackedCheckpointWrites.of(writes).blocks()) {
         for (const table of BLOOM_FILTERED_TABLES)
-          for (const key of readBlockKeys(block, table)) this.#filters.add(table, key);
+          for (const key of checkpointKeys(block, table)) this.#filters.add(table, key);
         sentBytes += await thread.write(block);
         if (sentBytes < SLICE_BYTES) continue;
         sentBytes = 0;
@@ -400,7 +400,7 @@ export class SqliteStore implements CheckpointStore {
   }
 
   /** Wraps every read, so that damage found by SQLite produces the same error as a wrong checksum. */
-  #reading<T>(location: DamageLocation, read: () => T): T {
+  #reading<T>(location: StoreDamageLocation, read: () => T): T {
     try {
       return read();
     } catch (error) {
@@ -411,7 +411,7 @@ export class SqliteStore implements CheckpointStore {
   #recordDamage(error: unknown): unknown {
     if (error instanceof StoreCorruptError && this.#damage === undefined) {
       this.#damage = error;
-      markDamaged(this.#path);
+      markStoreDamaged(this.#path);
       this.#onDamaged?.(error);
     }
     return error;

@@ -2,7 +2,12 @@ import { DatabaseSync } from "node:sqlite";
 
 import { StoreFormatError } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
-import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS, type StoreFormat } from "./store-format.ts";
+import {
+  OLD_STORE_FORMATS,
+  STORE_FORMAT_SPEC,
+  SAME_SCHEMA_FORMATS,
+  type StoreFormat,
+} from "./store-format.ts";
 import { SQLITE_APPLICATION_ID } from "./store-schema.ts";
 
 const NOT_A_DATABASE = 26;
@@ -11,7 +16,7 @@ const NOT_A_DATABASE = 26;
  * The lock timeout, in milliseconds. A checkpoint of the write-ahead log can briefly lock out a connection that is being
  * opened.
  */
-export const BUSY_TIMEOUT_MS = 5000;
+export const SQLITE_BUSY_TIMEOUT_MS = 5000;
 
 /**
  * Opens a connection whose commits are durable when they return. In WAL mode with `synchronous` FULL, every COMMIT ends with
@@ -19,12 +24,12 @@ export const BUSY_TIMEOUT_MS = 5000;
  * partition's log may therefore be trimmed as soon as a commit has returned. On macOS, a sync flushes the drive's cache only
  * with `fullfsync`, which also applies to WAL checkpoints.
  */
-export function openForWriting(path: string): DatabaseSync {
+export function openStoreForWriting(path: string): DatabaseSync {
   const database = open(path, false);
   try {
     // Set this pragma only on a new file. On an existing file, the pragma has no effect but still writes to the file, which
     // might belong to a newer version of Holdfast.
-    if (pragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
+    if (readPragma(database, "page_count") === 0) database.exec("PRAGMA auto_vacuum = INCREMENTAL");
     database.exec(`
       PRAGMA fullfsync = ON;
       PRAGMA journal_mode = WAL;
@@ -40,13 +45,13 @@ export function openForWriting(path: string): DatabaseSync {
   }
 }
 
-export function openForReading(path: string): DatabaseSync {
+export function openStoreForReading(path: string): DatabaseSync {
   return open(path, true);
 }
 
 function open(path: string, readOnly: boolean): DatabaseSync {
   try {
-    return new DatabaseSync(path, { readOnly, timeout: BUSY_TIMEOUT_MS });
+    return new DatabaseSync(path, { readOnly, timeout: SQLITE_BUSY_TIMEOUT_MS });
   } catch (error) {
     throw asOpenError(error, path);
   }
@@ -54,9 +59,9 @@ function open(path: string, readOnly: boolean): DatabaseSync {
 
 /** Returns the store's format. Throws `StoreFormatError` if the file is not a store or has an unknown format. */
 export function requireStoreFormat(database: DatabaseSync, path: string): StoreFormat {
-  if (pragma(database, "application_id") !== SQLITE_APPLICATION_ID) throw notAStore(path, undefined);
-  const version = Number(pragma(database, "user_version"));
-  const format = [CURRENT_FORMAT, ...SAME_SCHEMA_FORMATS, ...OLD_FORMATS].find(
+  if (readPragma(database, "application_id") !== SQLITE_APPLICATION_ID) throw notAStore(path, undefined);
+  const version = Number(readPragma(database, "user_version"));
+  const format = [STORE_FORMAT_SPEC, ...SAME_SCHEMA_FORMATS, ...OLD_STORE_FORMATS].find(
     (each) => each.version === version,
   );
   if (format !== undefined) return format;
@@ -66,7 +71,7 @@ export function requireStoreFormat(database: DatabaseSync, path: string): StoreF
   );
 }
 
-export function pragma(database: DatabaseSync, name: string): unknown {
+export function readPragma(database: DatabaseSync, name: string): unknown {
   return database.prepare(`PRAGMA ${name}`).get()?.[name];
 }
 

@@ -23,15 +23,15 @@ const BLOCK_BYTES = 256 * 1024;
 const LOG_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;
 
-export type StoreCopyOptions = {
+export type OnlineStoreCopierOptions = {
   readonly path: string;
   readonly file: number;
   readonly pages: number;
   readonly pageBytes: number;
 };
 
-export class StoreCopy {
-  readonly #options: StoreCopyOptions;
+export class OnlineStoreCopier {
+  readonly #options: OnlineStoreCopierOptions;
   #copied = 0;
   /** The file that holds the saved pages, in sequence. It is unlinked, so that a crash leaves nothing behind. */
   #savedFile: number | undefined;
@@ -41,7 +41,7 @@ export class StoreCopy {
   #failure: Error | undefined;
   readonly #hash = createHash("sha256");
 
-  constructor(options: StoreCopyOptions) {
+  constructor(options: OnlineStoreCopierOptions) {
     this.#options = options;
   }
 

@@ -21,11 +21,11 @@ export class UnreadableValueError extends Error {
   override readonly name = "UnreadableValueError";
 }
 
-export type DamageLocation = { readonly table: string; readonly key?: string };
+export type StoreDamageLocation = { readonly table: string; readonly key?: string };
 
 export function storeCorruptError(
   file: string,
-  { table, key }: DamageLocation,
+  { table, key }: StoreDamageLocation,
   what: string,
   cause?: unknown,
 ): StoreCorruptError {
@@ -39,7 +39,7 @@ export function storeCorruptError(
 }
 
 /** Converts an error that indicates damage to a `StoreCorruptError`. Returns other errors unchanged. */
-export function toCorruptError(error: unknown, file: string, location: DamageLocation): unknown {
+export function toCorruptError(error: unknown, file: string, location: StoreDamageLocation): unknown {
   return isCorruptionError(error) ? storeCorruptError(file, location, errorMessage(error), error) : error;
 }
 

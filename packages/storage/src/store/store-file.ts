@@ -5,7 +5,7 @@ import type { DatabaseSync, StatementSync } from "node:sqlite";
  * Syncs a file or a directory. SQLite syncs the directory for the files that it creates later, but not for the database file
  * itself.
  */
-export function syncFile(path: string): void {
+export function fsyncPath(path: string): void {
   const isDirectory = statSync(path).isDirectory();
   // Windows cannot sync a directory, and can sync a file only if it is open for writing.
   if (isDirectory && process.platform === "win32") return;
@@ -18,7 +18,7 @@ export function syncFile(path: string): void {
 }
 
 /** Makes SQLite report a full disk when the file would grow beyond `bytesMax`. */
-export function limitFileSize(database: DatabaseSync, bytesMax: number): void {
+export function limitSqliteFileSize(database: DatabaseSync, bytesMax: number): void {
   const pageBytes = Number(database.prepare("PRAGMA page_size").get()?.["page_size"]);
   database.exec(`PRAGMA max_page_count = ${Math.max(1, Math.floor(bytesMax / pageBytes))}`);
 }

@@ -4,14 +4,14 @@ import { crc32 } from "node:zlib";
 
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
-import type { InvocationGroup } from "./checkpoint-store.ts";
+import type { InvocationGroupKey } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { SCHEMA_SQL } from "./store-schema.ts";
+import { STORE_SCHEMA_SQL } from "./store-schema.ts";
 import { SELECT_STORE_SUMMARY, parseStoreSummary, parseGroup } from "./store-summary.ts";
-import { selectKeySql, type SqlRow } from "./stored-key.ts";
+import { keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 
 /** The number of invocations per service, handler and status. Format 3 did not count by any other column. */
-export type LegacyInvocationCount = Pick<InvocationGroup, "service" | "handler" | "status"> & {
+export type LegacyInvocationCount = Pick<InvocationGroupKey, "service" | "handler" | "status"> & {
   readonly count: number;
 };
 
@@ -30,13 +30,13 @@ export type StoreFormat = {
 type OldSummary = Summary & { readonly counts: readonly LegacyInvocationCount[] };
 
 /** A format that `store-upgrade.ts` reads. */
-export type OldFormat = Omit<StoreFormat, "summaryOf"> & {
+export type OldStoreFormat = Omit<StoreFormat, "summaryOf"> & {
   readonly summaryOf: (rows: readonly SqlRow[]) => OldSummary | undefined;
 };
 
-export const CURRENT_FORMAT: StoreFormat = {
+export const STORE_FORMAT_SPEC: StoreFormat = {
   version: STORE_VERSION,
-  schema: SCHEMA_SQL,
+  schema: STORE_SCHEMA_SQL,
   selectInvocations: SELECT_INVOCATIONS,
   selectState: SELECT_STORE_SUMMARY,
   summaryOf: parseStoreSummary,
@@ -44,7 +44,7 @@ export const CURRENT_FORMAT: StoreFormat = {
 
 /** Older formats whose tables match the current format. Upgrading such a store only changes its format number. */
 export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((version) => ({
-  ...CURRENT_FORMAT,
+  ...STORE_FORMAT_SPEC,
   version,
 }));
 
@@ -52,7 +52,7 @@ export const SAME_SCHEMA_FORMATS: readonly StoreFormat[] = [5, 6, 7, 8].map((ver
  * In format 3, the group's text columns were stored in each invocation row, the result was only in the row's value, and
  * counts had their own table.
  */
-export const FORMAT_3: OldFormat = {
+export const STORE_FORMAT_3: OldStoreFormat = {
   version: 3,
   // The whitespace matters, because SQLite stores the text of each definition.
   schema: `
@@ -98,7 +98,7 @@ export const FORMAT_3: OldFormat = {
     )
     .join("\n")}`,
   selectInvocations: `
-    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, ${selectKeySql()}, created_at, modified_at,
+    SELECT number, id, service, handler, status, deployment, '' AS result, '' AS reason, ${keyAsBlobSql()}, created_at, modified_at,
       completed_at - created_at AS duration, expires_at, size, value, checksum
     FROM main.invocations AS i`,
   selectState: `
@@ -108,9 +108,9 @@ export const FORMAT_3: OldFormat = {
 };
 
 /** Like format 5, but groups have no `reason` column. */
-const FORMAT_4: OldFormat = {
+const FORMAT_4: OldStoreFormat = {
   version: 4,
-  schema: SCHEMA_SQL.replace(/ +reason TEXT NOT NULL,\n/, ""),
+  schema: STORE_SCHEMA_SQL.replace(/ +reason TEXT NOT NULL,\n/, ""),
   selectInvocations: SELECT_INVOCATIONS.replace("reason,", "'' AS reason,"),
   selectState: SELECT_STORE_SUMMARY.replace("reason,", ""),
   summaryOf(rows) {
@@ -120,7 +120,7 @@ const FORMAT_4: OldFormat = {
   },
 };
 
-export const OLD_FORMATS: readonly OldFormat[] = [FORMAT_3, FORMAT_4];
+export const OLD_STORE_FORMATS: readonly OldStoreFormat[] = [STORE_FORMAT_3, FORMAT_4];
 
 function parseCount({ service, handler, status, count }: SqlRow): LegacyInvocationCount {
   return { service: String(service), handler: String(handler), status: String(status), count: Number(count) };

@@ -10,13 +10,13 @@ import type { DatabaseSync } from "node:sqlite";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { FILE_MODE } from "../system-files.ts";
-import { openForWriting, pragma, requireStoreFormat } from "./store-connection.ts";
+import { openStoreForWriting, readPragma, requireStoreFormat } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
-import { syncFile } from "./store-file.ts";
-import { OLD_FORMATS, CURRENT_FORMAT, SAME_SCHEMA_FORMATS } from "./store-format.ts";
-import { SCHEMA_SQL } from "./store-schema.ts";
-import { upgradedNotice, upgradeStore } from "./store-upgrade.ts";
-import { findDamage, schemaDamage } from "./store-verification.ts";
+import { fsyncPath } from "./store-file.ts";
+import { OLD_STORE_FORMATS, STORE_FORMAT_SPEC, SAME_SCHEMA_FORMATS } from "./store-format.ts";
+import { STORE_SCHEMA_SQL } from "./store-schema.ts";
+import { storeUpgradedNotice, upgradeStore } from "./store-upgrade.ts";
+import { findStoreDamage, findSchemaDamage } from "./store-verification.ts";
 
 /** A store up to this size is fully checked when it is opened, which takes 100 to 200 ms. */
 const CHECKED_BYTES_MAX = 8 * 1024 * 1024;
@@ -25,7 +25,7 @@ const CHECKED_BYTES_MAX = 8 * 1024 * 1024;
 const DAMAGED = ".damaged";
 
 /** Records that damage was found, so that a restart does not serve from the store until the next scrub finds it again. */
-export function markDamaged(path: string): void {
+export function markStoreDamaged(path: string): void {
   try {
     writeFileSync(path + DAMAGED, "", { mode: FILE_MODE });
   } catch {
@@ -48,21 +48,21 @@ export type PrepareStoreOptions = {
  */
 export async function prepareStoreFile(path: string, options: PrepareStoreOptions): Promise<void> {
   closeSync(openSync(path, "a", FILE_MODE));
-  let database = openForWriting(path);
+  let database = openStoreForWriting(path);
   try {
-    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${SCHEMA_SQL} COMMIT;`);
+    if (isBlank(database)) database.exec(`BEGIN IMMEDIATE; ${STORE_SCHEMA_SQL} COMMIT;`);
     const format = requireStoreFormat(database, path);
-    const old = OLD_FORMATS.find((each) => each === format);
+    const old = OLD_STORE_FORMATS.find((each) => each === format);
     if (old !== undefined) {
       await upgradeStore(database, old, { path, ...options });
-      database = openForWriting(path);
+      database = openStoreForWriting(path);
     }
     // A small store is fully checked now. In a larger store, each row is checked when it is read, and by `scrub`.
     const isMarked = existsSync(path + DAMAGED);
     const isChecked = isMarked || statSync(path).size <= (options.checkedBytesMax ?? CHECKED_BYTES_MAX);
     const [found] = isChecked
-      ? findDamage(database, CURRENT_FORMAT)
-      : [schemaDamage(database, CURRENT_FORMAT)];
+      ? findStoreDamage(database, STORE_FORMAT_SPEC)
+      : [findSchemaDamage(database, STORE_FORMAT_SPEC)];
     if (found !== undefined) throw storeCorruptError(path, found, found.what);
     // An empty store may be replaced by a shared checkpoint that was copied from the damaged store.
     if (isMarked && hasAppliedEntries(database)) rmSync(path + DAMAGED);
@@ -70,9 +70,9 @@ export async function prepareStoreFile(path: string, options: PrepareStoreOption
       // Update the format number in one synced commit. The log is opened only afterward, so an older program never finds new
       // records together with the old format number.
       database.exec(`PRAGMA user_version = ${STORE_VERSION}`);
-      options.onNotice?.(upgradedNotice(path));
+      options.onNotice?.(storeUpgradedNotice(path));
     }
-    syncFile(dirname(path));
+    fsyncPath(dirname(path));
   } catch (error) {
     throw toCorruptError(error, path, { table: "(pages)" });
   } finally {
@@ -86,5 +86,5 @@ function hasAppliedEntries(database: DatabaseSync): boolean {
 
 function isBlank(database: DatabaseSync): boolean {
   const tables = database.prepare("SELECT count(*) AS count FROM sqlite_schema").get();
-  return tables?.["count"] === 0 && pragma(database, "application_id") === 0;
+  return tables?.["count"] === 0 && readPragma(database, "application_id") === 0;
 }

@@ -2,18 +2,18 @@
 
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 
-import type { RowSource } from "@holdfast/engine";
+import type { StoreReader } from "@holdfast/engine";
 
 import { KEY_VALUE_TABLES, type KeyValueTable } from "./checkpoint-store.ts";
-import { readBlob, readInvocationColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
-import { scanByCodeUnit } from "./key-range.ts";
-import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
+import { decompressBlob, readStoreSearchColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
+import { parseJournalChunkKey, journalChunkKeySql } from "./journal-chunk-key.ts";
+import { scanKeysInUtf16Order } from "./key-range.ts";
+import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
-import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
+import { readStoreRowKey, keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 
-export class StoreRows implements RowSource {
+export class StoreRowReader implements StoreReader {
   readonly #path: string;
   readonly #statement: (sql: string) => StatementSync;
   readonly #selectInvocations: string;
@@ -31,7 +31,7 @@ export class StoreRows implements RowSource {
     this.#byId = database.prepare(`${selectInvocations} WHERE i.id = ?`);
     this.#chunk = database.prepare(
       `SELECT value, checksum FROM main.journal
-       WHERE place = (SELECT ${chunkKeySql("number", "?")} FROM main.invocations WHERE id = ?)`,
+       WHERE place = (SELECT ${journalChunkKeySql("number", "?")} FROM main.invocations WHERE id = ?)`,
     );
     for (const table of KEY_VALUE_TABLES)
       this.#byKey.set(table, database.prepare(`SELECT value, checksum FROM main.${table} WHERE key = ?`));
@@ -61,7 +61,7 @@ export class StoreRows implements RowSource {
     }
     const known = KEY_VALUE_TABLES.find((name) => name === table);
     if (known === undefined) throw new Error(`Cannot scan the table ${table} of a store`);
-    return scanByCodeUnit((...range) => this.#range(known, ...range), from, to, limit);
+    return scanKeysInUtf16Order((...range) => this.#range(known, ...range), from, to, limit);
   }
 
   *#range(
@@ -70,11 +70,11 @@ export class StoreRows implements RowSource {
     to: Uint8Array,
     order: "ASC" | "DESC",
   ): Generator<readonly [string, Uint8Array]> {
-    const sql = `SELECT ${selectKeySql()}, value, checksum FROM main.${table}
+    const sql = `SELECT ${keyAsBlobSql()}, value, checksum FROM main.${table}
       WHERE key >= CAST(? AS TEXT) AND key < CAST(? AS TEXT) ORDER BY key ${order}`;
     // node:sqlite can bind an empty buffer as NULL.
     for (const row of this.#statement(sql).iterate(from.length === 0 ? "" : from, to)) {
-      const key = readStoredKey(row);
+      const key = readStoreRowKey(row);
       yield [key, this.#checked(table, key, row)];
     }
   }
@@ -85,22 +85,22 @@ export class StoreRows implements RowSource {
 
   #checkedInvocation(row: SqlRow): Uint8Array {
     const id = String(row["id"]);
-    const value = readBlob(row["value"]);
-    if (row["checksum"] === invocationChecksum(id, readInvocationColumns(row), value)) return value;
+    const value = decompressBlob(row["value"]);
+    if (row["checksum"] === invocationChecksum(id, readStoreSearchColumns(row), value)) return value;
     throw this.#damage("invocations", id);
   }
 
   #journalChunk(key: string): Uint8Array | undefined {
-    const { id, first } = parseChunkKey(key);
+    const { id, first } = parseJournalChunkKey(key);
     const row = this.#chunk.get(first, id);
     if (row === undefined) return undefined;
-    const value = readBlob(row["value"]);
-    if (row["checksum"] === chunkChecksum(id, first, value)) return value;
+    const value = decompressBlob(row["value"]);
+    if (row["checksum"] === journalChunkChecksum(id, first, value)) return value;
     throw this.#damage("journal", key);
   }
 
   #checked(table: KeyValueTable, key: string, row: SqlRow): Uint8Array {
-    const value = readBlob(row["value"]);
+    const value = decompressBlob(row["value"]);
     if (row["checksum"] === rowChecksum(table, key, value)) return value;
     throw this.#damage(table, key);
   }

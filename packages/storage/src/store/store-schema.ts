@@ -75,7 +75,7 @@ function keyValueTable(name: string): string {
 const EMPTY = { appliedPosition: 0, completedBytes: 0, groups: [] };
 
 /** The schema without the indexes of `invocations`, which are faster to build after the rows have been inserted. */
-export const TABLES_SQL = `
+export const STORE_TABLES_SQL = `
   ${STATE_TABLE}
   INSERT INTO store VALUES (0, 0, 0, ${summaryChecksum(EMPTY)});
   ${INVOCATION_TABLES_SQL}
@@ -84,4 +84,4 @@ export const TABLES_SQL = `
   PRAGMA user_version = ${STORE_VERSION};
 `;
 
-export const SCHEMA_SQL = `${TABLES_SQL} ${INVOCATION_INDEXES}`;
+export const STORE_SCHEMA_SQL = `${STORE_TABLES_SQL} ${INVOCATION_INDEXES}`;

@@ -8,7 +8,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { put, row } from "./checkpoint-store.contract.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
-import { checkPageGroup } from "./sqlite-page-check.ts";
+import { checkSqlitePages } from "./sqlite-page-check.ts";
 import { SqliteStore } from "./sqlite-store.ts";
 import { scrubStore } from "./store-scrub.ts";
 
@@ -58,7 +58,7 @@ describe("a scrub", () => {
     const file = opened.adopt(openSync(path, "r"), closeSync);
     const database = opened.use(new DatabaseSync(path));
     const slices = [...scrubStore({ database, path, file, sliceMs })].length;
-    return { slices, pages: checkPageGroup(file, PAGE_BYTES, 0) };
+    return { slices, pages: checkSqlitePages(file, PAGE_BYTES, 0) };
   }
 
   const dropCell = (page: Buffer) => page.writeUInt16BE(page.readUInt16BE(3) - 1, 3);

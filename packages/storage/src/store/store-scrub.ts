@@ -3,25 +3,25 @@
  * backups and make the write-ahead log grow for minutes.
  *
  * A scan follows page pointers, and a lookup compares keys. A hidden row is therefore found by scanning each table and looking up
- * every row, also in each index. `checkPageGroup` finds the rows that a scan misses.
+ * every row, also in each index. `checkSqlitePages` finds the rows that a scan misses.
  */
 
 import type { DatabaseSync } from "node:sqlite";
 
 import { KEY_VALUE_TABLES } from "./checkpoint-store.ts";
 import { SELECT_INVOCATIONS } from "./invocation-rows.ts";
-import { checkPageGroup } from "./sqlite-page-check.ts";
-import { pragma } from "./store-connection.ts";
+import { checkSqlitePages } from "./sqlite-page-check.ts";
+import { readPragma } from "./store-connection.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
 import {
-  CHECKSUM_MISMATCH,
-  chunkDamage,
+  CHECKSUM_MISMATCH_MESSAGE,
+  findJournalChunkDamage,
   isInvocationIntact,
   isRowIntact,
-  pageDamage,
-  SELECT_UNORDERED_CHUNKS,
+  findPageDamage,
+  SELECT_JOURNAL_CHUNKS,
 } from "./store-verification.ts";
-import { selectKeySql, type SqlRow } from "./stored-key.ts";
+import { keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 
 /** The number of consecutive slices in which pages must look damaged before SQLite checks the file. */
 const SUSPECT_SLICES = 5;
@@ -57,7 +57,7 @@ const TABLE_CHECKS: readonly TableCheck[] = [
   ...KEY_VALUE_TABLES.map((table): TableCheck => ({
     table,
     column: "key",
-    lookup: `SELECT ${selectKeySql()}, value, checksum FROM ${table} WHERE key = CAST(? AS TEXT)`,
+    lookup: `SELECT ${keyAsBlobSql()}, value, checksum FROM ${table} WHERE key = CAST(? AS TEXT)`,
     isIntact: (row) => isRowIntact(table, row),
   })),
   {
@@ -69,8 +69,8 @@ const TABLE_CHECKS: readonly TableCheck[] = [
   {
     table: "journal",
     column: "place",
-    lookup: `${SELECT_UNORDERED_CHUNKS} WHERE place = ?`,
-    isIntact: (row) => chunkDamage(row) === undefined,
+    lookup: `${SELECT_JOURNAL_CHUNKS} WHERE place = ?`,
+    isIntact: (row) => findJournalChunkDamage(row) === undefined,
   },
 ];
 
@@ -99,16 +99,16 @@ export function* scrubStore(options: ScrubOptions): Generator<void, void, undefi
 }
 
 function* scrubPages({ database, path, file }: ScrubOptions): Generator<void, void, undefined> {
-  const pageBytes = Number(pragma(database, "page_size"));
+  const pageBytes = Number(readPragma(database, "page_size"));
   for (let group = 0, suspect = 0; suspect < SUSPECT_SLICES;) {
-    const outcome = checkPageGroup(file, pageBytes, group);
+    const outcome = checkSqlitePages(file, pageBytes, group);
     if (outcome === "end") return;
     suspect = outcome === "suspect" ? suspect + 1 : 0;
     if (outcome === "intact") group += 1;
     yield;
   }
   // Only SQLite can decide, because the write-ahead log may have a newer version of the page.
-  const [found] = pageDamage(database, "quick_check");
+  const [found] = findPageDamage(database, "quick_check");
   if (found !== undefined) throw storeCorruptError(path, found, found.what);
 }
 
@@ -134,7 +134,7 @@ function scrubRows(
     if (row === undefined)
       throw storeCorruptError(path, { table }, "a scan returns a row, but a lookup does not");
     if (!check.isIntact(row))
-      throw storeCorruptError(path, { table, key: formatKey(key) }, CHECKSUM_MISMATCH);
+      throw storeCorruptError(path, { table, key: formatKey(key) }, CHECKSUM_MISMATCH_MESSAGE);
     if (previous !== undefined && !isAscending(previous, key))
       throw storeCorruptError(path, { table }, "its rows are out of order");
     if (performance.now() >= deadline && formatKey(key) !== "") return key;

@@ -10,7 +10,7 @@ import { DatabaseSync } from "node:sqlite";
 import { beforeEach, describe, it } from "node:test";
 import { setTimeout } from "node:timers/promises";
 
-import { PackedWrites } from "@holdfast/engine/packed-writes";
+import { PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { bulk, put, removal } from "./checkpoint-store.contract.ts";
@@ -114,7 +114,7 @@ describe("the SQLite store", () => {
     await (await SqliteStore.open({ dir })).close();
     const writer = new StoreWriter(file, undefined);
     t.after(() => writer.close());
-    for (const block of PackedWrites.of(bulk("a", 8_000, 4_000)).blocks()) writer.write(block);
+    for (const block of PackedCheckpointWrites.of(bulk("a", 8_000, 4_000)).blocks()) writer.write(block);
     writer.commit(1);
     const timeouts: unknown[] = [];
     const { prepare } = DatabaseSync.prototype;

@@ -1,19 +1,23 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import { writeBlockFromCopy, writeBlockParts, type WriteBlock } from "@holdfast/engine/packed-writes";
+import {
+  rebaseWriteBlockOnCopy,
+  checkpointBlockParts,
+  type CheckpointBlock,
+} from "@holdfast/engine/packed-writes";
 
-import { copyInSlices } from "../sliced-copy.ts";
+import { concatWithoutBlocking } from "../sliced-copy.ts";
 import { startWorker } from "../start-worker.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
-import type { StoreReply, StoreRequest, StoreWorkerOptions } from "./store-worker.ts";
+import type { StoreWorkerReply, StoreWorkerRequest, StoreWorkerOptions } from "./store-worker.ts";
 
 type Waiting = {
-  readonly resolve: (reply: StoreReply) => void;
+  readonly resolve: (reply: StoreWorkerReply) => void;
   readonly reject: (reason: Error) => void;
   readonly what: string;
 };
-type ReplyOf<Kind extends StoreReply["kind"]> = Extract<StoreReply, { readonly kind: Kind }>;
+type ReplyOf<Kind extends StoreWorkerReply["kind"]> = Extract<StoreWorkerReply, { readonly kind: Kind }>;
 
 /** Starts the store's thread and sends it requests. The thread keeps the process alive only between `hold` and `release`. */
 export class StoreThread {
@@ -30,7 +34,7 @@ export class StoreThread {
       workerData: options,
       name: "holdfast-store",
     });
-    this.#worker.on("message", (reply: StoreReply) => this.#onReply(reply));
+    this.#worker.on("message", (reply: StoreWorkerReply) => this.#onReply(reply));
     this.#worker.on("error", (error) => this.#onEnded(`its thread failed: ${String(error)}`));
     this.#worker.on("exit", () => this.#onEnded("its thread has exited"));
   }
@@ -51,10 +55,10 @@ export class StoreThread {
   }
 
   /** Sends a copy of the block, because the in-memory tables still read the original. Returns its size in bytes. */
-  async write(block: WriteBlock): Promise<number> {
-    const copy = await copyInSlices(writeBlockParts(block));
+  async write(block: CheckpointBlock): Promise<number> {
+    const copy = await concatWithoutBlocking(checkpointBlockParts(block));
     const { length } = copy;
-    this.#post({ kind: "write", block: writeBlockFromCopy(block, copy) }, [copy.buffer]);
+    this.#post({ kind: "write", block: rebaseWriteBlockOnCopy(block, copy) }, [copy.buffer]);
     return length;
   }
 
@@ -97,19 +101,19 @@ export class StoreThread {
     await exited;
   }
 
-  #post(request: StoreRequest, transfer: ArrayBuffer[] = []): void {
+  #post(request: StoreWorkerRequest, transfer: ArrayBuffer[] = []): void {
     this.#worker.postMessage(request, transfer);
   }
 
-  #request(request: StoreRequest, what: string): Promise<StoreReply> {
+  #request(request: StoreWorkerRequest, what: string): Promise<StoreWorkerReply> {
     if (this.#hasEnded) return Promise.reject(this.#failure(what, "its thread has exited"));
-    const { promise, resolve, reject } = Promise.withResolvers<StoreReply>();
+    const { promise, resolve, reject } = Promise.withResolvers<StoreWorkerReply>();
     this.#waiting.push({ resolve, reject, what });
     this.#post(request);
     return promise;
   }
 
-  #onReply(reply: StoreReply): void {
+  #onReply(reply: StoreWorkerReply): void {
     const waiting = this.#waiting.shift();
     if (reply.kind === "failed") {
       const { message, damage } = reply;

@@ -14,32 +14,32 @@ import { closeSync, openSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { DatabaseSync, type StatementSync } from "node:sqlite";
 
-import { invocationColumns as columnsIn, decodeInvocation } from "@holdfast/engine";
+import { toIndexedColumns as columnsIn, decodeInvocation } from "@holdfast/engine";
 import { STORE_VERSION } from "@holdfast/engine/versions";
 
 import { errorMessage } from "../error-message.ts";
 import { NodeDisk } from "../log/node-disk.ts";
 import { FILE_MODE } from "../system-files.ts";
 import { KEY_VALUE_TABLES, StoreCorruptError, StoreUpgradeError } from "./checkpoint-store.ts";
-import { readBlob, readInvocationColumns } from "./invocation-rows.ts";
+import { decompressBlob, readStoreSearchColumns } from "./invocation-rows.ts";
 import { invocationChecksum } from "./row-checksum.ts";
 import { toCorruptError, storeCorruptError } from "./store-damage.ts";
-import { limitFileSize, syncFile } from "./store-file.ts";
-import type { LegacyInvocationCount, OldFormat } from "./store-format.ts";
-import { INVOCATION_INDEXES, TABLES_SQL } from "./store-schema.ts";
+import { limitSqliteFileSize, fsyncPath } from "./store-file.ts";
+import type { LegacyInvocationCount, OldStoreFormat } from "./store-format.ts";
+import { INVOCATION_INDEXES, STORE_TABLES_SQL } from "./store-schema.ts";
 import { summaryChecksum, type InvocationGroupRow } from "./store-summary.ts";
 import {
-  CHECKSUM_MISMATCH,
-  chunkDamage,
-  describeChunk,
+  CHECKSUM_MISMATCH_MESSAGE,
+  findJournalChunkDamage,
+  journalChunkLabel,
   isInvocationIntact,
   isRowIntact,
-  pageDamage,
-  schemaDamage,
-  SELECT_CHUNKS,
-  type FoundDamage,
+  findPageDamage,
+  findSchemaDamage,
+  SELECT_SORTED_JOURNAL_CHUNKS,
+  type StoreDamage,
 } from "./store-verification.ts";
-import { readStoredKey, selectKeySql, type SqlRow } from "./stored-key.ts";
+import { readStoreRowKey, keyAsBlobSql, type SqlRow } from "./stored-key.ts";
 
 const PROGRESS_MS = 5_000;
 /** The number of rows copied per event loop tick. This takes a few milliseconds, so a signal can still stop the process. */
@@ -49,7 +49,7 @@ const ROWS_PER_TICK = 1_000;
 const SQLITE_IO_ERROR = 10;
 const SQLITE_FULL = 13;
 
-export type UpgradeOptions = {
+export type StoreUpgradeOptions = {
   readonly path: string;
   /** The maximum size of the new file. */
   readonly fileBytesMax?: number | undefined;
@@ -59,8 +59,8 @@ export type UpgradeOptions = {
 /** Migrates the store. `old` must be the only connection to it, and is closed by this function. */
 export async function upgradeStore(
   old: DatabaseSync,
-  format: OldFormat,
-  options: UpgradeOptions,
+  format: OldStoreFormat,
+  options: StoreUpgradeOptions,
 ): Promise<void> {
   const { path, fileBytesMax, onNotice = () => undefined } = options;
   const next = `${path}.upgrade`;
@@ -76,17 +76,17 @@ export async function upgradeStore(
       onNotice(
         `Upgrading ${path} from format ${format.version} to format ${STORE_VERSION}, which requires ${mebibytes(bytes)} of free space`,
       );
-      if (fileBytesMax !== undefined) limitFileSize(made, fileBytesMax);
+      if (fileBytesMax !== undefined) limitSqliteFileSize(made, fileBytesMax);
       await new Copy(old, made, { path, format, onNotice }).run();
     } finally {
       setSortDirectory(made, "");
       made.close();
     }
-    syncFile(next);
+    fsyncPath(next);
     // Windows cannot replace an open file.
     if (process.platform === "win32") old.close();
     new NodeDisk().rename(next, path);
-    syncFile(dirname(path));
+    fsyncPath(dirname(path));
   } catch (cause) {
     removeFile(next);
     const error = toCorruptError(cause, path, { table: "(pages)" });
@@ -98,10 +98,10 @@ export async function upgradeStore(
   } finally {
     if (old.isOpen) old.close();
   }
-  onNotice(upgradedNotice(path));
+  onNotice(storeUpgradedNotice(path));
 }
 
-export function upgradedNotice(path: string): string {
+export function storeUpgradedNotice(path: string): string {
   return `Upgraded ${path} to format ${STORE_VERSION}. Older versions of Holdfast cannot open it`;
 }
 
@@ -131,7 +131,7 @@ function requireExclusive(old: DatabaseSync, failure: string): void {
 
 type CopyOptions = {
   readonly path: string;
-  readonly format: OldFormat;
+  readonly format: OldStoreFormat;
   readonly onNotice: (message: string) => void;
 };
 
@@ -152,17 +152,18 @@ class Copy {
 
   async run(): Promise<void> {
     const { format } = this.#options;
-    const [damage] = [schemaDamage(this.#old, format), ...pageDamage(this.#old, "quick_check")].filter(
-      (found) => found !== undefined,
-    );
+    const [damage] = [
+      findSchemaDamage(this.#old, format),
+      ...findPageDamage(this.#old, "quick_check"),
+    ].filter((found) => found !== undefined);
     if (damage !== undefined) throw this.#damage(damage);
     const summary = format.summaryOf(this.#old.prepare(format.selectState).all());
-    if (summary === undefined) throw this.#damage({ table: "store", what: CHECKSUM_MISMATCH });
+    if (summary === undefined) throw this.#damage({ table: "store", what: CHECKSUM_MISMATCH_MESSAGE });
 
     // An unfinished file is discarded anyway, so it needs no journal. It is synced once at the end.
     this.#made.exec(`
       PRAGMA auto_vacuum = INCREMENTAL; PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF; PRAGMA cache_size = -32000;
-      BEGIN; ${TABLES_SQL}`);
+      BEGIN; ${STORE_TABLES_SQL}`);
     await this.#copyInvocations();
     this.#requireCounts(summary);
     await this.#copyJournals();
@@ -177,10 +178,10 @@ class Copy {
     await this.#each(`${this.#options.format.selectInvocations} ORDER BY i.number`, "invocations", (row) => {
       const id = String(row["id"]);
       if (!isInvocationIntact(row))
-        throw this.#damage({ table: "invocations", key: id, what: CHECKSUM_MISMATCH });
-      const content = readBlob(row["value"]);
+        throw this.#damage({ table: "invocations", key: id, what: CHECKSUM_MISMATCH_MESSAGE });
+      const content = decompressBlob(row["value"]);
       const { result, reason } = columnsIn(decodeInvocation(content));
-      const columns = { ...readInvocationColumns(row), result, reason };
+      const columns = { ...readStoreSearchColumns(row), result, reason };
       const group = this.#count(columns);
       if (columns.completedAt !== undefined) this.#completedBytes += columns.size;
       const { key } = columns;
@@ -208,7 +209,7 @@ class Copy {
   }
 
   /** Checks that the copied rows match the old store's counts, because a damaged page can hide rows. */
-  #requireCounts({ counts, completedBytes }: NonNullable<ReturnType<OldFormat["summaryOf"]>>): void {
+  #requireCounts({ counts, completedBytes }: NonNullable<ReturnType<OldStoreFormat["summaryOf"]>>): void {
     const left = new Map<string, number>();
     const add = (of: LegacyInvocationCount, sign: 1 | -1): void => {
       const name = `${of.service}/${of.handler}, ${of.status}`;
@@ -225,19 +226,19 @@ class Copy {
 
   async #copyJournals(): Promise<void> {
     const insert = this.#made.prepare("INSERT INTO journal VALUES (?, ?, ?)");
-    await this.#each(SELECT_CHUNKS, "journal chunks", (row) => {
-      const what = chunkDamage(row);
-      if (what !== undefined) throw this.#damage({ table: "journal", key: describeChunk(row), what });
+    await this.#each(SELECT_SORTED_JOURNAL_CHUNKS, "journal chunks", (row) => {
+      const what = findJournalChunkDamage(row);
+      if (what !== undefined) throw this.#damage({ table: "journal", key: journalChunkLabel(row), what });
       insertRow(insert, row, "storage_key", "value", "checksum");
     });
   }
 
   async #copyTable(table: (typeof KEY_VALUE_TABLES)[number]): Promise<void> {
     const insert = this.#made.prepare(`INSERT INTO ${table} VALUES (?, ?, ?)`);
-    await this.#each(`SELECT ${selectKeySql()}, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
+    await this.#each(`SELECT ${keyAsBlobSql()}, value, checksum FROM ${table} ORDER BY key`, table, (row) => {
       if (!isRowIntact(table, row))
-        throw this.#damage({ table, key: readStoredKey(row), what: CHECKSUM_MISMATCH });
-      insertRow(insert, { ...row, key: readStoredKey(row) }, "key", "value", "checksum");
+        throw this.#damage({ table, key: readStoreRowKey(row), what: CHECKSUM_MISMATCH_MESSAGE });
+      insertRow(insert, { ...row, key: readStoreRowKey(row) }, "key", "value", "checksum");
     });
   }
 
@@ -265,7 +266,7 @@ class Copy {
     }
   }
 
-  #damage({ table, key, what }: FoundDamage): Error {
+  #damage({ table, key, what }: StoreDamage): Error {
     return storeCorruptError(this.#options.path, { table, ...(key === undefined ? {} : { key }) }, what);
   }
 }

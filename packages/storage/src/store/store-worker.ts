@@ -2,15 +2,15 @@
 
 import { parentPort, workerData, type MessagePort } from "node:worker_threads";
 
-import type { WriteBlock } from "@holdfast/engine/packed-writes";
+import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
 import { errorMessage } from "../error-message.ts";
 import { StoreCorruptError, type StoreDamageReport } from "./checkpoint-store.ts";
 import { toCorruptError } from "./store-damage.ts";
 import { StoreWriter } from "./store-writer.ts";
 
-export type StoreRequest =
-  | { readonly kind: "write"; readonly block: WriteBlock }
+export type StoreWorkerRequest =
+  | { readonly kind: "write"; readonly block: CheckpointBlock }
   | { readonly kind: "commit"; readonly appliedPosition: number }
   /** Discards the writes since the last commit. This request gets no reply. */
   | { readonly kind: "abandon" }
@@ -25,7 +25,7 @@ export type StoreRequest =
   | { readonly kind: "close" };
 
 /** The replies to requests, in request order. Some requests get no reply. */
-export type StoreReply =
+export type StoreWorkerReply =
   | { readonly kind: "committed" }
   /** `damage` is set if the store is damaged. */
   | { readonly kind: "failed"; readonly message: string; readonly damage?: StoreDamageReport }
@@ -49,7 +49,7 @@ function main(options: StoreWorkerOptions): void {
 
   let writer: StoreWriter | undefined;
   /** Set when the commit in progress can no longer succeed. */
-  let failure: Extract<StoreReply, { kind: "failed" }> | undefined;
+  let failure: Extract<StoreWorkerReply, { kind: "failed" }> | undefined;
 
   const opened = (): StoreWriter => (writer ??= new StoreWriter(options.path, options.fileBytesMax));
   const attempt = (step: (writer: StoreWriter) => void): void => {
@@ -74,13 +74,13 @@ function main(options: StoreWorkerOptions): void {
     }, SHRINK_PAUSE_MS);
   };
 
-  port.on("message", (request: StoreRequest) => {
+  port.on("message", (request: StoreWorkerRequest) => {
     switch (request.kind) {
       case "write":
         return attempt((open) => open.write(request.block));
       case "commit": {
         attempt((open) => open.commit(request.appliedPosition));
-        const reply: StoreReply = failure ?? { kind: "committed" };
+        const reply: StoreWorkerReply = failure ?? { kind: "committed" };
         failure = undefined;
         port.postMessage(reply);
         return;
@@ -93,7 +93,7 @@ function main(options: StoreWorkerOptions): void {
         attempt((open) => open.settle());
         // The WAL checkpoint is optional, so ignore its failure. If the disk is really failing, the next commit reports it.
         failure = undefined;
-        port.postMessage({ kind: "settled" } satisfies StoreReply);
+        port.postMessage({ kind: "settled" } satisfies StoreWorkerReply);
         return shrinkSoon();
       case "make-room":
         writer?.requestShrink();
@@ -116,11 +116,11 @@ function main(options: StoreWorkerOptions): void {
 /** Handles a copy request. A failed copy does not fail the commit in progress. */
 function handleCopy(
   port: MessagePort,
-  request: Extract<StoreRequest, { readonly kind: "copy" | "copy-next" }>,
+  request: Extract<StoreWorkerRequest, { readonly kind: "copy" | "copy-next" }>,
   opened: () => StoreWriter,
   path: string,
 ): void {
-  let reply: StoreReply;
+  let reply: StoreWorkerReply;
   try {
     reply =
       request.kind === "copy"
@@ -135,7 +135,7 @@ function handleCopy(
   );
 }
 
-function toFailureReply(error: unknown, path: string): Extract<StoreReply, { kind: "failed" }> {
+function toFailureReply(error: unknown, path: string): Extract<StoreWorkerReply, { kind: "failed" }> {
   const reason = toCorruptError(error, path, { table: "(pages)" });
   const message = errorMessage(reason);
   return reason instanceof StoreCorruptError

@@ -1,15 +1,15 @@
 import type { DatabaseSync, StatementSync } from "node:sqlite";
 
-import type { WriteBlock } from "@holdfast/engine/packed-writes";
+import type { CheckpointBlock } from "@holdfast/engine/packed-writes";
 
-import type { InvocationGroup, RowWrite, KeyValueTable } from "./checkpoint-store.ts";
-import { parseChunkKey, chunkKeySql } from "./journal-chunk-key.ts";
-import { unpackWrites } from "./packed-writes.ts";
-import { chunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
-import { BUSY_TIMEOUT_MS, openForWriting } from "./store-connection.ts";
-import { StoreCopy } from "./store-copy.ts";
-import { storeCorruptError, type DamageLocation } from "./store-damage.ts";
-import { limitFileSize, statementCache } from "./store-file.ts";
+import type { InvocationGroupKey, RowWrite, KeyValueTable } from "./checkpoint-store.ts";
+import { parseJournalChunkKey, journalChunkKeySql } from "./journal-chunk-key.ts";
+import { unpackRowWrites } from "./packed-writes.ts";
+import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
+import { SQLITE_BUSY_TIMEOUT_MS, openStoreForWriting } from "./store-connection.ts";
+import { OnlineStoreCopier } from "./store-copy.ts";
+import { storeCorruptError, type StoreDamageLocation } from "./store-damage.ts";
+import { limitSqliteFileSize, statementCache } from "./store-file.ts";
 import {
   SELECT_STORE_SUMMARY,
   summaryChecksum,
@@ -43,13 +43,13 @@ const UPDATE_INVOCATION = `
   SET group_id = ?, key = ?, created_at = ?, modified_at = ?, duration = ?, expires_at = ?, size = ?, value = ?, checksum = ?
   WHERE number = ?`;
 const SELECT_COUNTED = "SELECT number, group_id, duration, size FROM invocations WHERE id = ?";
-const INSERT_CHUNK = `INSERT OR REPLACE INTO journal VALUES (${chunkKeySql("?", "?")}, ?, ?)`;
+const INSERT_CHUNK = `INSERT OR REPLACE INTO journal VALUES (${journalChunkKeySql("?", "?")}, ?, ?)`;
 const INSERT_CHUNK_BY_ID = `
-  INSERT OR REPLACE INTO journal SELECT ${chunkKeySql("number", "?")}, ?, ? FROM invocations WHERE id = ?`;
+  INSERT OR REPLACE INTO journal SELECT ${journalChunkKeySql("number", "?")}, ?, ? FROM invocations WHERE id = ?`;
 const DELETE_CHUNK = `
-  DELETE FROM journal WHERE place = (SELECT ${chunkKeySql("number", "?")} FROM invocations WHERE id = ?)`;
+  DELETE FROM journal WHERE place = (SELECT ${journalChunkKeySql("number", "?")} FROM invocations WHERE id = ?)`;
 /** Deletes all chunks of an invocation, because SQLite may reuse the row's number. */
-const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${chunkKeySql("?1", "0")} AND place < ${chunkKeySql("?1 + 1", "0")}`;
+const DELETE_JOURNAL = `DELETE FROM journal WHERE place >= ${journalChunkKeySql("?1", "0")} AND place < ${journalChunkKeySql("?1 + 1", "0")}`;
 const WRITE_STATE = "UPDATE store SET applied_position = ?, completed_bytes = ?, checksum = ?";
 const WRITE_GROUP = "INSERT OR REPLACE INTO invocation_groups VALUES (?, ?, ?, ?, ?, ?, ?, ?)";
 
@@ -75,7 +75,7 @@ class Groups {
     return this.#byId.get(id);
   }
 
-  of(columns: InvocationGroup): Group {
+  of(columns: InvocationGroupKey): Group {
     return this.#byName.get(groupKey(columns)) ?? this.#add(newGroup(this.#lastId + 1, columns));
   }
 
@@ -93,11 +93,11 @@ class Groups {
 }
 
 /** Returns a group's lookup key. A lone surrogate is stored as U+FFFD, and must map to the same group when it is read back. */
-function groupKey({ service, handler, status, deployment, result, reason }: InvocationGroup): string {
+function groupKey({ service, handler, status, deployment, result, reason }: InvocationGroupKey): string {
   return `${service}\0${handler}\0${status}\0${deployment}\0${result}\0${reason}`.toWellFormed();
 }
 
-function newGroup(id: number, columns: InvocationGroup): Group {
+function newGroup(id: number, columns: InvocationGroupKey): Group {
   const [service = "", handler = "", status = "", deployment = "", ...rest] = groupKey(columns).split("\0");
   const [result = "", reason = ""] = rest;
   return { id, service, handler, status, deployment, result, reason, count: 0, isChanged: true };
@@ -113,7 +113,7 @@ export class StoreWriter {
   #completedBytes = 0;
   #isDiskLow = false;
   #isShrinking = false;
-  #copy: StoreCopy | undefined;
+  #copy: OnlineStoreCopier | undefined;
   /**
    * The chunks whose invocation row has not yet been written in this transaction, by invocation id. That row is usually the
    * very next write.
@@ -123,15 +123,15 @@ export class StoreWriter {
   /** `fileBytesMax` is the maximum size of the database. A commit that would exceed it fails. */
   constructor(path: string, fileBytesMax: number | undefined) {
     this.#path = path;
-    this.#database = openForWriting(path);
+    this.#database = openStoreForWriting(path);
     this.#statement = statementCache(this.#database);
-    if (fileBytesMax !== undefined) limitFileSize(this.#database, fileBytesMax);
+    if (fileBytesMax !== undefined) limitSqliteFileSize(this.#database, fileBytesMax);
   }
 
   /** Adds rows to the transaction. If this throws, the caller must roll back the whole transaction. */
-  write(block: WriteBlock): void {
+  write(block: CheckpointBlock): void {
     const groups = this.#begin();
-    for (const write of unpackWrites(block)) {
+    for (const write of unpackRowWrites(block)) {
       if (write.table === "invocations") this.#writeInvocation(write, groups);
       else if (write.table === "journal") this.#writeChunk(write);
       else this.#writeRow(write.table, write);
@@ -183,7 +183,7 @@ export class StoreWriter {
     try {
       return run();
     } finally {
-      this.#database.exec(`PRAGMA busy_timeout = ${BUSY_TIMEOUT_MS}`);
+      this.#database.exec(`PRAGMA busy_timeout = ${SQLITE_BUSY_TIMEOUT_MS}`);
     }
   }
 
@@ -207,7 +207,7 @@ export class StoreWriter {
     if (state === undefined) throw this.#damage({ table: "store" });
     const pages = this.#pages("page_count");
     const pageBytes = Number(this.#statement("PRAGMA page_size").get()?.["page_size"]);
-    this.#copy = new StoreCopy({ path: this.#path, file, pages, pageBytes });
+    this.#copy = new OnlineStoreCopier({ path: this.#path, file, pages, pageBytes });
     return { appliedPosition: state.appliedPosition, bytes: pages * pageBytes };
   }
 
@@ -296,7 +296,7 @@ export class StoreWriter {
     this.#chunks.clear();
   }
 
-  #damage(location: DamageLocation): Error {
+  #damage(location: StoreDamageLocation): Error {
     return storeCorruptError(this.#path, location, "it does not match its checksum");
   }
 
@@ -309,10 +309,10 @@ export class StoreWriter {
   }
 
   #writeChunk({ key, value }: RowWrite): void {
-    const { id, first } = parseChunkKey(key);
+    const { id, first } = parseJournalChunkKey(key);
     const waiting = this.#chunks.get(id) ?? [];
     if (value !== undefined) {
-      waiting.push({ first, value: compressValue(value), checksum: chunkChecksum(id, first, value) });
+      waiting.push({ first, value: compressValue(value), checksum: journalChunkChecksum(id, first, value) });
       this.#chunks.set(id, waiting);
       return;
     }

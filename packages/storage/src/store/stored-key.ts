@@ -2,12 +2,12 @@
 
 export type SqlRow = Readonly<Record<string, unknown>>;
 
-/** Returns the select list item that `readStoredKey` reads. */
-export function selectKeySql(column = "key"): string {
+/** Returns the select list item that `readStoreRowKey` reads. */
+export function keyAsBlobSql(column = "key"): string {
   return `CAST(${column} AS BLOB) AS key_bytes`;
 }
 
-export function readStoredKey(row: SqlRow): string {
+export function readStoreRowKey(row: SqlRow): string {
   const bytes = row["key_bytes"];
   // Only a damaged row has no bytes. Its checksum verification then fails.
   return bytes instanceof Uint8Array

@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { TableBloomFilters, type ReadKeys } from "./table-bloom-filters.ts";
+import { TableBloomFilters, type ReadTableKeys } from "./table-bloom-filters.ts";
 
-function reader(keys: () => readonly string[]): ReadKeys {
+function reader(keys: () => readonly string[]): ReadTableKeys {
   return (table, after, limit) =>
     table === "objects"
       ? keys()

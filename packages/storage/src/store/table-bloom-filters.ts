@@ -29,10 +29,10 @@ const PAUSE_MS = 10;
 const KEYS_BEFORE_REFILL = 2_000_000;
 
 /** Reads up to `limit` keys of a table that sort after `after`, in order. An empty result marks the end. */
-export type ReadKeys = (table: BloomFilteredTable, after: string, limit: number) => readonly string[];
+export type ReadTableKeys = (table: BloomFilteredTable, after: string, limit: number) => readonly string[];
 
 export type BloomFilterOptions = {
-  readonly readKeys: ReadKeys;
+  readonly readKeys: ReadTableKeys;
   /** Called when keys cannot be read. Every lookup in that table then goes to the file. */
   readonly onFailed?: (error: unknown) => void;
   readonly keysBeforeRefill?: number;

@@ -1,7 +1,7 @@
 /** Counts invocations by the values of their tags. Tags have no column in the store, so they are read from the rows. */
 
 import { decodeInvocation } from "@holdfast/engine";
-import { hasTags, getTag, type Tags, type TagValues } from "@holdfast/engine";
+import { hasTags, getTag, type Tags, type TagValueDistribution } from "@holdfast/engine";
 
 import type { TagCounts, TagCountQuery } from "./checkpoint-store.ts";
 
@@ -35,7 +35,7 @@ export class TagValueCounter {
     if (hasTags(extras?.tags, tags)) this.add(getTag(extras?.tags, name), createdAt);
   }
 
-  top(valuesMax: number): TagValues {
+  top(valuesMax: number): TagValueDistribution {
     const { distinct, values } = this.counts(valuesMax);
     return { distinct, top: values.map(({ value, count }) => ({ value, count })) };
   }

@@ -11,8 +11,8 @@ import fc from "fast-check";
 import { inspectDataDirectory } from "../doctor.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import { SqliteStore } from "./sqlite-store.ts";
-import { CURRENT_FORMAT } from "./store-format.ts";
-import { findDamage } from "./store-verification.ts";
+import { STORE_FORMAT_SPEC } from "./store-format.ts";
+import { findStoreDamage } from "./store-verification.ts";
 import { COMPRESSED_BYTES_MIN, decompressValue, compressValue } from "./value-compression.ts";
 
 const MIN = COMPRESSED_BYTES_MIN;
@@ -95,7 +95,7 @@ describe("a stored value", () => {
       damaged[at + index] = (damaged[at + index] ?? 0) ^ (1 << (index % 8));
       writeFileSync(path, damaged);
       const database = new DatabaseSync(path, { readOnly: true });
-      const found = [...findDamage(database, CURRENT_FORMAT)];
+      const found = [...findStoreDamage(database, STORE_FORMAT_SPEC)];
       database.close();
       // Some bits of the frame have no effect on the result.
       if (found.length === 0) {

@@ -12,7 +12,7 @@ import zlib from "node:zlib";
 /** The first byte of a compressed value. No engine row starts with it, because a row's first byte is its version. */
 const MARK = 0xff;
 const HEADER_BYTES = 5;
-export const IS_COMPRESSED_SQL = "substr(value, 1, 1) = x'ff'";
+export const IS_VALUE_COMPRESSED_SQL = "substr(value, 1, 1) = x'ff'";
 
 /** The minimum size for compression. Compressing smaller values would take longer than writing them and save few bytes. */
 export const COMPRESSED_BYTES_MIN = 16 * 1024;

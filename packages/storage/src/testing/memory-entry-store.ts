@@ -3,7 +3,13 @@
  * network.
  */
 
-import type { EntryRange, EntryStore, PutOutcome, SharedFiles, StoredEntry } from "../shared/entry-store.ts";
+import type {
+  LogPositionRange,
+  SharedLogStore,
+  LogPutOutcome,
+  SharedFiles,
+  StoredLogEntry,
+} from "../shared/entry-store.ts";
 
 /** The maximum number of entries in one response. */
 const READ_MAX = 64;
@@ -57,7 +63,7 @@ export class EntryMemory {
  */
 export type RequestTransport = <T>(request: () => T) => Promise<T>;
 
-export class MemoryEntryStore implements EntryStore {
+export class MemoryEntryStore implements SharedLogStore {
   readonly localAddress = "127.0.0.1";
   readonly location = "memory";
   readonly files: SharedFiles;
@@ -70,7 +76,7 @@ export class MemoryEntryStore implements EntryStore {
     this.files = createSharedFiles(memory, carry);
   }
 
-  range(): Promise<EntryRange> {
+  range(): Promise<LogPositionRange> {
     const memory = this.#memory;
     return this.#carry(() => {
       memory.requireStandby();
@@ -90,7 +96,7 @@ export class MemoryEntryStore implements EntryStore {
     });
   }
 
-  put(position: number, bytes: Uint8Array): Promise<PutOutcome> {
+  put(position: number, bytes: Uint8Array): Promise<LogPutOutcome> {
     const memory = this.#memory;
     // Copy with the constructor, because `slice` on a Buffer does not copy.
     const copy = new Uint8Array(bytes);
@@ -104,10 +110,10 @@ export class MemoryEntryStore implements EntryStore {
     });
   }
 
-  read(from: number): Promise<readonly StoredEntry[]> {
+  read(from: number): Promise<readonly StoredLogEntry[]> {
     const memory = this.#memory;
     return this.#carry(() => {
-      const stored: StoredEntry[] = [];
+      const stored: StoredLogEntry[] = [];
       for (let at = Math.max(from, memory.first); at <= memory.last && stored.length < READ_MAX; at++) {
         const bytes = memory.entries.get(at);
         if (bytes !== undefined) stored.push({ position: at, bytes: bytes.slice() });

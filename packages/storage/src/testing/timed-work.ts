@@ -13,7 +13,7 @@ import { setImmediate } from "node:timers/promises";
 
 import { handler, object, service } from "@holdfast/sdk";
 import { Engine, LocalClient } from "@holdfast/server";
-import { createEndpoints, VirtualClock } from "@holdfast/server/internals";
+import { createInProcessEndpoints, VirtualClock } from "@holdfast/server/internals";
 
 import { openDataDirectory } from "../data-directory.ts";
 
@@ -72,7 +72,7 @@ export async function openAt(path: string, at: number, { isDown = false } = {}) 
     clock,
     log: directory.log,
     store: directory.store,
-    endpoints: createEndpoints(Object.values(services), { clock, log: () => {} }),
+    endpoints: createInProcessEndpoints(Object.values(services), { clock, log: () => {} }),
     checkpoints: { intervalMs: 1_000 * MINUTE },
     onFailed: (reason) => {
       throw reason;

@@ -4,7 +4,7 @@
  */
 import { useLayoutEffect, useState } from "preact/hooks";
 
-export type Route = {
+export type UiRoute = {
   /** The path segments, such as ["invocations", "inv_1abc"]. Empty for the overview. */
   readonly path: readonly string[];
   readonly query: Readonly<Record<string, string>>;
@@ -20,15 +20,15 @@ export function toQueryString(query: Query): string {
   return provided.length === 0 ? "" : `?${new URLSearchParams(provided).toString()}`;
 }
 
-export function linkTo(path: readonly string[], query: Query = {}): string {
+export function hrefTo(path: readonly string[], query: Query = {}): string {
   return `#/${path.map(encodeURIComponent).join("/")}${toQueryString(query)}`;
 }
 
-export function goTo(path: readonly string[], query?: Query): void {
-  location.hash = linkTo(path, query);
+export function navigate(path: readonly string[], query?: Query): void {
+  location.hash = hrefTo(path, query);
 }
 
-export function useRoute(): Route {
+export function useRoute(): UiRoute {
   const [hash, setHash] = useState(location.hash);
   // Use a layout effect. A regular effect runs after the first paint, and would miss a navigation that happens before then.
   useLayoutEffect(() => {
@@ -39,7 +39,7 @@ export function useRoute(): Route {
   return parseRoute(hash);
 }
 
-export function parseRoute(hash: string): Route {
+export function parseRoute(hash: string): UiRoute {
   const [, path = "", query = ""] = /^#?\/?([^?]*)\??(.*)$/s.exec(hash) ?? [];
   return {
     path: path.split("/").filter(Boolean).map(decoded),

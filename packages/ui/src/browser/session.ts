@@ -3,7 +3,7 @@ import { createContext, type Provider } from "preact";
 import { useContext, useState } from "preact/hooks";
 
 /** The directory of the page's URL, so that the UI also works under a proxy's path prefix. */
-export const BASE_URL: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
+export const UI_BASE_URL: string = new URL(".", location.origin + location.pathname).href.replace(/\/$/, "");
 
 type TokenState = {
   readonly token: string | undefined;
@@ -22,7 +22,7 @@ type SessionTools<Session> = {
  * Creates the session context and token storage. The token is kept in `sessionStorage` under `tokenKey` until the tab is
  * closed. Unlike a cookie, it is never sent automatically, so other pages and other ports of the host do not receive it.
  */
-export function defineSession<Session>(tokenKey: string): SessionTools<Session> {
+export function createUiSessionTools<Session>(tokenKey: string): SessionTools<Session> {
   const context = createContext<Session | undefined>(undefined);
   return {
     SessionProvider: context.Provider,

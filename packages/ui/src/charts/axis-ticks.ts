@@ -34,7 +34,7 @@ const DURATION_DECADES = [
 ];
 
 /** Returns the smallest round duration that is at least `ms`. */
-export function roundDuration(ms: number): number {
+export function ceilToNiceDuration(ms: number): number {
   return ROUND_DURATIONS.find((round) => round >= ms) ?? DAY * roundNumber(ms / DAY);
 }
 
@@ -60,7 +60,7 @@ function tickStep(quantity: AxisQuantity, max: number): number {
   const least = max / STEPS_MAX;
   switch (quantity) {
     case "duration":
-      return roundDuration(least);
+      return ceilToNiceDuration(least);
     case "share":
       return least > 0.2 ? 0.25 : roundNumber(max === 0 ? 0.01 : Math.max(least, 0.001));
     case "rate":
@@ -79,7 +79,7 @@ function decadesAround(min: number, max: number): readonly number[] {
     DURATION_DECADES.findLastIndex((decade) => decade <= min),
   );
   const below = DURATION_DECADES.slice(first).filter((decade) => decade < max);
-  const top = DURATION_DECADES.find((decade) => decade >= max) ?? roundDuration(max);
+  const top = DURATION_DECADES.find((decade) => decade >= max) ?? ceilToNiceDuration(max);
   const stride = Math.ceil(below.length / STEPS_MAX);
   // Skip a tick that would be much closer to the top than the others are to each other.
   const retained = below.filter(

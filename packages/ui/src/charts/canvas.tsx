@@ -5,17 +5,17 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 import uPlot from "uplot";
 
 import { useTheme } from "../browser/theme.tsx";
-import { formatClock, formatDay } from "../text/format-time.ts";
+import { formatTimeOfDay, formatDay } from "../text/format-time.ts";
 import { axisTicks } from "./axis-ticks.ts";
 import { formatChartValue, type ChartLine, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, lastIntervalRemainder, type Intervals, type IntervalValues } from "./intervals.ts";
+import { intervalCount, unelapsedFraction, type TimeBuckets, type IntervalValues } from "./intervals.ts";
 
 /** The space around the plot area, in pixels. */
 export const PLOT_INSET = { top: 20, right: 8, bottom: 24, left: 62 } as const;
 
 type CanvasProps = {
   readonly spec: ChartSpec;
-  readonly intervals: Intervals;
+  readonly intervals: TimeBuckets;
   /** The width of the chart. The canvas is drawn again when it changes. */
   readonly width: number;
 };
@@ -38,7 +38,7 @@ function resolveColor(box: HTMLElement, variable: string): string {
   return getComputedStyle(box).color;
 }
 
-function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
+function draw(box: HTMLElement, spec: ChartSpec, intervals: TimeBuckets): uPlot {
   const { lines, quantity } = spec;
   const { from, stepMs } = intervals;
   const count = intervalCount(intervals);
@@ -57,7 +57,7 @@ function draw(box: HTMLElement, spec: ChartSpec, intervals: Intervals): uPlot {
   const parts = lines
     .toReversed()
     .flatMap((line) =>
-      splitLine(line, resolveColor(box, strokeColor(line)), lastIntervalRemainder(intervals) > 0),
+      splitLine(line, resolveColor(box, strokeColor(line)), unelapsedFraction(intervals) > 0),
     );
   const options: uPlot.Options = {
     width: box.clientWidth,
@@ -136,7 +136,7 @@ function timeLabels(plot: uPlot, times: number[], _axis: number, _space: number,
   return times.map((time) => {
     // The edge of the canvas would cut off this label.
     if ((max - time) / msPerPixel + PLOT_INSET.right < LABEL_REACH) return "";
-    const clock = formatClock(time, stepMs < MINUTE);
+    const clock = formatTimeOfDay(time, stepMs < MINUTE);
     return stepMs >= DAY || clock === "00:00" ? formatDay(time) : clock;
   });
 }

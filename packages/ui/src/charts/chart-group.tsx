@@ -5,12 +5,12 @@ import { useState } from "preact/hooks";
 import { PHONE_MEDIA_QUERY, useMediaQuery } from "../browser/use-media.ts";
 import type { ChartMarker, ChartSpec } from "./chart-spec.ts";
 import { Chart, ChartSummary } from "./chart.tsx";
-import { intervalCount, type Intervals } from "./intervals.ts";
-import { zoomTo } from "./time-range.tsx";
+import { intervalCount, type TimeBuckets } from "./intervals.ts";
+import { zoomToTimeRange } from "./time-range.tsx";
 
 type ChartGroupProps = {
   readonly charts: readonly ChartSpec[];
-  readonly intervals: Intervals;
+  readonly intervals: TimeBuckets;
   readonly markers?: readonly ChartMarker[];
   /** If true, a phone shows the summaries of all charts as tiles, and only the chart of the selected tile. */
   readonly hasTiles?: boolean;
@@ -26,7 +26,7 @@ export function ChartGroup({
   const [selected, setSelected] = useState(0);
   const showsTiles = useMediaQuery(PHONE_MEDIA_QUERY) && hasTiles && charts.length > 1;
   const cursor = pointed !== undefined && pointed < intervalCount(intervals) ? pointed : undefined;
-  const common = { intervals, markers, cursor, onCursor: setPointed, onZoom: zoomTo };
+  const common = { intervals, markers, cursor, onCursor: setPointed, onZoom: zoomToTimeRange };
   return (
     <div class={showsTiles ? "charts tiled" : "charts"} data-count={charts.length}>
       {showsTiles &&

@@ -4,12 +4,12 @@ import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { Icon } from "../components/icon.tsx";
-import { UserText } from "../components/user-text.tsx";
+import { SafeText } from "../components/user-text.tsx";
 import { formatTimeRange } from "../text/format-time.ts";
 import { ChartCanvas, PLOT_INSET } from "./canvas.tsx";
 import { formatChartValue, type ChartMarker, type ChartSpec } from "./chart-spec.ts";
-import { intervalCount, lastIntervalRemainder, type Intervals } from "./intervals.ts";
-import { markerLabels, type PlacedMarker } from "./marker-labels.ts";
+import { intervalCount, unelapsedFraction, type TimeBuckets } from "./intervals.ts";
+import { layOutChartMarkers, type PlacedChartMarker } from "./marker-labels.ts";
 import { useChartCursor, type ChartCursorProps } from "./use-cursor.ts";
 
 export type ChartProps = ChartCursorProps & {
@@ -50,7 +50,7 @@ export function Chart(props: ChartProps): JSX.Element {
           aria-valuetext={screenReaderText(reading)}
           {...handlers}
         >
-          <Markers placed={markerLabels(intervals, markers, width - left - right)} />
+          <Markers placed={layOutChartMarkers(intervals, markers, width - left - right)} />
           {lines.every(({ values }) => values.every((value) => value === undefined)) && (
             <p>No data in this time range</p>
           )}
@@ -82,7 +82,7 @@ export function ChartSummary({
 }): JSX.Element {
   return (
     <span class="chart-summary">
-      <UserText>{title}</UserText> <b class={tone}>{figure}</b> <small>{caption}</small>
+      <SafeText>{title}</SafeText> <b class={tone}>{figure}</b> <small>{caption}</small>
     </span>
   );
 }
@@ -101,14 +101,14 @@ function useWidth(): readonly [RefObject<HTMLDivElement | null>, number] {
   return [element, width];
 }
 
-function Markers({ placed }: { readonly placed: readonly PlacedMarker[] }): JSX.Element {
+function Markers({ placed }: { readonly placed: readonly PlacedChartMarker[] }): JSX.Element {
   return (
     <>
       {placed.map(({ x, label, side, room }, index) => (
         <i key={index} class="marker" style={{ left: `${x}px` }}>
           {label !== undefined && (
             <span class={side} style={{ maxWidth: `${room}px` }}>
-              <UserText>{label}</UserText>
+              <SafeText>{label}</SafeText>
             </span>
           )}
         </i>
@@ -146,8 +146,8 @@ function readingAt({ spec, intervals, markers }: ChartProps, index: number): Rea
   };
 }
 
-function isUnfinished(intervals: Intervals, index: number): boolean {
-  return index === intervalCount(intervals) - 1 && lastIntervalRemainder(intervals) > 0;
+function isUnfinished(intervals: TimeBuckets, index: number): boolean {
+  return index === intervalCount(intervals) - 1 && unelapsedFraction(intervals) > 0;
 }
 
 function screenReaderText({ time, values, notes }: Reading): string {
@@ -172,7 +172,7 @@ function Tooltip({ reading, share }: { readonly reading: Reading; readonly share
       ))}
       {reading.notes.map((note, index) => (
         <small key={index}>
-          <UserText>{note}</UserText>
+          <SafeText>{note}</SafeText>
         </small>
       ))}
     </div>

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { estimatedCounts, toRates, chooseRateUnit, toRatios, bucketPoints } from "./intervals.ts";
+import { projectedCounts, toRates, chooseRateUnit, toRatios, bucketPoints } from "./intervals.ts";
 
 const MINUTE = 60_000;
 const [PER_SECOND, PER_MINUTE] = [{ ms: 1_000 }, { ms: MINUTE }];
@@ -21,7 +21,7 @@ test("steady traffic has a steady rate, however little of the last interval has 
 test("a real drop and a burst in the last interval are visible, and a burst is not extrapolated", () => {
   assert.deepEqual(toRates(lasting(1.75 * MINUTE), [100, undefined], PER_MINUTE), [100, 25]);
   assert.deepEqual(toRates(lasting(MINUTE + 1), [undefined, 50], PER_MINUTE), [0, 50]);
-  assert.deepEqual(estimatedCounts(lasting(2 * MINUTE), [100, undefined]), [100, 0]);
+  assert.deepEqual(projectedCounts(lasting(2 * MINUTE), [100, undefined]), [100, 0]);
 });
 
 test("points are added up by interval, and points outside the range are ignored", () => {

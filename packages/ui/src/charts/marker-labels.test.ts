@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { markerLabels } from "./marker-labels.ts";
+import { layOutChartMarkers } from "./marker-labels.ts";
 
 const INTERVALS = { from: 0, to: 400, stepMs: 10 };
 const placed = (times, name = "v") =>
-  markerLabels(
+  layOutChartMarkers(
     INTERVALS,
     times.map((at) => ({ at, name: `${name}${at}` })),
     400,

@@ -1,8 +1,8 @@
 /** Places the names of a chart's markers so that they never overlap. */
 import type { ChartMarker } from "./chart-spec.ts";
-import { intervalCount, type Intervals } from "./intervals.ts";
+import { intervalCount, type TimeBuckets } from "./intervals.ts";
 
-export type PlacedMarker = {
+export type PlacedChartMarker = {
   /** The position in pixels. */
   readonly x: number;
   /** Undefined if this marker shares the label of a later one. */
@@ -17,7 +17,7 @@ const CHARACTER_PIXELS = 7;
 const PADDING_PIXELS = 12;
 
 /** Markers that share the label of the newest one. */
-type Group = Omit<PlacedMarker, "label"> & {
+type Group = Omit<PlacedChartMarker, "label"> & {
   readonly label: string;
   /** The names, oldest first. */
   readonly names: readonly string[];
@@ -31,11 +31,11 @@ type Group = Omit<PlacedMarker, "label"> & {
  * Returns the markers within the intervals, newest first. If a marker has no room for its name, it shares the next newer
  * label. A label takes at most half of the `width`, so the newest marker always has a label.
  */
-export function markerLabels(
-  intervals: Intervals,
+export function layOutChartMarkers(
+  intervals: TimeBuckets,
   markers: readonly ChartMarker[],
   width: number,
-): readonly PlacedMarker[] {
+): readonly PlacedChartMarker[] {
   const length = intervalCount(intervals) * intervals.stepMs;
   const visible = markers
     .map(({ at, name }) => ({ x: ((at - intervals.from) / length) * width, name }))

@@ -2,7 +2,7 @@
 import { MINUTE, parseDuration, SECOND } from "@holdfast/protocol";
 import type { ComponentChildren, JSX } from "preact";
 
-import { linkTo, parseRoute, type Route } from "../browser/route.ts";
+import { hrefTo, parseRoute, type UiRoute } from "../browser/route.ts";
 import { Icon } from "../components/icon.tsx";
 import { formatTimeRange } from "../text/format-time.ts";
 
@@ -15,14 +15,14 @@ export type TimeRange = { readonly last: RangePreset } | { readonly from: number
 const TIME_MAX = 8.64e15;
 
 /** Reads the range from a URL query. An invalid range yields the fallback, which the picker then shows as selected. */
-export function parseTimeRange(query: Route["query"], fallback: RangePreset): TimeRange {
+export function parseTimeRange(query: UiRoute["query"], fallback: RangePreset): TimeRange {
   const [from, to] = [Number(query["from"]), Number(query["to"])];
   if (Number.isInteger(from) && Number.isInteger(to) && from > 0 && from < to && to < TIME_MAX)
     return { from, to };
   return { last: RANGE_PRESETS.find((preset) => preset === query["last"]) ?? fallback };
 }
 
-export function rangeToQuery(range: TimeRange): Readonly<Record<string, string>> {
+export function timeRangeToQuery(range: TimeRange): Readonly<Record<string, string>> {
   return "last" in range ? range : { from: String(range.from), to: String(range.to) };
 }
 
@@ -41,11 +41,11 @@ export function refreshIntervalMs(range: TimeRange): number | undefined {
 
 function rangeLink(range: Readonly<Record<string, string | undefined>>): string {
   const { path, query } = parseRoute(location.hash);
-  return linkTo(path, { ...query, from: undefined, to: undefined, ...range });
+  return hrefTo(path, { ...query, from: undefined, to: undefined, ...range });
 }
 
 /** Shows a fixed range. The URL keeps `last`, so that resetting the zoom returns to it. */
-export function zoomTo(from: number, to: number): void {
+export function zoomToTimeRange(from: number, to: number): void {
   location.hash = rangeLink({ from: String(from), to: String(to) });
 }
 

@@ -2,13 +2,13 @@
 import type { ComponentChildren, JSX } from "preact";
 
 import { formatElapsed } from "../text/format-time.ts";
-import { roundDuration } from "./axis-ticks.ts";
+import { ceilToNiceDuration } from "./axis-ticks.ts";
 
 /** The time range of a timeline, in epoch milliseconds. `to` must be greater than `from`. */
 export type TimeScale = { readonly from: number; readonly to: number };
 
 /** The fill of a bar, as defined in `timeline.css`. */
-export type BarFill =
+export type TimelineBarFill =
   | "done"
   | "run"
   | "retry"
@@ -26,7 +26,7 @@ const TICKS_MAX = 5;
 const LABELLED = 0.88;
 
 function tickInterval({ from, to }: TimeScale): number {
-  return roundDuration((to - from) / TICKS_MAX);
+  return ceilToNiceDuration((to - from) / TICKS_MAX);
 }
 
 type TimelineProps = { readonly scale: TimeScale; readonly children: ComponentChildren };
@@ -55,7 +55,7 @@ export type TimelineSpan = {
   readonly from: number;
   /** Undefined while the span is in progress. It then extends to the end of the scale. */
   readonly to: number | undefined;
-  readonly fill: BarFill;
+  readonly fill: TimelineBarFill;
 };
 
 type TimelineTrackProps = { readonly scale: TimeScale; readonly spans: readonly TimelineSpan[] };

@@ -5,10 +5,10 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { intervalCount, type Intervals } from "./intervals.ts";
+import { intervalCount, type TimeBuckets } from "./intervals.ts";
 
 export type ChartCursorProps = {
-  readonly intervals: Intervals;
+  readonly intervals: TimeBuckets;
   /** The index of the interval under the cursor. The charts of a group share one cursor. */
   readonly cursor: number | undefined;
   readonly onCursor: (index: number | undefined) => void;

@@ -3,8 +3,8 @@ import type { ComponentChildren, JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
 import { Dialog, DismissButton } from "./dialog.tsx";
-import { fieldValue, Form } from "./form.tsx";
-import { REASON_FIELD, ReasonField } from "./reason-field.tsx";
+import { formValue, Form } from "./form.tsx";
+import { REASON_KEY, ReasonField } from "./reason-field.tsx";
 
 type ConfirmDialogProps = {
   readonly title: string;
@@ -25,7 +25,7 @@ export function ConfirmDialog(props: ConfirmDialogProps): JSX.Element {
   const { onYes, onEnd, children } = props;
   const heading = useId();
   const submit = (event: SubmitEvent): void => {
-    const reason = fieldValue(event, REASON_FIELD);
+    const reason = formValue(event, REASON_KEY);
     onYes(reason === "" ? undefined : reason);
     onEnd();
   };

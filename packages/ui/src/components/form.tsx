@@ -5,7 +5,7 @@
 
 import type { ComponentChildren, JSX } from "preact";
 
-import { ignoreRepeatedClick, isComposing } from "./input-events.ts";
+import { ignoreRepeatedClick, isImeComposing } from "./input-events.ts";
 
 type FormProps = {
   readonly class?: string;
@@ -20,7 +20,10 @@ type FormProps = {
  * The attributes of a textarea whose text is used verbatim. Enter acts as in a single-line field, because a trailing line break
  * would be an invisible part of the value.
  */
-export const VERBATIM_TEXT_PROPS = { "data-verbatim": "", placeholder: "Shift+Enter adds a line" } as const;
+export const VERBATIM_TEXTAREA_PROPS = {
+  "data-verbatim": "",
+  placeholder: "Shift+Enter adds a line",
+} as const;
 
 export function Form({ onSubmit, ...props }: FormProps): JSX.Element {
   const submit = (event: SubmitEvent): void => {
@@ -36,7 +39,7 @@ function guardEnter(event: KeyboardEvent): void {
   if (key !== "Enter") return;
   const isMultiline = target instanceof HTMLTextAreaElement;
   if (isMultiline && (event.shiftKey || !("verbatim" in target.dataset))) return;
-  if (event.repeat || isComposing(event)) return event.preventDefault();
+  if (event.repeat || isImeComposing(event)) return event.preventDefault();
   if (!isMultiline && !(target instanceof HTMLInputElement)) return;
   if (target.type === "checkbox" || target.type === "radio") return event.preventDefault();
   // A multiline field holds the value for the name or key before it, so the form is not complete yet.
@@ -58,7 +61,7 @@ export function TextInput(props: JSX.IntrinsicElements["input"]): JSX.Element {
 }
 
 /** Returns the value of a field of the form in which the event occurred. Text that the user has entered is trimmed. */
-export function fieldValue(event: Event, name: string): string {
+export function formValue(event: Event, name: string): string {
   const form = (event.target as Element).closest("form") ?? undefined;
   const value = new FormData(form).get(name);
   if (typeof value !== "string") return "";

@@ -3,7 +3,7 @@
 const IME_KEY_CODE = 229;
 
 /** Returns true if an input method handles the key. Safari ends the composition first, and reports only the key code. */
-export function isComposing(event: KeyboardEvent): boolean {
+export function isImeComposing(event: KeyboardEvent): boolean {
   return event.isComposing || event.keyCode === IME_KEY_CODE;
 }
 

@@ -5,22 +5,22 @@ import type { JSX } from "preact";
  * Displays user-supplied text. Control characters are escaped, and the text's writing direction does not affect the
  * surrounding text.
  */
-export function UserText({ children }: { readonly children: string }): JSX.Element {
+export function SafeText({ children }: { readonly children: string }): JSX.Element {
   return <bdi>{escapeLine(children)}</bdi>;
 }
 
 type TextLinkProps = { readonly href: string; readonly text: string; readonly class?: string };
 
-export function TextLink({ text, ...link }: TextLinkProps): JSX.Element {
+export function LabelLink({ text, ...link }: TextLinkProps): JSX.Element {
   return (
     <a {...link}>
-      <UserText>{text}</UserText>
+      <SafeText>{text}</SafeText>
     </a>
   );
 }
 
 /** Displays a sentence that was written for a terminal. A name in backticks is displayed as code. */
-export function MessageText({ children }: { readonly children: string }): JSX.Element {
+export function TextWithCode({ children }: { readonly children: string }): JSX.Element {
   const parts = escapeLine(children).split(/`([^`]+)`/);
   return <bdi>{parts.map((part, index) => (index % 2 === 0 ? part : <code key={index}>{part}</code>))}</bdi>;
 }

@@ -2,19 +2,19 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { linkTo, type Route } from "../browser/route.ts";
+import { hrefTo, type UiRoute } from "../browser/route.ts";
 import { ThemeButton } from "../browser/theme.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { UserText } from "../components/user-text.tsx";
+import { SafeText } from "../components/user-text.tsx";
 import { Navigation, type NavigationEntry } from "./navigation.tsx";
-import { SearchBox, type SearchSource } from "./search-box.tsx";
+import { SearchBox, type SearchBoxSource } from "./search-box.tsx";
 
 type AppShellProps = {
   readonly name: string;
   readonly logo: IconName;
-  readonly route: Route;
+  readonly route: UiRoute;
   readonly pages: readonly NavigationEntry[];
-  readonly search: SearchSource;
+  readonly search: SearchBoxSource;
   /** Shown in the header, after the search box. */
   readonly status?: ComponentChildren;
   readonly user: { readonly name?: string; readonly role: string } | undefined;
@@ -39,7 +39,7 @@ export function AppShell(props: AppShellProps): JSX.Element {
         <button class="skip" onClick={() => document.querySelector("h1")?.focus()}>
           Skip to content
         </button>
-        <a class="brand" href={linkTo([])} aria-label={`${name} home`}>
+        <a class="brand" href={hrefTo([])} aria-label={`${name} home`}>
           <Icon name={logo} />
           <b>{name}</b>
         </a>
@@ -50,7 +50,7 @@ export function AppShell(props: AppShellProps): JSX.Element {
           <span class="who">
             {user.name !== undefined && (
               <>
-                <UserText>{user.name}</UserText>,{" "}
+                <SafeText>{user.name}</SafeText>,{" "}
               </>
             )}
             {user.role}

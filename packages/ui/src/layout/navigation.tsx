@@ -2,12 +2,12 @@
 import { Fragment, type JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
-import { linkTo, type Route } from "../browser/route.ts";
+import { hrefTo, type UiRoute } from "../browser/route.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
 import type { StatusTone } from "../components/status-badge.tsx";
 import { compactNumber } from "../text/compact-number.ts";
 
-export type NavigationCount = {
+export type NavigationBadgeCount = {
   readonly value: number;
   /** What is counted, such as "in flight". It follows the number. */
   readonly meaning: string;
@@ -22,17 +22,17 @@ export type NavigationEntry = {
   /** The first path segment of the page's links, or "" for the root page. */
   readonly section: string;
   /** A count of zero is not shown. */
-  readonly count?: NavigationCount | undefined;
+  readonly count?: NavigationBadgeCount | undefined;
 };
 
-export type PageEntry = NavigationEntry & {
+export type PageRoute = NavigationEntry & {
   /** The number of path segments that may follow the section. Default: 0. */
   readonly depth?: number;
   /** Renders the page, or returns undefined if there is no such page. `rest` holds the segments after the section. */
-  readonly show: (query: Route["query"], ...rest: Array<string | undefined>) => JSX.Element | undefined;
+  readonly show: (query: UiRoute["query"], ...rest: Array<string | undefined>) => JSX.Element | undefined;
 };
 
-export function renderPage(pages: readonly PageEntry[], { path, query }: Route): JSX.Element | undefined {
+export function renderRoute(pages: readonly PageRoute[], { path, query }: UiRoute): JSX.Element | undefined {
   const [section = "", ...rest] = path;
   const page = pages.find((each) => each.section === section);
   return rest.length > (page?.depth ?? 0) ? undefined : page?.show(query, ...rest);
@@ -55,7 +55,7 @@ export function Navigation({ entries, section }: NavigationProps): JSX.Element {
           {entry.group !== entries[index - 1]?.group && <p>{entry.group}</p>}
           <a
             class={index < tabs ? "tab" : undefined}
-            href={linkTo([entry.section])}
+            href={hrefTo([entry.section])}
             aria-current={section === entry.section ? "page" : undefined}
             onClick={() => setIsOpen(false)}
           >

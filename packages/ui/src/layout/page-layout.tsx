@@ -5,12 +5,12 @@ import { useEffect, useState } from "preact/hooks";
 import { CopyableCommand } from "../components/copy-button.tsx";
 import { Icon } from "../components/icon.tsx";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
-import { TextLink } from "../components/user-text.tsx";
+import { LabelLink } from "../components/user-text.tsx";
 
 export type Breadcrumb = { readonly name: string; readonly href: string };
 
 /** A command that returns the same data as a page. */
-export type EquivalentCommand = {
+export type CliEquivalentSpec = {
   readonly name: string;
   readonly command: string;
   /** A link to a page that runs the command. */
@@ -26,7 +26,7 @@ export type PageLayoutProps = {
   /** One sentence with the most important information on the page. */
   readonly summary?: ComponentChildren;
   readonly actions?: ComponentChildren;
-  readonly commands?: readonly EquivalentCommand[];
+  readonly commands?: readonly CliEquivalentSpec[];
   readonly children?: ComponentChildren;
 };
 
@@ -43,7 +43,7 @@ export function PageLayout(props: PageLayoutProps): JSX.Element {
           <ol class="crumbs" aria-label="Breadcrumbs">
             {crumbs.map(({ name, href }) => (
               <li key={href}>
-                <TextLink href={href} text={name} />
+                <LabelLink href={href} text={name} />
                 <Icon name="collapsed" />
               </li>
             ))}
@@ -71,7 +71,7 @@ export function PageLayout(props: PageLayoutProps): JSX.Element {
   );
 }
 
-function Commands({ commands }: { readonly commands: readonly EquivalentCommand[] }): JSX.Element {
+function Commands({ commands }: { readonly commands: readonly CliEquivalentSpec[] }): JSX.Element {
   return (
     <section class="commands" aria-label="Equivalent commands">
       {commands.map(({ name, command, href }) => (

@@ -2,15 +2,15 @@
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import { linkTo } from "../browser/route.ts";
+import { hrefTo } from "../browser/route.ts";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { isComposing } from "../components/input-events.ts";
+import { isImeComposing } from "../components/input-events.ts";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
-import { UserText } from "../components/user-text.tsx";
+import { SafeText } from "../components/user-text.tsx";
 import { errorText } from "../text/error-text.ts";
 import type { NavigationEntry } from "./navigation.tsx";
 
-export type SearchItem = {
+export type SearchBoxItem = {
   readonly title: string;
   /** The kind of the item, or its context. */
   readonly detail: string;
@@ -21,14 +21,14 @@ export type SearchItem = {
   readonly isFallback?: boolean;
 };
 
-export type SearchSource = {
+export type SearchBoxSource = {
   /** What can be found, such as "IDs, keys or tags". */
   readonly subjects: string;
   /** Returns the matches for a non-empty string, best first. */
-  readonly find: (text: string) => Promise<readonly SearchItem[]>;
+  readonly find: (text: string) => Promise<readonly SearchBoxItem[]>;
 };
 
-type SearchProps = { readonly search: SearchSource; readonly pages: readonly NavigationEntry[] };
+type SearchProps = { readonly search: SearchBoxSource; readonly pages: readonly NavigationEntry[] };
 
 /** The delay between the last keystroke and the request. */
 const TYPING_MS = 120;
@@ -62,20 +62,20 @@ export function SearchBox({ search, pages }: SearchProps): JSX.Element {
   );
 }
 
-type Results = { readonly text: string; readonly items: readonly SearchItem[]; readonly error?: unknown };
+type Results = { readonly text: string; readonly items: readonly SearchBoxItem[]; readonly error?: unknown };
 
 /** Returns the latest results. Their `text` differs from the given text while a request is in flight. */
 function useResults({ search, pages }: SearchProps, text: string): Results {
   const matchingPages = pages
     .filter(({ name }) => name.toLowerCase().includes(text.toLowerCase()))
-    .map(({ name, icon, section }) => ({ title: name, detail: "Page", icon, href: linkTo([section]) }));
+    .map(({ name, icon, section }) => ({ title: name, detail: "Page", icon, href: hrefTo([section]) }));
   const [results, setResults] = useState<Results>({ text, items: matchingPages });
   const previous = useRef(Promise.resolve());
   useLayoutEffect(() => {
     let isCurrent = true;
     const find = async (): Promise<Results> => {
       try {
-        const items: SearchItem[] = [...(text === "" ? [] : await search.find(text)), ...matchingPages];
+        const items: SearchBoxItem[] = [...(text === "" ? [] : await search.find(text)), ...matchingPages];
         return {
           text,
           items: items.sort((a, b) => Number(a.isFallback === true) - Number(b.isFallback === true)),
@@ -108,7 +108,7 @@ function SearchDialog({ onClose, ...props }: SearchProps & { readonly onClose: (
   const { text, items, error } = useResults(props, typed.trim());
   const isCurrent = text === typed.trim();
   const index = Math.min(active, items.length - 1);
-  const open = ({ href }: SearchItem): void => {
+  const open = ({ href }: SearchBoxItem): void => {
     dialog.current?.close();
     location.hash = href;
   };
@@ -122,7 +122,7 @@ function SearchDialog({ onClose, ...props }: SearchProps & { readonly onClose: (
     document.getElementById(`result-${index}`)?.scrollIntoView({ block: "nearest" });
   }, [index]);
   const onKeyDown = (event: KeyboardEvent): void => {
-    if (isComposing(event)) return;
+    if (isImeComposing(event)) return;
     if (event.key === "Enter") setIsSubmitted(true);
     else if (event.key === "ArrowDown") setActive(index + 1 < items.length ? index + 1 : 0);
     else if (event.key === "ArrowUp") setActive(Math.max(0, (index > 0 ? index : items.length) - 1));
@@ -171,10 +171,10 @@ function SearchDialog({ onClose, ...props }: SearchProps & { readonly onClose: (
 }
 
 type ResultListProps = {
-  readonly items: readonly SearchItem[];
+  readonly items: readonly SearchBoxItem[];
   readonly active: number;
   readonly onPoint: (index: number) => void;
-  readonly onOpen: (item: SearchItem) => void;
+  readonly onOpen: (item: SearchBoxItem) => void;
 };
 
 function ResultList({ items, active, onPoint, onOpen }: ResultListProps): JSX.Element {
@@ -190,10 +190,10 @@ function ResultList({ items, active, onPoint, onOpen }: ResultListProps): JSX.El
           onClick={() => onOpen(item)}
         >
           <Icon name={item.icon} />
-          <UserText>{item.title}</UserText>
+          <SafeText>{item.title}</SafeText>
           {item.state !== undefined && <Badge {...item.state} />}
           <small>
-            <UserText>{item.detail}</UserText>
+            <SafeText>{item.detail}</SafeText>
           </small>
         </li>
       ))}

@@ -1,7 +1,7 @@
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { fieldValue, Form } from "../components/form.tsx";
+import { formValue, Form } from "../components/form.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { StatusIcon } from "../components/status-badge.tsx";
 import { errorText } from "../text/error-text.ts";
@@ -24,7 +24,7 @@ export function SignIn(props: SignInProps): JSX.Element {
   const [isChecking, setIsChecking] = useState(false);
 
   const submit = async (event: SubmitEvent): Promise<void> => {
-    const token = fieldValue(event, "token");
+    const token = formValue(event, "token");
     if (token === "") return setProblem("Enter a token.");
     // An HTTP header cannot contain other characters.
     if (!/^[ -~\xA0-\xFF]+$/.test(token)) return setProblem(INVALID_TOKEN);

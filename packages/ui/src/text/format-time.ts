@@ -24,7 +24,7 @@ export function formatAge(ms: number): string {
 const twoDigits = (number: number): string => String(number).padStart(2, "0");
 
 /** Formats the time of day in the browser's time zone: "14:32" or "14:32:20". */
-export function formatClock(time: number, withSeconds: boolean): string {
+export function formatTimeOfDay(time: number, withSeconds: boolean): string {
   const date = new Date(time);
   return `${twoDigits(date.getHours())}:${twoDigits(date.getMinutes())}${withSeconds ? `:${twoDigits(date.getSeconds())}` : ""}`;
 }
@@ -46,15 +46,17 @@ function isSameDay(a: number, b: number): boolean {
 export function formatTime(time: number, now: number): string {
   const date = new Date(time);
   if (date.getFullYear() !== new Date(now).getFullYear())
-    return `${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())} ${formatClock(time, false)}`;
-  return isSameDay(time, now) ? formatClock(time, true) : `${formatDay(time)} ${formatClock(time, false)}`;
+    return `${date.getFullYear()}-${twoDigits(date.getMonth() + 1)}-${twoDigits(date.getDate())} ${formatTimeOfDay(time, false)}`;
+  return isSameDay(time, now)
+    ? formatTimeOfDay(time, true)
+    : `${formatDay(time)} ${formatTimeOfDay(time, false)}`;
 }
 
 /** Formats a time range: "14:30 – 14:35" today, and "19 Dec 14:30 – 14:35" on another day. Seconds appear if they are not zero. */
 export function formatTimeRange(from: number, to: number, now: number): string {
   const withSeconds = from % MINUTE !== 0 || to % MINUTE !== 0;
   const withDay = (time: number, isNeeded: boolean): string =>
-    `${isNeeded ? `${formatDay(time)} ` : ""}${formatClock(time, withSeconds)}`;
+    `${isNeeded ? `${formatDay(time)} ` : ""}${formatTimeOfDay(time, withSeconds)}`;
   const spansDays = !isSameDay(from, to);
   return `${withDay(from, spansDays || !isSameDay(from, now))} – ${withDay(to, spansDays)}`;
 }

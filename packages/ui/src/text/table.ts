@@ -4,7 +4,7 @@ import { escapeLine } from "@holdfast/protocol";
 
 export const COLUMN_GAP = "  ";
 
-export type TableCell<Style> = string | { readonly text: string; readonly style: Style };
+export type TextTableCell<Style> = string | { readonly text: string; readonly style: Style };
 
 type TableColumn = { readonly title: string; readonly align?: "right" };
 
@@ -16,9 +16,9 @@ type TableOptions<Style> = {
 };
 
 /** Returns the title line and the rows, without trailing spaces. Control characters in cells are escaped. */
-export function tableLines<Style>(
+export function textTableLines<Style>(
   columns: readonly TableColumn[],
-  rows: ReadonlyArray<ReadonlyArray<TableCell<Style>>>,
+  rows: ReadonlyArray<ReadonlyArray<TextTableCell<Style>>>,
   { paint, narrow }: TableOptions<Style>,
 ): string[] {
   const titles = columns.map(({ title }) => ({ text: title, style: "dim" as const }));

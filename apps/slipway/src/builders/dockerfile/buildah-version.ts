@@ -4,7 +4,7 @@ import { promisify } from "node:util";
 const TIMEOUT_MS = 30_000;
 
 /** Maps each feature to the first buildah 1.x minor version that supports it, according to buildah's changelog. */
-export const BUILDAH_FEATURES = {
+export const BUILDAH_MIN_VERSIONS = {
   "a relative mount target without an absolute WORKDIR": 29,
   "RUN --network=none": 30,
   heredocs: 33,
@@ -15,9 +15,9 @@ export const BUILDAH_FEATURES = {
 } as const;
 
 /** Older versions, such as the one in Ubuntu 22.04, do not support `--build-context`. */
-export const BUILD_CONTEXTS_SINCE = 27;
+export const BUILD_CONTEXT_MIN_BUILDAH = 27;
 
-export type BuildahFeature = keyof typeof BUILDAH_FEATURES;
+export type BuildahFeature = keyof typeof BUILDAH_MIN_VERSIONS;
 
 export interface BuildahVersion {
   /** For example "1.28.2". */
@@ -41,7 +41,7 @@ export async function buildahVersion(
 }
 
 export function describeBuildah({ text, minor }: BuildahVersion): string {
-  const missing = Object.entries(BUILDAH_FEATURES)
+  const missing = Object.entries(BUILDAH_MIN_VERSIONS)
     .filter(([, since]) => minor < since)
     .map(([feature, since]) => `${feature} (1.${since})`);
   return `buildah ${text}${missing.length === 0 ? "" : `. A newer version is required for: ${missing.join(", ")}`}`;

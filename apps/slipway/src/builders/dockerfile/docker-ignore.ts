@@ -7,7 +7,7 @@ import { existsSync } from "node:fs";
 import { readdir, rm } from "node:fs/promises";
 import { join, posix } from "node:path";
 
-import { readText } from "../../app-files/text-files.ts";
+import { readAppTextFile } from "../../app-files/text-files.ts";
 
 /**
  * One element of a pattern. "*" matches within a directory, "**" matches anything, and "directories" matches any number of
@@ -16,7 +16,7 @@ import { readText } from "../../app-files/text-files.ts";
 type Token = "*" | "**" | "directories" | ((character: string) => boolean);
 
 /** A path pattern from `.dockerignore` or COPY. Matching never backtracks, because the patterns are user input. */
-export class PathPattern {
+export class DockerPathGlob {
   readonly #tokens: readonly Token[];
 
   constructor(pattern: string) {
@@ -73,7 +73,7 @@ export class DockerIgnore {
   readonly file: string | undefined;
   readonly #rules: readonly {
     readonly text: string;
-    readonly pattern: PathPattern;
+    readonly pattern: DockerPathGlob;
     readonly isException: boolean;
   }[];
 
@@ -90,7 +90,7 @@ export class DockerIgnore {
       ".dockerignore",
     ];
     this.file = names.find((name) => existsSync(join(root, name)));
-    const lines = (this.file && readText(join(root, this.file)))?.split("\n") ?? [];
+    const lines = (this.file && readAppTextFile(join(root, this.file)))?.split("\n") ?? [];
     this.#rules = lines
       .filter((line) => !line.startsWith("#"))
       .flatMap((line) => {
@@ -100,7 +100,7 @@ export class DockerIgnore {
           .slice(isException ? 1 : 0)
           .trim();
         const text = posix.normalize(written).replaceAll(/^\/|\/$/g, "");
-        return written === "" ? [] : [{ text, pattern: new PathPattern(text), isException }];
+        return written === "" ? [] : [{ text, pattern: new DockerPathGlob(text), isException }];
       });
   }
 

@@ -2,18 +2,18 @@
 
 import { posix } from "node:path";
 
-import { detectionError } from "../../app-files/package-json.ts";
+import { appConfigError } from "../../app-files/package-json.ts";
 import {
-  evaluateWord,
+  expandShellWord,
   expandVariables,
   parseExecForm,
   parseMounts,
   splitKeyValue,
   unquote,
-  VARIABLE_LENGTH_MAX,
+  DOCKER_VARIABLE_LENGTH_MAX,
   splitWords,
   parseDockerfile,
-  type Instruction,
+  type DockerInstruction,
 } from "./dockerfile-syntax.ts";
 
 export interface BuildStage {
@@ -22,15 +22,15 @@ export interface BuildStage {
   /** The image, or the name of `parent`, with variables substituted. */
   readonly base: string;
   readonly parent: BuildStage | undefined;
-  readonly from: Instruction;
-  readonly instructions: Instruction[];
+  readonly from: DockerInstruction;
+  readonly instructions: DockerInstruction[];
   /** The ARG instructions of the stage's ancestors and then its own, in execution order. */
-  readonly args: Instruction[];
+  readonly args: DockerInstruction[];
 }
 
 export interface BuildStages {
   /** The instructions before the first FROM. */
-  readonly preamble: readonly Instruction[];
+  readonly preamble: readonly DockerInstruction[];
   /** Values of the variables that a FROM can use. */
   readonly globals: ReadonlyMap<string, string>;
   readonly all: readonly BuildStage[];
@@ -50,13 +50,13 @@ const INHERITED_CHARACTERS_MAX = 1_000_000;
  *
  * @throws TerminalError "build_detect_failed" if the stages inherit too many ARGs.
  */
-export function resolveStages(
-  instructions: readonly Instruction[],
+export function resolveDockerfileStages(
+  instructions: readonly DockerInstruction[],
   input: ReadonlyMap<string, string> = new Map(),
   predefined: ReadonlyMap<string, string> = new Map(),
-  triggersOf: (image: string) => readonly Instruction[] = () => [],
+  triggersOf: (image: string) => readonly DockerInstruction[] = () => [],
 ): BuildStages {
-  const preamble: Instruction[] = [];
+  const preamble: DockerInstruction[] = [];
   const globals = new Map(predefined);
   const all: BuildStage[] = [];
   const named = new Map<string | undefined, BuildStage>();
@@ -70,7 +70,7 @@ export function resolveStages(
       const args = [...(parent?.args ?? [])];
       inherited += args.reduce((sum, { rest }) => sum + "ARG ".length + rest.length, globals.size);
       if (inherited > INHERITED_CHARACTERS_MAX)
-        throw detectionError(
+        throw appConfigError(
           "The Dockerfile's stages inherit more than 1 MB of ARG instructions in total. Use fewer stages or ARGs.",
         );
       const complete = { ...stage, instructions: [], args };
@@ -90,7 +90,7 @@ export function resolveStages(
     const before = stage.parent === undefined ? triggersOf(stage.base) : stage.parent.args;
     for (const instruction of [...before, ...stage.instructions]) {
       applyArgInstruction(instruction, values, input);
-      for (const from of referencedStages(instruction).map((origin) => expandVariables(origin, values))) {
+      for (const from of fromFlagReferences(instruction).map((origin) => expandVariables(origin, values))) {
         const other = named.get(from.toLowerCase()) ?? all[/^\d+$/.test(from) ? +from : -1];
         if (other !== undefined) used.add(other);
       }
@@ -101,27 +101,27 @@ export function resolveStages(
 
 /** Applies an ARG instruction to `values`. `input` overrides the defaults. */
 export function applyArgInstruction(
-  instruction: Instruction,
+  instruction: DockerInstruction,
   values: Map<string, string>,
   input: ReadonlyMap<string, string>,
 ): void {
   for (const [name, fallback] of parseArgDefaults(instruction)) {
     const value =
       input.get(name) ??
-      (fallback && (evaluateWord(fallback, values) ?? expandVariables(unquote(fallback), values)));
-    if (value !== undefined) values.set(name, value.slice(0, VARIABLE_LENGTH_MAX));
+      (fallback && (expandShellWord(fallback, values) ?? expandVariables(unquote(fallback), values)));
+    if (value !== undefined) values.set(name, value.slice(0, DOCKER_VARIABLE_LENGTH_MAX));
   }
 }
 
 export function parseArgDefaults({
   keyword,
   rest,
-}: Instruction): readonly (readonly [string, string | undefined])[] {
+}: DockerInstruction): readonly (readonly [string, string | undefined])[] {
   return keyword === "ARG" ? splitWords(rest).map(splitKeyValue) : [];
 }
 
 /** Returns the stages and images referenced by `--from` and `--mount=from=`. */
-export function referencedStages(instruction: Instruction): readonly string[] {
+export function fromFlagReferences(instruction: DockerInstruction): readonly string[] {
   const flags = instruction.flags.filter(({ name }) => name === "from").map(({ value }) => value);
   return [...flags, ...parseMounts(instruction).map((mount) => mount.get("from"))].flatMap(
     (from) => from || [],
@@ -129,14 +129,14 @@ export function referencedStages(instruction: Instruction): readonly string[] {
 }
 
 /** The sources of a COPY or ADD, as written. */
-export function copySourcePaths({ rest }: Instruction): readonly string[] {
+export function copySourcePaths({ rest }: DockerInstruction): readonly string[] {
   return (parseExecForm(rest) ?? splitWords(rest).map(unquote)).slice(0, -1);
 }
 
 /** The paths and patterns that an instruction reads from the build context, relative to it. "" is the whole context. */
-export function buildContextPaths(instruction: Instruction): readonly string[] {
+export function buildContextPaths(instruction: DockerInstruction): readonly string[] {
   const { keyword } = instruction;
-  const copies = (keyword === "COPY" || keyword === "ADD") && referencedStages(instruction).length === 0;
+  const copies = (keyword === "COPY" || keyword === "ADD") && fromFlagReferences(instruction).length === 0;
   const copied = copies ? copySourcePaths(instruction) : [];
   const mounted = parseMounts(instruction)
     .filter((mount) => mount.get("type") === "bind" && !mount.get("from"))
@@ -149,7 +149,7 @@ export function buildContextPaths(instruction: Instruction): readonly string[] {
 export interface BaseImageConfig {
   readonly env: ReadonlyMap<string, string>;
   readonly user: string;
-  readonly triggers: readonly Instruction[];
+  readonly triggers: readonly DockerInstruction[];
 }
 
 interface Stored {
@@ -161,7 +161,7 @@ interface Stored {
 }
 
 /** Parses an image's JSON configuration. Returns undefined if `text` is not one. */
-export function parseBaseConfig(text = ""): BaseImageConfig | undefined {
+export function parseImageConfig(text = ""): BaseImageConfig | undefined {
   try {
     const { config } = JSON.parse(text) as Stored;
     return {

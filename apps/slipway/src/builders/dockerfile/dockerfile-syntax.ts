@@ -1,6 +1,6 @@
 /** Splits a Dockerfile into instructions, flags and heredocs. The builder interprets the arguments. */
 
-export interface InstructionFlag {
+export interface DockerInstructionFlag {
   readonly name: string;
   /** The unquoted value. Undefined for a flag without "=". */
   readonly value: string | undefined;
@@ -12,14 +12,14 @@ export interface Heredoc {
   readonly end: string | undefined;
 }
 
-export interface Instruction {
+export interface DockerInstruction {
   /** The 1-based number of the instruction's first line. */
   readonly line: number;
   /** True if the instruction follows ONBUILD. */
   readonly isTrigger: boolean;
   /** The keyword in uppercase. */
   readonly keyword: string;
-  readonly flags: readonly InstructionFlag[];
+  readonly flags: readonly DockerInstructionFlag[];
   /** The text after the flags, with continuation lines joined. */
   readonly rest: string;
   readonly heredocs: readonly Heredoc[];
@@ -28,7 +28,7 @@ export interface Instruction {
 export interface Dockerfile {
   /** Parser directives by lower-case name: "syntax", "escape" and "check". */
   readonly directives: ReadonlyMap<string, string>;
-  readonly instructions: readonly Instruction[];
+  readonly instructions: readonly DockerInstruction[];
 }
 
 const DIRECTIVE = /^\s*#\s*(syntax|escape|check)\s*=(.+)$/i;
@@ -49,7 +49,7 @@ export function parseDockerfile(text: string): Dockerfile {
     directives.set(name.toLowerCase(), value.trim());
   }
   const escape = directives.get("escape") ?? "\\";
-  const instructions: Instruction[] = [];
+  const instructions: DockerInstruction[] = [];
   let next = 0;
   const unindented = new Set(lines.map((line) => line.replace(/^\t+/, "")));
   // Remove the space from `<< EOF`, which buildah may not accept. If no line terminates the heredoc, `<<` is a shift
@@ -82,9 +82,9 @@ export function parseDockerfile(text: string): Dockerfile {
   return { directives, instructions };
 }
 
-function splitInstruction(text: string): Omit<Instruction, "line" | "heredocs"> {
+function splitInstruction(text: string): Omit<DockerInstruction, "line" | "heredocs"> {
   const [head = "", trigger, keyword = ""] = /^(onbuild\s+)?(\S+)\s*/i.exec(text) ?? [];
-  const flags: InstructionFlag[] = [];
+  const flags: DockerInstructionFlag[] = [];
   let end = head.length;
   for (const { 0: word, index } of text.slice(head.length).matchAll(WORD)) {
     if (!/^--./.test(word)) break;
@@ -96,7 +96,13 @@ function splitInstruction(text: string): Omit<Instruction, "line" | "heredocs"> 
   return { isTrigger: trigger !== undefined, keyword: keyword.toUpperCase(), flags, rest };
 }
 
-export function printInstruction({ isTrigger, keyword, flags, rest, heredocs }: Instruction): string {
+export function printDockerInstruction({
+  isTrigger,
+  keyword,
+  flags,
+  rest,
+  heredocs,
+}: DockerInstruction): string {
   const printed = flags.map(({ name, value }) => {
     if (value === undefined) return `--${name}`;
     return `--${name}=${/[\s"'\\]/.test(value) ? `"${value.replaceAll(/["\\]/g, "\\$&")}"` : value}`;
@@ -152,13 +158,13 @@ export function expandVariables(text: string, values: ReadonlyMap<string, string
 const QUOTED_PART = new RegExp(String.raw`\\(["\\$])|${VARIABLE.source}|\$\{`, "g");
 const WORD_PART = new RegExp(String.raw`\\(.)|'[^']*'|"(?:\\.|[^"\\])*"|${VARIABLE.source}|\$\{`, "g");
 /** The maximum length of a variable's value. Without a limit, each ARG or ENV could multiply the length of the previous one. */
-export const VARIABLE_LENGTH_MAX = 4_096;
+export const DOCKER_VARIABLE_LENGTH_MAX = 4_096;
 
 /**
  * Removes quotes and substitutes variables in one pass, so that `'$A'` and `\$A` stay literal. In `values`, undefined marks an unknown
  * value. Returns undefined if the result is too long, or depends on an unknown value or on a form that `expandVariables` does not support.
  */
-export function evaluateWord(
+export function expandShellWord(
   text: string,
   values: ReadonlyMap<string, string | undefined>,
   parts = WORD_PART,
@@ -166,20 +172,20 @@ export function evaluateWord(
   const evaluatePart = ([all, escaped, bare, braced, operator, word = ""]: RegExpExecArray) => {
     if (escaped !== undefined) return escaped;
     if (all.startsWith("'")) return all.slice(1, -1);
-    if (all.startsWith('"')) return evaluateWord(all.slice(1, -1), values, QUOTED_PART);
+    if (all.startsWith('"')) return expandShellWord(all.slice(1, -1), values, QUOTED_PART);
     const name = bare ?? braced;
     const value = values.get(name ?? "");
     if (name === undefined || (value === undefined && values.has(name))) return undefined;
     if (operator === undefined) return value ?? "";
     const isSet = value !== undefined && (value !== "" || !operator.startsWith(":"));
-    if (operator.endsWith("+")) return isSet ? evaluateWord(word, values) : "";
+    if (operator.endsWith("+")) return isSet ? expandShellWord(word, values) : "";
     if (isSet) return value;
-    return operator.endsWith("-") ? evaluateWord(word, values) : undefined;
+    return operator.endsWith("-") ? expandShellWord(word, values) : undefined;
   };
   let [result, end] = ["", 0];
   for (const match of text.matchAll(parts)) {
     const part = evaluatePart(match);
-    if (part === undefined || result.length + part.length > VARIABLE_LENGTH_MAX) return undefined;
+    if (part === undefined || result.length + part.length > DOCKER_VARIABLE_LENGTH_MAX) return undefined;
     result += text.slice(end, match.index) + part;
     end = match.index + match[0].length;
   }
@@ -195,7 +201,7 @@ const MOUNT_ALIASES: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Parses the options of a `--mount`, using canonical names. "type" is always set, and an option without a value is "true". */
-export function mountOptions(value: string): Map<string, string> {
+export function parseRunMountFlag(value: string): Map<string, string> {
   const options = new Map([["type", "bind"]]);
   for (const field of value.split(",")) {
     const [key, text = "true"] = splitKeyValue(field);
@@ -204,6 +210,6 @@ export function mountOptions(value: string): Map<string, string> {
   return options;
 }
 
-export function parseMounts({ flags }: Instruction): readonly Map<string, string>[] {
-  return flags.filter(({ name }) => name === "mount").map(({ value = "" }) => mountOptions(value));
+export function parseMounts({ flags }: DockerInstruction): readonly Map<string, string>[] {
+  return flags.filter(({ name }) => name === "mount").map(({ value = "" }) => parseRunMountFlag(value));
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { describeBuildah } from "./buildah-version.ts";
-import { printInstruction } from "./dockerfile-syntax.ts";
-import { translateDockerfile } from "./dockerfile-translation.ts";
+import { printDockerInstruction } from "./dockerfile-syntax.ts";
+import { toBuildahDockerfile } from "./dockerfile-translation.ts";
 
 function translate(text: string, minor = 43, variables: Record<string, string> = {}) {
   const version = { text: `1.${minor}.0`, minor };
-  return translateDockerfile({
+  return toBuildahDockerfile({
     name: "Dockerfile",
     text,
     version,
@@ -50,7 +50,7 @@ it("translates a stage that is selected by an ARG of a later stage", () => {
 
 it("resolves --from with an inherited ARG, and repeats the ARG", () => {
   const text = "FROM a AS s\nFROM b AS parent\nARG S=s\nFROM parent\nCOPY --from=$S / /";
-  const last = (minor: number) => translate(text, minor).instructions.slice(-2).map(printInstruction);
+  const last = (minor: number) => translate(text, minor).instructions.slice(-2).map(printDockerInstruction);
   for (const minor of [28, 43]) assert.deepEqual(last(minor), ["ARG S='s'", "COPY --from=s / /"]);
   assert.deepEqual([...translate(text).images], ["a", "b"]);
 });
@@ -68,7 +68,7 @@ it("bounds the work for a long chain of stages", () => {
 
 it("accepts a space before the delimiter of a heredoc", () => {
   const { instructions } = translate(`FROM a\nRUN echo "<< END" && cat <<  'END' > /f\ntext\nEND`);
-  assert.deepEqual(instructions.slice(1).map(printInstruction), [
+  assert.deepEqual(instructions.slice(1).map(printDockerInstruction), [
     `RUN echo "<< END" && cat <<'END' > /f\ntext\nEND`,
   ]);
 });
@@ -102,7 +102,7 @@ it("passes other instructions through unchanged", () => {
     `COPY --chown="a b" ["c d", "e"]`,
     "ENV A b  c",
   ];
-  assert.deepEqual(translate(lines.join("\n")).instructions.map(printInstruction), lines);
+  assert.deepEqual(translate(lines.join("\n")).instructions.map(printDockerInstruction), lines);
 });
 
 it("lists every instruction that cannot be built", () => {

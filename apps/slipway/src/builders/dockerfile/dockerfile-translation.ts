@@ -5,20 +5,20 @@
 
 import { posix } from "node:path";
 
-import { detectionError } from "../../app-files/package-json.ts";
+import { appConfigError } from "../../app-files/package-json.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import {
-  BUILD_CONTEXTS_SINCE,
-  BUILDAH_FEATURES,
+  BUILD_CONTEXT_MIN_BUILDAH,
+  BUILDAH_MIN_VERSIONS,
   type BuildahVersion,
   type BuildahFeature,
 } from "./buildah-version.ts";
 import {
-  parseBaseConfig,
+  parseImageConfig,
   parseArgDefaults,
   applyArgInstruction,
-  referencedStages,
-  resolveStages,
+  fromFlagReferences,
+  resolveDockerfileStages,
   copySourcePaths,
   type BaseImageConfig,
   type BuildStage,
@@ -27,16 +27,16 @@ import {
 import {
   expandVariables,
   parseExecForm,
-  mountOptions,
+  parseRunMountFlag,
   parseDockerfile,
   unquote,
   type Dockerfile,
-  type InstructionFlag,
-  type Instruction,
+  type DockerInstructionFlag,
+  type DockerInstruction,
 } from "./dockerfile-syntax.ts";
-import { StageState } from "./stage-state.ts";
+import { BuildStageState } from "./stage-state.ts";
 
-export interface DockerfileInput {
+export interface SourceDockerfile {
   readonly name: string;
   readonly text: string;
   readonly version: BuildahVersion;
@@ -110,12 +110,12 @@ const PLATFORM_ARGS: ReadonlyMap<string, string> = new Map(
 );
 
 /** @throws TerminalError "build_detect_failed", which lists the instructions that cannot be built. */
-export function translateDockerfile(input: DockerfileInput): BuildahDockerfile {
+export function toBuildahDockerfile(input: SourceDockerfile): BuildahDockerfile {
   return new Translator(input).translate();
 }
 
 class Translator {
-  readonly #input: DockerfileInput;
+  readonly #input: SourceDockerfile;
   readonly #file: Dockerfile;
   readonly #overrides: ReadonlyMap<string, string>;
   readonly #stages: BuildStages;
@@ -129,7 +129,7 @@ class Translator {
   /** Each stage's current working directory. Undefined while it depends on a base image. */
   readonly #workdirs = new Map<BuildStage | undefined, string | undefined>();
   readonly #configs: ReadonlyMap<string, BaseImageConfig | undefined>;
-  readonly #states = new Map<BuildStage | undefined, StageState>();
+  readonly #states = new Map<BuildStage | undefined, BuildStageState>();
   #inheritedCharacters = 0;
   #needsAllStages = false;
   /** State at the current instruction. */
@@ -138,14 +138,19 @@ class Translator {
   #values = new Map<string, string>();
   #hasVolume = false;
 
-  constructor(input: DockerfileInput) {
+  constructor(input: SourceDockerfile) {
     this.#input = input;
     this.#file = parseDockerfile(input.text);
     const plain = Object.entries(input.variables).filter(([name]) => input.plain.includes(name));
     this.#overrides = new Map([...PLATFORM_ARGS, ...plain]);
-    this.#configs = new Map([...(input.configs ?? [])].map(([base, text]) => [base, parseBaseConfig(text)]));
+    this.#configs = new Map([...(input.configs ?? [])].map(([base, text]) => [base, parseImageConfig(text)]));
     const triggersOf = (base: string) => this.#configs.get(base)?.triggers ?? [];
-    this.#stages = resolveStages(this.#file.instructions, this.#overrides, PLATFORM_ARGS, triggersOf);
+    this.#stages = resolveDockerfileStages(
+      this.#file.instructions,
+      this.#overrides,
+      PLATFORM_ARGS,
+      triggersOf,
+    );
     this.#stageNames = new Set(this.#stages.all.map(({ name }) => name));
   }
 
@@ -153,7 +158,7 @@ class Translator {
     const { name } = this.#input;
     const { directives } = this.#file;
     const { preamble, all } = this.#stages;
-    if (all.length === 0) throw detectionError(`${name} has no FROM instruction.`);
+    if (all.length === 0) throw appConfigError(`${name} has no FROM instruction.`);
     if (!STANDARD_SYNTAX.test(directives.get("syntax") ?? "docker/dockerfile"))
       this.#warnings.add(
         `${name}: the frontend specified by "# syntax" is ignored. The standard syntax applies.`,
@@ -164,7 +169,7 @@ class Translator {
       ...preamble.map((instruction) => this.#instruction(instruction)),
       ...all.flatMap((stage) => this.#translateStage(stage)),
     ];
-    if (this.#problems.size > 0) throw detectionError([...this.#problems].slice(0, PROBLEMS_MAX).join(" "));
+    if (this.#problems.size > 0) throw appConfigError([...this.#problems].slice(0, PROBLEMS_MAX).join(" "));
     const warnings = [...this.#warnings].slice(0, PROBLEMS_MAX);
     return {
       directives,
@@ -179,7 +184,7 @@ class Translator {
     };
   }
 
-  #translateStage(stage: BuildStage): readonly Instruction[] {
+  #translateStage(stage: BuildStage): readonly DockerInstruction[] {
     const { globals, used } = this.#stages;
     const alias = stage.name === undefined ? "" : ` AS ${stage.name}`;
     // Old versions substitute fewer variables in FROM than Docker does.
@@ -203,23 +208,25 @@ class Translator {
       stage.parent?.instructions.filter(({ isTrigger }) => isTrigger) ??
       this.#configs.get(stage.base)?.triggers ??
       [];
-    for (const origin of triggers.flatMap(referencedStages)) this.#checkTriggerOrigin(origin, stage);
+    for (const origin of triggers.flatMap(fromFlagReferences)) this.#checkTriggerOrigin(origin, stage);
     const repeated = state.begin(from, triggers);
     const own = stage.instructions.flatMap((each) => state.next(this.#instruction(each)));
     return [from, ...repeated, ...own, ...state.end(this.#line)];
   }
 
-  #stageState(stage: BuildStage): StageState {
+  #stageState(stage: BuildStage): BuildStageState {
     const parent = this.#states.get(stage.parent);
     this.#inheritedCharacters += parent?.size ?? 0;
     if (this.#inheritedCharacters > INHERITED_VALUES_MAX)
-      throw detectionError(
+      throw appConfigError(
         "The Dockerfile's stages inherit more than 10 MB of variables in total. Use fewer stages.",
       );
     const { version, unknownUsers = new Set<string>() } = this.#input;
-    const hasContexts = version.minor >= BUILD_CONTEXTS_SINCE;
+    const hasContexts = version.minor >= BUILD_CONTEXT_MIN_BUILDAH;
     const build = { given: this.#overrides, globals: this.#stages.globals, unknownUsers, hasContexts };
-    const state = new StageState(parent ?? this.#configs.get(stage.base), build, (text) => this.#warn(text));
+    const state = new BuildStageState(parent ?? this.#configs.get(stage.base), build, (text) =>
+      this.#warn(text),
+    );
     this.#states.set(stage, state);
     return state;
   }
@@ -243,7 +250,7 @@ class Translator {
     this.#needsAllStages = this.#input.version.minor >= SKIPS_STAGES_SINCE;
   }
 
-  #instruction(instruction: Instruction): Instruction {
+  #instruction(instruction: DockerInstruction): DockerInstruction {
     const { keyword, heredocs } = instruction;
     this.#line = instruction.line;
     if (!KEYWORDS.has(keyword)) this.#reject(`${keyword.slice(0, 40)} is not an instruction.`);
@@ -252,12 +259,12 @@ class Translator {
     const exports: string[] = [];
     const translated = withContextExcludes(instruction).flatMap((flag) => this.#flag(flag, exports));
     const flags = this.#input.version.minor < RELEASES_ALL_LOCKS_SINCE ? withOneLock(translated) : translated;
-    for (const origin of referencedStages({ ...instruction, flags }))
+    for (const origin of fromFlagReferences({ ...instruction, flags }))
       if (!this.#stageNames.has(origin) && !/^\d+$/.test(origin)) this.#images.add(origin);
     return withExports({ ...instruction, flags }, exports.join(""));
   }
 
-  #checkHeredocs({ keyword, rest, heredocs }: Instruction): void {
+  #checkHeredocs({ keyword, rest, heredocs }: DockerInstruction): void {
     this.#require("heredocs");
     if (heredocs.some(({ end }) => end === undefined)) this.#reject("the heredoc is not terminated.");
     const isExpanded =
@@ -268,7 +275,7 @@ class Translator {
       );
   }
 
-  #track(instruction: Instruction): void {
+  #track(instruction: DockerInstruction): void {
     const { keyword, rest, isTrigger } = instruction;
     applyArgInstruction(instruction, this.#values, this.#overrides);
     for (const [name] of parseArgDefaults(instruction)) {
@@ -300,7 +307,7 @@ class Translator {
     return workdir && posix.join(workdir, path);
   }
 
-  #flag({ name, value }: InstructionFlag, exports: string[]): readonly InstructionFlag[] {
+  #flag({ name, value }: DockerInstructionFlag, exports: string[]): readonly DockerInstructionFlag[] {
     const text = value === undefined ? name : `${name}=${value}`;
     if (REDUNDANT.test(text)) return [];
     if (text === "network=none" && this.#input.isChroot) {
@@ -315,7 +322,7 @@ class Translator {
     if (feature !== undefined) this.#require(feature);
     if (name === "from") return [{ name, value: this.#origin(value ?? "") }];
     if (name !== "mount") return [{ name, value }];
-    const mount = mountOptions(value ?? "");
+    const mount = parseRunMountFlag(value ?? "");
     this.#mount(mount);
     if (mount.get("type") === "secret") this.#secret(mount, exports);
     return [mountFlag(mount)];
@@ -375,9 +382,9 @@ class Translator {
 
   #require(feature: BuildahFeature): void {
     const { minor, text } = this.#input.version;
-    if (minor < BUILDAH_FEATURES[feature])
+    if (minor < BUILDAH_MIN_VERSIONS[feature])
       this.#reject(
-        `buildah 1.${BUILDAH_FEATURES[feature]} or later is required for ${feature}, and ${text} is installed.`,
+        `buildah 1.${BUILDAH_MIN_VERSIONS[feature]} or later is required for ${feature}, and ${text} is installed.`,
       );
   }
 
@@ -396,14 +403,14 @@ export function mountSecretId(mount: ReadonlyMap<string, string>): string {
   );
 }
 
-function mountFlag(mount: ReadonlyMap<string, string>): InstructionFlag {
+function mountFlag(mount: ReadonlyMap<string, string>): DockerInstructionFlag {
   const fields = [...mount].map(([key, option]) => (key === "ro" || key === "rw" ? key : `${key}=${option}`));
   return { name: "mount", value: fields.join(",") };
 }
 
 /** If any cache mount of a RUN is locked, locks only the last cache mount and makes the others shared. */
-function withOneLock(flags: readonly InstructionFlag[]): readonly InstructionFlag[] {
-  const mounts = flags.map(({ name, value = "" }) => mountOptions(name === "mount" ? value : ""));
+function withOneLock(flags: readonly DockerInstructionFlag[]): readonly DockerInstructionFlag[] {
+  const mounts = flags.map(({ name, value = "" }) => parseRunMountFlag(name === "mount" ? value : ""));
   const caches = mounts.filter((mount) => mount.get("type") === "cache");
   if (!caches.some((mount) => mount.get("sharing") === "locked")) return flags;
   return flags.map((flag, index) => {
@@ -417,7 +424,7 @@ function withOneLock(flags: readonly InstructionFlag[]): readonly InstructionFla
  * Rewrites `--exclude` patterns for buildah, which matches them relative to the build context. Docker matches them relative
  * to each source. With `--parents`, both tools use the context.
  */
-function withContextExcludes(instruction: Instruction): readonly InstructionFlag[] {
+function withContextExcludes(instruction: DockerInstruction): readonly DockerInstructionFlag[] {
   const { flags } = instruction;
   if (flags.some(({ name, value }) => name === "parents" && value !== "false")) return flags;
   return flags.flatMap((flag) => {
@@ -430,7 +437,7 @@ function withContextExcludes(instruction: Instruction): readonly InstructionFlag
 }
 
 /** Rewrites a RUN so that the shell commands in `exports` run first. */
-function withExports(instruction: Instruction, exports: string): Instruction {
+function withExports(instruction: DockerInstruction, exports: string): DockerInstruction {
   const { keyword, rest, heredocs } = instruction;
   const [script] = heredocs;
   const [, dash] = /^<<(-?)\S+$/.exec(rest) ?? [];

@@ -16,7 +16,7 @@ import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import { registryMissing, startRegistry } from "../../testing/docker-registry.ts";
 import { wanted } from "../builder.contract.ts";
 import { BASE_DOCKERFILE, deleteStorages, openBuilder } from "../testing/builder-harness.ts";
-import { buildahVersion, BUILDAH_FEATURES } from "./buildah-version.ts";
+import { buildahVersion, BUILDAH_MIN_VERSIONS } from "./buildah-version.ts";
 
 const CURRENT = join(homedir(), ".cache/slipway/buildah/bin");
 const START = { "slipway.json": { start: "x" } };
@@ -361,7 +361,9 @@ RUN test -O /a -a -O /a/b -a -G /a/b -a -O /c -a ! -O /bin -a -d /r -a ! -O /r &
         assert.equal(await own.made({ Dockerfile: `FROM scratch\nADD ${url} /made` }), body);
       const Dockerfile = `FROM scratch\nADD --checksum=sha256:${createHash("sha256").update("1").digest("hex")} ${url} /made`;
       const code =
-        version.minor < BUILDAH_FEATURES["ADD --checksum"] ? "build_detect_failed" : "build_command_failed";
+        version.minor < BUILDAH_MIN_VERSIONS["ADD --checksum"]
+          ? "build_detect_failed"
+          : "build_command_failed";
       await assert.rejects(own.build({ Dockerfile }), { code });
     });
 
@@ -376,7 +378,7 @@ RUN <<END\n#!/bin/cat\nprinted by cat\nEND
 RUN --mount=type=secret,id=T,env=T <<END\n# FROM comment\necho ${word} $T $(cat /file) /p/d/e/* /x/* > made\nEND`,
       });
       const more = { variables: { T: "t" } };
-      if (version.minor < BUILDAH_FEATURES["COPY --parents"]) {
+      if (version.minor < BUILDAH_MIN_VERSIONS["COPY --parents"]) {
         await assert.rejects(own.build(files(1), more), {
           code: "build_detect_failed",
           message: /line 3: buildah 1\.40 or later/,

@@ -8,39 +8,44 @@ import { promisify } from "node:util";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { detectionError } from "../../app-files/package-json.ts";
+import { appConfigError } from "../../app-files/package-json.ts";
 import { readProcfile } from "../../app-files/procfile.ts";
-import { readText } from "../../app-files/text-files.ts";
-import type { ImageService } from "../../images/image-service.ts";
+import { readAppTextFile } from "../../app-files/text-files.ts";
+import type { ImageResolver } from "../../images/image-service.ts";
 import type { ImageWriter } from "../../images/image-store.ts";
-import { inspectImage } from "../../images/inspect-image.ts";
-import { digestHex, parseManifest, type ImageReader, type ImageManifest } from "../../images/manifests.ts";
+import { deriveImageConfig } from "../../images/inspect-image.ts";
+import {
+  ociDigestHex,
+  parseOciManifest,
+  type ImageReader,
+  type ImageManifest,
+} from "../../images/manifests.ts";
 import type { RegistryLogins } from "../../images/registry-logins.ts";
 import { registryUnavailable } from "../../images/registry-session.ts";
-import { duplicateKeyWarnings, SETTINGS_FILE } from "../../model/app-settings.ts";
+import { duplicateKeyWarnings, SLIPWAY_JSON } from "../../model/app-settings.ts";
 import { formatImageName, isLocalRegistry, parseImageName } from "../../model/image-name.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
-import { encodedLogin } from "../../model/registry-credentials.ts";
+import { base64Login } from "../../model/registry-credentials.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
-import { readChunks } from "../../storage/folder-blobs.ts";
-import { BUILD_DIR_VARIABLE, cacheScope } from "../build-environment.ts";
+import { readFileData } from "../../storage/folder-blobs.ts";
+import { BUILD_DIR_VARIABLE, cacheDirName } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
 import { readImageSettings } from "../image-settings.ts";
 import { type BuildState, runBuildStep } from "../run-step.ts";
 import { quotePosix } from "../shell-quoting.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
 import { BuildahStorages } from "./buildah-storages.ts";
-import { BUILD_CONTEXTS_SINCE, buildahVersion } from "./buildah-version.ts";
+import { BUILD_CONTEXT_MIN_BUILDAH, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
 import {
-  translateDockerfile,
+  toBuildahDockerfile,
   type BuildahDockerfile,
-  type DockerfileInput,
+  type SourceDockerfile,
 } from "./dockerfile-translation.ts";
-import { hasUncacheableOnbuild, printWithCacheKeys } from "./layer-cache-keys.ts";
+import { hasUncacheableOnbuild, addLayerCacheKeys } from "./layer-cache-keys.ts";
 import { inspectOnbuild } from "./onbuild-triggers.ts";
-import { EMPTY_BUILD_CONTEXT, findUnknownUser } from "./stage-state.ts";
+import { EMPTY_BUILD_CONTEXT, parseBuildahUnknownUser } from "./stage-state.ts";
 
 /**
  * The arguments of the build command. They select the Docker image format, because only that format preserves SHELL,
@@ -68,7 +73,7 @@ const TRANSIENT =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
 export interface ImageBuilderOptions {
-  readonly images: ImageService;
+  readonly images: ImageResolver;
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -79,7 +84,7 @@ export interface ImageBuilderOptions {
 interface Prepared {
   /** The Dockerfile's path, relative to the context. */
   readonly path: string;
-  readonly input: DockerfileInput;
+  readonly input: SourceDockerfile;
   readonly translation: BuildahDockerfile;
   /** A private directory outside the context. */
   readonly aside: string;
@@ -134,10 +139,10 @@ export class ImageBuilder {
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
     const path = posix.join(folder, dockerfile);
     const input = await this.#readInput(build, path);
-    const translation = translateDockerfile(input);
+    const translation = toBuildahDockerfile(input);
     const ignore = new DockerIgnore(root, path);
     const early = [
-      ...duplicateKeyWarnings(readText(join(directory, SETTINGS_FILE))),
+      ...duplicateKeyWarnings(readAppTextFile(join(directory, SLIPWAY_JSON))),
       ...translation.warnings,
       ...unusedIgnoreFiles(root, path, ignore),
       ...(unset ? [unset] : []),
@@ -154,7 +159,7 @@ export class ImageBuilder {
       );
       const layout = new Layout(join(aside, "layout"));
       const manifest = await layout.top();
-      const how = await inspectImage(layout, manifest, { image: "The image", settings }, procfile);
+      const how = await deriveImageConfig(layout, manifest, { image: "The image", settings }, procfile);
       const { name, writer } = await images.pushTarget(projectName, deployment, signal);
       await this.#withRetry(log, signal, "Retrying the push", () => layout.copyTo(writer, manifest));
       const image = formatImageName({ ...name, reference: manifest.digest });
@@ -173,7 +178,7 @@ export class ImageBuilder {
     }
   }
 
-  async #readInput({ request, root }: BuildState, name: string): Promise<DockerfileInput> {
+  async #readInput({ request, root }: BuildState, name: string): Promise<SourceDockerfile> {
     const version = await buildahVersion(this.#environment);
     if (version === undefined)
       throw new TerminalError(
@@ -184,10 +189,10 @@ export class ImageBuilder {
         },
       );
     if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
-      throw detectionError(`${name} is larger than 1 MB. Move its scripts and data into files.`);
+      throw appConfigError(`${name} is larger than 1 MB. Move its scripts and data into files.`);
     const { variables = {}, plain = [] } = request;
     const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
-    return { name, isChroot, text: readText(join(root, name)) ?? "", version, variables, plain };
+    return { name, isChroot, text: readAppTextFile(join(root, name)) ?? "", version, variables, plain };
   }
 
   /** Runs the build. Returns the warnings that depend on the base images. */
@@ -198,14 +203,14 @@ export class ImageBuilder {
       const known = translation;
       const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
         for (const base of known.bases) configs.set(base, await buildah.pull(base));
-        translation = translateDockerfile({ ...prepared.input, configs, unknownUsers });
+        translation = toBuildahDockerfile({ ...prepared.input, configs, unknownUsers });
         // An ONBUILD trigger can add a dependency on another stage. If that stage needs more images or secrets, start over
         // with the credentials and storage that they require.
         if (inputCount(translation) > inputCount(known)) return undefined;
         return buildImage(build, prepared, { buildah, translation, configs }).catch((error: unknown) => {
           // WORKDIR fails if the current USER is missing from the stage's /etc/passwd. This cannot be detected before the
           // build, so look for it in buildah's error message.
-          const user = findUnknownUser(lastOutputLine(error));
+          const user = parseBuildahUnknownUser(lastOutputLine(error));
           if (user === undefined || unknownUsers.has(user)) throw error;
           unknownUsers.add(user);
           build.log.write([
@@ -231,7 +236,7 @@ export class ImageBuilder {
     const bases = await this.#pullVariables(translation.images, aside, log);
     // buildah's cache key omits secrets, so use a separate storage directory for each set of secret values.
     const digest = createHash("sha256").update(JSON.stringify(secrets)).digest("hex");
-    const storage = `${cacheScope(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
+    const storage = `${cacheDirName(request)}-${digest.slice(0, NAME_CHARACTERS)}`;
     return this.#storages.use(storage, async ({ options, temporary }) => {
       const environment = { ...bases, ...this.#environment, TMPDIR: temporary, [BUILD_DIR_VARIABLE]: root };
       const run = (command: string, ...more: readonly string[]): Promise<void> => {
@@ -317,7 +322,7 @@ async function buildImage(
   await mkdir(join(aside, "empty"), { recursive: true });
   await writeFile(
     file,
-    await printWithCacheKeys(translation, { root, source: request.source, args, configs }),
+    await addLayerCacheKeys(translation, { root, source: request.source, args, configs }),
   );
   const isFresh = request.isFresh === true || hasUncacheableOnbuild(translation) || !triggers.allowsCache;
   await buildah.run(
@@ -331,7 +336,7 @@ async function buildImage(
     ...[...args].map(([name, value]) => `--build-arg=${name}=${value}`),
     ...(isFresh ? ["--no-cache"] : []),
     ...(translation.needsAllStages ? ["--skip-unused-stages=false"] : []),
-    ...(input.version.minor < BUILD_CONTEXTS_SINCE
+    ...(input.version.minor < BUILD_CONTEXT_MIN_BUILDAH
       ? []
       : [`--build-context=${EMPTY_BUILD_CONTEXT}=${join(aside, "empty")}`]),
     `--iidfile=${id}`,
@@ -417,13 +422,13 @@ class Layout implements ImageReader {
   }
 
   async top(): Promise<ImageManifest> {
-    const manifest = parseManifest(await readFile(join(this.#directory, "manifest.json")));
+    const manifest = parseOciManifest(await readFile(join(this.#directory, "manifest.json")));
     if (manifest === undefined) throw new Error("buildah did not produce an image.");
     return manifest;
   }
 
   async manifest(digest: string): Promise<ImageManifest | undefined> {
-    return parseManifest(await this.document(digest));
+    return parseOciManifest(await this.document(digest));
   }
 
   document(digest: string): Promise<Uint8Array> {
@@ -431,17 +436,17 @@ class Layout implements ImageReader {
   }
 
   get(digest: string): Promise<AsyncIterable<Uint8Array>> {
-    return Promise.resolve(readChunks(this.#blobPath(digest)));
+    return Promise.resolve(readFileData(this.#blobPath(digest)));
   }
 
   async copyTo(writer: ImageWriter, manifest: ImageManifest): Promise<void> {
     for (const part of manifest.parts)
-      if (!(await writer.has(part.digest))) await writer.put(part, readChunks(this.#blobPath(part.digest)));
+      if (!(await writer.has(part.digest))) await writer.put(part, readFileData(this.#blobPath(part.digest)));
     await writer.putManifest(manifest);
   }
 
   #blobPath(digest: string): string {
-    return join(this.#directory, digestHex(digest));
+    return join(this.#directory, ociDigestHex(digest));
   }
 }
 
@@ -471,7 +476,7 @@ export async function baseImageLogins(logins: RegistryLogins, bases: readonly Ba
       continue;
     }
     // buildah skips an entry without a user name, even if it has an identity token.
-    auths[name] = { auth: encodedLogin({ ...credentials, username: username || "<token>" }), identitytoken };
+    auths[name] = { auth: base64Login({ ...credentials, username: username || "<token>" }), identitytoken };
     auths[registry] ??= auths[name];
   }
   return { content: JSON.stringify({ auths }), warnings: [...warnings] };

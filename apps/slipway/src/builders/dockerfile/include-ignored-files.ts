@@ -3,8 +3,8 @@
 import { join } from "node:path";
 
 import { readTextLossy } from "../../app-files/text-files.ts";
-import { DockerIgnore, PathPattern } from "./docker-ignore.ts";
-import { buildContextPaths, applyArgInstruction, resolveStages } from "./dockerfile-stages.ts";
+import { DockerIgnore, DockerPathGlob } from "./docker-ignore.ts";
+import { buildContextPaths, applyArgInstruction, resolveDockerfileStages } from "./dockerfile-stages.ts";
 import { expandVariables, parseDockerfile } from "./dockerfile-syntax.ts";
 
 const LISTED_PATHS_MAX = 10;
@@ -18,10 +18,10 @@ const ENV_FILE = /(^|\/)\.env(\.[^/]*)?$/;
  * Adds a normally omitted path to the upload if the Dockerfile references it by name. If the Dockerfile only copies a parent
  * directory, the path stays omitted and is reported.
  */
-export class DockerUploadFilter {
+export class DockerfileUploadIncludes {
   readonly #ignore: DockerIgnore;
   /** The paths that the Dockerfile reads, each as one pattern per path segment. An empty list means the whole context. */
-  readonly #sources: (readonly PathPattern[])[] = [];
+  readonly #sources: (readonly DockerPathGlob[])[] = [];
   /** Omitted directories that are uploaded with all their contents. */
   readonly #added = new Set<string>();
   readonly #missing = new Set<string>();
@@ -29,7 +29,7 @@ export class DockerUploadFilter {
   /** `dockerfile` is relative to `root`. */
   constructor(root: string, dockerfile: string) {
     this.#ignore = new DockerIgnore(root, dockerfile);
-    const { used, globals } = resolveStages(
+    const { used, globals } = resolveDockerfileStages(
       parseDockerfile(readTextLossy(join(root, dockerfile))).instructions,
     );
     for (const { instructions } of used) {
@@ -41,7 +41,7 @@ export class DockerUploadFilter {
             .split("/")
             .filter((segment) => segment !== "" && segment !== ".");
           if (segments.at(-1) === "*") segments.pop();
-          this.#sources.push(segments.map((segment) => new PathPattern(segment)));
+          this.#sources.push(segments.map((segment) => new DockerPathGlob(segment)));
         }
       }
     }

@@ -14,18 +14,18 @@ import { createReadStream } from "node:fs";
 import { lstat, readdir, realpath } from "node:fs/promises";
 import { join } from "node:path";
 
-import { parseArgDefaults, buildContextPaths, referencedStages } from "./dockerfile-stages.ts";
+import { parseArgDefaults, buildContextPaths, fromFlagReferences } from "./dockerfile-stages.ts";
 import {
   parseMounts,
-  printInstruction,
+  printDockerInstruction,
   splitWords,
   type Dockerfile,
-  type Instruction,
+  type DockerInstruction,
 } from "./dockerfile-syntax.ts";
 
 const KEY_CHARACTERS = 32;
 
-export interface CacheKeyContext {
+export interface LayerKeyContext {
   readonly root: string;
   /** The digest of the whole source, from which the build context is derived. */
   readonly source: string;
@@ -35,7 +35,7 @@ export interface CacheKeyContext {
 }
 
 /** Returns the Dockerfile text that buildah builds, with the cache keys inserted. */
-export async function printWithCacheKeys(file: Dockerfile, context: CacheKeyContext): Promise<string> {
+export async function addLayerCacheKeys(file: Dockerfile, context: LayerKeyContext): Promise<string> {
   const lines = file.directives.get("escape") === "`" ? ["# escape=`"] : [];
   const globals = new Map<string, string>();
   let isInStage = false;
@@ -49,7 +49,7 @@ export async function printWithCacheKeys(file: Dockerfile, context: CacheKeyCont
       if (isInStage) lines.push(printKey(key));
       else for (const [name] of parseArgDefaults(instruction)) globals.set(name, key);
     }
-    lines.push(printInstruction(instruction));
+    lines.push(printDockerInstruction(instruction));
     const config =
       instruction.keyword === "FROM" ? context.configs.get(splitWords(instruction.rest)[0] ?? "") : undefined;
     if (config !== undefined) lines.push(printKey(createHash("sha256").update(config).digest("hex")));
@@ -69,7 +69,7 @@ export function hasUncacheableOnbuild({ instructions }: Dockerfile): boolean {
   return instructions.some((instruction) => instruction.isTrigger && needsKey(instruction));
 }
 
-function needsKey(instruction: Instruction): boolean {
+function needsKey(instruction: DockerInstruction): boolean {
   const reads = (mount: ReadonlyMap<string, string>): boolean =>
     mount.get("type") === "bind" || mount.has("from");
   const hasPaths = instruction.flags.some(({ name }) => name === "parents");
@@ -81,8 +81,8 @@ function needsKey(instruction: Instruction): boolean {
  * keys of the ARGs before the first FROM.
  */
 function argCacheKey(
-  { rest }: Instruction,
-  args: CacheKeyContext["args"],
+  { rest }: DockerInstruction,
+  args: LayerKeyContext["args"],
   globals: ReadonlyMap<string, string>,
 ): string {
   const values = [...new Set(rest.match(/\w+/g))].map((name) => [args.get(name), globals.get(name)]);
@@ -92,13 +92,13 @@ function argCacheKey(
 }
 
 async function cacheKey(
-  instruction: Instruction,
-  { root, source }: CacheKeyContext,
+  instruction: DockerInstruction,
+  { root, source }: LayerKeyContext,
 ): Promise<string | undefined> {
   if (instruction.isTrigger || !needsKey(instruction)) return undefined;
-  const hash = createHash("sha256").update(printInstruction(instruction));
+  const hash = createHash("sha256").update(printDockerInstruction(instruction));
   // The contents of another stage or image are unknown before the build.
-  if (referencedStages(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
+  if (fromFlagReferences(instruction).length > 0) return hash.update(randomUUID()).digest("hex");
   const base = await realpath(root);
   for (const path of buildContextPaths(instruction)) {
     const full = join(base, path);

@@ -3,13 +3,13 @@
  * Dockerfile.
  */
 
-import { parseArgDefaults, parseBaseConfig } from "./dockerfile-stages.ts";
+import { parseArgDefaults, parseImageConfig } from "./dockerfile-stages.ts";
 import { parseMounts } from "./dockerfile-syntax.ts";
 import { mountSecretId, type BuildahDockerfile } from "./dockerfile-translation.ts";
 
 const WARNINGS_MAX = 20;
 
-export interface OnbuildTriggers {
+export interface OnbuildInspection {
   /**
    * False if a base image has or might have triggers. The layer cache is unsafe in that case: the cache key includes the
    * image's configuration, but the triggers run before that key takes effect.
@@ -28,12 +28,12 @@ export function inspectOnbuild(
   configs: ReadonlyMap<string, string | undefined>,
   { given, secrets }: Pick<BuildahDockerfile, "given" | "secrets">,
   variables: Readonly<Record<string, string>>,
-): OnbuildTriggers {
+): OnbuildInspection {
   const args = new Map<string, string>();
   const warnings = new Set<string>();
   let allowsCache = true;
   for (const [base, config] of configs) {
-    const triggers = parseBaseConfig(config)?.triggers;
+    const triggers = parseImageConfig(config)?.triggers;
     allowsCache &&= triggers?.length === 0;
     for (const [name] of triggers?.flatMap(parseArgDefaults) ?? []) {
       const value = given.get(name);

@@ -11,7 +11,7 @@
  */
 
 import { parseArgDefaults, type BaseImageConfig } from "./dockerfile-stages.ts";
-import { evaluateWord, splitKeyValue, splitWords, type Instruction } from "./dockerfile-syntax.ts";
+import { expandShellWord, splitKeyValue, splitWords, type DockerInstruction } from "./dockerfile-syntax.ts";
 
 /** The name of a build context that is an empty directory. */
 export const EMPTY_BUILD_CONTEXT = "slipway-empty-directory";
@@ -36,7 +36,7 @@ export interface BuildArgValues {
   readonly hasContexts: boolean;
 }
 
-export class StageState {
+export class BuildStageState {
   readonly #build: BuildArgValues;
   readonly #warn: (warning: string) => void;
   /** The ENV of the resulting image. */
@@ -50,12 +50,12 @@ export class StageState {
   #user: string | undefined;
 
   constructor(
-    base: StageState | BaseImageConfig | undefined,
+    base: BuildStageState | BaseImageConfig | undefined,
     build: BuildArgValues,
     warn: (text: string) => void,
   ) {
     [this.#build, this.#warn] = [build, warn];
-    const isStage = base instanceof StageState;
+    const isStage = base instanceof BuildStageState;
     this.#env = new Map(isStage ? base.#env : base?.env);
     this.#declarations = new Map(isStage ? base.#declarations : []);
     this.#values = new Map([...(isStage ? base.#values : [["PATH", DEFAULT_PATH] as const]), ...this.#env]);
@@ -68,7 +68,7 @@ export class StageState {
   }
 
   /** Applies the ONBUILD triggers of the base, which buildah runs unchanged. Returns the instructions that follow FROM. */
-  begin({ line }: Instruction, triggers: readonly Instruction[]): readonly Instruction[] {
+  begin({ line }: DockerInstruction, triggers: readonly DockerInstruction[]): readonly DockerInstruction[] {
     const inherited = [...this.#declarations.keys()];
     for (const trigger of triggers) {
       if (trigger.keyword === "WORKDIR" && this.#owner() !== undefined)
@@ -82,7 +82,7 @@ export class StageState {
   }
 
   /** Returns the instruction together with the generated instructions that must surround it. */
-  next(instruction: Instruction): readonly Instruction[] {
+  next(instruction: DockerInstruction): readonly DockerInstruction[] {
     const { keyword, line, rest, isTrigger } = instruction;
     if (isTrigger) return [instruction];
     if (keyword === "WORKDIR" && rest !== "/") return [...this.#createDirectory(instruction), instruction];
@@ -99,7 +99,7 @@ export class StageState {
   }
 
   /** Returns the instructions that restore the image's ENV. */
-  end(line: number): readonly Instruction[] {
+  end(line: number): readonly DockerInstruction[] {
     return [...this.#shadowed].map((name) =>
       generated(line, "ENV", assignment(name, this.#env.get(name)) ?? ""),
     );
@@ -109,7 +109,7 @@ export class StageState {
    * Returns a COPY that creates the WORKDIR with the correct owner. Copying an empty directory creates any missing
    * directories and leaves existing ones unchanged.
    */
-  #createDirectory({ line, rest }: Instruction): readonly Instruction[] {
+  #createDirectory({ line, rest }: DockerInstruction): readonly DockerInstruction[] {
     const { hasContexts, unknownUsers } = this.#build;
     const user = this.#owner();
     if (!hasContexts) {
@@ -140,10 +140,10 @@ export class StageState {
    * Applies an instruction to the state. Returns the names of the ARGs whose new value buildah would ignore because an ENV
    * has the same name.
    */
-  #apply(instruction: Instruction): readonly string[] {
+  #apply(instruction: DockerInstruction): readonly string[] {
     const { keyword, rest } = instruction;
     const { given, globals } = this.#build;
-    if (keyword === "USER") this.#user = evaluateWord(rest, this.#values);
+    if (keyword === "USER") this.#user = expandShellWord(rest, this.#values);
     if (keyword === "ENV")
       for (const [name, value] of this.#evaluateEnv(rest)) {
         this.#env.set(name, value);
@@ -153,7 +153,7 @@ export class StageState {
     return parseArgDefaults(instruction).flatMap(([name, text]) => {
       if (text === undefined && !given.has(name) && !globals.has(name)) return [];
       const value =
-        given.get(name) ?? (text === undefined ? globals.get(name) : evaluateWord(text, this.#values));
+        given.get(name) ?? (text === undefined ? globals.get(name) : expandShellWord(text, this.#values));
       const isChanged = value === undefined || value !== this.#values.get(name);
       const original = text === undefined ? name : `${name}=${text}`;
       this.#values.set(name, value);
@@ -168,14 +168,14 @@ export class StageState {
     const [first = ""] = words;
     const pairs = first.includes("=") ? words.map(splitKeyValue) : [[first, rest.slice(first.length).trim()]];
     return pairs.map(([name = "", text = ""]) => [
-      evaluateWord(name, this.#values) ?? name,
-      evaluateWord(text, this.#values),
+      expandShellWord(name, this.#values) ?? name,
+      expandShellWord(text, this.#values),
     ]);
   }
 }
 
 /** Returns the user name if `lastLine` is buildah's error for a USER that it could not resolve at a WORKDIR. */
-export function findUnknownUser(lastLine: string): string | undefined {
+export function parseBuildahUnknownUser(lastLine: string): string | undefined {
   return UNKNOWN_OWNER.exec(lastLine)?.[1];
 }
 
@@ -185,6 +185,6 @@ function assignment(name: string, value: string | undefined): string | undefined
   return `${name}='${value.replaceAll("'", `'"'"'`)}'`;
 }
 
-function generated(line: number, keyword: string, rest: string): Instruction {
+function generated(line: number, keyword: string, rest: string): DockerInstruction {
   return { line, isTrigger: false, keyword, flags: [], rest, heredocs: [] };
 }

@@ -3,12 +3,12 @@ import { mkdirSync, mkdtempSync, readdirSync, readFileSync, writeFileSync } from
 import { dirname, join } from "node:path";
 import { gunzipSync } from "node:zlib";
 
-import { storedImageName } from "../../model/image-name.ts";
+import { parseStoredImageName } from "../../model/image-name.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { copyShell } from "../../testing/shell-files.ts";
 import type { BuildLimits } from "../build-limits.ts";
-import { FolderCaches } from "../folder-caches.ts";
+import { DiskBuildCaches } from "../folder-caches.ts";
 import { LocalBuilder } from "../local-builder.ts";
 
 /** The first lines of a test Dockerfile. They create a stage that contains sh, cat and sleep. */
@@ -37,7 +37,7 @@ export async function openBuilder(
   const builder = new LocalBuilder({
     store,
     workDirectory,
-    caches: new FolderCaches(join(root, "cache")),
+    caches: new DiskBuildCaches(join(root, "cache")),
     logPath: (deployment) => join(root, `${deployment}.log`),
     onOutput: (_, line) => output.push(line),
     owner: root,
@@ -63,7 +63,7 @@ export async function openBuilder(
   }
   /** The image's configuration, and its layers as tar files. */
   async function partsOf({ image = "" }: BuildResult): Promise<Buffer[]> {
-    const { parts = [] } = (await images.imageStore.manifest(storedImageName(image).reference)) ?? {};
+    const { parts = [] } = (await images.imageStore.manifest(parseStoredImageName(image).reference)) ?? {};
     const blobs = await Promise.all(parts.map(({ digest }) => images.imageStore.document(digest)));
     return blobs.map((blob = new Uint8Array(), index) =>
       index === 0 ? Buffer.from(blob) : gunzipSync(blob),

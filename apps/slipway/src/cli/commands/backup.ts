@@ -5,29 +5,29 @@ import { dirname, join, resolve } from "node:path";
 import type { PackedBackup } from "@holdfast/server";
 import { Argument, type Command } from "commander";
 
-import { DatabaseError, databaseRejection } from "../../database/database-error.ts";
+import { DatabaseError, dbRejectedError } from "../../database/database-error.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { asRecord } from "../../model/as-record.ts";
-import { errorReason } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import { BackupError } from "../../platform/backup-error.ts";
 import type { BackupBucket } from "../../platform/backup/backup-bucket.ts";
-import { MANIFEST_FILE, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
-import type { BackupInput } from "../../platform/backup/restore.ts";
+import { BACKUP_MANIFEST, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
+import type { RestoreSource } from "../../platform/backup/restore.ts";
 import {
   resolveDataDir,
-  readConfig,
+  readSlipwayConfig,
   UsageError,
-  bucketAddress,
-  readBucketAccess,
-  SERVER_SETTINGS,
+  validateBucketUrl,
+  readBucketConfig,
+  SLIPWAY_SETTINGS,
   readDatabaseConfig,
   type SettingFlags,
 } from "../../platform/config.ts";
 import { DataLockedError } from "../../platform/data-lock.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import { formatTable } from "../../text/table.ts";
+import { terminalTable } from "../../text/table.ts";
 import { SlipwayError } from "../../web/api/client.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import { isServerDownError, explicitServerUrl } from "../connection.ts";
 
 const BYTES_PER_MB = 1024 * 1024;
@@ -38,7 +38,7 @@ interface BackupOptions {
 }
 
 /** Adds the `backup` command. Backup and restore load the engine and the database lazily, because most commands need neither. */
-export function addBackupCommand(program: Command, run: CommandRunner): void {
+export function addBackupCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("backup")
     .argument("[file]", "output file or directory; default: the current directory")
@@ -60,7 +60,7 @@ export function addBackupCommand(program: Command, run: CommandRunner): void {
     );
 }
 
-async function backUp(context: CommandContext, input: string): Promise<ExitCode> {
+async function backUp(context: SlipwayCli, input: string): Promise<CliExitCode> {
   const file = newFile(context, input);
   const manifest = await withBackupError("backup_failed", "No backup was created", async () => {
     await using backup = await openBackup(context);
@@ -88,7 +88,7 @@ async function backUp(context: CommandContext, input: string): Promise<ExitCode>
       ...lacksText(manifest),
     ].join("\n"),
   );
-  return lacks.length === 0 ? ExitCode.ok : ExitCode.failed;
+  return lacks.length === 0 ? CliExitCode.ok : CliExitCode.failed;
 }
 
 /**
@@ -109,7 +109,7 @@ function removeOnSignal(path: string): Disposable {
   return { [Symbol.dispose]: stop };
 }
 
-function newFile({ caller }: CommandContext, input: string): string {
+function newFile({ caller }: SlipwayCli, input: string): string {
   if (input === "-")
     throw new UsageError("A backup must be written to a file. To stream a backup, use POST /v1/backups.");
   if (isBucketUrl(input))
@@ -128,7 +128,7 @@ function newFile({ caller }: CommandContext, input: string): string {
 }
 
 /** Opens a backup from the running Slipway, or from the data directory if Slipway is not running. */
-async function openBackup(context: CommandContext): Promise<PackedBackup> {
+async function openBackup(context: SlipwayCli): Promise<PackedBackup> {
   const { options, caller } = context;
   try {
     // Keep a reference to the response, not only to its body. Node cancels an unread body when it garbage-collects the
@@ -159,12 +159,12 @@ async function openBackup(context: CommandContext): Promise<PackedBackup> {
       );
     if (!isServerDownError(error) || explicitServerUrl(options, caller.environment) !== undefined)
       throw error;
-    const { backUpDirectory } = await import("../../platform/backup/offline-backup.ts");
-    return backUpDirectory(readConfig(options as SettingFlags, caller.environment, caller.folder));
+    const { backUpDataDir } = await import("../../platform/backup/offline-backup.ts");
+    return backUpDataDir(readSlipwayConfig(options as SettingFlags, caller.environment, caller.folder));
   }
 }
 
-async function checkFile(context: CommandContext, argument: string | undefined): Promise<void> {
+async function checkFile(context: SlipwayCli, argument: string | undefined): Promise<void> {
   if (argument === undefined) throw new UsageError("--check requires a backup file.");
   const input = await resolveInput(context, argument);
   const file = input.name;
@@ -184,19 +184,19 @@ async function checkFile(context: CommandContext, argument: string | undefined):
  * Returns whether the argument refers to a backup file rather than a project. Project names contain no dots or slashes. If
  * the argument could be either, checks whether a file with that name exists and starts with the backup header.
  */
-export async function isBackupArgument({ caller }: CommandContext, input: string): Promise<boolean> {
+export async function isBackupArgument({ caller }: SlipwayCli, input: string): Promise<boolean> {
   if (/[./\\]/.test(input)) return true;
   const path = resolve(caller.folder, input);
   try {
     if (!statSync(path).isFile()) return false;
     await using file = await open(path, "r");
-    return (await file.read(Buffer.alloc(MANIFEST_FILE.length))).buffer.toString() === MANIFEST_FILE;
+    return (await file.read(Buffer.alloc(BACKUP_MANIFEST.length))).buffer.toString() === BACKUP_MANIFEST;
   } catch {
     return false; // There is no such file.
   }
 }
 
-export async function restoreBackupFile(context: CommandContext, argument: string): Promise<void> {
+export async function restoreBackupFile(context: SlipwayCli, argument: string): Promise<void> {
   const { options, caller } = context;
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
@@ -204,9 +204,9 @@ export async function restoreBackupFile(context: CommandContext, argument: strin
     );
   const input = await resolveInput(context, argument);
   const directory = resolveDataDir(options, caller.environment, caller.folder);
-  const { restoreDirectory } = await import("../../platform/backup/restore.ts");
+  const { restoreDataDir } = await import("../../platform/backup/restore.ts");
   const manifest = await withBackupError("restore_failed", "Nothing was restored", () =>
-    restoreDirectory(directory, input),
+    restoreDataDir(directory, input),
   );
   const { time, projects, lacks } = manifest;
   const deletions = projects.flatMap(({ name, dueAt }) =>
@@ -224,7 +224,7 @@ export async function restoreBackupFile(context: CommandContext, argument: strin
   );
 }
 
-async function resolveInput(context: CommandContext, input: string): Promise<BackupInput> {
+async function resolveInput(context: SlipwayCli, input: string): Promise<RestoreSource> {
   if (isBucketUrl(input)) return openBucketBackup(context, input);
   const file = resolve(context.caller.folder, input);
   if (!existsSync(file)) throw new BackupError("not_a_backup", `The file ${file} does not exist.`);
@@ -250,7 +250,7 @@ async function withBackupError<Result>(
     );
     throw isKnown || isServerDownError(error)
       ? error
-      : new BackupError(code, `${outcome}: ${errorReason(error)}`);
+      : new BackupError(code, `${outcome}: ${errorSummary(error)}`);
   }
 }
 
@@ -267,12 +267,12 @@ function isBucketUrl(input: string): boolean {
 }
 
 /** Prints the backups at `input`, or else at the configured destination. */
-async function listBackups(context: CommandContext, input: string | undefined): Promise<void> {
+async function listBackups(context: SlipwayCli, input: string | undefined): Promise<void> {
   const { options, caller } = context;
   const address =
     input ??
     (options as SettingFlags).backupTo ??
-    caller.environment[SERVER_SETTINGS.backupTo.variable] ??
+    caller.environment[SLIPWAY_SETTINGS.backupTo.variable] ??
     "";
   if (address === "") throw new UsageError("--list requires a location, such as s3://bucket/prefix.");
   const bucket = await openBackupBucket(context, address);
@@ -292,7 +292,7 @@ async function listBackups(context: CommandContext, input: string | undefined): 
   context.result(backups, () =>
     rows.length === 0
       ? `${address} contains no backups.`
-      : formatTable(["CREATED", "SIZE", "URL"], rows, terminal),
+      : terminalTable(["CREATED", "SIZE", "URL"], rows, terminal),
   );
 }
 
@@ -300,8 +300,8 @@ async function listBackups(context: CommandContext, input: string | undefined): 
  * Returns the backup at `url`. A prefix is rejected, because its newest backup can come from another installation, such as
  * one that started on an empty volume.
  */
-async function openBucketBackup(context: CommandContext, url: string): Promise<BackupInput> {
-  const [, address, name] = /^(s3:\/\/.+)\/([^/]+\.tar)$/.exec(bucketAddress("The URL", url)) ?? [];
+async function openBucketBackup(context: SlipwayCli, url: string): Promise<RestoreSource> {
+  const [, address, name] = /^(s3:\/\/.+)\/([^/]+\.tar)$/.exec(validateBucketUrl("The URL", url)) ?? [];
   if (address === undefined || name === undefined)
     throw new UsageError(
       `${url} is not the URL of a backup. To list the backups there, run: ${context.command(`backup --list ${url}`)}`,
@@ -310,13 +310,13 @@ async function openBucketBackup(context: CommandContext, url: string): Promise<B
   return { name: url, read: () => bucket.read(name) };
 }
 
-async function openBackupBucket({ options, caller }: CommandContext, address: string): Promise<BackupBucket> {
-  const access = readBucketAccess(options as SettingFlags, caller.environment, caller.folder);
+async function openBackupBucket({ options, caller }: SlipwayCli, address: string): Promise<BackupBucket> {
+  const access = readBucketConfig(options as SettingFlags, caller.environment, caller.folder);
   const { BackupBucket } = await import("../../platform/backup/backup-bucket.ts");
-  return new BackupBucket({ ...access, address: bucketAddress("The URL", address) }, caller.environment);
+  return new BackupBucket({ ...access, address: validateBucketUrl("The URL", address) }, caller.environment);
 }
 
-export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
+export function addMoveDatabaseCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("move-rows")
     .addArgument(new Argument("<to>", "destination database").choices(["mysql", "sqlite"]))
@@ -327,17 +327,17 @@ export function addMoveRowsCommand(program: Command, run: CommandRunner): void {
     .action(run(move));
 }
 
-async function move(context: CommandContext, to: "mysql" | "sqlite"): Promise<void> {
+async function move(context: SlipwayCli, to: "mysql" | "sqlite"): Promise<void> {
   const { options, caller } = context;
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
     );
   const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
-  const { moveRows } = await import("../../platform/database/move-rows.ts");
-  const rows = await moveRows(config, to).catch((error: unknown) => {
+  const { moveRowsToOtherDb } = await import("../../platform/database/move-rows.ts");
+  const rows = await moveRowsToOtherDb(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
-    throw databaseRejection(
+    throw dbRejectedError(
       error.message,
       "Stop Slipway first. If it was started with --keep-apps, traffic is not interrupted.",
     );

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { CanaryHarness } from "../../testing/canary-harness.ts";
-import { runCommandLine } from "../program.ts";
+import { runSlipwayCli } from "../program.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 
 describe("the commands for a canary", () => {
@@ -14,7 +14,7 @@ describe("the commands for a canary", () => {
     const own = new CanaryHarness(world);
     await own.deployFirst();
     let output = "";
-    const exit = runCommandLine(["redeploy", "shop"], cli.caller({ write: (text) => (output += text) }));
+    const exit = runSlipwayCli(["redeploy", "shop"], cli.caller({ write: (text) => (output += text) }));
     await until(() => own.split !== undefined);
     const id = own.split.deployment;
     await own.serve(1, { requests: 9 });

@@ -1,11 +1,11 @@
 import { escapeLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import type { WithPlan } from "../../model/environment-plan.ts";
-import type { CanaryResult } from "../../operations/canaries.ts";
+import type { WithEnvPlan } from "../../model/environment-plan.ts";
+import type { CanaryActionReply } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import { planLines } from "../../text/plan-report.ts";
-import type { CommandRunner } from "../command-context.ts";
+import { envPlanLines } from "../../text/plan-report.ts";
+import type { CliActionWrapper } from "../command-context.ts";
 
 export const SKIP_CANARY_OPTION = [
   "--skip-canary",
@@ -20,7 +20,7 @@ const DESCRIPTIONS: Readonly<Record<CanaryAction, string>> = {
 };
 
 /** Adds the commands that control a rollout. They require a deployment ID, so that they cannot affect a newer rollout. */
-export function addCanaryCommands(program: Command, run: CommandRunner): void {
+export function addCanaryCommands(program: Command, run: CliActionWrapper): void {
   const canary = program.command("canary").description("Promote, pause, resume or abort a canary rollout.");
   for (const action of Object.keys(DESCRIPTIONS) as CanaryAction[]) {
     canary
@@ -41,8 +41,8 @@ export function addCanaryCommands(program: Command, run: CommandRunner): void {
   }
 }
 
-function resultText(action: CanaryAction, { outcome, canary, plan }: WithPlan<CanaryResult>): string {
+function resultText(action: CanaryAction, { outcome, canary, plan }: WithEnvPlan<CanaryActionReply>): string {
   const summary = `${outcome === "unchanged" ? "Nothing was changed. " : ""}${escapeLine(canary.summary)}`;
   const live = action === "promote" ? [`${canary.deployment} is live.`] : [];
-  return [summary, ...live, ...planLines(plan)].join("\n");
+  return [summary, ...live, ...envPlanLines(plan)].join("\n");
 }

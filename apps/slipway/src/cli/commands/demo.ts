@@ -3,16 +3,16 @@ import { existsSync } from "node:fs";
 import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
-import type { CommandContext, CommandRunner, ExitCode } from "../command-context.ts";
+import type { SlipwayCli, CliActionWrapper, CliExitCode } from "../command-context.ts";
 
 /** The demos are not part of the product, so this module does not import them statically. */
 const DEMOS = new URL("../../../demos/run-demos.ts", import.meta.url);
 
 /** Runs the demo with this name, or lists the demos if `name` is undefined. */
-export type RunDemos = (context: CommandContext, name: string | undefined, seed: number) => Promise<ExitCode>;
+export type RunDemos = (context: SlipwayCli, name: string | undefined, seed: number) => Promise<CliExitCode>;
 
 /** Adds the `demo` command, which demonstrates Slipway's guarantees on a real instance. */
-export function addDemoCommand(program: Command, run: CommandRunner): void {
+export function addDemoCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("demo")
     .argument("[name]", 'demo to run, or "all"; omit it to list the demos')

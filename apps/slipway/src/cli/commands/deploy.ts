@@ -6,8 +6,8 @@ import type { Command } from "commander";
 
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../web/api/client.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { printStarted, watchDeployment } from "../watch-deployment.ts";
+import type { SlipwayCli, CliActionWrapper } from "../command-context.ts";
+import { printWatchHint, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 
 const RETRY_MS = 500;
@@ -20,7 +20,7 @@ interface DeployOptions {
   readonly detach?: boolean;
 }
 
-export function addDeployCommand(program: Command, run: CommandRunner): void {
+export function addDeployCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("deploy")
     .argument("[folder]", "application directory", ".")
@@ -39,13 +39,13 @@ export function addDeployCommand(program: Command, run: CommandRunner): void {
     .action(
       run(async (context, folder: string, options: DeployOptions) => {
         const started = await begin(context, resolve(context.caller.folder, folder), options);
-        return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
+        return options.detach === true ? printWatchHint(context, started) : watchDeployment(context, started);
       }),
     );
 }
 
 async function begin(
-  context: CommandContext,
+  context: SlipwayCli,
   directory: string,
   { project, env: environment, image, skipCanary }: DeployOptions,
 ): Promise<DeploymentDetail> {
@@ -78,7 +78,7 @@ async function begin(
  * idempotency key makes the retries safe.
  */
 async function send(
-  context: CommandContext,
+  context: SlipwayCli,
   requested: Parameters<SlipwayClient["deploy"]>[0],
 ): Promise<DeploymentDetail> {
   for (let hasStarted = false; ; hasStarted = true) {

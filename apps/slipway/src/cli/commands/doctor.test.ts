@@ -3,8 +3,8 @@ import { writeFileSync } from "node:fs";
 import { createServer } from "node:http";
 import { it } from "node:test";
 
-import { listen } from "../../network/listen.ts";
-import { runCommandLine } from "../program.ts";
+import { tryListenOnPort } from "../../network/listen.ts";
+import { runSlipwayCli } from "../program.ts";
 import { CommandHarness } from "../testing/command-harness.ts";
 
 for (const [when, hasUrl] of [
@@ -21,7 +21,7 @@ for (const [when, hasUrl] of [
     writeFileSync(folder.file("settings.json"), JSON.stringify({ applications: "images", kubernetes }));
     let output = "";
     const write = (text) => (output += text);
-    await runCommandLine(["doctor", "--json", "--config=settings.json"], {
+    await runSlipwayCli(["doctor", "--json", "--config=settings.json"], {
       ...harness.caller({ write, printError: write }),
       environment: { SLIPWAY_DATA: folder.path, ...(hasUrl && { SLIPWAY_URL: api.url }) },
     });
@@ -143,7 +143,7 @@ it("doctor and status fail if the server does not respond", async (test) => {
     timeout.abort();
     request.socket.destroy();
   });
-  const url = `http://127.0.0.1:${await listen(server, 0, "127.0.0.1")}`;
+  const url = `http://127.0.0.1:${await tryListenOnPort(server, 0, "127.0.0.1")}`;
   const { regions } = await findingsOf(harness, url);
   assert.deepEqual(
     [regions.isFine, regions.text],

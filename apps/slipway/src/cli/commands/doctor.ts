@@ -7,17 +7,17 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
-import { errorReason } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
-import { listen } from "../../network/listen.ts";
+import { tryListenOnPort } from "../../network/listen.ts";
 import type { DoctorFinding } from "../../platform/check-connectors.ts";
-import { readConfig, type Config, type SettingFlags } from "../../platform/config.ts";
-import { isProcessAlive, readServerInfo, type ServerInfo } from "../../platform/data-lock.ts";
+import { readSlipwayConfig, type Config, type SettingFlags } from "../../platform/config.ts";
+import { isProcessAlive, readSlipwayProcessInfo, type SlipwayProcessInfo } from "../../platform/data-lock.ts";
 import { locateDatabase } from "../../platform/database/database-location.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
-import { findSlipway, NotRunningError } from "../connection.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
+import { findSlipwayServer, NotRunningError } from "../connection.ts";
 
 const BYTES_PER_GB = 1024 ** 3;
 /** The approximate disk space that the build of a large application needs. */
@@ -43,7 +43,7 @@ const WINDOWS_LIMITS: DoctorFinding = skipped(
   "unavailable: Python, containers, one-off commands, graceful shutdown of instances, the build memory limit. Use WSL for these.",
 );
 
-export function addDoctorCommand(program: Command, run: CommandRunner): void {
+export function addDoctorCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("doctor")
     .summary("check this machine's tools, disk, ports and connections")
@@ -65,19 +65,19 @@ export function addDoctorCommand(program: Command, run: CommandRunner): void {
             )
             .join("\n"),
         );
-        return findings.every(({ isFine }) => isFine) ? ExitCode.ok : ExitCode.failed;
+        return findings.every(({ isFine }) => isFine) ? CliExitCode.ok : CliExitCode.failed;
       }),
     );
 }
 
-async function runChecks(context: CommandContext): Promise<readonly DoctorFinding[]> {
+async function runChecks(context: SlipwayCli): Promise<readonly DoctorFinding[]> {
   const { caller, options } = context;
-  const config = readConfig(options as SettingFlags, caller.environment, caller.folder);
+  const config = readSlipwayConfig(options as SettingFlags, caller.environment, caller.folder);
   const { dataDirectory, edgePort, controlPort } = config;
-  const run = readServerInfo(dataDirectory);
+  const run = readSlipwayProcessInfo(dataDirectory);
   const isRunning = run !== undefined && isProcessAlive(run.pid);
   const { isEdgeRunning } = await import("../../platform/detached-processes.ts");
-  const { checkConnectors } = await import("../../platform/check-connectors.ts");
+  const { checkExternalServices } = await import("../../platform/check-connectors.ts");
   const edge = {
     subject: "visitors",
     isFine: true,
@@ -90,7 +90,7 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
     ...(await findBuildTools(config)),
     freeSpace(dataDirectory),
     ...(await findDatabase(config, isRunning)),
-    ...(await checkConnectors(config)),
+    ...(await checkExternalServices(config)),
     ...(isRunning ? await regionProblems(context, dataDirectory) : []),
     ...(await findBackups(dataDirectory)),
     isRunning
@@ -101,7 +101,7 @@ async function runChecks(context: CommandContext): Promise<readonly DoctorFindin
 }
 
 /** Every command accepts --url and --token, but this command checks only the local machine. */
-function findUnusedOptions({ options }: CommandContext, dataDirectory: string): readonly DoctorFinding[] {
+function findUnusedOptions({ options }: SlipwayCli, dataDirectory: string): readonly DoctorFinding[] {
   if (options.url === undefined && options.token === undefined) return [];
   const text = `doctor does not use --url or --token. It checks this machine and ${dataDirectory}`;
   return [skipped("remote server", text)];
@@ -111,7 +111,7 @@ function skipped(subject: string, text: string): DoctorFinding {
   return { subject, isFine: true, isSkipped: true, text };
 }
 
-function describeProcess({ pid, control }: ServerInfo): string {
+function describeProcess({ pid, control }: SlipwayProcessInfo): string {
   return control === undefined ? `starting as process ${pid}` : `running as process ${pid} at ${control}`;
 }
 
@@ -130,11 +130,11 @@ async function findDatabase(config: Config, isRunning: boolean): Promise<readonl
 }
 
 /** Only the running server knows whether the edge replicas have its routes, which regions it lacks, and what is stopped. */
-async function regionProblems({ caller }: CommandContext, data: string): Promise<readonly DoctorFinding[]> {
+async function regionProblems({ caller }: SlipwayCli, data: string): Promise<readonly DoctorFinding[]> {
   try {
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
     // token may belong to another server.
-    const { client } = findSlipway({ data }, {}, caller.folder);
+    const { client } = findSlipwayServer({ data }, {}, caller.folder);
     const lagging = (await client.machine()).regions.flatMap(({ name, edge }) =>
       edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
     );
@@ -158,7 +158,7 @@ async function regionProblems({ caller }: CommandContext, data: string): Promise
     // The process holds the data directory but has no API, because it is starting or running an offline backup or restore.
     if (error instanceof NotRunningError)
       return [skipped("regions", "not checked, because Slipway is not accepting requests yet")];
-    return [{ subject: "regions", isFine: false, text: `not checked: ${errorReason(error)}` }];
+    return [{ subject: "regions", isFine: false, text: `not checked: ${errorSummary(error)}` }];
   }
 }
 
@@ -215,7 +215,7 @@ function freeSpace(directory: string): DoctorFinding {
 /** Checks whether a port is free. If it is in use, Slipway picks one of the following ports. */
 async function freePort(what: string, port: number): Promise<DoctorFinding> {
   const server = createServer();
-  const isFree = (await listen(server, port, "127.0.0.1")) !== undefined;
+  const isFree = (await tryListenOnPort(server, port, "127.0.0.1")) !== undefined;
   server.close();
   const text = isFree
     ? `port ${port} is free`

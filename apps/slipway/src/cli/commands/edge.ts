@@ -3,10 +3,10 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { readConfig, SERVER_SETTINGS, UsageError, type SettingFlags } from "../../platform/config.ts";
+import { readSlipwayConfig, SLIPWAY_SETTINGS, UsageError, type SettingFlags } from "../../platform/config.ts";
 import type { EdgeReplicaOptions } from "../../proxy/replica/edge-replica.ts";
-import { NAMESPACE_PATTERN, REGION_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
+import { K8S_NAMESPACE_PATTERN, REGION_NAME_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 
 const OWN_NAMESPACE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace";
 const PORT_MAX = 65_535;
@@ -22,7 +22,7 @@ interface EdgeOptions extends SettingFlags {
 }
 
 /** Adds the `edge` command, which runs one edge replica. */
-export function addEdgeCommand(program: Command, run: CommandRunner): void {
+export function addEdgeCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("edge")
     .summary("run an edge replica in a Kubernetes region")
@@ -38,7 +38,7 @@ export function addEdgeCommand(program: Command, run: CommandRunner): void {
     .action(run(runReplica));
 }
 
-async function runReplica(context: CommandContext): Promise<ExitCode> {
+async function runReplica(context: SlipwayCli): Promise<CliExitCode> {
   const options = toReplicaOptions(context);
   const { EdgeReplica } = await import("../../proxy/replica/edge-replica.ts");
   const stop = new AbortController();
@@ -47,23 +47,25 @@ async function runReplica(context: CommandContext): Promise<ExitCode> {
   process.on("uncaughtException", (error) =>
     options.log(`The edge replica recovered from an internal error: ${error.stack ?? error.message}`),
   );
-  return (await new EdgeReplica(options).run(stop.signal)) === "stopped" ? ExitCode.ok : ExitCode.failed;
+  return (await new EdgeReplica(options).run(stop.signal)) === "stopped"
+    ? CliExitCode.ok
+    : CliExitCode.failed;
 }
 
-function toReplicaOptions(command: CommandContext): EdgeReplicaOptions {
+function toReplicaOptions(command: SlipwayCli): EdgeReplicaOptions {
   const options = command.options as EdgeOptions;
   const { environment, folder } = command.caller;
   const { region: name, namespace = ownNamespace(), kubeconfig, context } = options;
-  if (!REGION_PATTERN.test(name))
+  if (!REGION_NAME_PATTERN.test(name))
     throw new UsageError(`--region is "${name}", but must be a region name, such as "eu-1".`);
-  if (!NAMESPACE_PATTERN.test(namespace))
+  if (!K8S_NAMESPACE_PATTERN.test(namespace))
     throw new UsageError(
       `--namespace is "${namespace}", but must consist of lowercase letters, digits and hyphens.`,
     );
   if (context !== undefined && kubeconfig === undefined)
     throw new UsageError("--context requires --kubeconfig.");
-  const host = options.host ?? (environment[SERVER_SETTINGS.host.variable] || "0.0.0.0");
-  const { edge, edgePort } = readConfig({ ...options, host }, environment, folder);
+  const host = options.host ?? (environment[SLIPWAY_SETTINGS.host.variable] || "0.0.0.0");
+  const { edge, edgePort } = readSlipwayConfig({ ...options, host }, environment, folder);
   return {
     cluster: {
       name,

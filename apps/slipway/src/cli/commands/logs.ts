@@ -1,14 +1,14 @@
 import { escapeLine } from "@holdfast/ui/text";
 import { Option, type Command } from "commander";
 
-import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../model/log-sources.ts";
-import { workerLabels, workerLogName } from "../../model/workers.ts";
-import type { LogEntry } from "../../operations/logs.ts";
+import { ALL_LOGS_SOURCE, BUILD_LOG_ID } from "../../model/log-sources.ts";
+import { workerInstanceIds, workerLogName } from "../../model/workers.ts";
+import type { DeploymentLogLine } from "../../operations/logs.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import { formatTable } from "../../text/table.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { findTarget } from "../target.ts";
+import { terminalTable } from "../../text/table.ts";
+import type { SlipwayCli, CliActionWrapper } from "../command-context.ts";
+import { findCliTarget } from "../target.ts";
 
 const SELECTORS = ["build", "region", "process"];
 const UNKNOWN_TIME = "-".padEnd(new Date(0).toISOString().length);
@@ -26,7 +26,7 @@ interface LogOptions {
   readonly timestamps?: boolean;
 }
 
-export function addLogCommands(program: Command, run: CommandRunner): void {
+export function addLogCommands(program: Command, run: CliActionWrapper): void {
   program
     .command("logs")
     .argument("[deployment]", "deployment ID, or a project name for its live deployment")
@@ -65,32 +65,32 @@ export function addLogCommands(program: Command, run: CommandRunner): void {
           action === "run" ? `${target}: ${escapeLine(String(detail["command"]))}` : target,
         ]);
         context.result(entries, () =>
-          formatTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
+          terminalTable(["TIME", "ACTOR", "ACTION", "TARGET"], rows, context.caller.terminal),
         );
       }),
     );
 }
 
-async function showLog(context: CommandContext, arg: string | undefined, options: LogOptions): Promise<void> {
+async function showLog(context: SlipwayCli, arg: string | undefined, options: LogOptions): Promise<void> {
   const { client, caller } = context;
-  const target = await findTarget(context, arg, options.env);
+  const target = await findCliTarget(context, arg, options.env);
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined)
     throw new UsageError(`The environment has no live deployment. See ${context.command("list")}`);
   const source =
-    options.all === true ? ALL_INSTANCES_LOG : (options.source ?? (await selectLog(context, id, options)));
+    options.all === true ? ALL_LOGS_SOURCE : (options.source ?? (await selectLog(context, id, options)));
   const { search, timestamps = false } = options;
   const query = {
     source,
     lines: parseNumber("--lines", options.lines),
     ...(search === undefined ? {} : { search }),
   };
-  const format = ({ at, source: name, text }: LogEntry): string => {
+  const format = ({ at, source: name, text }: DeploymentLogLine): string => {
     const time = at === undefined ? UNKNOWN_TIME : new Date(at).toISOString();
-    return `${timestamps ? `${time} ` : ""}${source === ALL_INSTANCES_LOG ? `[${name}] ` : ""}${escapeLine(text)}`;
+    return `${timestamps ? `${time} ` : ""}${source === ALL_LOGS_SOURCE ? `[${name}] ` : ""}${escapeLine(text)}`;
   };
   // Request entries only if they are needed, because older servers reject the parameter.
-  const needsEntries = timestamps || source === ALL_INSTANCES_LOG;
+  const needsEntries = timestamps || source === ALL_LOGS_SOURCE;
   if (options.follow !== true) {
     const log = await (needsEntries ? client.logEntries(id, query) : client.log(id, query));
     context.result(log, () =>
@@ -114,13 +114,13 @@ async function showLog(context: CommandContext, arg: string | undefined, options
 }
 
 /** Returns the log that `--build`, `--region` and `--process` select, and mentions the logs of other processes. */
-async function selectLog(context: CommandContext, id: string, options: LogOptions): Promise<string> {
+async function selectLog(context: SlipwayCli, id: string, options: LogOptions): Promise<string> {
   const detail = await context.client.deployment(id);
   const region = options.region ?? detail.regions[0];
   // A deployment that has never started has only a build log.
-  if (options.build === true || region === undefined) return BUILD_LOG;
+  if (options.build === true || region === undefined) return BUILD_LOG_ID;
   const { process: label = "web" } = options;
-  const others = workerLabels(detail.workers).filter(
+  const others = workerInstanceIds(detail.workers).filter(
     (each) => options.process === undefined || each.startsWith(`${label}.`),
   );
   if (others.length > 0 && context.options.json !== true)

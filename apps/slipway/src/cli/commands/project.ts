@@ -3,9 +3,9 @@ import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import type { EnvironmentName } from "../../web/api/client.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
-import { confirm } from "../prompts.ts";
+import type { EnvRef } from "../../web/api/client.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
+import { promptYesNo } from "../prompts.ts";
 import { isBackupArgument, restoreBackupFile } from "./backup.ts";
 
 interface DeleteOptions {
@@ -15,7 +15,7 @@ interface DeleteOptions {
   readonly yes?: boolean;
 }
 
-export function addProjectCommands(program: Command, run: CommandRunner): void {
+export function addProjectCommands(program: Command, run: CliActionWrapper): void {
   program
     .command("delete")
     .argument("<project>")
@@ -35,7 +35,7 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
           throw new UsageError(`--after must be a duration such as "3d" or "12h", but is "${after}".`);
         const date = dateText(Date.now() + delay);
         const question = `${project} will go offline now and will be deleted with all its files on ${date}.\nTo restore it before then: ${context.command(`restore ${project}`)}\nContinue?`;
-        if (yes !== true && !(await confirm(context.caller, question))) return ExitCode.overtaken;
+        if (yes !== true && !(await promptYesNo(context.caller, question))) return CliExitCode.overtaken;
         const planned = await context.client.deleteProject(project, {
           after: `${delay}ms`,
           ...(reason === undefined ? {} : { reason }),
@@ -47,7 +47,7 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
                 planned.isOld ? " The deletion was already scheduled." : ""
               }\nTo restore it: ${context.command(`restore ${project}`)}`,
         );
-        return ExitCode.ok;
+        return CliExitCode.ok;
       }),
     );
   program
@@ -67,16 +67,16 @@ export function addProjectCommands(program: Command, run: CommandRunner): void {
 }
 
 async function removePreview(
-  context: CommandContext,
-  target: Required<EnvironmentName>,
+  context: SlipwayCli,
+  target: Required<EnvRef>,
   isConfirmed: boolean,
-): Promise<ExitCode> {
+): Promise<CliExitCode> {
   const name = `${target.project} (${target.environment})`;
   const question = `${name} will be deleted with all its files. Continue?`;
-  if (!isConfirmed && !(await confirm(context.caller, question))) return ExitCode.overtaken;
+  if (!isConfirmed && !(await promptYesNo(context.caller, question))) return CliExitCode.overtaken;
   await context.client.removePreview(target);
   context.result({ removed: target }, () => `${name} is being removed.`);
-  return ExitCode.ok;
+  return CliExitCode.ok;
 }
 
 /** Formats a time in the user's time zone. */

@@ -4,8 +4,8 @@ import type { Command } from "commander";
 
 import { UsageError } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
-import { resolveEnvironment } from "../target.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
+import { resolveCliEnvironment } from "../target.ts";
 
 /** The maximum input chunk size. Encoded as Base64, a chunk fits in one request body. */
 const INPUT_BYTES = 512 * 1024;
@@ -13,7 +13,7 @@ const INPUT_BYTES = 512 * 1024;
 const EXIT_NOT_FOUND = 127;
 const EXIT_BROKEN_PIPE = 141;
 
-export function addRunCommand(program: Command, run: CommandRunner): void {
+export function addRunCommand(program: Command, run: CliActionWrapper): void {
   program
     .command("run")
     .usage("[options] [project] -- <command...>")
@@ -35,7 +35,7 @@ export function addRunCommand(program: Command, run: CommandRunner): void {
           throw new UsageError(
             `Specify the command after "--": ${context.words.program} run [project] -- node seed.js`,
           );
-        const { place } = await resolveEnvironment(context, before === 1 ? first : undefined, env);
+        const { place } = await resolveCliEnvironment(context, before === 1 ? first : undefined, env);
         const code = await follow(context, (signal) =>
           context.client.run(place, { command, hasInput: true }, signal),
         );
@@ -49,8 +49,8 @@ export function addRunCommand(program: Command, run: CommandRunner): void {
 }
 
 async function follow(
-  context: CommandContext,
-  begin: (signal: AbortSignal) => ReturnType<CommandContext["client"]["run"]>,
+  context: SlipwayCli,
+  begin: (signal: AbortSignal) => ReturnType<SlipwayCli["client"]["run"]>,
 ): Promise<number> {
   const { client, caller } = context;
   const leave = new AbortController();
@@ -74,8 +74,8 @@ async function follow(
           caller.printError(
             `The command was terminated because ${started?.deployment} was stopped or replaced.`,
           );
-        if (isInterrupted) return ExitCode.interrupted;
-        return event.isCutOff && event.code === 0 ? ExitCode.failed : event.code;
+        if (isInterrupted) return CliExitCode.interrupted;
+        return event.isCutOff && event.code === 0 ? CliExitCode.failed : event.code;
       } else if (!(await write(caller.outputs[event.kind], event.data))) return EXIT_BROKEN_PIPE;
     }
   } catch (error) {
@@ -85,14 +85,14 @@ async function follow(
     leave.abort();
     caller.input.destroy();
   }
-  if (isInterrupted) return ExitCode.interrupted;
+  if (isInterrupted) return CliExitCode.interrupted;
   caller.printError(
     "The command was terminated because the connection to Slipway was lost. It may have partially completed.",
   );
-  return ExitCode.failed;
+  return CliExitCode.failed;
 }
 
-async function sendInput({ client, caller }: CommandContext, id: string): Promise<void> {
+async function sendInput({ client, caller }: SlipwayCli, id: string): Promise<void> {
   const send = async (data: Buffer, isLast: boolean): Promise<void> => {
     while (!(await client.writeToCommand(id, { data: data.toString("base64"), isLast }))); // The server delays its response, so this is not a busy loop.
   };

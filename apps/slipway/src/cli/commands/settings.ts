@@ -3,20 +3,20 @@ import { resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { ALL_PREVIEWS, PRODUCTION } from "../../model/environment-names.ts";
-import { errorReason } from "../../model/error-reason.ts";
+import { ALL_PREVIEWS_ENV_NAME, PRODUCTION } from "../../model/environment-names.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import type { CertificateState } from "../../model/interfaces/certificates.ts";
-import { ROLES } from "../../model/token-scope.ts";
+import { TOKEN_ROLES } from "../../model/token-scope.ts";
 import type { DomainView } from "../../operations/domains.ts";
-import type { VariableChange } from "../../operations/variables.ts";
+import type { EnvVarChangeResult } from "../../operations/variables.ts";
 import { UsageError } from "../../platform/config.ts";
-import { certificateProblems } from "../../text/certificate-report.ts";
+import { certificateProblemLines } from "../../text/certificate-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import { formatTable } from "../../text/table.ts";
-import type { EnvironmentName } from "../../web/api/client.ts";
-import type { CommandContext, CommandRunner } from "../command-context.ts";
-import { readSecret, decodeInput } from "../prompts.ts";
-import { resolveEnvironment, requireOneProject } from "../target.ts";
+import { terminalTable } from "../../text/table.ts";
+import type { EnvRef } from "../../web/api/client.ts";
+import type { SlipwayCli, CliActionWrapper } from "../command-context.ts";
+import { promptForSecret, decodeUserText } from "../prompts.ts";
+import { resolveCliEnvironment, requireOneProject } from "../target.ts";
 
 interface TargetOptions {
   readonly project?: string;
@@ -31,7 +31,7 @@ const SECRET = "(secret)";
 
 type SetOptions = OwnerOptions & { readonly plain?: boolean };
 
-export function addSettingsCommands(program: Command, run: CommandRunner): void {
+export function addEnvVarAndDomainCommands(program: Command, run: CliActionWrapper): void {
   addVariables(program, run);
   const domain = program.command("domain").description("Manage custom domains.");
   withTarget(domain.command("add").argument("<host>"))
@@ -62,12 +62,12 @@ export function addSettingsCommands(program: Command, run: CommandRunner): void 
     );
 }
 
-function domainTable({ caller }: CommandContext, domains: readonly DomainView[]): string {
+function domainTable({ caller }: SlipwayCli, domains: readonly DomainView[]): string {
   if (domains.length === 0) return "No custom domains.";
   const now = Date.now();
   const rows = domains.map(({ host, certificate }) => [host, httpsText(certificate, now)]);
-  const problems = certificateProblems(domains, now).map((line) => `\n${line}`);
-  return [formatTable(["HOST", "HTTPS"], rows, caller.terminal), ...problems].join("\n");
+  const problems = certificateProblemLines(domains, now).map((line) => `\n${line}`);
+  return [terminalTable(["HOST", "HTTPS"], rows, caller.terminal), ...problems].join("\n");
 }
 
 function httpsText(certificate: CertificateState | undefined, now: number): string {
@@ -84,7 +84,7 @@ function httpsNote({ certificate }: DomainView): string {
   return problem === undefined ? " A certificate has been requested." : ` No certificate: ${problem} ${hint}`;
 }
 
-function addVariables(program: Command, run: CommandRunner): void {
+function addVariables(program: Command, run: CliActionWrapper): void {
   const env = program
     .command("env")
     .description("Manage environment variables. Changes apply to the next deployment.");
@@ -102,7 +102,7 @@ function addVariables(program: Command, run: CommandRunner): void {
         const end = arg.indexOf("=");
         const name = end === -1 ? arg : arg.slice(0, end);
         const target = await resolveOwner(context, options);
-        const value = end === -1 ? await readSecret(context.caller, name) : arg.slice(end + 1);
+        const value = end === -1 ? await promptForSecret(context.caller, name) : arg.slice(end + 1);
         printChange(
           context,
           await context.client.setVariable(target, name, { value, isSecret: plain !== true }),
@@ -122,7 +122,7 @@ function addVariables(program: Command, run: CommandRunner): void {
         context.result(variables, () =>
           rows.length === 0
             ? "No variables."
-            : formatTable(["NAME", "VALUE", "CHANGED"], rows, context.caller.terminal),
+            : terminalTable(["NAME", "VALUE", "CHANGED"], rows, context.caller.terminal),
         );
       }),
     );
@@ -136,7 +136,7 @@ function addVariables(program: Command, run: CommandRunner): void {
   addImport(env, run);
 }
 
-function addImport(env: Command, run: CommandRunner): void {
+function addImport(env: Command, run: CliActionWrapper): void {
   withOwner(env.command("import").argument("[file]", "file to import, such as .env; default: standard input"))
     .option("--plain", "store the values as plain text instead of as secrets; env list shows them")
     .description(
@@ -146,8 +146,8 @@ function addImport(env: Command, run: CommandRunner): void {
       run(async (context, path: string | undefined, { plain, ...options }: SetOptions) => {
         const file =
           path === undefined
-            ? await readSecret(context.caller, "the file")
-            : decodeInput(context.caller, readFile(context, path));
+            ? await promptForSecret(context.caller, "the file")
+            : decodeUserText(context.caller, readFile(context, path));
         const target = await resolveOwner(context, options);
         printChange(
           context,
@@ -163,11 +163,8 @@ function withTarget(command: Command): Command {
     .option("--env <name>", "environment; default: production");
 }
 
-async function resolveTarget(
-  context: CommandContext,
-  { project, env }: TargetOptions,
-): Promise<EnvironmentName> {
-  return (await resolveEnvironment(context, project, env)).place;
+async function resolveTarget(context: SlipwayCli, { project, env }: TargetOptions): Promise<EnvRef> {
+  return (await resolveCliEnvironment(context, project, env)).place;
 }
 
 function withOwner(command: Command): Command {
@@ -176,12 +173,12 @@ function withOwner(command: Command): Command {
 
 /** Returns the project and environment that own the variables. Neither has to exist yet. */
 async function resolveOwner(
-  { client }: CommandContext,
+  { client }: SlipwayCli,
   { project, env, previews }: OwnerOptions,
-): Promise<EnvironmentName> {
+): Promise<EnvRef> {
   if (previews === true && env !== undefined)
     throw new UsageError("--env and --previews cannot be used together.");
-  const environment = previews === true ? ALL_PREVIEWS : (env ?? PRODUCTION);
+  const environment = previews === true ? ALL_PREVIEWS_ENV_NAME : (env ?? PRODUCTION);
   if (project !== undefined) return { project, environment };
   const projects = await client.projects();
   if (projects.length === 0)
@@ -189,27 +186,27 @@ async function resolveOwner(
   return { project: requireOneProject(projects).name, environment };
 }
 
-function readFile({ caller }: CommandContext, path: string): Uint8Array {
+function readFile({ caller }: SlipwayCli, path: string): Uint8Array {
   try {
     return readFileSync(resolve(caller.folder, path));
   } catch (error) {
-    throw new UsageError(`${path} cannot be read: ${errorReason(error)}`);
+    throw new UsageError(`${path} cannot be read: ${errorSummary(error)}`);
   }
 }
 
-function printChange(context: CommandContext, change: VariableChange): void {
+function printChange(context: SlipwayCli, change: EnvVarChangeResult): void {
   const names = change.changed.length === 0 ? "" : `${change.changed.join(", ")}. `;
   context.result(change, () => `${names}${change.note}`);
 }
 
 type CreateOptions = { readonly role: string; readonly project?: readonly string[] };
 
-export function addTokenCommands(program: Command, run: CommandRunner): void {
+export function addTokenCommands(program: Command, run: CliActionWrapper): void {
   const tokens = program.command("tokens").description("Manage access tokens.");
   tokens
     .command("create")
     .argument("<name>", "name that identifies the token in the audit log")
-    .option("--role <role>", `role of the token: ${ROLES.join(", ")}`, "deploy")
+    .option("--role <role>", `role of the token: ${TOKEN_ROLES.join(", ")}`, "deploy")
     .option(
       "--project <name>",
       "limit the token to this project (repeatable); default: all projects",
@@ -218,9 +215,9 @@ export function addTokenCommands(program: Command, run: CommandRunner): void {
     .description("Create a token and print it. The token is shown only once.")
     .action(
       run(async (context, name: string, options: CreateOptions) => {
-        const role = ROLES.find((each) => each === options.role);
+        const role = TOKEN_ROLES.find((each) => each === options.role);
         if (role === undefined)
-          throw new UsageError(`--role must be one of ${ROLES.join(", ")}, but is "${options.role}".`);
+          throw new UsageError(`--role must be one of ${TOKEN_ROLES.join(", ")}, but is "${options.role}".`);
         const made = await context.client.createToken({
           name,
           role,
@@ -244,7 +241,7 @@ export function addTokenCommands(program: Command, run: CommandRunner): void {
           projects?.join(", ") ?? "(all)",
         ]);
         context.result(found, () =>
-          formatTable(["ID", "NAME", "ROLE", "USED", "PROJECTS"], rows, context.caller.terminal),
+          terminalTable(["ID", "NAME", "ROLE", "USED", "PROJECTS"], rows, context.caller.terminal),
         );
       }),
     );

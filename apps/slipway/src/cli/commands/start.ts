@@ -3,22 +3,22 @@ import { join, resolve } from "node:path";
 
 import type { Command } from "commander";
 
-import { closestName } from "../../model/closest-name.ts";
+import { closestKnownName } from "../../model/closest-name.ts";
 import { rejectPartialRestore } from "../../platform/backup-error.ts";
 import {
   dataDirFlags,
   resolveDataDir,
-  readConfig,
+  readSlipwayConfig,
   UsageError,
   type Config,
   type SettingFlags,
 } from "../../platform/config.ts";
-import { DataLockedError, lockData, readServerInfo } from "../../platform/data-lock.ts";
-import { pathArgument, stopHint } from "../../text/shell-hints.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
+import { DataLockedError, lockDataDir, readSlipwayProcessInfo } from "../../platform/data-lock.ts";
+import { quotePathArgument, stopSlipwayHint } from "../../text/shell-hints.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import { explicitServerUrl } from "../connection.ts";
 import { runningAppsNotice } from "../failure.ts";
-import type { StartCommand } from "../foreground.ts";
+import type { SlipwayStartOptions } from "../foreground.ts";
 
 interface StartOptions extends SettingFlags {
   readonly once?: boolean;
@@ -29,7 +29,7 @@ interface StartOptions extends SettingFlags {
 const KEEP_APPS = ["--keep-apps", "keep applications running when Slipway stops"] as const;
 
 /** Adds the commands that run the Slipway server: the default command and `serve`. */
-export function addStartCommands(program: Command, run: CommandRunner): void {
+export function addServerStartCommands(program: Command, run: CliActionWrapper): void {
   program
     .argument("[folder]", "application to deploy on startup; default: the sample application")
     .option("--once", "exit when the deployment finishes")
@@ -59,19 +59,19 @@ export function addStartCommands(program: Command, run: CommandRunner): void {
     .action(run(stopApps));
 }
 
-async function stopApps(context: CommandContext): Promise<ExitCode> {
+async function stopApps(context: SlipwayCli): Promise<CliExitCode> {
   const { options, caller } = context;
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "end-apps works only on the local machine. Specify the data directory: --data FOLDER",
     );
   const directory = resolveDataDir(options, caller.environment, caller.folder);
-  if (readServerInfo(directory) === undefined && !existsSync(join(directory, "edge")))
+  if (readSlipwayProcessInfo(directory) === undefined && !existsSync(join(directory, "edge")))
     throw new UsageError(`Slipway has never run on ${directory}.`);
-  const { stopDetached } = await import("../../platform/detached-processes.ts");
+  const { stopDetachedProcesses } = await import("../../platform/detached-processes.ts");
   try {
-    const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
-    const ended = await stopDetached(directory).finally(() => lock.release());
+    const lock = lockDataDir(directory, { pid: process.pid, startedAt: new Date().toISOString() });
+    const ended = await stopDetachedProcesses(directory).finally(() => lock.release());
     const { edge, instances } = ended;
     const parts = [
       ...(edge ? ["the edge proxy"] : []),
@@ -80,25 +80,25 @@ async function stopApps(context: CommandContext): Promise<ExitCode> {
     context.result(ended, () =>
       parts.length === 0 ? `Nothing is running on ${directory}.` : `Stopped ${parts.join(" and ")}.`,
     );
-    return ExitCode.ok;
+    return CliExitCode.ok;
   } catch (error) {
     if (!(error instanceof DataLockedError)) throw error;
     caller.printError(
       `${error.message} Stop it first. Without --keep-apps, that also stops its applications.`,
     );
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
 }
 
 async function start(
-  context: CommandContext,
+  context: SlipwayCli,
   options: StartOptions,
-  deploy: StartCommand["deploy"],
-): Promise<ExitCode> {
+  deploy: SlipwayStartOptions["deploy"],
+): Promise<CliExitCode> {
   const { caller } = context;
-  const config = readConfig(options, caller.environment, caller.folder);
+  const config = readSlipwayConfig(options, caller.environment, caller.folder);
   if (options.rehearse === true)
-    return (await import("../rehearsal-report.ts")).reportRehearsal(context, config);
+    return (await import("../rehearsal-report.ts")).reportStartupDryRun(context, config);
   if (config.applications === "images" && deploy !== "nothing")
     throw new UsageError(
       `--applications images does not allow deploying a directory. Run: ${caller.program} serve`,
@@ -110,28 +110,32 @@ async function start(
   const command = { deploy, once, keepApps, program: caller.program };
   try {
     // Load the server lazily. Most commands only call a running Slipway.
-    const { ForegroundServer } = await import("../foreground.ts");
-    return (await ForegroundServer.run(config, command, caller.terminal)) === 0
-      ? ExitCode.ok
-      : ExitCode.failed;
+    const { SlipwayForegroundRunner } = await import("../foreground.ts");
+    return (await SlipwayForegroundRunner.run(config, command, caller.terminal)) === 0
+      ? CliExitCode.ok
+      : CliExitCode.failed;
   } catch (error) {
     if (!(error instanceof DataLockedError)) {
       for (const line of await runningAppsNotice(context)) caller.printError(line);
       throw error;
     }
     caller.printError(lockedText(error, config, command));
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
 }
 
-function lockedText(error: DataLockedError, config: Config, { deploy, program }: StartCommand): string {
+function lockedText(
+  error: DataLockedError,
+  config: Config,
+  { deploy, program }: SlipwayStartOptions,
+): string {
   const pid = error.holder?.pid;
   const flags = dataDirFlags(config);
   const directory = typeof deploy === "object" ? deploy.directory : "path/to/app";
   const rows = [
-    ["deploy to it", `${program} deploy ${pathArgument(directory)}${flags}`],
+    ["deploy to it", `${program} deploy ${quotePathArgument(directory)}${flags}`],
     ["show its status", `${program} status${flags}`],
-    ...(pid === undefined ? [] : [["stop it", stopHint(pid)]]),
+    ...(pid === undefined ? [] : [["stop it", stopSlipwayHint(pid)]]),
     ["start another one", `${program} --data another/directory`],
   ];
   return [error.message, ...rows.map(([what = "", line]) => `  ${what.padEnd(18)}  ${line}`)].join("\n");
@@ -139,7 +143,7 @@ function lockedText(error: DataLockedError, config: Config, { deploy, program }:
 
 function unknownArgument(arg: string, program: Command): UsageError {
   const names = program.commands.map((command) => command.name());
-  const closest = closestName(arg, names);
+  const closest = closestKnownName(arg, names);
   const hint = closest === undefined ? "" : ` Did you mean "${closest}"?`;
   return new UsageError(`"${arg}" is not a command or a directory.${hint}`);
 }

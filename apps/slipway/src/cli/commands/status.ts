@@ -4,23 +4,23 @@ import { shellQuote } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import { renderTerminalLine } from "../../builders/build-log.ts";
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
-import { canaryProgress } from "../../text/canary-report.ts";
-import { certificateProblems } from "../../text/certificate-report.ts";
-import { describeDeployment, formatLiveState } from "../../text/deployment-report.ts";
+import { canaryProgressText } from "../../text/canary-report.ts";
+import { certificateProblemLines } from "../../text/certificate-report.ts";
+import { formatDeployDetail, formatLiveDeploymentState } from "../../text/deployment-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import { sourceText } from "../../text/report.ts";
-import { formatTable } from "../../text/table.ts";
-import { waitSuffix } from "../../text/wait-reasons.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
-import { environmentUrl, findTarget, resolveEnvironment } from "../target.ts";
+import { deploySourceText } from "../../text/report.ts";
+import { terminalTable } from "../../text/table.ts";
+import { waitingStatusSuffix } from "../../text/wait-reasons.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
+import { environmentUrl, findCliTarget, resolveCliEnvironment } from "../target.ts";
 
 type ListOptions = { readonly env?: string; readonly limit: string };
 
-export function addStatusCommands(program: Command, run: CommandRunner): void {
+export function addStatusCommands(program: Command, run: CliActionWrapper): void {
   program
     .command("status")
     .argument("[deployment]", "deployment ID, or a project name for its live deployment")
@@ -57,7 +57,7 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
     .description("Open an application in the browser and print its URL.")
     .action(
       run(async (context, arg: string | undefined, { env }: { readonly env?: string }) => {
-        const { place } = await resolveEnvironment(context, arg, env);
+        const { place } = await resolveCliEnvironment(context, arg, env);
         const url = await environmentUrl(context, place);
         context.result({ url }, () => url);
         if (context.caller.terminal.screen.isTerminal) openBrowser(url);
@@ -65,7 +65,7 @@ export function addStatusCommands(program: Command, run: CommandRunner): void {
     );
 }
 
-async function showAll(context: CommandContext): Promise<void> {
+async function showAll(context: SlipwayCli): Promise<void> {
   const { options, caller, client } = context;
   // Request the projects first for a better error message. The status route returns errors in an older format that has no
   // code or hint.
@@ -100,20 +100,20 @@ async function showAll(context: CommandContext): Promise<void> {
   context.print(
     rows.length === 0
       ? `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`
-      : formatTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
+      : terminalTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
   if (backups !== undefined)
     context.print(`\nBackups\n  ${formatBackupStatus(backups, now).lines.join("\n  ")}`);
   const domains = status.apps.flatMap((each) => each.domains ?? []);
-  const problems = certificateProblems(domains, now);
+  const problems = certificateProblemLines(domains, now);
   if (problems.length > 0) context.print(`\nCertificates\n${problems.join("\n")}`);
   if (notes.size > 0)
     context.print(`\nRegions\n${[...notes].map((note) => `  ${renderTerminalLine(note)}`).join("\n")}`);
   if (files.length > 0)
     context.print(`\nFiles\n${files.map((text) => `  ${renderTerminalLine(text)}`).join("\n")}`);
-  const open = await client.deployments({ status: IN_FLIGHT_STATUSES });
+  const open = await client.deployments({ status: DEPLOYING_STATUSES });
   const canaries = open.flatMap(({ id, canary }) => {
-    const progress = canaryProgress(canary);
+    const progress = canaryProgressText(canary);
     return progress === undefined ? [] : [`  ${id}: ${progress}`];
   });
   if (canaries.length > 0) context.print(`\nCanaries\n${canaries.join("\n")}`);
@@ -134,14 +134,14 @@ function formatState({ deletion }: ProjectView, environment: EnvironmentView, no
   return held === undefined ? "live" : "live, rolled back";
 }
 
-async function showOne(context: CommandContext, arg: string, env: string | undefined): Promise<ExitCode> {
-  const target = await findTarget(context, arg, env);
+async function showOne(context: SlipwayCli, arg: string, env: string | undefined): Promise<CliExitCode> {
+  const target = await findCliTarget(context, arg, env);
   const id = target.kind === "deployment" ? target.id : target.live;
   if (id === undefined) {
     context.caller.printError(
       `${arg} has no live deployment. To list its deployments: ${context.command(`list ${shellQuote(arg)}`)}`,
     );
-    return ExitCode.failed;
+    return CliExitCode.failed;
   }
   const detail = await context.client.deployment(id);
   const url = await environmentUrl(context, detail);
@@ -153,22 +153,22 @@ async function showOne(context: CommandContext, arg: string, env: string | undef
     plan: target.kind === "environment" ? target.plan : undefined,
   };
   context.result({ ...detail, url, plan: info.plan }, () =>
-    describeDeployment(detail, info, context.caller.terminal.style),
+    formatDeployDetail(detail, info, context.caller.terminal.style),
   );
-  return ExitCode.ok;
+  return CliExitCode.ok;
 }
 
-function deploymentTable({ caller }: CommandContext, deployments: readonly DeploymentView[]): string {
+function deploymentTable({ caller }: SlipwayCli, deployments: readonly DeploymentView[]): string {
   const now = Date.now();
   const rows = deployments.map((each) => [
     each.id,
     each.environment,
-    formatLiveState(each) ?? each.status + waitSuffix(each),
+    formatLiveDeploymentState(each) ?? each.status + waitingStatusSuffix(each),
     formatRelative(each.createdAt, now),
     each.actor,
-    sourceText(each.source),
+    deploySourceText(each.source),
   ]);
-  return formatTable(["DEPLOYMENT", "ENVIRONMENT", "STATUS", "BEGUN", "BY", "FROM"], rows, caller.terminal);
+  return terminalTable(["DEPLOYMENT", "ENVIRONMENT", "STATUS", "BEGUN", "BY", "FROM"], rows, caller.terminal);
 }
 
 /** Opens the URL in a browser, without using a shell. Ignores failures, because the URL has already been printed. */

@@ -2,22 +2,22 @@ import { escapeLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
 import type { ActivationResult } from "../../database/activate.ts";
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
-import type { WithPlan } from "../../model/environment-plan.ts";
-import type { RequestView } from "../../operations/request-views.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
+import type { WithEnvPlan } from "../../model/environment-plan.ts";
+import type { EnvRequestView } from "../../operations/request-views.ts";
 import { UsageError } from "../../platform/config.ts";
-import { environmentFlag } from "../../text/deployment-report.ts";
-import { planLines } from "../../text/plan-report.ts";
-import { requestText } from "../../text/wait-reasons.ts";
-import { ExitCode, type CommandContext, type CommandRunner } from "../command-context.ts";
+import { formatEnvFlag } from "../../text/deployment-report.ts";
+import { envPlanLines } from "../../text/plan-report.ts";
+import { envRequestText } from "../../text/wait-reasons.ts";
+import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import {
-  resolveEnvironment,
-  findTarget,
-  printBlocker,
-  runAndReadPlan,
-  type CommandTarget,
+  resolveCliEnvironment,
+  findCliTarget,
+  printBlockingDeployment,
+  runAndReadEnvPlan,
+  type EnvOrDeployArg,
 } from "../target.ts";
-import { printStarted, watchDeployment } from "../watch-deployment.ts";
+import { printWatchHint, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 
 interface TargetOptions {
@@ -35,7 +35,7 @@ type RedeployOptions = TargetOptions & { readonly detach?: boolean; readonly ski
 type RollbackOptions = TargetOptions & ReasonOptions & { readonly to?: string };
 
 /** Adds the commands that switch traffic to another deployment, and that stop or start a deployment. */
-export function addSwitchCommands(program: Command, run: CommandRunner): void {
+export function addTrafficSwitchCommands(program: Command, run: CliActionWrapper): void {
   program
     .command("promote")
     .argument("<deployment>")
@@ -44,7 +44,7 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .option(...REASON)
     .action(
       run(async (context, deployment: string, { reason }: ReasonOptions) => {
-        await printBlocker(context, { kind: "deployment", id: deployment });
+        await printBlockingDeployment(context, { kind: "deployment", id: deployment });
         const made = await context.client.promote(deployment, reason === undefined ? {} : { reason });
         return printSwitch(context, made);
       }),
@@ -60,12 +60,12 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .action(
       run(async (context, arg: string | undefined) => {
         const { deployment, request } = await findCancelTarget(context, arg);
-        const plan = await runAndReadPlan(context, { kind: "deployment", id: deployment }, () =>
+        const plan = await runAndReadEnvPlan(context, { kind: "deployment", id: deployment }, () =>
           context.client.cancel(deployment),
         );
-        const text = request === undefined ? deployment : `The ${requestText(request)}`;
+        const text = request === undefined ? deployment : `The ${envRequestText(request)}`;
         context.result({ deployment, status: "cancelled", plan }, () =>
-          [`${text} was cancelled.`, ...planLines(plan)].join("\n"),
+          [`${text} was cancelled.`, ...envPlanLines(plan)].join("\n"),
         );
       }),
     );
@@ -81,19 +81,19 @@ export function addSwitchCommands(program: Command, run: CommandRunner): void {
     .description("Redeploy the source of an earlier deployment with the current variables.")
     .action(
       run(async (context, arg: string | undefined, options: RedeployOptions) => {
-        const target = await findTarget(context, arg, options.env);
+        const target = await findCliTarget(context, arg, options.env);
         const started = await context.client.redeploy(sourceToRedeploy(context, target), {
           key: crypto.randomUUID(),
           ...(options.skipCanary && { skipCanary: true }),
         });
-        return options.detach === true ? printStarted(context, started) : watchDeployment(context, started);
+        return options.detach === true ? printWatchHint(context, started) : watchDeployment(context, started);
       }),
     );
   addStopAndWake(program, run);
 }
 
 /** If a release or a rollback is in flight, a project name does not determine which source the user wants. */
-function sourceToRedeploy(context: CommandContext, target: CommandTarget): string {
+function sourceToRedeploy(context: SlipwayCli, target: EnvOrDeployArg): string {
   if (target.kind === "deployment") return target.id;
   const { live, latest, competingSource: next } = target;
   const source = live ?? latest;
@@ -106,7 +106,7 @@ function sourceToRedeploy(context: CommandContext, target: CommandTarget): strin
   );
 }
 
-function addRollback(program: Command, run: CommandRunner): void {
+function addRollback(program: Command, run: CliActionWrapper): void {
   program
     .command("rollback")
     .argument("[project]", "project name; optional if there is only one project")
@@ -119,8 +119,8 @@ function addRollback(program: Command, run: CommandRunner): void {
     .option(...REASON)
     .action(
       run(async (context, arg: string | undefined, options: RollbackOptions) => {
-        const { place, live, plan } = await resolveEnvironment(context, arg, options.env);
-        await printBlocker(context, { kind: "environment", place, live });
+        const { place, live, plan } = await resolveCliEnvironment(context, arg, options.env);
+        await printBlockingDeployment(context, { kind: "environment", place, live });
         const { to, reason } = options;
         const made = await context.client.rollBack(place, {
           ...(live === undefined ? {} : { seen: live }),
@@ -134,7 +134,7 @@ function addRollback(program: Command, run: CommandRunner): void {
     );
 }
 
-function addStopAndWake(program: Command, run: CommandRunner): void {
+function addStopAndWake(program: Command, run: CliActionWrapper): void {
   program
     .command("stop")
     .argument("[project]", "project name or deployment ID")
@@ -142,22 +142,22 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
     .description("Stop the live deployment. Requests get an error page until you start it again.")
     .action(
       run(async (context, arg: string | undefined, { env }: TargetOptions) => {
-        const target = await findTarget(context, arg, env);
-        await printBlocker(context, target);
-        const plan = await runAndReadPlan(context, target, () =>
+        const target = await findCliTarget(context, arg, env);
+        await printBlockingDeployment(context, target);
+        const plan = await runAndReadEnvPlan(context, target, () =>
           target.kind === "deployment"
             ? context.client.stopDeployment(target.id)
             : context.client.stop(target.place),
         );
         const name = target.kind === "deployment" ? target.id : target.place.project;
-        const flag = target.kind === "deployment" ? "" : environmentFlag(target.place.environment);
+        const flag = target.kind === "deployment" ? "" : formatEnvFlag(target.place.environment);
         const subject =
           target.kind === "deployment" || flag === "" ? name : `${name} (${target.place.environment})`;
         const isEmpty = target.kind === "environment" && target.live === undefined;
         const text = isEmpty
           ? `${subject} has no live deployment.`
           : `${subject} has stopped. To start it again: ${context.command(`wake ${name}${flag}`)}`;
-        context.result({ stopped: name, plan }, () => [text, ...planLines(plan)].join("\n"));
+        context.result({ stopped: name, plan }, () => [text, ...envPlanLines(plan)].join("\n"));
       }),
     );
   program
@@ -167,15 +167,15 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
     .description("Start a stopped deployment.")
     .action(
       run(async (context, arg: string | undefined, { env }: TargetOptions) => {
-        const target = await findTarget(context, arg, env);
-        await printBlocker(context, target);
+        const target = await findCliTarget(context, arg, env);
+        await printBlockingDeployment(context, target);
         const made =
           target.kind === "deployment"
             ? await context.client.wakeDeployment(target.id)
             : await context.client.wake(target.place);
         if (made.outcome === "superseded") return printSwitch(context, made);
-        context.result(made, () => [`${made.to} is running.`, ...planLines(made.plan)].join("\n"));
-        return ExitCode.ok;
+        context.result(made, () => [`${made.to} is running.`, ...envPlanLines(made.plan)].join("\n"));
+        return CliExitCode.ok;
       }),
     );
 }
@@ -184,7 +184,7 @@ function addStopAndWake(program: Command, run: CommandRunner): void {
  * If the traffic switch had to start the deployment, prints the result of the first request sent to that deployment,
  * including any warnings.
  */
-async function printStart({ client, caller }: CommandContext, deployment: string): Promise<void> {
+async function printStart({ client, caller }: SlipwayCli, deployment: string): Promise<void> {
   const { steps } = await client.deployment(deployment);
   const smokeTest = steps.findLast(({ name }) => name === "visit");
   const previousSwitch = steps.filter(({ name }) => name === "switch").at(-2);
@@ -192,7 +192,7 @@ async function printStart({ client, caller }: CommandContext, deployment: string
   for (const line of smokeTest.note.split("\n")) caller.printError(escapeLine(line));
 }
 
-async function printSwitch(context: CommandContext, made: WithPlan<ActivationResult>): Promise<ExitCode> {
+async function printSwitch(context: SlipwayCli, made: WithEnvPlan<ActivationResult>): Promise<CliExitCode> {
   const { outcome, from, to, plan } = made;
   // The traffic switch has already succeeded, so ignore errors in this follow-up request and still print the result.
   if (outcome === "switch") await printStart(context, to).catch(() => undefined);
@@ -204,8 +204,8 @@ async function printSwitch(context: CommandContext, made: WithPlan<ActivationRes
   };
   const unchanged =
     (plan?.abandoned.length ?? 0) > 0 ? `${to} stays live.` : `Nothing was changed: ${to} is already live.`;
-  context.result(made, () => [text[outcome] ?? unchanged, ...planLines(plan)].join("\n"));
-  return outcome === "superseded" ? ExitCode.overtaken : ExitCode.ok;
+  context.result(made, () => [text[outcome] ?? unchanged, ...envPlanLines(plan)].join("\n"));
+  return outcome === "superseded" ? CliExitCode.overtaken : CliExitCode.ok;
 }
 
 /**
@@ -213,9 +213,9 @@ async function printSwitch(context: CommandContext, made: WithPlan<ActivationRes
  * exactly one matching deployment must be in flight.
  */
 async function findCancelTarget(
-  { client }: CommandContext,
+  { client }: SlipwayCli,
   arg: string | undefined,
-): Promise<{ readonly deployment: string; readonly request: RequestView | undefined }> {
+): Promise<{ readonly deployment: string; readonly request: EnvRequestView | undefined }> {
   const projects = await client.projects();
   const project = projects.find(({ name }) => name === arg);
   const requests = (project === undefined ? projects : [project])
@@ -227,7 +227,7 @@ async function findCancelTarget(
   });
   if (arg !== undefined && project === undefined) return found(arg);
   const open = await client.deployments({
-    status: IN_FLIGHT_STATUSES,
+    status: DEPLOYING_STATUSES,
     ...(project && { project: project.name }),
   });
   const ids = [

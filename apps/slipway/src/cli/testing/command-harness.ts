@@ -3,10 +3,10 @@ import { PassThrough } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { createStyle } from "../../text/printable.ts";
+import { ansiColors } from "../../text/printable.ts";
 import { ApiHarness } from "../../web/api/testing/api-harness.ts";
 import type { CliProcess } from "../command-context.ts";
-import { runCommandLine } from "../program.ts";
+import { runSlipwayCli } from "../program.ts";
 
 export interface CliResult {
   readonly code: number;
@@ -39,7 +39,7 @@ export class CommandHarness implements AsyncDisposable {
   async runWith(input: string, ...words: readonly string[]): Promise<CliResult> {
     let output = "";
     let errors = "";
-    const code = await runCommandLine(
+    const code = await runSlipwayCli(
       words,
       this.caller({
         input,
@@ -67,7 +67,7 @@ export class CommandHarness implements AsyncDisposable {
       program: "slipway",
       terminal: {
         screen: { isTerminal: this.isTerminal, columns: 100, write: (text) => void write(text) },
-        style: createStyle(false),
+        style: ansiColors(false),
         keys: undefined,
       },
       input: stdin as unknown as NodeJS.ReadStream,

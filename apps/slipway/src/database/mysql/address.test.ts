@@ -4,9 +4,9 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readMysqlAddress, formatMysqlAddress } from "./address.ts";
+import { parseSlipwayMysqlUrl, formatMysqlAddress } from "./address.ts";
 
-const read = (text, folder = "/") => readMysqlAddress(text, folder);
+const read = (text, folder = "/") => parseSlipwayMysqlUrl(text, folder);
 
 it("accepts a literal or percent-encoded password", () => {
   for (const password of ["p@ss:w/rd?x=1#&", "100%", "a b\\'\"ü", "@db/other"]) {

@@ -28,7 +28,7 @@ const FORM =
 const LOOPBACK = /^(localhost|127\.\d+\.\d+\.\d+|::1)$/i;
 
 /** Parses a MySQL URL. File paths are relative to `folder`. Error messages complete the sentence "--database …". */
-export function readMysqlAddress(text: string, folder: string): MysqlAddress {
+export function parseSlipwayMysqlUrl(text: string, folder: string): MysqlAddress {
   const parts = FORM.exec(text)?.groups ?? {};
   const { user = "", password = "", database = "", query = "" } = parts;
   const host = parts["host"]?.replace(/^\[|\]$/g, "");

@@ -15,10 +15,15 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorReason } from "../../model/error-reason.ts";
-import { databaseRejection, type DatabaseError } from "../database-error.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { dbRejectedError, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
-import { OWNER_TABLE, acquireDatabase, type DatabaseOwner, type DatabaseOwnerRow } from "./ownership.ts";
+import {
+  DB_OWNER_TABLE,
+  lockMysqlOwnership,
+  type DatabaseOwner,
+  type DatabaseOwnerRow,
+} from "./ownership.ts";
 import { isDdlAlreadyApplied, toDatabaseError } from "./server-errors.ts";
 import { MysqlSession, type MysqlResult } from "./session.ts";
 
@@ -56,7 +61,7 @@ export interface MysqlOptions {
   readonly idleMs?: number;
 }
 
-export class MysqlConnection {
+export class ReconnectingMysqlClient {
   readonly #options: MysqlOptions;
   readonly #run = `slipway-run-${randomUUID()}`;
   #session: MysqlSession | undefined = undefined;
@@ -200,7 +205,7 @@ export class MysqlConnection {
     const session = (this.#session = new MysqlSession(address, idleMs));
     await session.begin();
     const mayClaim = owner.mayClaim && this.#opened === undefined;
-    const ownerRow = await acquireDatabase(session, { ...owner, mayClaim }, this.#run);
+    const ownerRow = await lockMysqlOwnership(session, { ...owner, mayClaim }, this.#run);
     if (this.#opened === undefined) {
       onOpen?.(ownerRow.changes);
       this.#opened = ownerRow;
@@ -212,7 +217,7 @@ export class MysqlConnection {
       return session;
     }
     if (ownerRow.changes > this.#changes || !(isOurs || ownerRow.changes <= this.#opened.changes))
-      throw databaseRejection("Another Slipway server has modified the database.", "Stop this server.");
+      throw dbRejectedError("Another Slipway server has modified the database.", "Stop this server.");
     await this.#catchUp(session, ownerRow.changes);
     if (this.#writes !== undefined && this.#writes.length > 0) await sendAgain(session, this.#writes);
     return session;
@@ -221,7 +226,7 @@ export class MysqlConnection {
   async #catchUp(session: MysqlSession, has: number): Promise<void> {
     const lacks = this.#changes - has;
     if (lacks > this.#retained.length) {
-      throw databaseRejection(
+      throw dbRejectedError(
         `The database is missing the last ${lacks === 1 ? "transaction" : `${lacks} transactions`}.`,
         "Slipway resumes when it connects to an up-to-date database server.",
       );
@@ -234,11 +239,11 @@ export class MysqlConnection {
 
   async #count(session: MysqlSession, changes: number): Promise<void> {
     const { affected } = await session.run(
-      `update ${OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
+      `update ${DB_OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
       [changes, this.#run, this.#options.owner.place, changes - 1],
     );
     // A proxy may have silently moved the session to another server.
-    if (affected !== 1) throw databaseRejection("The database contents differ from what Slipway last wrote.");
+    if (affected !== 1) throw dbRejectedError("The database contents differ from what Slipway last wrote.");
     await session.run("commit");
   }
 
@@ -274,7 +279,7 @@ async function sendAgain(session: MysqlSession, writes: readonly SqlStatement[])
  * of a failure.
  */
 function asDatabaseError(error: unknown): never {
-  throw toDatabaseError(error) ?? databaseRejection("The database returned an error.", errorReason(error));
+  throw toDatabaseError(error) ?? dbRejectedError("The database returned an error.", errorSummary(error));
 }
 
 function countCharacters(writes: readonly SqlStatement[]): number {

@@ -16,13 +16,13 @@ import {
   type QueryResult,
 } from "kysely";
 
-import { MysqlConnection, type MysqlOptions, type SqlStatement } from "./connection.ts";
+import { ReconnectingMysqlClient, type MysqlOptions, type SqlStatement } from "./connection.ts";
 
 /** The health check interval. The checks detect an outage early and keep the session alive. */
 const CHECK_MS = 2_000;
 
 export function mysqlDialect(options: MysqlOptions): Dialect {
-  const link = new MysqlConnection(options);
+  const link = new ReconnectingMysqlClient(options);
   return {
     createAdapter: () => new LockedAdapter(),
     createDriver: () => new ConnectionDriver(link),
@@ -32,7 +32,7 @@ export function mysqlDialect(options: MysqlOptions): Dialect {
 }
 
 /**
- * Disables Kysely's migration lock, because `MysqlConnection` already holds a lock on the whole database. Kysely's lock is also
+ * Disables Kysely's migration lock, because `ReconnectingMysqlClient` already holds a lock on the whole database. Kysely's lock is also
  * unsuitable: it is lost on reconnect, and it is shared by all databases on the server.
  */
 class LockedAdapter extends MysqlAdapter {
@@ -47,9 +47,9 @@ class LockedAdapter extends MysqlAdapter {
 
 /** Creates tables with SQLite's semantics, regardless of the server's and the database's defaults. */
 class TableCompiler extends MysqlQueryCompiler {
-  readonly #link: MysqlConnection;
+  readonly #link: ReconnectingMysqlClient;
 
-  constructor(link: MysqlConnection) {
+  constructor(link: ReconnectingMysqlClient) {
     super();
     this.#link = link;
   }
@@ -79,14 +79,14 @@ class TableCompiler extends MysqlQueryCompiler {
 }
 
 class ConnectionDriver implements Driver, DatabaseConnection {
-  readonly #link: MysqlConnection;
+  readonly #link: ReconnectingMysqlClient;
   /** Resolves when the last caller in the queue releases the connection. */
   #lock: Promise<void> = Promise.resolve();
   #giveBack: () => void = () => undefined;
   #users = 0;
   #timer: NodeJS.Timeout | undefined = undefined;
 
-  constructor(link: MysqlConnection) {
+  constructor(link: ReconnectingMysqlClient) {
     this.#link = link;
   }
 

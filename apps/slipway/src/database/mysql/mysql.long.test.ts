@@ -8,16 +8,16 @@ import { sql } from "kysely";
 
 import { TestSlipway } from "../../testing/test-slipway.ts";
 import { testDatabase } from "../database.contract.ts";
-import { Database, sqliteDialect } from "../database.ts";
-import { appendEvent } from "../event-log.ts";
-import { readMysqlAddress } from "./address.ts";
+import { SlipwayDb, openSqliteDialect } from "../database.ts";
+import { addProjectEvent } from "../event-log.ts";
+import { parseSlipwayMysqlUrl } from "./address.ts";
 import { mysqlDialect } from "./dialect.ts";
 import { FaultProxy } from "./testing/fault-proxy.ts";
 
 const owner = { id: "one", place: "here", mayClaim: true };
 const add = (database, name) =>
   database.change(async (change) => {
-    await appendEvent(change, { at: 0, projectId: name, kind: "status", detail: {} });
+    await addProjectEvent(change, { at: 0, projectId: name, kind: "status", detail: {} });
     return name;
   });
 const added = async ({ read }) =>
@@ -37,8 +37,8 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
   });
   after(() => server?.kill());
 
-  const newAddress = async () => readMysqlAddress(await server.createDatabase(), folder.path);
-  const open = (address, more = {}) => Database.open(mysqlDialect({ address, owner, ...more }));
+  const newAddress = async () => parseSlipwayMysqlUrl(await server.createDatabase(), folder.path);
+  const open = (address, more = {}) => SlipwayDb.open(mysqlDialect({ address, owner, ...more }));
   /** Opens a database that waits during outages and records the reasons. */
   const openWaiting = async (address, more = {}) => {
     const reasons = [];
@@ -136,7 +136,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
       return Promise.all(tables.map((table) => server.query(`show create table ${database}.${table}`)));
     };
     assert.deepEqual(await schemaOf(address), await schemaOf(whole));
-    await using sqlite = await Database.open(sqliteDialect(":memory:"));
+    await using sqlite = await SlipwayDb.open(openSqliteDialect(":memory:"));
     const requested = await sql`select t.name || '.' || k."from" || ' ' || k."table" as link
       from sqlite_master t, pragma_foreign_key_list(t.name) k`.execute(sqlite.read);
     const found = await server.query(
@@ -161,7 +161,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     ];
     for (const [reason, begin, end] of days) {
       const change = database.change(async (change) => {
-        await appendEvent(change, { at: 0, projectId: reason.source, kind: "status", detail: {} });
+        await addProjectEvent(change, { at: 0, projectId: reason.source, kind: "status", detail: {} });
         await begin();
       });
       await database.says(reason).finally(end);
@@ -254,7 +254,7 @@ describe("with a real server", { skip: lacksMariadb(), timeout: 600_000 }, () =>
     const password = "p@ss:w/rd?#&% ü";
     const url = await server.createDatabase(password);
     const at = (options, host = "127.0.0.1") =>
-      readMysqlAddress(`${url.replace("127.0.0.1", host)}?${options}`, folder.path);
+      parseSlipwayMysqlUrl(`${url.replace("127.0.0.1", host)}?${options}`, folder.path);
     const { user } = at("");
     await server.query(`alter user ${user}@'127.0.0.1' require ssl`);
     const start = (address) => open(address, { onWait: ({ reason }) => assert.fail(reason) });

@@ -5,10 +5,10 @@
 
 import { createHash } from "node:crypto";
 
-import { databaseRejection } from "../database-error.ts";
+import { dbRejectedError } from "../database-error.ts";
 import { MYSQL_IDLE_S, type MysqlSession } from "./session.ts";
 
-export const OWNER_TABLE = "slipway_owner";
+export const DB_OWNER_TABLE = "slipway_owner";
 /** The owner ID of a database whose rows have been moved elsewhere. Any data directory may claim such a database. */
 export const NO_DATABASE_OWNER = "";
 const LOCK_WAIT_S = 2;
@@ -31,7 +31,7 @@ export interface DatabaseOwnerRow {
  * Gives the session exclusive use of the database. When this function returns, any earlier session of the same Slipway run
  * has ended, so the outcome of that session's last commit is final.
  */
-export async function acquireDatabase(
+export async function lockMysqlOwnership(
   session: MysqlSession,
   owner: DatabaseOwner,
   run: string,
@@ -47,9 +47,9 @@ export async function acquireDatabase(
     lock,
     own === 1 ? LOCK_WAIT_S : 0,
   ]);
-  const ownerRow = await readOwnerRow(session, owner);
+  const ownerRow = await readDatabaseOwnerRow(session, owner);
   if (own !== 1 || shared !== 1) {
-    throw databaseRejection(
+    throw dbRejectedError(
       "Another Slipway server is using the database.",
       `Stop that server first. If its machine has crashed, the database releases its lock within ${MYSQL_IDLE_S} seconds.`,
     );
@@ -58,28 +58,28 @@ export async function acquireDatabase(
 }
 
 /** Reads the owner row without changing anything. Returns undefined if the database is unclaimed and `owner` may claim it. */
-export async function readOwnerRow(
+export async function readDatabaseOwnerRow(
   session: MysqlSession,
   owner: DatabaseOwner,
 ): Promise<DatabaseOwnerRow | undefined> {
   const tables = (await session.run("show tables")).rows.flatMap((row) => Object.values(row));
-  if (tables.length > 0 && !tables.includes(OWNER_TABLE))
-    throw databaseRejection(
+  if (tables.length > 0 && !tables.includes(DB_OWNER_TABLE))
+    throw dbRejectedError(
       "The database contains tables from another program.",
       "Slipway requires an empty, dedicated database.",
     );
-  const row = tables.length === 0 ? {} : await session.row(`select * from ${OWNER_TABLE}`);
+  const row = tables.length === 0 ? {} : await session.row(`select * from ${DB_OWNER_TABLE}`);
   const { id = NO_DATABASE_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
   if (id !== NO_DATABASE_OWNER) {
-    throw databaseRejection(
+    throw dbRejectedError(
       "The database belongs to another data directory.",
       `That directory was ${String(place)}. The database cannot be used without its engine data and secrets.key.`,
       "Specify that directory with --data, or use a separate database for this one. If that directory is lost, restore a backup.",
     );
   }
   if (owner.mayClaim) return undefined;
-  throw databaseRejection(
+  throw dbRejectedError(
     "The database does not contain the data for this data directory.",
     "Specify the correct database. If it is lost, restore a backup into a new data directory.",
   );
@@ -91,9 +91,9 @@ async function claim(
   run: string,
 ): Promise<DatabaseOwnerRow> {
   await session.run(
-    `create table if not exists ${OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
+    `create table if not exists ${DB_OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
       changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`,
   );
-  await session.run(`replace into ${OWNER_TABLE} values (1, ?, ?, 0, ?)`, [id, place, run]);
+  await session.run(`replace into ${DB_OWNER_TABLE} values (1, ?, ?, 0, ?)`, [id, place, run]);
   return { changes: 0, writer: run };
 }

@@ -4,14 +4,14 @@
  */
 
 import { asRecord } from "../../model/as-record.ts";
-import { DatabaseError, databaseRejection } from "../database-error.ts";
+import { DatabaseError, dbRejectedError } from "../database-error.ts";
 
-export const READ_ONLY_REASON = "it is read-only";
-export const CONNECTION_LOST = "the connection was lost";
+export const DB_READ_ONLY_REASON = "it is read-only";
+export const DB_LOST_REASON = "the connection was lost";
 
 /** Transient errors, by server error number. They resolve without a change to Slipway's settings. */
 const TRANSIENT: readonly (readonly [string, readonly number[]])[] = [
-  [READ_ONLY_REASON, [1036, 1290, 1792, 1836, 1874]],
+  [DB_READ_ONLY_REASON, [1036, 1290, 1792, 1836, 1874]],
   ["its disk is full or failing", [3, 1021, 1026, 1030, 1114, 1598]],
   ["it has too many connections", [1037, 1040, 1041, 1135, 1203, 1226]],
   ["another program holds a lock on its tables", [1205, 1213]],
@@ -36,9 +36,9 @@ const REJECTIONS: readonly (readonly [readonly number[], string, string])[] = [
 ];
 
 const NETWORK: Readonly<Record<string, string>> = {
-  ECONNRESET: CONNECTION_LOST,
-  EPIPE: CONNECTION_LOST,
-  PROTOCOL_CONNECTION_LOST: CONNECTION_LOST,
+  ECONNRESET: DB_LOST_REASON,
+  EPIPE: DB_LOST_REASON,
+  PROTOCOL_CONNECTION_LOST: DB_LOST_REASON,
   ECONNREFUSED: "the connection was refused",
   ENOTFOUND: "its host name was not found",
   EAI_AGAIN: "the DNS lookup for its host name failed",
@@ -46,7 +46,7 @@ const NETWORK: Readonly<Record<string, string>> = {
   ENETUNREACH: "its host is unreachable",
 };
 
-export function unavailableError(why: string): DatabaseError {
+export function dbUnavailableError(why: string): DatabaseError {
   return new DatabaseError("database_away", `The database is unavailable: ${why}.`);
 }
 
@@ -59,32 +59,32 @@ export function toDatabaseError(error: unknown): DatabaseError | undefined {
   const { errno, code, fatal, message } = asRecord(error);
   const has = (numbers: readonly number[]): boolean => numbers.includes(Number(errno));
   const passing = TRANSIENT.find(([, numbers]) => has(numbers));
-  if (passing !== undefined) return unavailableError(passing[0]);
+  if (passing !== undefined) return dbUnavailableError(passing[0]);
   const [, ...rejection] = REJECTIONS.find(([numbers]) => has(numbers)) ?? [];
-  if (rejection.length > 0) return databaseRejection(...(rejection as string[]));
+  if (rejection.length > 0) return dbRejectedError(...(rejection as string[]));
   if (code === "PUBLIC_KEY_RETRIEVAL_NOT_ALLOWED")
-    return databaseRejection(
+    return dbRejectedError(
       "This user cannot authenticate securely without TLS.",
       "Remove tls=off from the URL.",
     );
   if (code === "AUTH_SWITCH_PLUGIN_ERROR" || code === "MYSQL_CLEAR_PASSWORD_NOT_ENABLED")
-    return databaseRejection(
+    return dbRejectedError(
       "Slipway does not support this user's authentication method.",
       "Configure password authentication for the user.",
     );
   if (code === "HANDSHAKE_NO_SSL_SUPPORT")
-    return databaseRejection(
+    return dbRejectedError(
       "The database does not support TLS.",
       "Enable TLS on the database server, or add ?tls=off to the URL.",
     );
   if (code === "HANDSHAKE_SSL_ERROR" && /certificate|cert's/i.test(String(message))) {
     const help =
       "The certificate must match the host name. If a private CA signed it, add ?ca=FILE to the URL.";
-    return databaseRejection("The database's certificate is not trusted.", String(message), help);
+    return dbRejectedError("The database's certificate is not trusted.", String(message), help);
   }
   if (fatal !== true) return undefined;
-  return unavailableError(
-    typeof code === "string" ? (NETWORK[code] ?? `${CONNECTION_LOST} (${code})`) : CONNECTION_LOST,
+  return dbUnavailableError(
+    typeof code === "string" ? (NETWORK[code] ?? `${DB_LOST_REASON} (${code})`) : DB_LOST_REASON,
   );
 }
 

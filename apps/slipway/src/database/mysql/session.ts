@@ -2,9 +2,9 @@ import { connect, type Socket } from "node:net";
 
 import { createConnection, type Connection, type ResultSetHeader } from "mysql2";
 
-import { databaseRejection } from "../database-error.ts";
+import { dbRejectedError } from "../database-error.ts";
 import { isLoopback, type MysqlAddress } from "./address.ts";
-import { unavailableError, CONNECTION_LOST, READ_ONLY_REASON } from "./server-errors.ts";
+import { dbUnavailableError, DB_LOST_REASON, DB_READ_ONLY_REASON } from "./server-errors.ts";
 
 /** A server that does not respond within this time is considered hung. */
 export const MYSQL_TIMEOUT_MS = 10_000;
@@ -80,7 +80,7 @@ export class MysqlSession {
     this.#version = String(version);
     this.#bytesMax = Number(bytes);
     if (/^(5\.|8\.0\.(\d|1[0-6])\b|10\.[0-5]\.)/.test(this.#version))
-      throw databaseRejection(
+      throw dbRejectedError(
         `The database server's version, ${this.#version}, is not supported.`,
         "Slipway requires at least MySQL 8.0.17 or MariaDB 10.6.",
       );
@@ -94,7 +94,7 @@ export class MysqlSession {
   async requireWritable(): Promise<void> {
     const flags = await this.row("select @@read_only as server, @@innodb_read_only as tables");
     if (Object.values(flags).some((flag) => flag !== 0 && flag !== "OFF"))
-      throw unavailableError(READ_ONLY_REASON);
+      throw dbUnavailableError(DB_READ_ONLY_REASON);
   }
 
   async row(text: string, values: readonly unknown[] = []): Promise<MysqlRow> {
@@ -109,7 +109,7 @@ export class MysqlSession {
       // Fail here, because the server would close the connection on every attempt to send an oversized statement.
       if (Buffer.byteLength(statement) + 1 >= this.#bytesMax)
         throw new Error(`A row is larger than the database's max_allowed_packet, ${this.#bytesMax} bytes.`);
-      const timer = setTimeout(() => this.#lose(unavailableError("it did not respond")), idleMs);
+      const timer = setTimeout(() => this.#lose(dbUnavailableError("it did not respond")), idleMs);
       this.#onLoss = (error) => {
         clearTimeout(timer);
         reject(error);
@@ -139,7 +139,7 @@ export class MysqlSession {
   }
 
   drop(): void {
-    this.#lose(unavailableError(CONNECTION_LOST));
+    this.#lose(dbUnavailableError(DB_LOST_REASON));
   }
 
   #lose(error: Error): void {

@@ -1,9 +1,9 @@
 import type { AppSettings } from "../app-settings.ts";
 import type { ImageSearchPath } from "../entrypoint-wrappers.ts";
 import type { ImageUser } from "../image-user.ts";
-import type { TokenScope } from "../token-scope.ts";
-import type { Worker } from "../workers.ts";
-import type { FileTree } from "./tree-store.ts";
+import type { ProjectScope } from "../token-scope.ts";
+import type { AppWorker } from "../workers.ts";
+import type { DirTreeRef } from "./tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;
@@ -12,7 +12,7 @@ export interface BuildRequest {
   /** The project name, which is also the name of a built image. */
   readonly projectName?: string;
   /** The projects whose images the Dockerfile may reference. */
-  readonly scope?: TokenScope;
+  readonly scope?: ProjectScope;
   readonly source: string;
   /** A key that is the same for all executions of this build. */
   readonly key: string;
@@ -36,10 +36,10 @@ export interface BuildRequest {
   /** Called when the build gets a slot, before it starts. If this throws, the build does not start. */
   readonly onBegin?: () => void | Promise<void>;
   /** Lets the build take over the slot of an earlier build of its environment. */
-  readonly succession?: BuildPrecedence;
+  readonly succession?: BuildSupersedeInfo;
 }
 
-export interface BuildPrecedence {
+export interface BuildSupersedeInfo {
   readonly environment: string;
   readonly number: number;
   /** Called before the queue stops the build of the deployment `earlier`. Returns false to keep that build running. */
@@ -81,9 +81,9 @@ export interface ImageHealthcheck {
 }
 
 export interface BuildResult {
-  readonly artifact: FileTree;
+  readonly artifact: DirTreeRef;
   /**
-   * The image name with its digest, in the format of `PullResolver`. If set, the deployment runs in containers and the artifact
+   * The image name with its digest, in the format of `PullSpecProvider`. If set, the deployment runs in containers and the artifact
    * contains nothing runnable.
    */
   readonly image?: string;
@@ -97,7 +97,7 @@ export interface BuildResult {
   readonly folder?: string;
   /** The command that runs once, in the same directory, before a new version starts. */
   readonly release?: string;
-  readonly workers?: readonly Worker[];
+  readonly workers?: readonly AppWorker[];
   /** For an image, the settings that did not come from the image, in slipway.json format. A later push inherits them. */
   readonly externalSettings?: Readonly<Record<string, unknown>>;
   /** The settings from slipway.json, with all defaults applied. */
@@ -108,14 +108,14 @@ export interface BuildResult {
   readonly isCached: boolean;
 }
 
-export interface QueuePosition {
+export interface BuildQueuePosition {
   /** The 1-based position among the waiting builds. */
   readonly place: number;
   /** The deployments whose running builds block this one. */
   readonly behind: readonly string[];
 }
 
-export interface Builder {
+export interface AppBuilder {
   /**
    * Builds the source. Safe to retry: an interrupted build leaves nothing that affects a later one.
    *
@@ -124,14 +124,14 @@ export interface Builder {
    */
   build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult>;
   /** Returns the build's position in the queue, or undefined if it is not waiting. */
-  placeOf(deployment: string): QueuePosition | undefined;
+  placeOf(deployment: string): BuildQueuePosition | undefined;
 }
 
 /**
  * Identifies a set of caches. Each project has one set for production and one for its previews, because a build can write
  * anything into a cache.
  */
-export interface CacheOwner {
+export interface BuildCacheOwner {
   readonly project?: string;
   readonly priority?: "production" | "preview";
 }
@@ -140,7 +140,7 @@ export interface CacheOwner {
 export interface BuildCaches {
   /** Runs a build, or a release command that builds something. `variables` point its programs to the caches. */
   use<Result>(
-    owner: CacheOwner,
+    owner: BuildCacheOwner,
     work: (variables: Readonly<Record<string, string>>) => Promise<Result>,
   ): Promise<Result>;
   /** Evicts caches that exceed the size limit. Does nothing while the caches are in use; a later call evicts them. */

@@ -14,7 +14,7 @@ export interface CertificateState {
   readonly retryAt?: number;
 }
 
-export interface Certificates {
+export interface TlsCertificateManager {
   stateOf(host: string): CertificateState;
   retry(host: string): void;
   onChange(listener: (hosts: readonly string[]) => void): void;

@@ -96,10 +96,10 @@ export interface Edge {
 }
 
 /** A route without its version. All routes that are published together share one version. */
-export type UnversionedRoute = Omit<EdgeRoute, "version">;
+export type EdgeRouteDraft = Omit<EdgeRoute, "version">;
 
 export interface RegionRoutes {
-  readonly hosts: ReadonlyMap<string, UnversionedRoute>;
+  readonly hosts: ReadonlyMap<string, EdgeRouteDraft>;
   /** The Service name for the host name of each environment that runs in the region. */
   readonly services: ReadonlyMap<string, string>;
 }
@@ -114,7 +114,7 @@ export interface RegionEdgeStatus {
 }
 
 /** The edge replicas of a region. */
-export interface RegionEdge extends Omit<Edge, "route"> {
+export interface RegionEdgeReplicas extends Omit<Edge, "route"> {
   /** True if only the replicas connect to the region's pods. Otherwise, Slipway and its own edge proxy do so too. */
   readonly isExclusive: boolean;
   /** True if at least one ready replica responds to Slipway. */

@@ -1,5 +1,5 @@
 import type { ImageName } from "../image-name.ts";
-import type { TokenScope } from "../token-scope.ts";
+import type { ProjectScope } from "../token-scope.ts";
 import type { BuildResult } from "./builder.ts";
 
 /**
@@ -15,7 +15,7 @@ export interface RegistryCredentials {
   readonly registrytoken?: string;
 }
 
-export interface ImagePull {
+export interface ImagePullSpec {
   /** The reference with host and digest, such as "localhost:7070/shop@sha256:…". */
   readonly reference: string;
   readonly credentials?: RegistryCredentials;
@@ -25,9 +25,9 @@ export interface ImagePull {
  * Tells a region how to pull an image. Image names include the digest: "registry.example/team/api@sha256:…". Images in
  * Slipway's own registry have no host ("shop@sha256:…"), because its port may change on restart.
  */
-export interface PullResolver {
+export interface PullSpecProvider {
   /** Call this before each pull, because credentials may change. */
-  pullOf(image: string): Promise<ImagePull>;
+  pullOf(image: string): Promise<ImagePullSpec>;
 }
 
 export interface ExternalImage {
@@ -39,7 +39,7 @@ export interface ExternalImage {
   readonly inherited?: Readonly<Record<string, unknown>>;
 }
 
-export interface ImageSources {
+export interface ImageProvider {
   readonly canRun: boolean;
   /**
    * Resolves the image's digest and determines how to run it. Safe to retry.
@@ -48,7 +48,7 @@ export interface ImageSources {
    */
   adopt(requested: ExternalImage, deployment: string, signal: AbortSignal): Promise<BuildResult>;
   /** @throws TerminalError if the image belongs to a project outside the scope. */
-  requireAccess(scope: TokenScope, image: ImageName): Promise<void>;
+  requireAccess(scope: ProjectScope, image: ImageName): Promise<void>;
   /** Deletes unused blobs from Slipway's own registry. */
   collect(): Promise<void>;
 }

@@ -12,7 +12,7 @@ export interface UploadUrlOptions {
  * Receives uploads. A client uploads directly to a URL that Slipway issued. The completion notice may arrive early, late,
  * twice or never. Every method may throw `StoreUnavailableError`.
  */
-export interface ObjectStore {
+export interface UploadStore {
   /** Returns a URL that accepts a PUT of the object until `expiresAt`, without authentication or special headers. */
   addressFor(key: string, options: UploadUrlOptions): Promise<string>;
   /** Returns whether the object exists. False until the upload is complete. */

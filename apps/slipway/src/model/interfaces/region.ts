@@ -1,10 +1,10 @@
 import type { Writable } from "node:stream";
 
 import type { PortGuess } from "../image-ports.ts";
-import type { PatchDocument } from "../patch/cluster-patch.ts";
-import type { ServiceDiscovery } from "../service-discovery.ts";
+import type { K8sPatch } from "../patch/cluster-patch.ts";
+import type { K8sServiceLinks } from "../service-discovery.ts";
 import type { ImageConfig } from "./builder.ts";
-import type { RegionEdge } from "./edge.ts";
+import type { RegionEdgeReplicas } from "./edge.ts";
 
 /** Describes the instances of one deployment's program for a region to run. Immutable: a new version is a new deployment. */
 export interface InstanceSpec {
@@ -19,7 +19,7 @@ export interface InstanceSpec {
   /** Digest of the artifact. */
   readonly artifact: string;
   /**
-   * The image name with its digest, in the format of `PullResolver`. If set, the deployment runs in containers and the artifact
+   * The image name with its digest, in the format of `PullSpecProvider`. If set, the deployment runs in containers and the artifact
    * contains nothing runnable.
    */
   readonly image?: string;
@@ -53,13 +53,13 @@ export interface InstanceSpec {
   readonly cluster?: ImageConfig & {
     /** The project and environment names, such as "shop/production". */
     readonly place: string;
-    readonly patch?: readonly PatchDocument[];
+    readonly patch?: readonly K8sPatch[];
     /**
      * True if an earlier Slipway release deployed this version. The patch is then merged using that release's rules, so that
      * no pod restarts.
      */
     readonly hasLegacyPatch?: boolean;
-    readonly discovery?: ServiceDiscovery;
+    readonly discovery?: K8sServiceLinks;
     /** See `Plan.defaultRequests`. */
     readonly defaultRequests?: Readonly<Record<string, ResourceRequests>>;
   };
@@ -71,9 +71,10 @@ export interface ResourceRequests {
 }
 
 /** The fields that determine a deployment's directory. */
-export type VersionSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
+export type DeploymentFilesSpec = Pick<InstanceSpec, "deployment" | "artifact" | "image" | "files">;
 
-export type ImageVersion = VersionSpec & Pick<InstanceSpec, "imageConfig" | "health" | "port" | "portGuess">;
+export type DeploymentImageSpec = DeploymentFilesSpec &
+  Pick<InstanceSpec, "imageConfig" | "health" | "port" | "portGuess">;
 
 /** The complete desired state of a region. A higher generation replaces a lower one. */
 export interface DesiredInstances {
@@ -95,7 +96,7 @@ export interface DesiredInstances {
 }
 
 /** A set of files that a version wrote to its working directory, and that could not be passed on. */
-export interface SetAsideFiles {
+export interface OrphanedAppFiles {
   readonly deployment: string;
   /** The time at which the files were set aside, in epoch milliseconds. */
   readonly at: number;
@@ -104,7 +105,7 @@ export interface SetAsideFiles {
 }
 
 /** The programs that a version would run in a region. */
-export interface PreflightRequest {
+export interface PreflightPrograms {
   readonly web: InstanceSpec;
   readonly workers: readonly InstanceSpec[];
   /** The release command, if it needs to run. */
@@ -124,7 +125,7 @@ export interface PreflightResult {
 /** The status of an instance. "unready" means that the pod is running but its kubelet reports it as not ready. */
 export type InstanceStatus = "starting" | "healthy" | "unready" | "restarting" | "stopping";
 
-export interface Instance {
+export interface AppInstance {
   readonly deployment: string;
   /** The worker's name. Undefined for the web process. A worker counts as healthy once it has run briefly. */
   readonly worker?: string;
@@ -132,7 +133,7 @@ export interface Instance {
   readonly index: number;
   readonly status: InstanceStatus;
   /** The instance's address, once it has responded. */
-  readonly address: Address | undefined;
+  readonly address: HostPort | undefined;
   /**
    * True if the instance has stopped responding to health checks. The edge proxy aborts the requests that are still waiting
    * for a response from the instance.
@@ -178,7 +179,7 @@ export interface InstanceExit {
   readonly lastLines: readonly string[];
 }
 
-export interface Address {
+export interface HostPort {
   /** The protocol at this address. Default: HTTP/1.1. */
   readonly protocol?: "h2c";
   readonly host: string;
@@ -186,10 +187,10 @@ export interface Address {
 }
 
 /** A one-off command that a user runs alongside a deployment's instances. */
-export interface RunningCommand {
+export interface RunningOneOffCommand {
   readonly input: Writable;
   /** The command's output. The command blocks if the caller does not read it. */
-  readonly output: AsyncIterable<CommandOutput>;
+  readonly output: AsyncIterable<CommandOutputChunk>;
   /** Resolves with the exit code, as a shell reports it. */
   readonly exited: Promise<number>;
   /** Asks the command to exit, with the same signal as an instance. */
@@ -198,7 +199,7 @@ export interface RunningCommand {
   ignoreOutput(): void;
 }
 
-export interface CommandOutput {
+export interface CommandOutputChunk {
   readonly kind: "stdout" | "stderr";
   readonly data: Uint8Array;
 }
@@ -211,7 +212,7 @@ export interface Region {
   readonly name: string;
   /** Set if the region runs only deployments with an image, or only those without. */
   readonly takes?: "images" | "folders" | undefined;
-  readonly edge?: RegionEdge | undefined;
+  readonly edge?: RegionEdgeReplicas | undefined;
   /** Starts missing instances and stops surplus ones, in the background. Ignores a generation lower than the current one. */
   apply(desired: DesiredInstances): void;
   /**
@@ -222,7 +223,7 @@ export interface Region {
    * an instance keeps exiting, or the instances are no longer wanted. Throws another error if the signal aborts or the
    * region's process is shutting down.
    */
-  whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<Address>;
+  whenHealthy(deployment: string, signal: AbortSignal, isDispensable?: () => boolean): Promise<HostPort>;
   /** Returns the requests for a new deployment that specifies none. Never rejects. */
   defaultRequests?(): Promise<ResourceRequests>;
   /** Whether a running deployment has too few instances to take over from the live one. `whenHealthy` then scales it up. */
@@ -231,7 +232,7 @@ export interface Region {
   readinessOf?(deployment: string, worker: string): WorkerReadiness;
   /** Resolves when all of the deployment's processes that are no longer in the desired state have exited. */
   whenStopped(deployment: string): Promise<void>;
-  list(): readonly Instance[];
+  list(): readonly AppInstance[];
   /**
    * Returns status notes for each deployment, as complete sentences. The notes describe what the deployment is waiting for
    * in this region, and any changes made to it outside Slipway.
@@ -250,7 +251,7 @@ export interface Region {
    * instances in this region stop, or when this process exits. Returns undefined if the region's desired state does not
    * include those instances.
    */
-  startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined>;
+  startCommand(deployment: string, commandLine: string): Promise<RunningOneOffCommand | undefined>;
   /** Returns a promise for the exit of each one-off command of a deployment. */
   commandsOf(deployment: string): readonly Promise<unknown>[];
   /**
@@ -260,14 +261,14 @@ export interface Region {
    * @throws TerminalError "disk_full", "region_unhealthy", "image_pull_failed" or "containers_unavailable" if that fails.
    * Throws another error while a registry or the container engine does not respond.
    */
-  prepare(version: VersionSpec): Promise<void>;
+  prepare(version: DeploymentFilesSpec): Promise<void>;
   /** Checks whether the region would accept a version, without starting anything. Waits while the region is unreachable. */
-  check?(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult>;
+  check?(request: PreflightPrograms, signal: AbortSignal): Promise<PreflightResult>;
   /**
    * Returns warnings for a prepared deployment. They describe how its image behaves differently here than under Docker, and
    * which stored files it will not see.
    */
-  imageWarnings?(version: ImageVersion): Promise<readonly string[]>;
+  imageWarnings?(version: DeploymentImageSpec): Promise<readonly string[]>;
   /** Paths that the deployment's containers have written outside their volumes. */
   unsavedFiles?(deployment: string): Promise<readonly string[]>;
   /** Removes the images that this region has pulled and that are not in `needed`. */
@@ -287,7 +288,7 @@ export interface Region {
   /** Returns the paths that other versions have written in their working directories, and that the deployment has not received. */
   filesElsewhere?(deployment: string, environment: string): Promise<readonly string[]>;
   /** Lists the environment's files that were set aside, oldest first. Cheap enough for every status request. */
-  setAsideFiles?(environment: string): readonly SetAsideFiles[];
+  setAsideFiles?(environment: string): readonly OrphanedAppFiles[];
   /** Returns the volumes with files that are no longer mounted if the declared volumes change from `before` to `after`. */
   removedVolumes?(
     environment: string,

@@ -1,5 +1,5 @@
 /** Encrypts variables at rest, so that only Slipway can read them. */
-export interface Secrets {
+export interface SecretCipher {
   /**
    * Encrypts the text. `context` identifies its owner. Decryption requires the same context, so a ciphertext cannot be moved
    * to another owner.

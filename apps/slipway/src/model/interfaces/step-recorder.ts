@@ -1,5 +1,5 @@
 /** One execution of one durable step. */
-export interface StepExecution {
+export interface DeployStepExecution {
   readonly deployment: string;
   /** The user-visible name, such as "build" or "start fra". */
   readonly name: string;
@@ -10,7 +10,7 @@ export interface StepExecution {
  * Records step results. If a step finished but a crash prevented the engine from recording it, the recorder supplies the
  * result.
  */
-export interface StepRecorder {
+export interface DeployStepStore {
   /**
    * Runs `work`, or returns the recorded result if the step has already finished. `describe` formats the result for users.
    *
@@ -18,7 +18,7 @@ export interface StepRecorder {
    * execution.
    */
   record<Result>(
-    step: StepExecution,
+    step: DeployStepExecution,
     work: () => Result | Promise<Result>,
     describe?: (result: Result) => string,
   ): Promise<Result>;

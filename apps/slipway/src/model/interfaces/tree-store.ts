@@ -1,5 +1,5 @@
 /** A directory tree, identified by the digest of its contents. Equal files always have the same digest. */
-export interface FileTree {
+export interface DirTreeRef {
   /** "sha256:" and 64 hexadecimal digits. */
   readonly digest: string;
   readonly files: number;
@@ -8,7 +8,7 @@ export interface FileTree {
 }
 
 /** Formats the file count, such as "1 file" or "12 files". */
-export function formatFileCount({ files }: Pick<FileTree, "files">): string {
+export function formatFileCount({ files }: Pick<DirTreeRef, "files">): string {
   return files === 1 ? "1 file" : `${files} files`;
 }
 
@@ -33,7 +33,7 @@ export interface PutTreeOptions {
  *
  * `put`, `hold` and `unpack` may throw `StoreUnavailableError`.
  */
-export interface TreeStore {
+export interface FileTreeStore {
   /**
    * Packs `directory` and holds the tree for `holder`. Idempotent.
    *
@@ -45,7 +45,7 @@ export interface TreeStore {
     holder: string,
     leaveOut: ExcludeFilter,
     options?: PutTreeOptions,
-  ): Promise<FileTree>;
+  ): Promise<DirTreeRef>;
   /** Returns the digest that `put` would produce, without storing the tree. */
   digestOf(directory: string, leaveOut: ExcludeFilter): Promise<string>;
   /**
@@ -63,7 +63,7 @@ export interface TreeStore {
   release(holder: string): Promise<void>;
 }
 
-export interface Uploads {
+export interface SourceUploadLookup {
   /** Returns the deployment's source if it has arrived, even if no completion notice was received. Otherwise returns null. */
-  find(deployment: string): Promise<FileTree | null>;
+  find(deployment: string): Promise<DirTreeRef | null>;
 }

@@ -1,14 +1,14 @@
 /** Decides which process each document of a patch is for. */
 
-import { objectAt, invalidPatch, omit, type JsonObject, type PatchDocument } from "../patch/cluster-patch.ts";
+import { objectAtPath, k8sPatchError, omit, type JsonRecord, type K8sPatch } from "../patch/cluster-patch.ts";
 import {
   findAppContainer,
   imageBaseName,
-  isCompleteManifest,
+  isFullK8sManifest,
   renameAppContainer,
-  type PatchFindings,
+  type K8sPatchFindings,
 } from "../patch/manifest-to-patch.ts";
-import { patchRequirementHints, type ParsedManifest, type ParsedPatch } from "../patch/read-patch.ts";
+import { k8sPatchHints, type ParsedPatchDoc, type ParsedK8sPatch } from "../patch/read-patch.ts";
 
 /**
  * Returns the documents, each with its name replaced by the name of the process that it applies to.
@@ -16,15 +16,18 @@ import { patchRequirementHints, type ParsedManifest, type ParsedPatch } from "..
  * @throws TerminalError "settings_invalid" if a document matches no process. Ignoring such a document could silently drop a
  * resource limit or a node selector.
  */
-export function assignProcesses(read: ParsedPatch, workers: readonly string[]): readonly ParsedManifest[] {
+export function assignPatchesToProcesses(
+  read: ParsedK8sPatch,
+  workers: readonly string[],
+): readonly ParsedPatchDoc[] {
   const processes = ["web", ...workers];
   const deployments = read.documents.filter(({ document }) => document.kind === "Deployment");
-  const complete = deployments.filter(({ source }) => isCompleteManifest(source));
+  const complete = deployments.filter(({ source }) => isFullK8sManifest(source));
   const byName = processesByName(deployments, processes);
   const processOf = (name: unknown): string | undefined =>
     processes.find((each) => each === name) ?? byName.get(name);
   const problems: string[] = [];
-  const assigned = read.documents.flatMap((each): readonly ParsedManifest[] => {
+  const assigned = read.documents.flatMap((each): readonly ParsedPatchDoc[] => {
     const target = targetName(each, complete);
     const process =
       processOf(target ?? "web") ?? (deployments.length + workers.length === 0 ? "web" : undefined);
@@ -39,7 +42,7 @@ export function assignProcesses(read: ParsedPatch, workers: readonly string[]): 
     const isServer = process === "web" && complete.includes(each);
     if (target === undefined && !isServer) return [each];
     const owner = complete.find(({ document }) => document.metadata?.name === target);
-    const renamed = renameAppContainer(each.document, owner?.appName) as PatchDocument;
+    const renamed = renameAppContainer(each.document, owner?.appName) as K8sPatch;
     const document = { ...renamed, metadata: { ...renamed.metadata, name: process } };
     const isRenamed = document.kind === "Deployment" && target !== undefined && target !== process;
     const warnings = isRenamed
@@ -50,7 +53,7 @@ export function assignProcesses(read: ParsedPatch, workers: readonly string[]): 
     const sharedWith = ["release", ...workers.filter((worker) => !own.includes(worker))];
     return splitLabels({ ...each, document: { ...document, sharedWith }, warnings }, read.skipped);
   });
-  if (problems.length > 0) throw invalidPatch(problems, patchRequirementHints(read.documents));
+  if (problems.length > 0) throw k8sPatchError(problems, k8sPatchHints(read.documents));
   return assigned;
 }
 
@@ -58,13 +61,13 @@ export function assignProcesses(read: ParsedPatch, workers: readonly string[]): 
  * Reports workers whose complete manifest specifies a different image than the web process. Slipway runs the deployed image
  * for every process, so the worker's own image would be ignored.
  */
-export function workerImageFindings(
-  documents: readonly ParsedManifest[],
+export function checkWorkerImages(
+  documents: readonly ParsedPatchDoc[],
   deployed: string | undefined,
-): PatchFindings {
-  const findings: PatchFindings = { problems: [], warnings: [] };
+): K8sPatchFindings {
+  const findings: K8sPatchFindings = { problems: [], warnings: [] };
   const complete = documents
-    .filter(({ source }) => isCompleteManifest(source))
+    .filter(({ source }) => isFullK8sManifest(source))
     .map(({ label, source, document }) => ({
       label,
       isServer: document.metadata?.name === "web",
@@ -89,19 +92,19 @@ export function workerImageFindings(
  * the web process.
  */
 function processesByName(
-  deployments: readonly ParsedManifest[],
+  deployments: readonly ParsedPatchDoc[],
   processes: readonly string[],
 ): ReadonlyMap<unknown, string> {
   const longestFirst = processes.toSorted((one, other) => other.length - one.length);
   const byName = new Map<unknown, string>();
   const remaining = new Set<string>();
   const taken = new Set<string>();
-  const complete = deployments.filter(({ source }) => isCompleteManifest(source));
+  const complete = deployments.filter(({ source }) => isFullK8sManifest(source));
   for (const { document, source } of deployments) {
     const name = document.metadata?.name;
     if (name === undefined) continue;
     const process = longestFirst.find((each) => `-${name}`.endsWith(`-${each}`));
-    const isComplete = isCompleteManifest(source);
+    const isComplete = isFullK8sManifest(source);
     if (process !== undefined && !(isComplete && taken.has(process))) {
       byName.set(name, process);
       if (isComplete) taken.add(process);
@@ -113,38 +116,38 @@ function processesByName(
   return byName;
 }
 
-function targetName({ source, document }: ParsedManifest, complete: readonly ParsedManifest[]): unknown {
-  const { scaleTargetRef, selector } = objectAt(source, "spec");
+function targetName({ source, document }: ParsedPatchDoc, complete: readonly ParsedPatchDoc[]): unknown {
+  const { scaleTargetRef, selector } = objectAtPath(source, "spec");
   if (document.kind === "HorizontalPodAutoscaler" && scaleTargetRef !== undefined)
-    return objectAt(scaleTargetRef)["name"];
+    return objectAtPath(scaleTargetRef)["name"];
   if (document.kind !== "PodDisruptionBudget" || selector === undefined) return document.metadata?.name;
   const selected = complete.filter((each) =>
-    selectsDocument(objectAt(selector, "matchLabels"), each.document),
+    selectorMatchesPatch(objectAtPath(selector, "matchLabels"), each.document),
   );
   return (selected.length === 1 ? selected[0]?.document : document)?.metadata?.name;
 }
 
-export function selectsDocument(selector: JsonObject, document: PatchDocument): boolean {
-  const labels = objectAt(document, "spec", "template", "metadata", "labels");
+export function selectorMatchesPatch(selector: JsonRecord, document: K8sPatch): boolean {
+  const labels = objectAtPath(document, "spec", "template", "metadata", "labels");
   return Object.entries(selector).every(([name, value]) => labels[name] === value);
 }
 
 /** Moves the web process's selector labels into a separate document that does not apply to workers. */
-function splitLabels(server: ParsedManifest, skipped: readonly JsonObject[]): readonly ParsedManifest[] {
+function splitLabels(server: ParsedPatchDoc, skipped: readonly JsonRecord[]): readonly ParsedPatchDoc[] {
   const { document, source } = server;
   const { template = {} } = document.spec ?? {};
   const { labels = {} } = template.metadata ?? {};
   const selectors = [
-    objectAt(source, "spec", "selector", "matchLabels"),
+    objectAtPath(source, "spec", "selector", "matchLabels"),
     ...skipped
-      .map((each) => objectAt(each, "spec", "selector"))
-      .filter((each) => selectsDocument(each, document)),
+      .map((each) => objectAtPath(each, "spec", "selector"))
+      .filter((each) => selectorMatchesPatch(each, document)),
   ];
   const names = [...new Set(selectors.flatMap(Object.keys))].filter((name) => name in labels);
   if (names.length === 0 || document.sharedWith?.length === 1) return [server];
   const metadata = { ...template.metadata, labels: omit(labels, names) };
   const shared = { ...document, spec: { ...document.spec, template: { ...template, metadata } } };
-  const selecting: PatchDocument = {
+  const selecting: K8sPatch = {
     kind: "Deployment",
     metadata: { name: "web" },
     spec: { template: { metadata: { labels } } },

@@ -2,20 +2,20 @@
 
 import { toPortGuess, type PortGuess } from "../image-ports.ts";
 import {
-  APP_CONTAINER,
+  APP_CONTAINER_NAME,
   APP_PORT_NAME,
-  appContainers,
+  containerPatches,
   selectPatches,
-  objectAt,
-  objectItems,
-  PROBE_FIELDS,
-  type JsonObject,
-  type PatchDocument,
+  objectAtPath,
+  objectsInArray,
+  K8S_PROBE_FIELDS,
+  type JsonRecord,
+  type K8sPatch,
 } from "../patch/cluster-patch.ts";
-import { isCompleteManifest, mapObjects, type PatchFindings } from "../patch/manifest-to-patch.ts";
+import { isFullK8sManifest, mapObjects, type K8sPatchFindings } from "../patch/manifest-to-patch.ts";
 import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-ranking.ts";
-import type { ParsedManifest } from "../patch/read-patch.ts";
-import { selectsDocument } from "./assign-processes.ts";
+import type { ParsedPatchDoc } from "../patch/read-patch.ts";
+import { selectorMatchesPatch } from "./assign-processes.ts";
 
 /** These patterns match a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */
 const TLS = /^(https|tls|grpcs|kubernetes\.io\/wss)($|-)/i;
@@ -24,14 +24,14 @@ const TLS_ADVICE =
   'Slipway terminates TLS at its edge proxy and sends plain HTTP to the application. Serve plain HTTP on that port, or set "port" in slipway.json to a port that does.';
 const TO_CHANGE = 'To change that, set "port" in slipway.json.';
 
-export interface KnownPorts {
+export interface DeclaredAppPorts {
   /** "port" in slipway.json. */
   readonly setting: number | undefined;
   /** The result of `exposedPorts`. */
   readonly exposed: readonly number[];
 }
 
-export interface PortChoice {
+export interface TrafficPortChoice {
   /** The port, if the patch determines it. */
   readonly port: number | undefined;
   readonly guess: PortGuess | undefined;
@@ -42,13 +42,13 @@ export interface PortChoice {
  * Chooses the port that receives traffic. A partial patch determines the port only if neither slipway.json nor the image
  * specifies one. This preserves the behavior of earlier Slipway releases, which used the image's port.
  */
-export function choosePort(
-  documents: readonly ParsedManifest[],
-  skipped: readonly JsonObject[],
-  { setting, exposed }: KnownPorts,
-): PortChoice {
+export function chooseAppPort(
+  documents: readonly ParsedPatchDoc[],
+  skipped: readonly JsonRecord[],
+  { setting, exposed }: DeclaredAppPorts,
+): TrafficPortChoice {
   const { web, server, servicePorts } = webDocuments(documents, skipped);
-  const apps = appContainers(web);
+  const apps = containerPatches(web);
   const ports = new PortCandidates(apps, servicePorts, exposed);
   const { named, declared, likelyDeclared, likelyExposed } = ports;
   const [image] = exposed;
@@ -89,7 +89,7 @@ export function choosePort(
 }
 
 interface Selection {
-  /** See `PortChoice`. */
+  /** See `TrafficPortChoice`. */
   readonly port: number | undefined;
   /** The port that receives traffic. Undefined if Slipway can choose any port. */
   readonly used: number | undefined;
@@ -108,7 +108,7 @@ interface Selection {
 function portWarnings(
   { port, used, probed, skippedTls, variable, main, proxy }: Selection,
   { named, declared }: PortCandidates,
-  { setting, exposed }: KnownPorts,
+  { setting, exposed }: DeclaredAppPorts,
 ): readonly string[] {
   const origin = setting === undefined ? "which the image exposes" : 'the "port" in slipway.json';
   const destination = used === undefined ? "the port that it passes in PORT" : `port ${used}, ${origin}`;
@@ -143,9 +143,9 @@ function portWarnings(
 }
 
 /** Returns the literal value of PORT in the containers' `env`, or NaN if there is none. */
-function readPortVariable(apps: readonly JsonObject[]): number {
+function readPortVariable(apps: readonly JsonRecord[]): number {
   return Number(
-    apps.flatMap(({ env }) => objectItems(env)).findLast(({ name }) => name === "PORT")?.["value"],
+    apps.flatMap(({ env }) => objectsInArray(env)).findLast(({ name }) => name === "PORT")?.["value"],
   );
 }
 
@@ -153,20 +153,22 @@ function readPortVariable(apps: readonly JsonObject[]): number {
  * Returns the web process's documents and its complete manifest. Also returns the TCP ports of the Services in the patch
  * that select the web process.
  */
-function webDocuments(documents: readonly ParsedManifest[], skipped: readonly JsonObject[]) {
+function webDocuments(documents: readonly ParsedPatchDoc[], skipped: readonly JsonRecord[]) {
   const web = selectPatches(
     documents.map(({ document }) => document),
     "Deployment",
     "web",
   );
   const complete = documents.filter(
-    ({ source, document }) => web.includes(document) && isCompleteManifest(source),
+    ({ source, document }) => web.includes(document) && isFullK8sManifest(source),
   );
   const servicePorts = skipped
-    .map((each) => objectAt(each, "spec"))
-    .filter((spec) => Object.keys(objectAt(spec, "selector")).length > 0)
-    .filter((spec) => complete.some(({ document }) => selectsDocument(objectAt(spec, "selector"), document)))
-    .flatMap(({ ports }) => objectItems(ports))
+    .map((each) => objectAtPath(each, "spec"))
+    .filter((spec) => Object.keys(objectAtPath(spec, "selector")).length > 0)
+    .filter((spec) =>
+      complete.some(({ document }) => selectorMatchesPatch(objectAtPath(spec, "selector"), document)),
+    )
+    .flatMap(({ ports }) => objectsInArray(ports))
     .filter(({ name, protocol = "TCP" }) => protocol === "TCP" && !AUXILIARY_PORT_NAME.test(String(name)));
   return { web, server: complete[0], servicePorts };
 }
@@ -175,12 +177,12 @@ function webDocuments(documents: readonly ParsedManifest[], skipped: readonly Js
  * Checks the protocol of the traffic port. HTTPS is an error only in a complete manifest, because an earlier release
  * accepted it in partial patches.
  */
-export function checkPortProtocol(
-  documents: readonly ParsedManifest[],
-  skipped: readonly JsonObject[],
+export function checkTrafficPortProtocol(
+  documents: readonly ParsedPatchDoc[],
+  skipped: readonly JsonRecord[],
   port: number | undefined,
   setting: string,
-): PatchFindings {
+): K8sPatchFindings {
   if (port === undefined) return { problems: [], warnings: [] };
   const { web, server, servicePorts } = webDocuments(documents, skipped);
   const protocol = portProtocol(port, web, servicePorts);
@@ -192,19 +194,19 @@ export function checkPortProtocol(
 }
 
 /** The name of a sidecar that listens on one of the targets. */
-function findProxySidecar(web: readonly PatchDocument[], targets: readonly unknown[]): string | undefined {
-  const isTarget = ({ name, containerPort }: JsonObject): boolean =>
+function findProxySidecar(web: readonly K8sPatch[], targets: readonly unknown[]): string | undefined {
+  const isTarget = ({ name, containerPort }: JsonRecord): boolean =>
     targets.some((target) => target !== undefined && (target === name || target === containerPort));
   return web
     .flatMap(({ spec }) => spec?.template?.spec?.containers ?? [])
-    .find(({ name, ports }) => name !== APP_CONTAINER && objectItems(ports).some(isTarget))?.name;
+    .find(({ name, ports }) => name !== APP_CONTAINER_NAME && objectsInArray(ports).some(isTarget))?.name;
 }
 
 /**
  * Resolves the port names in probes and hooks. The kubelet cannot run a probe or hook that uses a port name that the
  * container does not declare. In the web container, such a name is replaced with the application's port.
  */
-export function resolvePortNames(read: ParsedManifest, all: readonly ParsedManifest[]): ParsedManifest {
+export function resolvePortNames(read: ParsedPatchDoc, all: readonly ParsedPatchDoc[]): ParsedPatchDoc {
   const { document } = read;
   const pod = document.spec?.template?.spec;
   if (pod?.containers === undefined || document.kind !== "Deployment") return read;
@@ -216,10 +218,10 @@ export function resolvePortNames(read: ParsedManifest, all: readonly ParsedManif
   ).flatMap(({ spec }) => spec?.template?.spec?.containers ?? []);
   const warnings = new Set(read.warnings);
   const containers = pod.containers.map((container) => {
-    const isServer = container.name === APP_CONTAINER && process === "web";
+    const isServer = container.name === APP_CONTAINER_NAME && process === "web";
     const declared = peers
       .filter(({ name }) => name === container.name)
-      .flatMap(({ ports }) => objectItems(ports));
+      .flatMap(({ ports }) => objectsInArray(ports));
     const names = new Set([...declared.map(({ name }) => name), ...(isServer ? [APP_PORT_NAME] : [])]);
     return mapObjects(container, (fields, holder) => {
       const { port } = fields;
@@ -254,17 +256,17 @@ interface PortProtocol {
  */
 function portProtocol(
   port: unknown,
-  web: readonly PatchDocument[],
-  servicePorts: readonly JsonObject[],
+  web: readonly K8sPatch[],
+  servicePorts: readonly JsonRecord[],
 ): PortProtocol {
-  const containers = web.flatMap(({ spec }) => objectItems(spec?.template?.spec?.containers));
+  const containers = web.flatMap(({ spec }) => objectsInArray(spec?.template?.spec?.containers));
   const names = containers
-    .flatMap(({ ports }) => objectItems(ports))
+    .flatMap(({ ports }) => objectsInArray(ports))
     .filter(({ containerPort }) => containerPort === port)
     .map(({ name }) => name);
   const isThisPort = (each: unknown): boolean => each !== undefined && [port, ...names].includes(each);
   const schemes = containers
-    .flatMap((container) => PROBE_FIELDS.map((probe) => objectAt(container, probe, "httpGet")))
+    .flatMap((container) => K8S_PROBE_FIELDS.map((probe) => objectAtPath(container, probe, "httpGet")))
     .filter((request) => isThisPort(request["port"]))
     .map(({ scheme }) => scheme);
   // The name of a Service's port does not count, because a load balancer may terminate TLS.

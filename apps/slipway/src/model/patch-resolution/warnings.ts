@@ -2,20 +2,20 @@
 
 import type { BuildResult } from "../interfaces/builder.ts";
 import {
-  APP_CONTAINER,
+  APP_CONTAINER_NAME,
   IMAGE_PLACEHOLDER,
-  appContainers,
+  containerPatches,
   selectPatches,
-  objectAt,
-  objectItems,
-  PROBE_FIELDS,
-  WEB_ONLY_FIELDS,
-  type JsonObject,
-  type PatchDocument,
+  objectAtPath,
+  objectsInArray,
+  K8S_PROBE_FIELDS,
+  WEB_ONLY_K8S_FIELDS,
+  type JsonRecord,
+  type K8sPatch,
 } from "../patch/cluster-patch.ts";
-import { imageBaseName, isCompleteManifest } from "../patch/manifest-to-patch.ts";
-import { formatKindAndName, type ParsedManifest } from "../patch/read-patch.ts";
-import { readinessFields } from "../patch/worker-readiness.ts";
+import { imageBaseName, isFullK8sManifest } from "../patch/manifest-to-patch.ts";
+import { formatKindAndName, type ParsedPatchDoc } from "../patch/read-patch.ts";
+import { workerReadinessFields } from "../patch/worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
   ["Service", "Slipway routes traffic to the pods itself. A Service would select every version and preview."],
@@ -36,25 +36,25 @@ const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([
 /** Advice for init containers that wait for a migration. The text omits its final period. */
 export const INIT_CONTAINER_ADVICE = `If an init container waits for the migration, it blocks the release command. Move it to a separate "kind: Deployment" document with "metadata: { name: web }" and no selector. There, 'image: "${IMAGE_PLACEHOLDER}"' selects the deployed image`;
 
-export function skippedObjectWarnings(skipped: readonly JsonObject[]): readonly string[] {
+export function skippedK8sObjectWarnings(skipped: readonly JsonRecord[]): readonly string[] {
   const advices = Map.groupBy(
     skipped,
     ({ kind }) => SKIPPED_ADVICE.get(kind) ?? "Use kubectl to apply objects that the application needs.",
   );
   return [...advices].map(([advice, objects]) => {
     const titles = objects.map(({ kind, metadata }) =>
-      formatKindAndName({ kind, name: objectAt(metadata)["name"] }),
+      formatKindAndName({ kind, name: objectAtPath(metadata)["name"] }),
     );
     return `Slipway does not apply ${titles.join(", ")}. ${advice}`;
   });
 }
 
-export function workerWarnings(
-  patch: readonly PatchDocument[],
+export function workerPatchWarnings(
+  patch: readonly K8sPatch[],
   workers: NonNullable<BuildResult["workers"]>,
 ): string[] {
   return workers.flatMap(({ name, count }) => {
-    const fields = readinessFields(patch, name);
+    const fields = workerReadinessFields(patch, name);
     if (fields.length === 0 || count === 0) return [];
     return [
       `The ${fields.join(" and ")} of the worker "${name}" cannot delay the switch or fail the deployment. Unlike Kubernetes, Slipway stops the previous version's workers before it starts the new ones. If the new worker does not become ready, Slipway warns, but the version stays live.`,
@@ -72,7 +72,7 @@ const SERVICE_LINK =
 const PORT_LINK = /\$\((?!KUBERNETES_PORT\))([A-Z][A-Z\d_]{0,62}_PORT)\)/g;
 
 export function serviceLinkWarnings(
-  patch: readonly PatchDocument[],
+  patch: readonly K8sPatch[],
   { workers = [], release }: BuildResult,
 ): string[] {
   const pods = [
@@ -92,14 +92,14 @@ export function serviceLinkWarnings(
  * Returns the service link variables that one pod's documents use but that will not be set. Returns nothing if the pod sets
  * `enableServiceLinks` explicitly, because the field then behaves as it does under kubectl.
  */
-function missingLinks(documents: readonly PatchDocument[]): readonly string[] {
-  const pods = documents.map((each) => objectAt(each, "spec", "template", "spec"));
+function missingLinks(documents: readonly K8sPatch[]): readonly string[] {
+  const pods = documents.map((each) => objectAtPath(each, "spec", "template", "spec"));
   if (pods.some((pod) => "enableServiceLinks" in pod)) return [];
   const containers = pods.flatMap((pod) => [
-    ...objectItems(pod["containers"]),
-    ...objectItems(pod["initContainers"]),
+    ...objectsInArray(pod["containers"]),
+    ...objectsInArray(pod["initContainers"]),
   ]);
-  const defined = new Set(containers.flatMap(({ env }) => objectItems(env).map(({ name }) => name)));
+  const defined = new Set(containers.flatMap(({ env }) => objectsInArray(env).map(({ name }) => name)));
   const text = JSON.stringify(containers);
   const patterns = containers.some((each) => "envFrom" in each) ? [SERVICE_LINK] : [SERVICE_LINK, PORT_LINK];
   return patterns
@@ -107,9 +107,9 @@ function missingLinks(documents: readonly PatchDocument[]): readonly string[] {
     .filter((name) => !defined.has(name));
 }
 
-export function manifestWarnings(
-  read: ParsedManifest,
-  patch: readonly PatchDocument[],
+export function k8sManifestWarnings(
+  read: ParsedPatchDoc,
+  patch: readonly K8sPatch[],
   built: BuildResult,
 ): string[] {
   const { document } = read;
@@ -118,15 +118,15 @@ export function manifestWarnings(
   return [...own, ...containerWarnings(read, built)];
 }
 
-function fieldsSet(document: PatchDocument, names: readonly string[]): readonly string[] {
-  return names.filter((name) => appContainers([document]).some((each) => name in each));
+function fieldsSet(document: K8sPatch, names: readonly string[]): readonly string[] {
+  return names.filter((name) => containerPatches([document]).some((each) => name in each));
 }
 
-function listSidecars({ spec }: PatchDocument): readonly JsonObject[] {
-  return objectItems(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER);
+function listSidecars({ spec }: K8sPatch): readonly JsonRecord[] {
+  return objectsInArray(spec?.template?.spec?.containers).filter(({ name }) => name !== APP_CONTAINER_NAME);
 }
 
-function sharingWarnings({ document, source }: ParsedManifest, built: BuildResult): string[] {
+function sharingWarnings({ document, source }: ParsedPatchDoc, built: BuildResult): string[] {
   const { metadata, sharedWith, spec } = document;
   const workers = (built.workers ?? []).filter(({ name }) => sharedWith?.includes(name) ?? true);
   if (metadata?.name !== undefined && sharedWith === undefined) return [];
@@ -134,26 +134,26 @@ function sharingWarnings({ document, source }: ParsedManifest, built: BuildResul
     ...(workers.length > 0 ? ["workers"] : []),
     ...(built.release === undefined ? [] : ["the release command"]),
   ].join(" and ");
-  const isComplete = isCompleteManifest(source);
+  const isComplete = isFullK8sManifest(source);
   const advice = isComplete
     ? ""
     : ' Move settings for the server to a document with "metadata: { name: web }".';
   const warnings: string[] = [];
-  const probed = listSidecars(document).some((each) => PROBE_FIELDS.some((probe) => probe in each));
-  const fields = [...fieldsSet(document, WEB_ONLY_FIELDS), ...(probed ? ["the probes of sidecars"] : [])];
+  const probed = listSidecars(document).some((each) => K8S_PROBE_FIELDS.some((probe) => probe in each));
+  const fields = [...fieldsSet(document, WEB_ONLY_K8S_FIELDS), ...(probed ? ["the probes of sidecars"] : [])];
   if (fields.length > 0 && others !== "")
     warnings.push(
       `Only the web process gets ${fields.join(", ")}. Slipway omits these for ${others}.${advice}`,
     );
   const pod = spec?.template?.spec;
-  const extra = [...listSidecars(document), ...objectItems(pod?.initContainers)].map(({ name }) =>
+  const extra = [...listSidecars(document), ...objectsInArray(pod?.initContainers)].map(({ name }) =>
     JSON.stringify(name),
   );
   if (extra.length > 0 && others !== "")
     warnings.push(`The pods of ${others} also run the containers ${extra.join(", ")}.${advice}`);
   if (
     built.release !== undefined &&
-    objectItems(pod?.initContainers).some((each) => each["restartPolicy"] !== "Always")
+    objectsInArray(pod?.initContainers).some((each) => each["restartPolicy"] !== "Always")
   )
     warnings.push(`${INIT_CONTAINER_ADVICE}.`);
   const labels = Object.keys(spec?.template?.metadata?.labels ?? {});
@@ -164,8 +164,8 @@ function sharingWarnings({ document, source }: ParsedManifest, built: BuildResul
   return warnings;
 }
 
-function jobWarnings(document: PatchDocument): string[] {
-  const [probes, command] = [fieldsSet(document, PROBE_FIELDS), fieldsSet(document, ["command", "args"])];
+function jobWarnings(document: K8sPatch): string[] {
+  const [probes, command] = [fieldsSet(document, K8S_PROBE_FIELDS), fieldsSet(document, ["command", "args"])];
   return [
     ...(probes.length > 0
       ? [`Slipway omits ${probes.join(", ")}, because a command does not listen on a port.`]
@@ -176,25 +176,25 @@ function jobWarnings(document: PatchDocument): string[] {
   ];
 }
 
-function containerWarnings({ document, source }: ParsedManifest, { image: deployed }: BuildResult): string[] {
+function containerWarnings({ document, source }: ParsedPatchDoc, { image: deployed }: BuildResult): string[] {
   const pod = document.spec?.template?.spec ?? {};
-  const hasApp = appContainers([document]).length > 0;
+  const hasApp = containerPatches([document]).length > 0;
   const warnings = listSidecars(document).flatMap(({ name, image }) => {
     const isSame = imageBaseName(image) === imageBaseName(deployed);
     if (image === undefined || image === IMAGE_PLACEHOLDER || (hasApp && !isSame)) return [];
-    const swap = isCompleteManifest(source) ? " and give the other container another name" : "";
+    const swap = isFullK8sManifest(source) ? " and give the other container another name" : "";
     return [
-      `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER}"${swap}.`,
+      `The container ${JSON.stringify(name)} runs as a sidecar next to the application, with the image that the patch names. If this container is the application, rename it to "${APP_CONTAINER_NAME}"${swap}.`,
     ];
   });
-  const containers = [...objectItems(pod.containers), ...objectItems(pod.initContainers)];
+  const containers = [...objectsInArray(pod.containers), ...objectsInArray(pod.initContainers)];
   for (const { env } of containers)
-    for (const [name, entries] of Map.groupBy(objectItems(env), (each) => each["name"]))
+    for (const [name, entries] of Map.groupBy(objectsInArray(env), (each) => each["name"]))
       if (entries.length > 1)
         warnings.push(
           `"env" sets ${JSON.stringify(name)} more than once. Slipway keeps only the last value, so $(…) cannot refer to an earlier one.`,
         );
-  if ([pod, ...containers].some((each) => objectAt(each, "securityContext")["runAsNonRoot"] === false))
+  if ([pod, ...containers].some((each) => objectAtPath(each, "securityContext")["runAsNonRoot"] === false))
     warnings.push(
       '"runAsNonRoot: false" is ignored, because no container runs as root. To choose a user, set runAsUser.',
     );
@@ -205,27 +205,23 @@ function containerWarnings({ document, source }: ParsedManifest, { image: deploy
  * Warns if an autoscaler targets the utilization of a resource that has no request. Kubernetes computes utilization as a
  * percentage of the request.
  */
-function autoscalerWarnings(
-  document: PatchDocument,
-  patch: readonly PatchDocument[],
-  built: BuildResult,
-): string[] {
-  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = objectAt(
+function autoscalerWarnings(document: K8sPatch, patch: readonly K8sPatch[], built: BuildResult): string[] {
+  const { metrics = [{ resource: { name: "cpu", target: { type: "Utilization" } } }] } = objectAtPath(
     document,
     "spec",
   );
-  const apps = appContainers(selectPatches(patch, "Deployment", document.metadata?.name ?? "web"));
+  const apps = containerPatches(selectPatches(patch, "Deployment", document.metadata?.name ?? "web"));
   const resources = [
     ["cpu", "cpus", built.settings.cpus],
     ["memory", "memory", built.settings.memoryBytes],
   ] as const;
   return resources.flatMap(([name, setting, value]) => {
-    const isUsed = objectItems(metrics).some(
+    const isUsed = objectsInArray(metrics).some(
       ({ resource }) =>
-        objectAt(resource)["name"] === name && objectAt(resource, "target")["type"] === "Utilization",
+        objectAtPath(resource)["name"] === name && objectAtPath(resource, "target")["type"] === "Utilization",
     );
     const isRequested = apps.some((app) =>
-      ["requests", "limits"].some((at) => name in objectAt(app, "resources", at)),
+      ["requests", "limits"].some((at) => name in objectAtPath(app, "resources", at)),
     );
     return isUsed && value === undefined && !isRequested
       ? [

@@ -108,7 +108,7 @@ const head = {
   apiVersion: z.string().optional(),
   metadata: metadata.extend({ name: z.string().optional() }).optional(),
 };
-export const patchDocumentSchema = z.discriminatedUnion(
+export const k8sPatchSchema = z.discriminatedUnion(
   "kind",
   [
     z.strictObject({
@@ -136,9 +136,9 @@ export const patchDocumentSchema = z.discriminatedUnion(
   `must be one of ${PATCH_KINDS.join(", ")}`,
 );
 
-export type PatchedPod = z.infer<typeof pod>;
+export type PodTemplatePatch = z.infer<typeof pod>;
 
-export type PatchedContainer = z.infer<typeof container>;
+export type ContainerPatch = z.infer<typeof container>;
 
 const NODE_ACCESS = "because it gives access to the node. Remove it";
 const CLAIM_INSTEAD = "Use a persistentVolumeClaim or an emptyDir";
@@ -155,8 +155,8 @@ const ADVICE: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** Returns one message for each field in the document that a patch may not set. The messages never quote values. */
-export function forbiddenFieldErrors(document: unknown): readonly string[] {
-  return (patchDocumentSchema.safeParse(document).error?.issues ?? []).flatMap((issue) => {
+export function forbiddenPatchFieldErrors(document: unknown): readonly string[] {
+  return (k8sPatchSchema.safeParse(document).error?.issues ?? []).flatMap((issue) => {
     if (issue.code !== "unrecognized_keys")
       return [`${z.core.toDotPath(issue.path) || "the document"}: ${issue.message}.`];
     return issue.keys.map((key) => {

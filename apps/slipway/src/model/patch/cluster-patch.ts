@@ -5,40 +5,40 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { isJsonObject } from "../as-record.ts";
-import type { PATCH_KINDS, PatchedContainer, PatchedPod } from "./allowed-fields.ts";
+import { isRecordLike } from "../as-record.ts";
+import type { PATCH_KINDS, ContainerPatch, PodTemplatePatch } from "./allowed-fields.ts";
 
 /** The patch file, next to slipway.json. Its documents become the "kubernetes" setting. */
-export const PATCH_FILE = "slipway.kubernetes.yaml";
+export const K8S_PATCH_FILE = "slipway.kubernetes.yaml";
 /** Name of the application's container in each pod. */
-export const APP_CONTAINER = "app";
+export const APP_CONTAINER_NAME = "app";
 /** The annotation that names the container which kubectl uses by default. */
 export const CONTAINER_ANNOTATION = "kubectl.kubernetes.io/default-container";
 /** A placeholder for the deployed image in a container other than the application's. It is not a valid image name. */
 export const IMAGE_PLACEHOLDER = "<app>";
 /** Name of the application's port. Probes and hooks can use it even if the patch renames the port. */
 export const APP_PORT_NAME = "web";
-export const PROBE_FIELDS = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
+export const K8S_PROBE_FIELDS = ["livenessProbe", "readinessProbe", "startupProbe"] as const;
 /** Application container fields that apply only to the web server. They would break a worker or a one-off command. */
-export const WEB_ONLY_FIELDS = [...PROBE_FIELDS, "ports", "command", "args", "lifecycle"] as const;
+export const WEB_ONLY_K8S_FIELDS = [...K8S_PROBE_FIELDS, "ports", "command", "args", "lifecycle"] as const;
 
 const PROBLEMS_MAX = 50;
 
-export type JsonObject = Readonly<Record<string, unknown>>;
+export type JsonRecord = Readonly<Record<string, unknown>>;
 
-export interface PatchDocument {
+export interface K8sPatch {
   readonly kind: (typeof PATCH_KINDS)[number];
   /** `name` is a process name: "web" or the name of a worker. */
   readonly metadata?: { readonly name?: string; readonly labels?: object; readonly annotations?: object };
   readonly spec?: {
     readonly replicas?: number;
     readonly template?: {
-      readonly metadata?: { readonly labels?: JsonObject; readonly annotations?: JsonObject };
-      readonly spec?: PatchedPod;
+      readonly metadata?: { readonly labels?: JsonRecord; readonly annotations?: JsonRecord };
+      readonly spec?: PodTemplatePatch;
     };
   };
   /**
-   * The other processes that this document also applies to. They get all of its fields except `WEB_ONLY_FIELDS`. "release"
+   * The other processes that this document also applies to. They get all of its fields except `WEB_ONLY_K8S_FIELDS`. "release"
    * stands for all one-off commands. Only Slipway sets this field.
    */
   readonly sharedWith?: readonly string[];
@@ -47,14 +47,14 @@ export interface PatchDocument {
 }
 
 /** Returns the object at `path` in unvalidated input, or an empty object if there is none. */
-export function objectAt(value: unknown, ...path: readonly string[]): JsonObject {
-  const found = path.reduce((each, name) => (isJsonObject(each) ? each[name] : undefined), value);
-  return isJsonObject(found) ? found : {};
+export function objectAtPath(value: unknown, ...path: readonly string[]): JsonRecord {
+  const found = path.reduce((each, name) => (isRecordLike(each) ? each[name] : undefined), value);
+  return isRecordLike(found) ? found : {};
 }
 
 /** Returns the elements of an unvalidated array that are objects. Returns an empty array if `value` is not an array. */
-export function objectItems(value: unknown): readonly JsonObject[] {
-  return Array.isArray(value) ? value.filter(isJsonObject) : [];
+export function objectsInArray(value: unknown): readonly JsonRecord[] {
+  return Array.isArray(value) ? value.filter(isRecordLike) : [];
 }
 
 export function omit<Value extends object>(value: Value, names: readonly string[]): Value {
@@ -62,10 +62,10 @@ export function omit<Value extends object>(value: Value, names: readonly string[
 }
 
 /** Returns the documents' entries for the application's container, in merge order. */
-export function appContainers(documents: readonly PatchDocument[]): readonly PatchedContainer[] {
+export function containerPatches(documents: readonly K8sPatch[]): readonly ContainerPatch[] {
   return documents
     .flatMap(({ spec }) => spec?.template?.spec?.containers ?? [])
-    .filter(({ name }) => name === APP_CONTAINER);
+    .filter(({ name }) => name === APP_CONTAINER_NAME);
 }
 
 /**
@@ -73,10 +73,10 @@ export function appContainers(documents: readonly PatchDocument[]): readonly Pat
  * unnamed autoscaler or disruption budget applies to the web process.
  */
 export function selectPatches(
-  patch: readonly PatchDocument[],
-  kind: PatchDocument["kind"],
+  patch: readonly K8sPatch[],
+  kind: K8sPatch["kind"],
   process: string | undefined,
-): readonly PatchDocument[] {
+): readonly K8sPatch[] {
   const standard = kind === "Deployment" || kind === "Job" ? process : "web";
   return patch.filter(
     (each) =>
@@ -89,12 +89,12 @@ export function selectPatches(
  * Creates the error for an invalid patch. `problems` and `notes` are complete sentences. `notes` warn in advance about
  * issues that a later check would report.
  */
-export function invalidPatch(problems: readonly string[], notes: readonly string[] = []): TerminalError {
+export function k8sPatchError(problems: readonly string[], notes: readonly string[] = []): TerminalError {
   const omitted = problems.length - PROBLEMS_MAX;
   const lines = [...problems.slice(0, PROBLEMS_MAX), ...(omitted > 0 ? [`${omitted} more.`] : [])];
   const head =
     problems.length === 1
-      ? `${PATCH_FILE}: ${problems[0]}`
-      : [`${PATCH_FILE} has ${problems.length} problems:`, ...lines].join("\n- ");
+      ? `${K8S_PATCH_FILE}: ${problems[0]}`
+      : [`${K8S_PATCH_FILE} has ${problems.length} problems:`, ...lines].join("\n- ");
   return new TerminalError([head, ...notes].join("\n"), { code: "settings_invalid", status: 400 });
 }

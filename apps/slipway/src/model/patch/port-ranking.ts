@@ -1,7 +1,7 @@
 /** Ranks the ports in a patch and an image by how likely they are to serve the application's HTTP traffic. */
 
 import { NON_HTTP_PORTS, COMMON_HTTP_PORTS } from "../image-ports.ts";
-import { objectAt, objectItems, PROBE_FIELDS, type JsonObject } from "./cluster-patch.ts";
+import { objectAtPath, objectsInArray, K8S_PROBE_FIELDS, type JsonRecord } from "./cluster-patch.ts";
 
 export const TRAFFIC_PORT_NAMES: readonly unknown[] = ["http", "web"];
 export const AUXILIARY_PORT_NAME = /metric|prom|admin|manage|debug|health|jmx/;
@@ -17,19 +17,19 @@ export class PortCandidates {
   readonly probed: readonly number[];
   /** The declared port with the name "http" or "web". */
   readonly named: number | undefined;
-  readonly #entries: readonly JsonObject[];
-  readonly #servicePorts: readonly JsonObject[];
+  readonly #entries: readonly JsonRecord[];
+  readonly #servicePorts: readonly JsonRecord[];
   readonly #exposed: readonly number[];
 
   /** `exposed` is the result of `exposedPorts`. */
-  constructor(apps: readonly JsonObject[], servicePorts: readonly JsonObject[], exposed: readonly number[]) {
+  constructor(apps: readonly JsonRecord[], servicePorts: readonly JsonRecord[], exposed: readonly number[]) {
     this.#entries = apps
-      .flatMap(({ ports }) => objectItems(ports))
+      .flatMap(({ ports }) => objectsInArray(ports))
       .filter(({ protocol, containerPort }) => (protocol ?? "TCP") === "TCP" && isPort(containerPort));
     this.#servicePorts = servicePorts;
     this.#exposed = exposed;
     this.declared = this.#entries.map(({ containerPort }) => containerPort).filter(isPort);
-    this.probed = probePorts(apps)
+    this.probed = portsUsedByProbes(apps)
       .map((port) => this.numberOf(port) ?? port)
       .filter(isPort);
     this.named = this.numberOf(this.#entries.find(({ name }) => TRAFFIC_PORT_NAMES.includes(name))?.["name"]);
@@ -75,7 +75,7 @@ export class PortCandidates {
   }
 
   #isNamed(port: number, pattern: RegExp): boolean {
-    const isTarget = ({ targetPort, port: own }: JsonObject): boolean =>
+    const isTarget = ({ targetPort, port: own }: JsonRecord): boolean =>
       (this.numberOf(targetPort ?? own) ?? targetPort ?? own) === port;
     return [
       ...this.#entries.filter(({ containerPort }) => containerPort === port),
@@ -84,10 +84,10 @@ export class PortCandidates {
   }
 }
 
-export function probePorts(apps: readonly JsonObject[]): readonly unknown[] {
+export function portsUsedByProbes(apps: readonly JsonRecord[]): readonly unknown[] {
   return apps
-    .flatMap((app) => PROBE_FIELDS.map((probe) => objectAt(app, probe)))
-    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => objectAt(probe, kind)["port"]))
+    .flatMap((app) => K8S_PROBE_FIELDS.map((probe) => objectAtPath(app, probe)))
+    .flatMap((probe) => ["httpGet", "tcpSocket", "grpc"].map((kind) => objectAtPath(probe, kind)["port"]))
     .filter((port) => port !== undefined);
 }
 

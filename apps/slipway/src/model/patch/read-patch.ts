@@ -1,38 +1,44 @@
 /** Validates the documents of a patch. The validation needs neither the image nor the cluster, so it runs before the build. */
 
-import { isJsonObject } from "../as-record.ts";
-import { closestName } from "../closest-name.ts";
-import { forbiddenFieldErrors, PATCH_KINDS } from "./allowed-fields.ts";
-import { objectAt, invalidPatch, type JsonObject, objectItems, type PatchDocument } from "./cluster-patch.ts";
-import { patchReferences } from "./kubernetes-references.ts";
+import { isRecordLike } from "../as-record.ts";
+import { closestKnownName } from "../closest-name.ts";
+import { forbiddenPatchFieldErrors, PATCH_KINDS } from "./allowed-fields.ts";
+import {
+  objectAtPath,
+  k8sPatchError,
+  type JsonRecord,
+  objectsInArray,
+  type K8sPatch,
+} from "./cluster-patch.ts";
+import { k8sPatchRefs } from "./kubernetes-references.ts";
 import {
   findAppContainer,
-  isCompleteManifest,
-  translateManifest,
-  type PatchFindings,
+  isFullK8sManifest,
+  k8sManifestToPatch,
+  type K8sPatchFindings,
 } from "./manifest-to-patch.ts";
 
 /** The maximum size of the documents as JSON. */
 const CHARACTERS_MAX = 100_000;
-export const PATCH_DEPTH_MAX = 50;
+export const K8S_PATCH_DEPTH_MAX = 50;
 const DOCUMENTS_MAX = 500;
 const OTHER_WORKLOADS = new Set(["StatefulSet", "DaemonSet", "ReplicaSet", "Rollout", "DeploymentConfig"]);
 
 /** A document that Slipway applies. */
-export interface ParsedManifest {
+export interface ParsedPatchDoc {
   /** Identifies the document in messages. */
   readonly label: string;
-  readonly source: JsonObject;
+  readonly source: JsonRecord;
   /** The translated document. Its `metadata.name` is still the name in the source. */
-  readonly document: PatchDocument;
+  readonly document: K8sPatch;
   readonly appName: unknown;
   readonly warnings: readonly string[];
 }
 
-export interface ParsedPatch {
-  readonly documents: readonly ParsedManifest[];
+export interface ParsedK8sPatch {
+  readonly documents: readonly ParsedPatchDoc[];
   /** Objects that Slipway does not apply. */
-  readonly skipped: readonly JsonObject[];
+  readonly skipped: readonly JsonRecord[];
 }
 
 /**
@@ -41,32 +47,32 @@ export interface ParsedPatch {
  *
  * @throws TerminalError "settings_invalid" that lists all problems.
  */
-export function readPatch(value: unknown): readonly PatchDocument[] {
+export function toStoredK8sPatch(value: unknown): readonly K8sPatch[] {
   const sources = listSources(value);
   readSources(sources);
-  return sources as readonly PatchDocument[];
+  return sources as readonly K8sPatch[];
 }
 
-/** Validates and translates the documents of a patch. Throws the same errors as `readPatch`. */
-export function parsePatchDocuments(value: unknown): ParsedPatch {
+/** Validates and translates the documents of a patch. Throws the same errors as `toStoredK8sPatch`. */
+export function parseK8sPatch(value: unknown): ParsedK8sPatch {
   return readSources(listSources(value));
 }
 
 function listSources(value: unknown): readonly unknown[] {
-  if (!Array.isArray(value)) throw invalidPatch(["the patch must be a list of documents."]);
-  if (isDeeperThan(value, PATCH_DEPTH_MAX))
-    throw invalidPatch([`the patch is nested more than ${PATCH_DEPTH_MAX} levels deep.`]);
+  if (!Array.isArray(value)) throw k8sPatchError(["the patch must be a list of documents."]);
+  if (isDeeperThan(value, K8S_PATCH_DEPTH_MAX))
+    throw k8sPatchError([`the patch is nested more than ${K8S_PATCH_DEPTH_MAX} levels deep.`]);
   const all = value.flatMap((each: unknown) => {
-    const { kind, items } = objectAt(each);
+    const { kind, items } = objectAtPath(each);
     return typeof kind === "string" && kind.endsWith("List") && Array.isArray(items)
       ? (items as unknown[])
       : [each];
   });
   if (all.length > DOCUMENTS_MAX)
-    throw invalidPatch([`the patch has more than ${DOCUMENTS_MAX} documents. Keep only the application's.`]);
+    throw k8sPatchError([`the patch has more than ${DOCUMENTS_MAX} documents. Keep only the application's.`]);
   const sources = all.map((each: unknown) => (isSkipped(each) ? toOutline(each) : each));
   if (JSON.stringify(sources).length > CHARACTERS_MAX)
-    throw invalidPatch([`the patch has more than ${CHARACTERS_MAX} characters as JSON. Shorten it.`]);
+    throw k8sPatchError([`the patch has more than ${CHARACTERS_MAX} characters as JSON. Shorten it.`]);
   return sources;
 }
 
@@ -79,37 +85,39 @@ function isDeeperThan(value: unknown, levels: number): boolean {
  * Returns whether to skip a document. Complete objects of other kinds and standalone Jobs are skipped. A kind that looks
  * misspelled is not skipped, so that it is reported as an error.
  */
-function isSkipped(value: unknown): value is JsonObject {
-  const { apiVersion, kind, metadata } = objectAt(value);
+function isSkipped(value: unknown): value is JsonRecord {
+  const { apiVersion, kind, metadata } = objectAtPath(value);
   if (typeof apiVersion !== "string" || typeof kind !== "string") return false;
-  if (typeof objectAt(metadata)["name"] !== "string") return false;
+  if (typeof objectAtPath(metadata)["name"] !== "string") return false;
   const long = PATCH_KINDS.filter((each) => each !== "Job");
-  return kind === "Job" || OTHER_WORKLOADS.has(kind) || closestName(kind.slice(0, 63), long) === undefined;
+  return (
+    kind === "Job" || OTHER_WORKLOADS.has(kind) || closestKnownName(kind.slice(0, 63), long) === undefined
+  );
 }
 
-function toOutline({ apiVersion, kind, metadata, spec }: JsonObject): JsonObject {
-  const { selector = {}, ports = [] } = objectAt(spec);
-  const head = { apiVersion, kind, metadata: { name: objectAt(metadata)["name"] } };
+function toOutline({ apiVersion, kind, metadata, spec }: JsonRecord): JsonRecord {
+  const { selector = {}, ports = [] } = objectAtPath(spec);
+  const head = { apiVersion, kind, metadata: { name: objectAtPath(metadata)["name"] } };
   return kind === "Service" ? { ...head, spec: { selector, ports } } : head;
 }
 
-function readSources(sources: readonly unknown[]): ParsedPatch {
+function readSources(sources: readonly unknown[]): ParsedK8sPatch {
   const sidecars = new Set(
     sources
-      .flatMap((each) => objectItems(objectAt(each, "spec", "template", "spec")["containers"]))
+      .flatMap((each) => objectsInArray(objectAtPath(each, "spec", "template", "spec")["containers"]))
       .filter(({ image }) => image !== undefined)
       .map(({ name }) => name),
   );
-  const hasDeployment = sources.some((each) => objectAt(each)["kind"] === "Deployment");
+  const hasDeployment = sources.some((each) => objectAtPath(each)["kind"] === "Deployment");
   const problems: string[] = [];
-  const documents: ParsedManifest[] = [];
+  const documents: ParsedPatchDoc[] = [];
   for (const [index, source] of sources.entries()) {
     const label = formatLabel(source, index);
-    const findings: PatchFindings = { problems: [], warnings: [] };
-    if (!isJsonObject(source)) findings.problems.push("the document must be an object with a kind.");
+    const findings: K8sPatchFindings = { problems: [], warnings: [] };
+    if (!isRecordLike(source)) findings.problems.push("the document must be an object with a kind.");
     else if (!isSkipped(source)) {
-      const document = translateManifest(source, sidecars, findings) as unknown as PatchDocument;
-      findings.problems.push(...forbiddenFieldErrors(document));
+      const document = k8sManifestToPatch(source, sidecars, findings) as unknown as K8sPatch;
+      findings.problems.push(...forbiddenPatchFieldErrors(document));
       const appName = findAppContainer(source, sidecars)?.["name"];
       documents.push({ label, source, document, appName, warnings: findings.warnings });
     } else if (!hasDeployment && OTHER_WORKLOADS.has(String(source["kind"])))
@@ -118,13 +126,13 @@ function readSources(sources: readonly unknown[]): ParsedPatch {
       );
     problems.push(...findings.problems.map((problem) => `${label}: ${problem}`));
   }
-  if (problems.length > 0) throw invalidPatch(problems, patchRequirementHints(documents));
+  if (problems.length > 0) throw k8sPatchError(problems, k8sPatchHints(documents));
   return { documents, skipped: sources.filter(isSkipped) };
 }
 
 function formatLabel(source: unknown, index: number): string {
-  const { kind, metadata } = objectAt(source);
-  const { name } = objectAt(metadata);
+  const { kind, metadata } = objectAtPath(source);
+  const { name } = objectAtPath(metadata);
   return typeof kind === "string" && typeof name === "string"
     ? formatKindAndName({ kind, name })
     : `document ${index + 1}`;
@@ -141,10 +149,10 @@ export function formatKindAndName({
 }
 
 /** Returns notes about requirements that only later checks can verify, so that the user can fix everything in one round. */
-export function patchRequirementHints(documents: readonly ParsedManifest[]): readonly string[] {
-  const references = patchReferences(documents.map(({ document }) => document)).map(formatKindAndName);
+export function k8sPatchHints(documents: readonly ParsedPatchDoc[]): readonly string[] {
+  const references = k8sPatchRefs(documents.map(({ document }) => document)).map(formatKindAndName);
   const notes: string[] = [];
-  if (documents.filter(({ source }) => isCompleteManifest(source)).length > 1)
+  if (documents.filter(({ source }) => isFullK8sManifest(source)).length > 1)
     notes.push(
       'Also check that each Deployment except the server has the name of a worker under "processes" in slipway.json.',
     );

@@ -2,8 +2,8 @@
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { compareCanary, withoutWarmUp, type CanaryVerdict } from "../canary-verdict.ts";
-import { addCounts, countRequest, emptyCounts } from "../traffic-counts.ts";
+import { compareCanary, comparableTrafficCounts, type CanaryVerdict } from "../canary-verdict.ts";
+import { addTrafficCounts, addToTrafficCounts, emptyTrafficCounts } from "../traffic-counts.ts";
 
 const BACKGROUND_ERRORS = 0.005;
 /** The number of comparisons in a step. */
@@ -71,7 +71,7 @@ function run(
   random: Random,
 ): CanaryVerdict {
   const { latency = usual, slowdown = (ms) => ms, failures = [0, 500], isNoisy = false } = release;
-  const sums = { live: emptyCounts(), canary: emptyCounts() };
+  const sums = { live: emptyTrafficCounts(), canary: emptyTrafficCounts() };
   const drift = (level: number, spread: number): number =>
     isNoisy ? 0.9 * level + spread * normal(random) : 0;
   const stall = (): number => (isNoisy && random() < 0.01 ? 300 : 0);
@@ -79,19 +79,19 @@ function run(
   let verdict: CanaryVerdict = "not-enough-data";
   for (let period = 1; period <= PERIODS && verdict !== "unhealthy"; period++) {
     [shared, liveLevel, canaryLevel] = [drift(shared, 0.2), drift(liveLevel, 0.1), drift(canaryLevel, 0.1)];
-    const [live, canary] = [emptyCounts(), emptyCounts()];
+    const [live, canary] = [emptyTrafficCounts(), emptyTrafficCounts()];
     const [liveStall, canaryStall] = [stall(), stall()];
     for (; sent < (canaryRequests * 100 * period) / percent / PERIODS; sent++) {
       const status = random() < BACKGROUND_ERRORS ? 500 : 200;
       if (random() * 100 >= percent) {
-        countRequest(live, status, latency(random) * Math.exp(shared + liveLevel) + liveStall);
+        addToTrafficCounts(live, status, latency(random) * Math.exp(shared + liveLevel) + liveStall);
         continue;
       }
       const ms = slowdown(latency(random), random, (period - 1) / PERIODS) * Math.exp(shared + canaryLevel);
-      countRequest(canary, random() < failures[0] ? failures[1] : status, ms + canaryStall);
+      addToTrafficCounts(canary, random() < failures[0] ? failures[1] : status, ms + canaryStall);
     }
-    addCounts(sums.live, withoutWarmUp(live, period / PERIODS));
-    addCounts(sums.canary, withoutWarmUp(canary, period / PERIODS));
+    addTrafficCounts(sums.live, comparableTrafficCounts(live, period / PERIODS));
+    addTrafficCounts(sums.canary, comparableTrafficCounts(canary, period / PERIODS));
     if (period % (PERIODS / LOOKS) === 0)
       ({ verdict } = compareCanary(sums.live, sums.canary, {}, period / PERIODS));
   }

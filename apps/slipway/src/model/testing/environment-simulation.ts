@@ -3,9 +3,9 @@
  * deployments, reports their progress, and carries out what `applyEvent` returns. Deployment N has the ID "N".
  */
 
-import { rollbackChain, type SwitchRecord } from "../activation.ts";
-import { IN_FLIGHT_STATUSES } from "../deployment-status.ts";
-import { competingDeployment, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
+import { rollbackTargetOrder, type TrafficSwitchRecord } from "../activation.ts";
+import { DEPLOYING_STATUSES } from "../deployment-status.ts";
+import { pendingLiveDeployment, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
 import {
   applyEvent,
   reasonToSkipCanary,
@@ -15,16 +15,16 @@ import {
 } from "../environment-state-machine.ts";
 import {
   cloneEnvState,
-  getDeployment,
-  hasRolloutFailed,
-  getRequest,
-  setStatus,
+  getDeployState,
+  hasCanaryFailed,
+  getEnvRequest,
+  setDeployStatus,
   type ActivationRequest,
   type DeploymentState,
   type EnvironmentState,
-  type RequestState,
+  type EnvRequest,
 } from "../environment-state.ts";
-import { canCompareCanary, deployRequest, getPrecedence } from "../request-order.ts";
+import { isCanaryStillEligible, newDeployRequest, requestPrecedence } from "../request-order.ts";
 
 /** The actions whose result does not depend on how long anything takes. */
 export const UNTIMED_ACTIONS = [
@@ -76,7 +76,7 @@ export class EnvironmentSimulation {
   #requests = 0;
   #traits = new Set<`${string} ${Trait}`>();
   /** Newest first. */
-  #history: readonly SwitchRecord[] = [];
+  #history: readonly TrafficSwitchRecord[] = [];
 
   copy(): EnvironmentSimulation {
     const copy = new EnvironmentSimulation();
@@ -101,7 +101,7 @@ export class EnvironmentSimulation {
 
   get previous(): string | undefined {
     const startable = this.state.deployments.filter(({ wasLive }) => wasLive).map(({ id }) => id);
-    return rollbackChain(this.#history, startable.toReversed())[0];
+    return rollbackTargetOrder(this.#history, startable.toReversed())[0];
   }
 
   isBroken(id: string | undefined): boolean {
@@ -118,7 +118,7 @@ export class EnvironmentSimulation {
     for (let round = 0, before = ""; ; round++) {
       for (const { id, status, wasLive } of this.state.deployments) {
         const isBuilt = status === "building" && !wasLive && !this.#has(id, "slow build");
-        if (isBuilt && getRequest(this.state, id) === undefined) this.#send("enter", deployRequest(id));
+        if (isBuilt && getEnvRequest(this.state, id) === undefined) this.#send("enter", newDeployRequest(id));
       }
       for (const request of this.state.requests) this.#advance(request);
       const after = this.state.deployments.map(({ status, rollout }) => `${status}${rollout?.state}`).join();
@@ -134,8 +134,8 @@ export class EnvironmentSimulation {
     if (action === "broken release" || action === "slow build" || action === "slow start")
       return this.#deploy(["canary", action]);
     if (action !== "redeploy") return undefined;
-    const source = getDeployment(this.state, this.state.live)?.source;
-    return competingDeployment(this.state) === undefined && this.#deploy(["canary"], source);
+    const source = getDeployState(this.state, this.state.live)?.source;
+    return pendingLiveDeployment(this.state) === undefined && this.#deploy(["canary"], source);
   }
 
   #command(action: Action): boolean | undefined {
@@ -170,7 +170,7 @@ export class EnvironmentSimulation {
   }
 
   #incident(action: Action): boolean {
-    const canary = getDeployment(this.state, this.canary);
+    const canary = getDeployState(this.state, this.canary);
     if (action === "canary fails" || action === "canary passes") {
       if (canary?.rollout === undefined) return false;
       if (action === "canary fails") this.#traits.add(`${canary.id} broken`);
@@ -212,20 +212,21 @@ export class EnvironmentSimulation {
   }
 
   /** Runs the next step of a request's workflow. */
-  #advance({ id, kind, deploymentId, actor }: RequestState): void {
+  #advance({ id, kind, deploymentId, actor }: EnvRequest): void {
     if (kind === "stop" || kind === "remove") {
       if (this.#send("close", { id }) !== "superseded")
-        setStatus(this.#find(this.state.live), ["ready"], "stopped");
+        setDeployStatus(this.#find(this.state.live), ["ready"], "stopped");
       this.#send("finish", { id });
       return;
     }
     const request = { id, kind, deployment: deploymentId ?? "", actor, isRecorded: true };
     const { deployment } = request;
     const { status, rollout } = this.#find(deployment);
-    const { state } = getPrecedence(this.state, request, this.#now);
-    if (kind === "deploy" && hasRolloutFailed(rollout))
+    const { state } = requestPrecedence(this.state, request, this.#now);
+    if (kind === "deploy" && hasCanaryFailed(rollout))
       return this.#fail(request, rollout?.state === "aborted");
-    const isComparable = rollout?.state !== "running" || canCompareCanary(this.state, deployment, this.#now);
+    const isComparable =
+      rollout?.state !== "running" || isCanaryStillEligible(this.state, deployment, this.#now);
     if (state === "first" && isComparable) return this.#start(request);
     if (status === "deploying" || status === "verifying") {
       if (kind === "deploy") this.#send("withdraw", request);
@@ -243,15 +244,15 @@ export class EnvironmentSimulation {
       this.#find(id).rollout =
         isSkipped === undefined ? { state: "pending", baseline: this.state.live } : undefined;
     }
-    if (getPrecedence(this.state, request, this.#now).state !== "first")
+    if (requestPrecedence(this.state, request, this.#now).state !== "first")
       return this.#send("standDown", { ...request, hasFailed: false });
     if (this.#has(deployment, "broken release")) return this.#fail(request);
-    setStatus(this.#find(deployment), ["building", "stopped"], "deploying");
+    setDeployStatus(this.#find(deployment), ["building", "stopped"], "deploying");
     this.#send("claim", { id });
     if (this.#has(deployment, "broken")) return this.#fail(request);
     if (this.#has(deployment, "slow start")) return;
     const target = this.#find(deployment);
-    setStatus(target, ["deploying"], "verifying");
+    setDeployStatus(target, ["deploying"], "verifying");
     if (kind === "deploy" && target.rollout?.state === "pending") {
       target.rollout = { ...target.rollout, state: "running" };
       return this.#send("claim", { id, isImmediate: true });
@@ -264,7 +265,7 @@ export class EnvironmentSimulation {
     const outcome = this.#send("switchTraffic", request);
     if (outcome === "switch" || outcome === "confirm")
       this.#history = [{ kind, toId: deployment }, ...this.#history];
-    if (outcome === "switch" && live !== undefined) setStatus(this.#find(live), ["ready"], "stopped");
+    if (outcome === "switch" && live !== undefined) setDeployStatus(this.#find(live), ["ready"], "stopped");
     this.#send("finish", { id });
   }
 
@@ -280,13 +281,13 @@ export class EnvironmentSimulation {
     this.state = state;
     // Like the database, forget the rollout of a deployment whose request is gone.
     for (const each of state.deployments)
-      if (!IN_FLIGHT_STATUSES.includes(each.status) && getRequest(state, each.id) === undefined)
+      if (!DEPLOYING_STATUSES.includes(each.status) && getEnvRequest(state, each.id) === undefined)
         each.rollout = undefined;
     return outcome;
   }
 
   #find(id: string | undefined): DeploymentState {
-    const deployment = getDeployment(this.state, id);
+    const deployment = getDeployState(this.state, id);
     if (deployment === undefined) throw new Error(`There is no deployment ${id}.`);
     return deployment;
   }

@@ -8,7 +8,7 @@ import { stopIfUnrouted } from "../../database/activate.ts";
 import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
 import { updateRow } from "../../database/queries.ts";
-import { DELETION_DELAY_MS } from "../../operations/deletions.ts";
+import { PROJECT_DELETION_DELAY_MS } from "../../operations/deletions.ts";
 import { RESTORED_MARKER } from "../backup-error.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
 
@@ -56,7 +56,7 @@ async function postponeDeletions(change: DbTransaction, at: number): Promise<rea
     .where("state", "=", "scheduled")
     .where("dueAt", "<", at + NOTICE_MS)
     .execute();
-  const dueAt = at + DELETION_DELAY_MS;
+  const dueAt = at + PROJECT_DELETION_DELAY_MS;
   for (const { id, projectName: target } of rows) {
     await updateRow(change, "deletion", id, { dueAt });
     await recordAudit(change, { at, actor: "restore", action: "postpone", target, detail: { dueAt } });

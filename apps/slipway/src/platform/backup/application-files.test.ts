@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { snapshotFiles } from "./application-files.ts";
+import { snapshotPersistentFiles } from "./application-files.ts";
 
 test("a backup includes the record of how each volume was seeded", async () => {
   using folder = new TemporaryDirectory();
@@ -17,6 +17,6 @@ test("a backup includes the record of how each volume was seeded", async () => {
     scratch: folder.path,
     checkAbort() {},
   };
-  const entries = await Array.fromAsync((await snapshotFiles(requested)).entries());
+  const entries = await Array.fromAsync((await snapshotPersistentFiles(requested)).entries());
   assert.ok(entries.some(({ path }) => String(path) === "files/shop/volume-seeds/db"));
 });

@@ -9,10 +9,10 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { listEntries } from "../../runtimes/files/created-files.ts";
-import { createdPaths, PersistentFiles, lastModifiedMs } from "../../runtimes/files/persistent-files.ts";
-import { VersionFolder } from "../../runtimes/files/version-folder.ts";
-import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { listDir } from "../../runtimes/files/created-files.ts";
+import { pathsCreatedByApp, PersistentFiles, lastModifiedMs } from "../../runtimes/files/persistent-files.ts";
+import { DeploymentDir } from "../../runtimes/files/version-folder.ts";
+import { toByteString, BackupSnapshot } from "./snapshot.ts";
 
 /** The replacement character, which appears in a decoded name that is not valid UTF-8. */
 const UNDECODED = "\uFFFD";
@@ -36,14 +36,14 @@ interface Created {
 }
 
 /** Snapshots an environment's files. The caller must ensure that none of them is moved during the snapshot. */
-export async function snapshotFiles(requested: FileSnapshotRequest): Promise<FileSnapshot> {
+export async function snapshotPersistentFiles(requested: FileSnapshotRequest): Promise<BackupSnapshot> {
   const { dataDirectory, environment, scratch, checkAbort } = requested;
   const apps = join(dataDirectory, "apps");
-  const versions = (await listEntries(apps))
-    .map(({ name }) => new VersionFolder(apps, name))
+  const versions = (await listDir(apps))
+    .map(({ name }) => new DeploymentDir(apps, name))
     .filter((version) => version.read()?.files === environment);
   const pids = (): readonly number[] => versions.flatMap(({ path }) => findOwnedProcesses(path));
-  const snapshot = await FileSnapshot.begin(scratch, { writers: { pids, checkAbort } });
+  const snapshot = await BackupSnapshot.begin(scratch, { writers: { pids, checkAbort } });
   const files = new PersistentFiles(join(dataDirectory, "files"), environment);
   const location = `files/${basename(files.path)}`;
   // Follow symbolic links, because an administrator may have moved these directories to another disk.
@@ -51,7 +51,7 @@ export async function snapshotFiles(requested: FileSnapshotRequest): Promise<Fil
     await snapshot.add(toByteString(join(files.path, name)), `${location}/${name}`, stat);
   // "incoming" holds volume files that are in the middle of being moved. Skip incomplete copies of an image's files, which
   // are recreated later.
-  for (const { name } of await listEntries(join(files.path, "incoming")))
+  for (const { name } of await listDir(join(files.path, "incoming")))
     if (!name.endsWith(".part") || existsSync(join(files.path, "volumes", name)))
       await snapshot.add(toByteString(join(files.path, "incoming", name)), `${location}/incoming/${name}`);
 
@@ -83,9 +83,9 @@ export async function snapshotFiles(requested: FileSnapshotRequest): Promise<Fil
   return snapshot;
 }
 
-async function findCreated(files: PersistentFiles, versions: readonly VersionFolder[]): Promise<Created[]> {
+async function findCreated(files: PersistentFiles, versions: readonly DeploymentDir[]): Promise<Created[]> {
   const waiting = join(files.path, "app");
-  const paths = (await listEntries(waiting)).map(({ name }) => name);
+  const paths = (await listDir(waiting)).map(({ name }) => name);
   // After a crash during a move, some files are already in the directory of the version that owns them, and the rest are
   // still in `waiting`.
   const all: Created[] = [{ by: files.owner ?? "unknown", root: waiting, paths }];
@@ -95,10 +95,10 @@ async function findCreated(files: PersistentFiles, versions: readonly VersionFol
 }
 
 /** Lists the files that a version has created. Retries, because its program may delete a file during the scan. */
-async function listCreated(version: VersionFolder): Promise<readonly string[]> {
+async function listCreated(version: DeploymentDir): Promise<readonly string[]> {
   for (let attempts = 1; ; attempts++) {
     try {
-      return await createdPaths(version);
+      return await pathsCreatedByApp(version);
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== "ENOENT" || attempts === ATTEMPTS_MAX) throw error;
     }

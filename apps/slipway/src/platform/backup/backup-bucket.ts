@@ -7,7 +7,7 @@ import type { S3Bucket } from "@holdfast/server";
 
 import type { BucketConfig, EnvVars } from "../config.ts";
 import { createBucketClient } from "../open-store.ts";
-import type { Backup } from "./make-backup.ts";
+import type { SlipwayBackup } from "./make-backup.ts";
 
 const NAME = /^slipway-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-([0-9a-f]{16})(-omits-files)?\.tar$/;
 
@@ -46,7 +46,7 @@ export class BackupBucket {
   }
 
   /** Uploads a backup. If the backup or the upload fails, no object is created. */
-  async write(installation: string, time: number, { contents, bytes, lacks }: Backup): Promise<void> {
+  async write(installation: string, time: number, { contents, bytes, lacks }: SlipwayBackup): Promise<void> {
     const stamp = new Date(time).toISOString().replaceAll(/[:-]|\.\d+/g, "");
     const name = `slipway-${stamp}-${installation}${lacks.length > 0 ? "-omits-files" : ""}.tar`;
     await this.#bucket.putStream(this.#prefix + name, contents, bytes);

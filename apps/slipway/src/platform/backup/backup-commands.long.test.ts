@@ -18,12 +18,12 @@ import { describe, it } from "node:test";
 import { collectGarbage, TemporaryDirectory } from "@holdfast/testkit";
 
 import { apiUrl, TestData } from "../../testing/slipway-process.ts";
-import { BACKUP_FORMAT, packBackup } from "./backup-file.ts";
+import { BACKUP_FORMAT, packSlipwayBackup } from "./backup-file.ts";
 import { attempt, command, serve, writeShop } from "./testing/backup-harness.ts";
 
 function emptyBackup(schema = []) {
   const about = { format: BACKUP_FORMAT, time: new Date().toISOString(), dataDirectory: "/old", bytes: 0 };
-  return buffer(packBackup({ ...about, schema, projects: [], lacks: [] }, []));
+  return buffer(packSlipwayBackup({ ...about, schema, projects: [], lacks: [] }, []));
 }
 
 describe("a backup", { skip: process.platform !== "linux" }, () => {

@@ -10,15 +10,21 @@ import { describe, it } from "node:test";
 import { needsLinux, TemporaryDirectory } from "@holdfast/testkit";
 
 import { encodeTarHeader } from "../../storage/tar-header.ts";
-import { snapshotFiles } from "./application-files.ts";
-import { BACKUP_FORMAT, packBackup, readBackup, createByteReader, readTarHeader } from "./backup-file.ts";
-import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { snapshotPersistentFiles } from "./application-files.ts";
+import {
+  BACKUP_FORMAT,
+  packSlipwayBackup,
+  readBackup,
+  createByteReader,
+  readNextTarHeader,
+} from "./backup-file.ts";
+import { toByteString, BackupSnapshot } from "./snapshot.ts";
 import { BackupUnpacker } from "./unpacker.ts";
 
 const ABOUT = { format: BACKUP_FORMAT, time: "2026-03-01T00:00:00.000Z", schema: [], dataDirectory: "/old" };
 
 function pack(entries, more = {}) {
-  return buffer(packBackup({ ...ABOUT, ...more }, entries));
+  return buffer(packSlipwayBackup({ ...ABOUT, ...more }, entries));
 }
 
 async function unpack(packed, earlier = "/old") {
@@ -30,7 +36,7 @@ async function unpack(packed, earlier = "/old") {
 }
 
 async function snapshotOf(root) {
-  const snapshot = await FileSnapshot.begin(new TemporaryDirectory().path);
+  const snapshot = await BackupSnapshot.begin(new TemporaryDirectory().path);
   await snapshot.add(toByteString(root), "files");
   return snapshot;
 }
@@ -79,14 +85,14 @@ describe("a backup file", { skip: needsLinux("GNU tar and names that are not UTF
   it("records the size of a file larger than 8 GiB", async () => {
     const size = 2 ** 34 + 1;
     const blocks = encodeTarHeader({ path: "video", type: "0", mode: 0o600, size, target: "" });
-    assert.equal((await readTarHeader(createByteReader(blocks)))?.size, size);
+    assert.equal((await readNextTarHeader(createByteReader(blocks)))?.size, size);
   });
 
   it("stays valid if files are deleted, shrink or grow while it is sent", async () => {
     const { path: root } = new TemporaryDirectory();
     write(root, { "a-shrinks": randomBytes(3_000_000), "b-goes": "kept", "c-grows": "one" });
     const chunks = [];
-    for await (const chunk of packBackup(ABOUT, (await snapshotOf(root)).entries())) {
+    for await (const chunk of packSlipwayBackup(ABOUT, (await snapshotOf(root)).entries())) {
       chunks.push(chunk);
       if (chunk.length < 1_000_000 || !fs.existsSync(join(root, "b-goes"))) continue;
       fs.truncateSync(join(root, "a-shrinks"), 5);
@@ -160,7 +166,7 @@ describe("the files of an environment in a backup", () => {
     const unpacked = JSON.stringify({ files: "shop", contents: [["server.js", "0 0"]] });
     write(dataDirectory, { "apps/v1/contents.json": unpacked, "apps/v2/contents.json": unpacked, ...files });
     const scratch = new TemporaryDirectory().path;
-    const snapshot = await snapshotFiles({
+    const snapshot = await snapshotPersistentFiles({
       dataDirectory,
       environment: "shop",
       live,

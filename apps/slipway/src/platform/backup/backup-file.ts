@@ -11,25 +11,25 @@
 import { createHash } from "node:crypto";
 
 import {
-  TAR_BLOCK_BYTES,
+  USTAR_BLOCK_BYTES,
   encodeTarHeader,
-  paddedSize,
-  tarPadding,
+  tarPaddedSize,
+  tarBlockPadding,
   TarError,
   TAR_NAME_BYTES_MAX,
   type TarHeader,
 } from "../../storage/tar-header.ts";
-import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
+import { FILE_CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError } from "../backup-error.ts";
 
 /** A pax header is read into memory. */
 const PAX_BYTES_MAX = 1024 * 1024;
 
 export const BACKUP_FORMAT = 1;
-export const MANIFEST_FILE = "slipway-backup.json";
+export const BACKUP_MANIFEST = "slipway-backup.json";
 const HASH = "SHA256";
 const HASH_BYTES = 64;
-const MANIFEST_BYTES_MAX = 16 * CHUNK_BYTES;
+const MANIFEST_BYTES_MAX = 16 * FILE_CHUNK_BYTES;
 
 export interface BackupManifest {
   readonly format: number;
@@ -52,7 +52,7 @@ export interface BackupEntry<Name = string | Buffer> extends TarHeader<Name> {
   readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 }
 
-export async function* packBackup(
+export async function* packSlipwayBackup(
   manifest: BackupManifest,
   entries: AsyncIterable<BackupEntry>,
 ): AsyncGenerator<Uint8Array, void, undefined> {
@@ -60,14 +60,14 @@ export async function* packBackup(
   const own = { type: "0", mode: 0o600, target: "", time: Math.floor(Date.parse(manifest.time) / 1_000) };
   async function* chunks(): AsyncGenerator<Uint8Array> {
     yield* [
-      ...encodeTarHeader({ ...own, path: MANIFEST_FILE, size: text.length }),
+      ...encodeTarHeader({ ...own, path: BACKUP_MANIFEST, size: text.length }),
       text,
-      tarPadding(text.length),
+      tarBlockPadding(text.length),
     ];
     for await (const entry of entries) {
       yield* encodeTarHeader(entry);
       yield* entry.content;
-      yield tarPadding(entry.size);
+      yield tarBlockPadding(entry.size);
     }
     yield* encodeTarHeader({ ...own, path: HASH, size: HASH_BYTES });
   }
@@ -81,7 +81,7 @@ export async function* packBackup(
 
 /** Returns the block with the hash, followed by the two empty blocks that end a tar archive. */
 function trailer(hash: string): Buffer {
-  return Buffer.concat([Buffer.from(hash)], 3 * TAR_BLOCK_BYTES);
+  return Buffer.concat([Buffer.from(hash)], 3 * USTAR_BLOCK_BYTES);
 }
 
 /**
@@ -101,15 +101,15 @@ export async function readBackup(
     hash.update(chunk);
     return chunk;
   };
-  const first = await readTarHeader(read).catch((error: unknown) => {
+  const first = await readNextTarHeader(read).catch((error: unknown) => {
     if (!(error instanceof TarError)) throw error;
   });
-  if (first?.path.toString() !== MANIFEST_FILE)
+  if (first?.path.toString() !== BACKUP_MANIFEST)
     throw new BackupError("not_a_backup", `${name} is not a Slipway backup.`);
   try {
     const manifest = await readManifest(read, first.size, name);
     for (;;) {
-      const entry = await readTarHeader(read);
+      const entry = await readNextTarHeader(read);
       if (entry === undefined) throw damagedBackupError(name);
       if (entry.path.toString() === HASH) break;
       const content = readContent(read, entry.size);
@@ -128,15 +128,15 @@ export async function readBackup(
 }
 
 async function* readContent(read: ReadBytes, size: number): AsyncGenerator<Uint8Array> {
-  for (let left = size; left > 0; left -= CHUNK_BYTES) {
-    const bytes = Math.min(left, CHUNK_BYTES);
-    yield (await read(paddedSize(bytes))).subarray(0, bytes);
+  for (let left = size; left > 0; left -= FILE_CHUNK_BYTES) {
+    const bytes = Math.min(left, FILE_CHUNK_BYTES);
+    yield (await read(tarPaddedSize(bytes))).subarray(0, bytes);
   }
 }
 
 async function readManifest(read: ReadBytes, size: number, name: string): Promise<BackupManifest> {
   if (size > MANIFEST_BYTES_MAX) throw damagedBackupError(name);
-  const text = Buffer.from(await read(paddedSize(size))).toString("utf8", 0, size);
+  const text = Buffer.from(await read(tarPaddedSize(size))).toString("utf8", 0, size);
   let manifest: Partial<BackupManifest> | null;
   try {
     manifest = JSON.parse(text) as Partial<BackupManifest> | null;
@@ -166,10 +166,10 @@ type ReadBytes = (bytes: number) => Promise<Uint8Array>;
  * Reads the next header. Returns undefined after the last entry. `tar-stream` cannot be used: it decodes pax names as UTF-8, and
  * a backup preserves file names that are not UTF-8.
  */
-export async function readTarHeader(read: ReadBytes): Promise<Required<TarHeader<Buffer>> | undefined> {
+export async function readNextTarHeader(read: ReadBytes): Promise<Required<TarHeader<Buffer>> | undefined> {
   let long: ReadonlyMap<string, Buffer> = new Map();
   for (;;) {
-    const block = Buffer.from(await read(TAR_BLOCK_BYTES));
+    const block = Buffer.from(await read(USTAR_BLOCK_BYTES));
     if (block.every((byte) => byte === 0)) return undefined;
     const size = parseNumber(long.get("size") ?? field(block, 124, 12), long.has("size") ? 10 : 8);
     const type = field(block, 156, 1).toString();
@@ -180,7 +180,7 @@ export async function readTarHeader(read: ReadBytes): Promise<Required<TarHeader
       return { path, type, mode: parseNumber(field(block, 100, 8), 8), size, target, time };
     }
     if (size > PAX_BYTES_MAX) throw new TarError("The archive is corrupt: a header is too long.");
-    long = paxRecords(Buffer.from(await read(paddedSize(size))).subarray(0, size));
+    long = paxRecords(Buffer.from(await read(tarPaddedSize(size))).subarray(0, size));
   }
 }
 

@@ -10,7 +10,7 @@ import { collectGarbage, TemporaryDirectory, until } from "@holdfast/testkit";
 import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
-import { BackupSchedule } from "./backup-schedule.ts";
+import { BackupScheduler } from "./backup-schedule.ts";
 
 const HOUR = 3_600_000;
 const MIB = 1024 * 1024;
@@ -46,7 +46,7 @@ describe("the backup schedule", { skip: s3Program() === undefined && S3_MISSING 
             site.wait = { ms, resolve };
             signal.addEventListener("abort", reject);
           });
-        site.schedule = new BackupSchedule({
+        site.schedule = new BackupScheduler({
           to: { address, endpoint: s3.endpoint },
           everyMs: HOUR,
           keep: 2,

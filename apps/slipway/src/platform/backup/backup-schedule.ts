@@ -9,13 +9,13 @@
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { errorReason } from "../../model/error-reason.ts";
-import type { Clock } from "../../model/interfaces/clock.ts";
-import { bucketPrefixes } from "../../storage/bucket-prefixes.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
+import { loadS3KeyPrefixes } from "../../storage/bucket-prefixes.ts";
 import type { BackupConfig, EnvVars } from "../config.ts";
 import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
-import type { Backup } from "./make-backup.ts";
-import { readBackupStatus, SCHEDULE_DIRECTORY, writeBackupStatus } from "./status-file.ts";
+import type { SlipwayBackup } from "./make-backup.ts";
+import { readBackupStatus, BACKUP_STATUS_DIR, writeBackupStatus } from "./status-file.ts";
 
 const FIRST_RETRY_MS = 10_000;
 const RETRY_MS_MAX = 30 * 60_000;
@@ -25,13 +25,13 @@ const WAIT_MS_MAX = 60 * 60_000;
 export interface BackupScheduleOptions extends BackupConfig {
   readonly dataDirectory: string;
   readonly environment: EnvVars;
-  readonly clock: Clock;
+  readonly clock: SlipwayClock;
   readonly onWarning: (message: string) => void;
 }
 
-type CreateBackup = (signal: AbortSignal) => Promise<Backup>;
+type CreateBackup = (signal: AbortSignal) => Promise<SlipwayBackup>;
 
-export class BackupSchedule {
+export class BackupScheduler {
   readonly #options: BackupScheduleOptions;
   readonly #closing = new AbortController();
   readonly #bucket: BackupBucket;
@@ -80,7 +80,7 @@ export class BackupSchedule {
       } catch (error) {
         if (signal.aborted) return;
         waitMs = Math.min(FIRST_RETRY_MS * 2 ** failures++, RETRY_MS_MAX, everyMs);
-        const message = errorReason(error);
+        const message = errorSummary(error);
         onWarning(`A scheduled backup failed and will be retried: ${message}`);
         await this.#report({ failure: { time: clock.now(), message }, startedAt: undefined });
       }
@@ -92,7 +92,7 @@ export class BackupSchedule {
   async #attempt(create: CreateBackup): Promise<number> {
     const { clock, dataDirectory, everyMs, keep } = this.#options;
     // A restored or copied data directory gets a new ID, so it never deletes the backups of the original.
-    const { own: installation } = await bucketPrefixes(join(dataDirectory, SCHEDULE_DIRECTORY));
+    const { own: installation } = await loadS3KeyPrefixes(join(dataDirectory, BACKUP_STATUS_DIR));
     let backups = await this.#list(installation);
     let time = backups.at(-1)?.time ?? -Infinity;
     if (time + everyMs <= clock.now()) {
@@ -107,7 +107,7 @@ export class BackupSchedule {
     const lastFull = backups.findLast(({ omitsFiles }) => !omitsFiles);
     for (const { name, url } of backups.slice(0, -keep).filter((backup) => backup !== lastFull)) {
       await this.#bucket.remove(name).catch((cause: unknown) => {
-        throw new Error(`The old backup ${url} could not be deleted: ${errorReason(cause)}`, { cause });
+        throw new Error(`The old backup ${url} could not be deleted: ${errorSummary(cause)}`, { cause });
       });
     }
     return time + everyMs;
@@ -131,7 +131,7 @@ export class BackupSchedule {
     const { dataDirectory, onWarning } = this.#options;
     this.#status = { ...this.#status, ...change };
     await writeBackupStatus(dataDirectory, this.#status).catch((error: unknown) =>
-      onWarning(`Could not save the status of scheduled backups: ${errorReason(error)}`),
+      onWarning(`Could not save the status of scheduled backups: ${errorSummary(error)}`),
     );
   }
 }

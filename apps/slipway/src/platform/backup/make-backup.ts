@@ -9,23 +9,23 @@ import { join } from "node:path";
 
 import type { PackedBackup } from "@holdfast/server";
 
-import { Database, sqliteDialect, type DbReader } from "../../database/database.ts";
-import { migrations } from "../../database/migrations.ts";
+import { SlipwayDb, openSqliteDialect, type DbReader } from "../../database/database.ts";
+import { sqlMigrations } from "../../database/migrations.ts";
 import { imagesInUse } from "../../database/pushed-images.ts";
 import { environmentsWithProject } from "../../database/queries.ts";
 import { ImageStore } from "../../images/image-store.ts";
-import { isFinalStatus } from "../../model/deployment-status.ts";
+import { isFinalDeployStatus } from "../../model/deployment-status.ts";
 import type { BlobStore } from "../../model/interfaces/blobs.ts";
-import { parsePlan } from "../../model/run-plan.ts";
-import type { AppFolders } from "../../runtimes/files/app-folders.ts";
-import { listEntries } from "../../runtimes/files/created-files.ts";
+import { parseRunPlan } from "../../model/run-plan.ts";
+import type { AppDirManager } from "../../runtimes/files/app-folders.ts";
+import { listDir } from "../../runtimes/files/created-files.ts";
 import { hasUsedBucket } from "../../storage/bucket-prefixes.ts";
-import { FolderBlobs } from "../../storage/folder-blobs.ts";
-import { TAR_BLOCK_BYTES, paddedSize } from "../../storage/tar-header.ts";
-import { SQLITE_FILE } from "../database/database-location.ts";
-import { snapshotFiles } from "./application-files.ts";
-import { BACKUP_FORMAT, type BackupEntry, type BackupManifest, packBackup } from "./backup-file.ts";
-import { toByteString, FileSnapshot } from "./snapshot.ts";
+import { FolderBlobStore } from "../../storage/folder-blobs.ts";
+import { USTAR_BLOCK_BYTES, tarPaddedSize } from "../../storage/tar-header.ts";
+import { SLIPWAY_DB } from "../database/database-location.ts";
+import { snapshotPersistentFiles } from "./application-files.ts";
+import { BACKUP_FORMAT, type BackupEntry, type BackupManifest, packSlipwayBackup } from "./backup-file.ts";
+import { toByteString, BackupSnapshot } from "./snapshot.ts";
 
 /** The file name of the Holdfast engine's backup. */
 export const ENGINE_BACKUP_FILE = "engine.tar";
@@ -38,16 +38,16 @@ const GIT_ATTEMPTS_MAX = 3;
 const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 
 /** The Slipway to back up, either running or stopped. */
-export interface BackupSource {
+export interface SlipwayBackupSource {
   readonly dataDirectory: string;
   readonly blobs: BlobStore;
-  /** Writes the files `SQLITE_FILE` and `ENGINE_BACKUP_FILE` to `scratch`, as of the same instant. */
+  /** Writes the files `SLIPWAY_DB` and `ENGINE_BACKUP_FILE` to `scratch`, as of the same instant. */
   readonly cut: (scratch: string) => Promise<void>;
-  readonly whileInPlace: AppFolders["whileInPlace"];
+  readonly whileInPlace: AppDirManager["whileInPlace"];
   readonly signal?: AbortSignal;
 }
 
-export interface Backup extends PackedBackup {
+export interface SlipwayBackup extends PackedBackup {
   readonly contents: AsyncGenerator<Uint8Array, void, undefined>;
   /** The environments that have a live version in the backup. */
   readonly served: readonly string[];
@@ -59,7 +59,7 @@ export interface Backup extends PackedBackup {
  * Creates a backup. Resolves once all snapshots have been taken. After that, changes to Slipway's data no longer affect the
  * backup's contents.
  */
-export async function makeBackup(source: BackupSource): Promise<Backup> {
+export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBackup> {
   const { dataDirectory } = source;
   await using stack = new AsyncDisposableStack();
   // Slipway empties this directory on every start.
@@ -68,7 +68,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   stack.defer(() => rm(scratch, { recursive: true, force: true }));
   const time = new Date();
   await source.cut(scratch);
-  const rows = await readRows(join(scratch, SQLITE_FILE));
+  const rows = await readRows(join(scratch, SLIPWAY_DB));
 
   const parts = await snapshotOwn(source, scratch, rows);
   for (const { id, liveId } of rows.environments)
@@ -78,7 +78,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   const manifest: BackupManifest = {
     format: BACKUP_FORMAT,
     time: time.toISOString(),
-    schema: Object.keys(migrations),
+    schema: Object.keys(sqlMigrations),
     dataDirectory,
     bytes: parts.reduce((sum, { bytes }) => sum + bytes, 0),
     projects: rows.projects.map(({ name, dueAt }) => (dueAt === null ? { name } : { name, dueAt })),
@@ -90,7 +90,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
   const retained = stack.move();
   return {
     bytes: manifest.bytes,
-    contents: packBackup(manifest, entries()),
+    contents: packSlipwayBackup(manifest, entries()),
     served: rows.served,
     lacks: manifest.lacks,
     [Symbol.asyncDispose]: () => retained.disposeAsync(),
@@ -98,7 +98,7 @@ export async function makeBackup(source: BackupSource): Promise<Backup> {
 }
 
 /** Returns the environments that have a live version and whose project is not being purged. */
-export async function liveEnvironments(reader: DbReader): Promise<readonly string[]> {
+export async function readLiveEnvironmentIds(reader: DbReader): Promise<readonly string[]> {
   const rows = await environmentsWithProject(reader)
     .leftJoin("deletion", "deletion.id", "project.deletionId")
     .select(["environment.id", "deletion.state"])
@@ -111,7 +111,7 @@ type Rows = Awaited<ReturnType<typeof readRows>>;
 
 /** Migrates the copied database to this version's schema and reads the rows that the backup needs. */
 async function readRows(path: string) {
-  await using database = await Database.open(sqliteDialect(path));
+  await using database = await SlipwayDb.open(openSqliteDialect(path));
   const { read } = database;
   return {
     projects: await read
@@ -125,34 +125,34 @@ async function readRows(path: string) {
       .selectFrom("deployment")
       .select(["id", "status", "sourceDigest", "plan"])
       .execute(),
-    served: await liveEnvironments(read),
+    served: await readLiveEnvironmentIds(read),
     images: await imagesInUse(read),
   };
 }
 
 async function snapshotOwn(
-  { dataDirectory, blobs }: BackupSource,
+  { dataDirectory, blobs }: SlipwayBackupSource,
   scratch: string,
   { deployments, images }: Rows,
-): Promise<(FileSnapshot | RemoteBlobs)[]> {
-  const snapshot = await FileSnapshot.begin(scratch);
+): Promise<(BackupSnapshot | RemoteBlobs)[]> {
+  const snapshot = await BackupSnapshot.begin(scratch);
   const add = (path: string): Promise<void> =>
     snapshot.add(toByteString(join(dataDirectory, path)), path, stat);
-  for (const name of [ENGINE_BACKUP_FILE, SQLITE_FILE])
+  for (const name of [ENGINE_BACKUP_FILE, SLIPWAY_DB])
     await snapshot.add(toByteString(join(scratch, name)), name);
   for (const path of ["secrets.key", "certificates", "uploads"]) await add(path);
   const byId = new Map(deployments.map((deployment) => [deployment.id, deployment]));
   // Slipway first adds a holder for a tree, then stores the tree, and only then references it from a row. A tree that has a
   // holder but no referencing row might therefore not be stored yet.
-  const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parsePlan(row.plan)?.artifact]));
+  const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parseRunPlan(row.plan)?.artifact]));
   const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).blobKeys(images))];
   const arriving: string[] = [];
-  for (const { name: hex } of await listEntries(holders)) {
+  for (const { name: hex } of await listDir(holders)) {
     // A failed deployment never runs again, but its source can be redeployed.
-    const users = (await listEntries(join(holders, hex))).filter(({ name: holder }) => {
+    const users = (await listDir(join(holders, hex))).filter(({ name: holder }) => {
       const row = byId.get(holder);
-      return row !== undefined && (!isFinalStatus(row.status) || row.sourceDigest === `sha256:${hex}`);
+      return row !== undefined && (!isFinalDeployStatus(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
     if (users.length > 0) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
     for (const { name } of users) await add(`store/holders/${hex}/${name}`);
@@ -166,7 +166,7 @@ async function snapshotOwn(
  * requests might be waiting for that version. The snapshot is aborted at most `YIELDS_MAX` times.
  */
 async function snapshotEnvironment(
-  source: BackupSource,
+  source: SlipwayBackupSource,
   scratch: string,
   environment: string,
   live: string | null,
@@ -182,7 +182,7 @@ async function snapshotEnvironment(
           hasYielded = yields < YIELDS_MAX && isAwaited();
           if (hasYielded) throw new Error("A version is waiting to start.");
         };
-        return snapshotFiles({ dataDirectory, environment, live, scratch: own, checkAbort });
+        return snapshotPersistentFiles({ dataDirectory, environment, live, scratch: own, checkAbort });
       });
     } catch (error) {
       if (!hasYielded) throw error;
@@ -199,11 +199,11 @@ async function snapshotRepository(
   dataDirectory: string,
   scratch: string,
   project: string,
-): Promise<FileSnapshot> {
+): Promise<BackupSnapshot> {
   const path = `git/${project}.git`;
   const from = join(dataDirectory, path);
   for (let attempts = 1; ; attempts++) {
-    const snapshot = await FileSnapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
+    const snapshot = await BackupSnapshot.begin(scratch, { leaveOut: (name) => GIT_LOCKS.test(name) });
     // Give up and omit the repository. The only consequence is that the project's next push is larger.
     if (attempts > GIT_ATTEMPTS_MAX) return snapshot;
     for (const name of ["HEAD", "config", "refs", "packed-refs", "objects"])
@@ -213,7 +213,7 @@ async function snapshotRepository(
 }
 
 /** The part of a backup that comes from a bucket. */
-type RemoteBlobs = Pick<FileSnapshot, "bytes" | "lacks" | "entries">;
+type RemoteBlobs = Pick<BackupSnapshot, "bytes" | "lacks" | "entries">;
 
 /**
  * Returns the blobs in `keys` that are not in the data directory. They are streamed from the bucket directly into the
@@ -227,7 +227,7 @@ async function findRemoteBlobs(
   arriving: readonly string[],
 ): Promise<RemoteBlobs> {
   const directory = join(dataDirectory, "store");
-  const folder = new FolderBlobs(directory);
+  const folder = new FolderBlobStore(directory);
   const sizes = new Map<string, number>();
   const lacks: string[] = [];
   for (const key of [...keys, ...arriving]) {
@@ -248,6 +248,6 @@ async function findRemoteBlobs(
       yield { ...info, type: "0", mode: 0o600, path, size, content };
     }
   }
-  const bytes = [...sizes.values()].reduce((sum, size) => sum + TAR_BLOCK_BYTES + paddedSize(size), 0);
+  const bytes = [...sizes.values()].reduce((sum, size) => sum + USTAR_BLOCK_BYTES + tarPaddedSize(size), 0);
   return { bytes, lacks, entries };
 }

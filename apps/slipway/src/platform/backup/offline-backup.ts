@@ -4,33 +4,33 @@ import { backup as copyRows } from "node:sqlite";
 
 import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
-import { copyRowsToFile } from "../../database/copy-rows.ts";
+import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
 import { BackupError, rejectPartialRestore } from "../backup-error.ts";
 import type { Config } from "../config.ts";
-import { lockData } from "../data-lock.ts";
-import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
-import { openDatabase } from "../database/open-database.ts";
-import { openBlobs } from "../open-store.ts";
+import { lockDataDir } from "../data-lock.ts";
+import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
+import { openSlipwayDb } from "../database/open-database.ts";
+import { openBlobStore } from "../open-store.ts";
 import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
-import { openReadSnapshot } from "./sqlite-copy.ts";
+import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 
 /** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
-export async function backUpDirectory(config: Config): Promise<PackedBackup> {
+export async function backUpDataDir(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
   rejectPartialRestore(dataDirectory);
   if (locateDatabase(dataDirectory).kind === "nowhere")
     throw new BackupError("backup_failed", `${dataDirectory} contains no Slipway data.`);
   await using stack = new AsyncDisposableStack();
-  const lock = lockData(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
+  const lock = lockDataDir(dataDirectory, { pid: process.pid, startedAt: new Date().toISOString() });
   stack.defer(() => lock.release());
-  const { blobs } = await openBlobs(config);
+  const { blobs } = await openBlobStore(config);
   const cut = async (scratch: string): Promise<void> => {
     if (locateDatabase(dataDirectory).kind === "mysql") {
-      await using database = await openDatabase(config);
-      await copyRowsToFile(database.read, join(scratch, SQLITE_FILE));
+      await using database = await openSlipwayDb(config);
+      await copyDatabaseToSqlite(database.read, join(scratch, SLIPWAY_DB));
     } else {
-      using rows = openReadSnapshot(join(dataDirectory, SQLITE_FILE));
-      await copyRows(rows, join(scratch, SQLITE_FILE));
+      using rows = openSqliteReadSnapshot(join(dataDirectory, SLIPWAY_DB));
+      await copyRows(rows, join(scratch, SLIPWAY_DB));
     }
     await using packed = await backUpEngine(join(dataDirectory, "engine"));
     await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);

@@ -5,13 +5,13 @@ import { backup as copyRows } from "node:sqlite";
 import type { Holdfast } from "@holdfast/server";
 
 import { recordAudit } from "../../database/audit.ts";
-import { copyRowsToFile } from "../../database/copy-rows.ts";
-import { errorReason } from "../../model/error-reason.ts";
+import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
-import { locateDatabase, SQLITE_FILE } from "../database/database-location.ts";
+import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
-import { ENGINE_BACKUP_FILE, makeBackup, liveEnvironments, type Backup } from "./make-backup.ts";
-import { openReadSnapshot } from "./sqlite-copy.ts";
+import { ENGINE_BACKUP_FILE, makeBackup, readLiveEnvironmentIds, type SlipwayBackup } from "./make-backup.ts";
+import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 
 /**
  * A client that reads nothing for this long is treated as disconnected. Without this timeout, a stalled client would block
@@ -20,7 +20,7 @@ import { openReadSnapshot } from "./sqlite-copy.ts";
 const READER_MS_MAX = 10 * 60_000;
 const ATTEMPTS_MAX = 3;
 
-export interface BackupStream {
+export interface SlipwayBackupStream {
   /** The approximate size of the backup. */
   readonly bytes: number;
   readonly contents: ReadableStream<Uint8Array>;
@@ -40,13 +40,13 @@ export class OnlineBackups {
   }
 
   /** Creates a backup. `signal` aborts when the client no longer wants it. */
-  async make(actor: string, signal: AbortSignal): Promise<BackupStream> {
+  async make(actor: string, signal: AbortSignal): Promise<SlipwayBackupStream> {
     const backup = await this.open(actor, signal);
     return { bytes: backup.bytes, contents: this.#send(backup, signal) };
   }
 
   /** Creates a backup whose contents throw if they cannot be read. No other backup can start until it is disposed. */
-  async open(actor: string, signal: AbortSignal): Promise<Backup> {
+  async open(actor: string, signal: AbortSignal): Promise<SlipwayBackup> {
     if (this.#isMaking) throw new RefusedError("conflict", "Another backup is in progress.");
     this.#isMaking = true;
     await using stack = new AsyncDisposableStack();
@@ -69,7 +69,7 @@ export class OnlineBackups {
    * Takes the snapshots. Starts over if an environment's files may have been deleted between the row snapshot and the file
    * snapshot.
    */
-  async #takeSnapshots(signal: AbortSignal): Promise<Backup> {
+  async #takeSnapshots(signal: AbortSignal): Promise<SlipwayBackup> {
     const { dataDirectory, database, folders, blobs } = this.#parts;
     for (let attempts = 0; attempts < ATTEMPTS_MAX; attempts++) {
       const backup = await makeBackup({
@@ -79,7 +79,7 @@ export class OnlineBackups {
         cut: (scratch) => this.#snapshotStores(scratch),
         whileInPlace: (files, work) => folders.whileInPlace(files, work),
       });
-      const served = new Set(await liveEnvironments(database.read));
+      const served = new Set(await readLiveEnvironmentIds(database.read));
       if (backup.served.every((environment) => served.has(environment))) return backup;
       await backup[Symbol.asyncDispose]();
     }
@@ -99,17 +99,17 @@ export class OnlineBackups {
     const { packed, rows } = await database.change(async (change) => {
       const copy = stack.use(await engine.backup());
       if (locateDatabase(dataDirectory).kind === "sqlite")
-        return { packed: copy, rows: stack.use(openReadSnapshot(join(dataDirectory, SQLITE_FILE))) };
-      await copyRowsToFile(change, join(scratch, SQLITE_FILE));
+        return { packed: copy, rows: stack.use(openSqliteReadSnapshot(join(dataDirectory, SLIPWAY_DB))) };
+      await copyDatabaseToSqlite(change, join(scratch, SLIPWAY_DB));
       return { packed: copy };
     });
-    if (rows !== undefined) await copyRows(rows, join(scratch, SQLITE_FILE));
+    if (rows !== undefined) await copyRows(rows, join(scratch, SLIPWAY_DB));
     await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
   }
 
-  #send(backup: Backup, signal: AbortSignal): ReadableStream<Uint8Array> {
+  #send(backup: SlipwayBackup, signal: AbortSignal): ReadableStream<Uint8Array> {
     const { contents } = backup;
-    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${errorReason(error)}`);
+    const warn = (error: unknown): void => this.#onWarning(`A backup failed: ${errorSummary(error)}`);
     let ended: Promise<void> | undefined;
     const end = (): Promise<void> => {
       clearTimeout(idle);

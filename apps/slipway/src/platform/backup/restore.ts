@@ -11,21 +11,21 @@ import { join, resolve } from "node:path";
 
 import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/server";
 
-import { migrations } from "../../database/migrations.ts";
+import { sqlMigrations } from "../../database/migrations.ts";
 import { DS_STORE } from "../../storage/ds-store.ts";
 import { syncDirectory } from "../../storage/folder-blobs.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
+import { FILE_CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError, RESTORED_MARKER, RESTORING_MARKER } from "../backup-error.ts";
 import { CONFIG_FILE } from "../config-file.ts";
-import { lockData } from "../data-lock.ts";
-import { SQLITE_FILE } from "../database/database-location.ts";
+import { lockDataDir } from "../data-lock.ts";
+import { SLIPWAY_DB } from "../database/database-location.ts";
 import { damagedBackupError, readBackup, backupTooNewError, type BackupManifest } from "./backup-file.ts";
 import { ENGINE_BACKUP_FILE } from "./make-backup.ts";
 import { BackupUnpacker } from "./unpacker.ts";
 
 /** The top-level entries that a restore writes. */
-const PARTS = [SQLITE_FILE, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
+const PARTS = [SLIPWAY_DB, "engine", "secrets.key", "certificates", "uploads", "store", "git", "files"];
 /**
  * Entries that are ignored when checking whether the directory is empty. They come from the lock, the file system or the
  * operator's initial setup.
@@ -33,25 +33,25 @@ const PARTS = [SQLITE_FILE, "engine", "secrets.key", "certificates", "uploads", 
 const NO_DATA = ["lock.db", "lock.db-journal", "run.json", ".gitignore", "lost+found", DS_STORE, CONFIG_FILE];
 
 /** A backup in a file or a bucket. A restore reads it twice: first to verify it, and then to unpack it. */
-export interface BackupInput {
+export interface RestoreSource {
   /** The path or URL, for messages. */
   readonly name: string;
   readonly read: () => AsyncIterable<Uint8Array> & AsyncDisposable;
 }
 
 /** Reads the whole backup, and throws `BackupError` unless this Slipway can restore it. */
-export async function checkBackup(input: BackupInput): Promise<BackupManifest> {
+export async function checkBackup(input: RestoreSource): Promise<BackupManifest> {
   await using stream = input.read();
   const manifest = await readBackup(stream, input.name);
-  if (!manifest.schema.every((name) => name in migrations)) throw backupTooNewError(input.name);
+  if (!manifest.schema.every((name) => name in sqlMigrations)) throw backupTooNewError(input.name);
   return manifest;
 }
 
 /** Restores the backup. Throws `BackupError` or `DataLockedError`. A failed restore leaves no data in the directory. */
-export async function restoreDirectory(directory: string, input: BackupInput): Promise<BackupManifest> {
+export async function restoreDataDir(directory: string, input: RestoreSource): Promise<BackupManifest> {
   requireEmpty(directory);
   const manifest = await checkBackup(input);
-  const lock = lockData(directory, { pid: process.pid, startedAt: new Date().toISOString() });
+  const lock = lockDataDir(directory, { pid: process.pid, startedAt: new Date().toISOString() });
   try {
     requireEmpty(directory); // Slipway may have run on the directory during the check.
     await chmod(directory, 0o700);
@@ -78,7 +78,7 @@ export async function restoreDirectory(directory: string, input: BackupInput): P
   }
 }
 
-async function unpack(input: BackupInput, directory: string, manifest: BackupManifest): Promise<void> {
+async function unpack(input: RestoreSource, directory: string, manifest: BackupManifest): Promise<void> {
   await using stream = input.read();
   await using unpacker = new BackupUnpacker(resolve(directory), manifest.dataDirectory);
   await readBackup(stream, input.name, async (entry) => {
@@ -96,7 +96,7 @@ function requireEmpty(directory: string): void {
   const allowed = names.includes(RESTORING_MARKER) ? [...NO_DATA, RESTORING_MARKER, ...PARTS] : NO_DATA;
   const found = names.filter((name) => !allowed.includes(name));
   if (found.length === 0) return;
-  const what = found.includes(SQLITE_FILE)
+  const what = found.includes(SLIPWAY_DB)
     ? "already contains Slipway data"
     : `is not empty (it contains ${found[0]})`;
   throw new BackupError(
@@ -112,7 +112,7 @@ function requireEmpty(directory: string): void {
 function requireSpace(directory: string, bytes: number): void {
   const { blocks, bavail, bsize } = statfsSync(directory);
   if (blocks === 0 || bavail * bsize >= bytes) return;
-  const [needed, free] = [bytes, bavail * bsize].map((each) => Math.ceil(each / CHUNK_BYTES));
+  const [needed, free] = [bytes, bavail * bsize].map((each) => Math.ceil(each / FILE_CHUNK_BYTES));
   throw new BackupError(
     "restore_failed",
     `The backup needs ${needed} MB, but ${directory} has only ${free} MB free.`,

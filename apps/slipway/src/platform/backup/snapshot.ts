@@ -22,10 +22,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { SQLITE_SUFFIXES, SQLITE_MAGIC } from "../../runtimes/files/created-files.ts";
 import { requireFreeSpace } from "../../storage/free-space.ts";
-import { TAR_BLOCK_BYTES, paddedSize } from "../../storage/tar-header.ts";
-import { CHUNK_BYTES } from "../../storage/tar-writer.ts";
+import { USTAR_BLOCK_BYTES, tarPaddedSize } from "../../storage/tar-header.ts";
+import { FILE_CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import type { BackupEntry } from "./backup-file.ts";
-import { copyDatabase, type WriterProcesses } from "./sqlite-copy.ts";
+import { copySqliteDatabase, type SqliteWriterProcesses } from "./sqlite-copy.ts";
 
 const PERMISSIONS = 0o7777;
 /** The offset of the SQLite header byte that is 2 in WAL mode. */
@@ -56,13 +56,13 @@ interface Listed {
   readonly target: ByteString;
 }
 
-export interface SnapshotOptions {
+export interface BackupFileSnapshotOptions {
   /** Set for application files, which may include databases. */
-  readonly writers?: WriterProcesses;
+  readonly writers?: SqliteWriterProcesses;
   readonly leaveOut?: (path: ByteString) => boolean;
 }
 
-export class FileSnapshot {
+export class BackupSnapshot {
   /** The size of the entries in a tar archive, assuming that they do not change. */
   bytes = 0;
   /** The paths that this process is not allowed to read. */
@@ -70,21 +70,21 @@ export class FileSnapshot {
   /** True if an entry was deleted after its directory was listed but before it was added to the snapshot. */
   hasMissed = false;
   readonly #directory: string;
-  readonly #options: SnapshotOptions;
+  readonly #options: BackupFileSnapshotOptions;
   readonly #databases = new Set<ByteString>();
   readonly #folders = new Set<ByteString>();
   readonly #listed: Listed[] = [];
   #lists = 0;
   #files = 0;
 
-  private constructor(directory: string, options: SnapshotOptions) {
+  private constructor(directory: string, options: BackupFileSnapshotOptions) {
     this.#directory = directory;
     this.#options = options;
   }
 
   /** Starts a snapshot in a new subdirectory of `parent`. The caller deletes it. */
-  static async begin(parent: string, options: SnapshotOptions = {}): Promise<FileSnapshot> {
-    return new FileSnapshot(await mkdtemp(join(parent, "part-")), options);
+  static async begin(parent: string, options: BackupFileSnapshotOptions = {}): Promise<BackupSnapshot> {
+    return new BackupSnapshot(await mkdtemp(join(parent, "part-")), options);
   }
 
   /** Recursively adds `from`, if it exists. Pass `stat` as `readStats` to follow a link at `from`. */
@@ -124,7 +124,7 @@ export class FileSnapshot {
     const start = writers === undefined ? undefined : await readPrefix(raw(from));
     if (writers !== undefined && start?.toString("latin1").startsWith(SQLITE_MAGIC) === true) {
       await requireFreeSpace(this.#directory, info.size);
-      const endings = await copyDatabase(raw(from), start[WRITE_VERSION_AT] === 2, retained, writers);
+      const endings = await copySqliteDatabase(raw(from), start[WRITE_VERSION_AT] === 2, retained, writers);
       this.#databases.add(path);
       for (const ending of endings) await this.#list(path + ending, "0", info, name + ending);
       return;
@@ -147,7 +147,7 @@ export class FileSnapshot {
     }
     if (type === "5") this.#folders.add(path);
     this.#listed.push({ path, type, mode: info.mode & PERMISSIONS, time, target });
-    this.bytes += TAR_BLOCK_BYTES + (type === "0" ? paddedSize(info.size) : 0);
+    this.bytes += USTAR_BLOCK_BYTES + (type === "0" ? tarPaddedSize(info.size) : 0);
     if (this.#listed.length >= LISTED_MAX) await this.#writeList();
   }
 
@@ -180,7 +180,7 @@ async function readContent(path: string): Promise<Pick<BackupEntry, "size" | "co
   await using file = await open(path, "r");
   for (let reads = 1; ; reads++) {
     const before = await file.stat();
-    if (before.size > CHUNK_BYTES) return { size: before.size, content: readChunks(path, before.size) };
+    if (before.size > FILE_CHUNK_BYTES) return { size: before.size, content: readChunks(path, before.size) };
     const { buffer, bytesRead } = await file.read(Buffer.alloc(before.size), 0, before.size, 0);
     const { size, mtimeMs } = await file.stat();
     const isEmptied = size === 0 && Math.abs(Date.now() - mtimeMs) < FRESH_MS;
@@ -194,7 +194,7 @@ async function readContent(path: string): Promise<Pick<BackupEntry, "size" | "co
 async function* readChunks(path: string, size: number): AsyncGenerator<Uint8Array> {
   await using file = await open(path, "r");
   for (let position = 0; position < size;) {
-    const chunk = Buffer.alloc(Math.min(CHUNK_BYTES, size - position));
+    const chunk = Buffer.alloc(Math.min(FILE_CHUNK_BYTES, size - position));
     const { bytesRead } = await file.read(chunk, 0, chunk.length, position);
     const length = bytesRead === 0 ? chunk.length : bytesRead;
     yield chunk.subarray(0, length);

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { Child, needsLinux, TemporaryDirectory, until } from "@holdfast/testkit";
 
-import { copyDatabase } from "./sqlite-copy.ts";
+import { copySqliteDatabase } from "./sqlite-copy.ts";
 
 /** A program that transfers money between accounts on many pages, and exits on the first "database is locked" error. */
 const WRITER = `
@@ -32,7 +32,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
       for (let round = 0; round < (pragma.includes("EXCLUSIVE") ? 1 : 8); round++) {
         await writer.says(new RegExp(`moved ${moves + 1}\n`));
         const copy = folder.file(`copy-${round}`);
-        await copyDatabase(Buffer.from(folder.file("bank")), pragma.includes("WAL"), copy, writers);
+        await copySqliteDatabase(Buffer.from(folder.file("bank")), pragma.includes("WAL"), copy, writers);
         using database = new DatabaseSync(copy);
         assert.equal(database.prepare("PRAGMA integrity_check").get().integrity_check, "ok");
         const { sum, max } = database.prepare("SELECT sum(money) sum, max(money) max FROM account").get();
@@ -56,7 +56,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
       };
       t.mock.property(process, "platform", platform);
       await assert.rejects(
-        copyDatabase(Buffer.from(folder.file("bank")), false, folder.file("copy"), {
+        copySqliteDatabase(Buffer.from(folder.file("bank")), false, folder.file("copy"), {
           pids,
           checkAbort: () => {},
         }),
@@ -72,7 +72,7 @@ describe("the copy of a database that is being written", { skip: needsLinux("/pr
     let looks = 0;
     const writers = { pids: () => [], checkAbort: () => assert.ok(++looks < 2, "enough") };
     await assert.rejects(
-      copyDatabase(Buffer.from(folder.file("large")), true, folder.file("copy"), writers),
+      copySqliteDatabase(Buffer.from(folder.file("large")), true, folder.file("copy"), writers),
       /enough/,
     );
   });

@@ -22,7 +22,7 @@ const RETRY_MS = 10;
 /** The number of pages copied between abort checks. */
 const STEP_PAGES = 2_048;
 
-export interface WriterProcesses {
+export interface SqliteWriterProcesses {
   readonly pids: () => readonly number[];
   /** Throws if the copy must be aborted. */
   readonly checkAbort: () => void;
@@ -35,11 +35,11 @@ export interface WriterProcesses {
  * In WAL mode, a reader does not block writers. In other modes, the read lock blocks writers, and many programs fail
  * immediately instead of waiting. The writing processes are therefore paused while the lock is held.
  */
-export async function copyDatabase(
+export async function copySqliteDatabase(
   file: Buffer,
   isWal: boolean,
   copy: string,
-  { pids, checkAbort }: WriterProcesses,
+  { pids, checkAbort }: SqliteWriterProcesses,
 ): Promise<readonly string[]> {
   if (await copyIdle(file, copy)) return [""];
   await rm(copy, { force: true });
@@ -85,14 +85,14 @@ async function copyIdle(file: Buffer, copy: string): Promise<boolean> {
 }
 
 async function copyLocked(path: string, copy: string, checkAbort: () => void): Promise<void> {
-  using database = openReadSnapshot(path);
+  using database = openSqliteReadSnapshot(path);
   const isWal = database.prepare("PRAGMA journal_mode").get()?.["journal_mode"] === "wal";
   if (isWal) await backup(database, copy, { rate: STEP_PAGES, progress: checkAbort });
   else await copyFile(path, copy, constants.COPYFILE_FICLONE);
 }
 
 /** Opens a connection that sees a snapshot of the database until it is closed. */
-export function openReadSnapshot(path: string): DatabaseSync {
+export function openSqliteReadSnapshot(path: string): DatabaseSync {
   const database = new DatabaseSync(path, { readOnly: true, timeout: 0 });
   try {
     database.exec("BEGIN; PRAGMA schema_version");

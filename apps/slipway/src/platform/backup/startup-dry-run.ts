@@ -7,18 +7,18 @@ import { join } from "node:path";
 
 import { DirectoryLockedError, loadConfig, rehearse, type Rehearsal } from "@holdfast/server";
 
-import { migrations } from "../../database/migrations.ts";
+import { sqlMigrations } from "../../database/migrations.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
-import { RUNNING_STATUSES, IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
-import { errorReason } from "../../model/error-reason.ts";
-import { checkKeyFile } from "../../secrets/key-file.ts";
+import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { checkSecretsKeyFile } from "../../secrets/key-file.ts";
 import { BackupError, rejectPartialRestore } from "../backup-error.ts";
 import type { Config } from "../config.ts";
-import { SQLITE_FILE } from "../database/database-location.ts";
-import { requireDatabaseKind } from "../database/open-database.ts";
-import { openReadSnapshot } from "./sqlite-copy.ts";
+import { SLIPWAY_DB } from "../database/database-location.ts";
+import { requireMatchingDbKind } from "../database/open-database.ts";
+import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 
-export interface StartupDryRun extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
+export interface BackupStartupRehearsal extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {
   /** The deployments that are running or in flight. */
   readonly deployments: ReadonlyArray<{
     readonly project: string;
@@ -37,21 +37,21 @@ type Select = (text: string) => Promise<ReadonlyArray<Readonly<Record<string, un
 const DEPLOYMENTS =
   "SELECT p.name AS project, e.name AS environment, d.number, d.status FROM deployment d " +
   "JOIN environment e ON e.id = d.environment_id JOIN project p ON p.id = e.project_id " +
-  `WHERE d.status IN ('${[...RUNNING_STATUSES, ...IN_FLIGHT_STATUSES].join("', '")}') ORDER BY 1, 2, 3`;
+  `WHERE d.status IN ('${[...MUST_RUN_STATUSES, ...DEPLOYING_STATUSES].join("', '")}') ORDER BY 1, 2, 3`;
 const DELETIONS =
   "SELECT project_name, due_at FROM deletion WHERE state IN ('scheduled', 'purging') ORDER BY due_at";
 
-export async function dryRunStartup(config: Config): Promise<StartupDryRun> {
+export async function dryRunStartup(config: Config): Promise<BackupStartupRehearsal> {
   const { dataDirectory, database, store, backups, registry } = config;
   rejectPartialRestore(dataDirectory);
-  if (requireDatabaseKind(config).kind === "nowhere")
+  if (requireMatchingDbKind(config).kind === "nowhere")
     throw failed(`${dataDirectory} contains no Slipway data.`);
   const { lastRecordAt, invocations, problems } = await rehearseEngine(dataDirectory);
-  checkKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
+  checkSecretsKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
   await using opened = new AsyncDisposableStack();
   const select = await openReader(config, opened);
   const applied = await select("SELECT name FROM kysely_migration");
-  if (applied.some(({ name }) => !Object.hasOwn(migrations, String(name))))
+  if (applied.some(({ name }) => !Object.hasOwn(sqlMigrations, String(name))))
     throw failed(`A newer version of Slipway wrote the data in ${dataDirectory}. Upgrade Slipway.`);
   const addresses = {
     database: database && formatMysqlAddress(database),
@@ -87,14 +87,14 @@ async function rehearseEngine(directory: string): Promise<Rehearsal> {
     throw failed(
       error instanceof DirectoryLockedError
         ? `Slipway is running on ${directory}. Restore a backup into another directory, and rehearse that directory.`
-        : errorReason(error),
+        : errorSummary(error),
     );
   }
 }
 
 async function openReader(config: Config, opened: AsyncDisposableStack): Promise<Select> {
   if (config.database === undefined) {
-    const file = opened.use(openReadSnapshot(join(config.dataDirectory, SQLITE_FILE)));
+    const file = opened.use(openSqliteReadSnapshot(join(config.dataDirectory, SLIPWAY_DB)));
     return (text) => Promise.resolve(file.prepare(text).all());
   }
   const { checkDatabase } = await import("../database/check-database.ts");

@@ -7,13 +7,13 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { replaceFile } from "../../runtimes/files/version-folder.ts";
+import { writeAtomic } from "../../runtimes/files/version-folder.ts";
 
 /** The directory with the status and the installation's ID. Backups do not include it. */
-export const SCHEDULE_DIRECTORY = "backup-schedule";
+export const BACKUP_STATUS_DIR = "backup-schedule";
 
 function statusPath(dataDirectory: string): string {
-  return join(dataDirectory, SCHEDULE_DIRECTORY, "status.json");
+  return join(dataDirectory, BACKUP_STATUS_DIR, "status.json");
 }
 
 export function readBackupStatus(dataDirectory: string): BackupStatus | undefined {
@@ -25,8 +25,8 @@ export function readBackupStatus(dataDirectory: string): BackupStatus | undefine
 }
 
 export async function writeBackupStatus(dataDirectory: string, status: BackupStatus): Promise<void> {
-  mkdirSync(join(dataDirectory, SCHEDULE_DIRECTORY), { recursive: true });
-  await replaceFile(statusPath(dataDirectory), JSON.stringify(status));
+  mkdirSync(join(dataDirectory, BACKUP_STATUS_DIR), { recursive: true });
+  await writeAtomic(statusPath(dataDirectory), JSON.stringify(status));
 }
 
 export function removeBackupStatus(dataDirectory: string): void {

@@ -2,7 +2,7 @@ import { chmod, lutimes, mkdir, open, symlink, type FileHandle } from "node:fs/p
 import { sep } from "node:path";
 
 import { TarError } from "../../storage/tar-header.ts";
-import { isWindowsPath } from "../../storage/windows-files.ts";
+import { isValidWindowsPath } from "../../storage/windows-files.ts";
 import { BackupError } from "../backup-error.ts";
 import type { BackupEntry } from "./backup-file.ts";
 import { toByteString, type ByteString } from "./snapshot.ts";
@@ -34,7 +34,7 @@ export class BackupUnpacker implements AsyncDisposable {
     const isInside = steps.every((step) => !["", ".", ".."].includes(step));
     if (!isInside || (steps.length > 1 && !this.#folders.has(steps.slice(0, -1).join("/"))))
       throw new TarError("An entry is outside the archive's directories.");
-    if (process.platform === "win32" && !isWindowsPath(path))
+    if (process.platform === "win32" && !isValidWindowsPath(path))
       throw new BackupError(
         "restore_refused",
         `The backup contains "${names.path.toString()}", which is not a valid file name on Windows.\nRestore it on Linux or macOS.`,

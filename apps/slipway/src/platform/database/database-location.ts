@@ -12,11 +12,11 @@ import { readFileSync, renameSync, rmSync, statSync, writeSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { databaseRejection } from "../../database/database-error.ts";
+import { dbRejectedError } from "../../database/database-error.ts";
 import type { DatabaseOwner } from "../../database/mysql/ownership.ts";
 import { replaceFileSync, syncDirectorySync } from "../../secrets/private-files.ts";
 
-export const SQLITE_FILE = "slipway.db";
+export const SLIPWAY_DB = "slipway.db";
 /** The file with the owner ID. The database stores the same ID. */
 const ID = "database-id";
 /** The file that stores the database's transaction count. The stored count can be one less than the database's. */
@@ -32,7 +32,7 @@ export type DatabaseLocation =
   | { readonly kind: "mysql"; readonly address: string };
 
 export function locateDatabase(directory: string): DatabaseLocation {
-  const path = join(directory, SQLITE_FILE);
+  const path = join(directory, SLIPWAY_DB);
   const size = statSync(path, { throwIfNoEntry: false })?.size;
   // Do not open a SQLite file here. Closing it would release this process's locks on it.
   if (size !== undefined && size > NOTE_BYTES_MAX) return { kind: "sqlite" };
@@ -47,10 +47,10 @@ export function locateDatabase(directory: string): DatabaseLocation {
 }
 
 /** Returns the directory's identity as the owner of the database that holds its rows. */
-export function databaseOwner(directory: string): DatabaseOwner {
+export function readDbOwner(directory: string): DatabaseOwner {
   const path = join(directory, ID);
   if (!existsSync(path)) {
-    throw databaseRejection(
+    throw dbRejectedError(
       `${path} is missing. This file identifies the database that belongs to this data directory.`,
       "If the configured database is correct, write the result of this query to the file: SELECT id FROM slipway_owner",
     );
@@ -58,10 +58,10 @@ export function databaseOwner(directory: string): DatabaseOwner {
   return { id: readFileSync(path, "utf8").trim(), place: `${hostname()}:${directory}`, mayClaim: false };
 }
 
-/** Like `prepareDbClaim`, but changes no files. */
-export function previewDbClaim(directory: string): DatabaseOwner {
+/** Like `ensureDbOwnerIdentity`, but changes no files. */
+export function peekDbOwnerIdentity(directory: string): DatabaseOwner {
   const { id, place } = existsSync(join(directory, ID))
-    ? databaseOwner(directory)
+    ? readDbOwner(directory)
     : { id: randomUUID(), place: "" };
   return { id, place, mayClaim: true };
 }
@@ -70,21 +70,21 @@ export function previewDbClaim(directory: string): DatabaseOwner {
  * Returns the directory's identity for claiming an empty database. The ID is persisted, so that the claim can resume after a
  * crash.
  */
-export function prepareDbClaim(directory: string): DatabaseOwner {
+export function ensureDbOwnerIdentity(directory: string): DatabaseOwner {
   if (!existsSync(join(directory, ID))) replaceFileSync(join(directory, ID), `${randomUUID()}\n`);
   rmSync(join(directory, CHANGES), { force: true });
-  return { ...databaseOwner(directory), mayClaim: true };
+  return { ...readDbOwner(directory), mayClaim: true };
 }
 
 /** Makes the rows in MySQL authoritative. Any SQLite file must have been closed. */
-export function switchToMysql(directory: string, address: string): void {
+export function markDatabaseAsMysql(directory: string, address: string): void {
   const text = `${NOTE}${address}\nDo not delete this file. To move the rows back into it, run: slipway move-rows sqlite\n`;
-  replaceFileSync(join(directory, SQLITE_FILE), text);
+  replaceFileSync(join(directory, SLIPWAY_DB), text);
 }
 
 /** Makes the rows in `file` authoritative. The file must have been synced to disk. */
-export function switchToSqlite(directory: string, file: string): void {
-  renameSync(file, join(directory, SQLITE_FILE));
+export function switchSlipwayDbToSqlite(directory: string, file: string): void {
+  renameSync(file, join(directory, SLIPWAY_DB));
   syncDirectorySync(directory);
   for (const name of [CHANGES, ID]) rmSync(join(directory, name), { force: true });
 }
@@ -93,11 +93,11 @@ export function switchToSqlite(directory: string, file: string): void {
  * Throws unless the database and the data directory are from the same point in time. The engine's journals and the files on
  * disk depend on the database's transactions.
  */
-export function requireDbInSync(directory: string, changes: number): void {
+export function requireDbMatchesDataDir(directory: string, changes: number): void {
   const path = join(directory, CHANGES);
   const known = existsSync(path) ? Number.parseInt(readFileSync(path, "utf8"), 10) : Number.NaN;
   if (Number.isNaN(known) || changes === known || changes === known + 1) return;
-  throw databaseRejection(
+  throw dbRejectedError(
     changes < known
       ? `The database is older than the data directory: it has ${changes} of ${known} changes. It may be a restored dump or a lagging replica.`
       : `The data directory is older than the database: it has recorded ${known} of ${changes} changes. It may be a copy.`,
@@ -106,7 +106,7 @@ export function requireDbInSync(directory: string, changes: number): void {
   );
 }
 
-export function saveChangeCount(directory: string, changes: number): void {
+export function saveDbChangeCount(directory: string, changes: number): void {
   const file = openSync(join(directory, CHANGES), constants.O_WRONLY | constants.O_CREAT, 0o600);
   try {
     // Always overwrite the same bytes within one sector, so that a crash leaves either the old or the new count.

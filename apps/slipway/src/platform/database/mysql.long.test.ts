@@ -6,7 +6,7 @@ import { after, before, describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
 
-import { sqliteDialect } from "../../database/database.ts";
+import { openSqliteDialect } from "../../database/database.ts";
 import { FaultProxy } from "../../database/mysql/testing/fault-proxy.ts";
 import { apiUrl, fetchPage, startLive, TestData } from "../../testing/slipway-process.ts";
 
@@ -139,7 +139,7 @@ describe("Slipway with its rows in a real server", { skip: lacksMariadb(), timeo
     assert.equal(data.deployments().length, 1);
     assert.match(await run(data, 0, "move-rows", "mysql", ...database), /Moved \d\d+ rows/);
     assert.match(await run(data, 0, "move-rows", "mysql", ...database), /already/);
-    assert.throws(() => sqliteDialect(join(data.directory, "slipway.db")), /not a database/);
+    assert.throws(() => openSqliteDialect(join(data.directory, "slipway.db")), /not a database/);
 
     await using copy = new TestData();
     cpSync(data.directory, copy.directory, { recursive: true });

@@ -3,20 +3,20 @@
 import { join } from "node:path";
 
 import { DbAvailability } from "../../database/availability.ts";
-import { copyRows } from "../../database/copy-rows.ts";
-import { DatabaseError, databaseRejection } from "../../database/database-error.ts";
-import { Database, sqliteDialect } from "../../database/database.ts";
+import { replaceDbRows } from "../../database/copy-rows.ts";
+import { DatabaseError, dbRejectedError } from "../../database/database-error.ts";
+import { SlipwayDb, openSqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import type { MysqlOptions } from "../../database/mysql/connection.ts";
 import { dataDirFlags, type DatabaseConfig } from "../config.ts";
 import {
-  prepareDbClaim,
+  ensureDbOwnerIdentity,
   locateDatabase,
-  saveChangeCount,
-  switchToMysql,
-  databaseOwner,
-  requireDbInSync,
-  SQLITE_FILE,
+  saveDbChangeCount,
+  markDatabaseAsMysql,
+  readDbOwner,
+  requireDbMatchesDataDir,
+  SLIPWAY_DB,
   type DatabaseLocation,
 } from "./database-location.ts";
 
@@ -27,60 +27,60 @@ export interface DbOutageOptions {
 }
 
 /** Opens the database. With `waiting`, statements wait during an outage. Otherwise they throw `DatabaseError`. */
-export async function openDatabase(config: DatabaseConfig, waiting?: DbOutageOptions): Promise<Database> {
+export async function openSlipwayDb(config: DatabaseConfig, waiting?: DbOutageOptions): Promise<SlipwayDb> {
   const { dataDirectory: directory, database: address } = config;
-  const found = requireDatabaseKind(config);
-  if (address === undefined) return Database.open(sqliteDialect(join(directory, SQLITE_FILE)));
+  const found = requireMatchingDbKind(config);
+  if (address === undefined) return SlipwayDb.open(openSqliteDialect(join(directory, SLIPWAY_DB)));
   const availability = new DbAvailability();
   const onWait = waiting === undefined ? {} : { onWait: outageReporter(address, availability, waiting) };
   if (found.kind !== "mysql") {
     // Clear the database. It may hold stale rows from before an earlier `move-rows`.
-    await using taken = await openMysql({ address, owner: prepareDbClaim(directory), ...onWait });
-    await using none = await Database.open(sqliteDialect(":memory:"));
-    await copyRows(none.read, taken.read);
+    await using taken = await openMysql({ address, owner: ensureDbOwnerIdentity(directory), ...onWait });
+    await using none = await SlipwayDb.open(openSqliteDialect(":memory:"));
+    await replaceDbRows(none.read, taken.read);
   }
   const formatted = formatMysqlAddress(address);
   const onOpen = (changes: number): void => {
-    requireDbInSync(directory, changes);
-    if (found.kind !== "mysql" || found.address !== formatted) switchToMysql(directory, formatted);
-    saveChangeCount(directory, changes);
+    requireDbMatchesDataDir(directory, changes);
+    if (found.kind !== "mysql" || found.address !== formatted) markDatabaseAsMysql(directory, formatted);
+    saveDbChangeCount(directory, changes);
   };
   const onCommit = (changes: number): void => {
     try {
-      saveChangeCount(directory, changes);
+      saveDbChangeCount(directory, changes);
     } catch (error) {
       // The commit has succeeded, so do not report a failure to its caller.
       waiting?.onWarning(`Could not record a database change in the data directory: ${String(error)}`);
     }
   };
-  return openMysql({ address, owner: databaseOwner(directory), onOpen, onCommit, ...onWait }, availability);
+  return openMysql({ address, owner: readDbOwner(directory), onOpen, onCommit, ...onWait }, availability);
 }
 
 /** Throws unless the settings select the kind of database that holds the rows. */
-export function requireDatabaseKind(config: DatabaseConfig): DatabaseLocation {
+export function requireMatchingDbKind(config: DatabaseConfig): DatabaseLocation {
   const { dataDirectory, database } = config;
   const found = locateDatabase(dataDirectory);
   const flags = `${dataDirFlags(config)} --database URL`;
   if (found.kind === "mysql" && database === undefined) {
-    throw databaseRejection(
+    throw dbRejectedError(
       `${dataDirectory} stores its rows in ${found.address}, but no database is configured.`,
       'Specify it with --database, SLIPWAY_DATABASE, or "database" in config.json.',
       `To stop using it, first move the rows back to SQLite: slipway move-rows sqlite${flags}`,
     );
   }
   if (found.kind === "sqlite" && database !== undefined) {
-    throw databaseRejection(
-      `${dataDirectory} stores its rows in the file ${SQLITE_FILE}, not in ${formatMysqlAddress(database)}.`,
+    throw dbRejectedError(
+      `${dataDirectory} stores its rows in the file ${SLIPWAY_DB}, not in ${formatMysqlAddress(database)}.`,
       `Remove the database setting, or move the rows first: slipway move-rows mysql${flags}`,
     );
   }
   return found;
 }
 
-export async function openMysql(options: MysqlOptions, availability?: DbAvailability): Promise<Database> {
+export async function openMysql(options: MysqlOptions, availability?: DbAvailability): Promise<SlipwayDb> {
   const { mysqlDialect } = await import("../../database/mysql/dialect.ts");
   try {
-    return await Database.open(mysqlDialect(options), availability);
+    return await SlipwayDb.open(mysqlDialect(options), availability);
   } catch (error) {
     if (!(error instanceof DatabaseError)) throw error;
     throw new DatabaseError(error.code, `${formatMysqlAddress(options.address)}: ${error.message}`);

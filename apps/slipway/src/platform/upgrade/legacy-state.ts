@@ -44,7 +44,7 @@ export interface LegacyInstance {
   readonly start: string;
 }
 
-export interface LegacyState {
+export interface LegacySlipwayState {
   /** The deployments, oldest first. */
   readonly deployments: readonly LegacyDeployment[];
   /** Number of the latest deployment, by application. */
@@ -61,8 +61,8 @@ const read = <Value>(name: string, otherwise: Value) =>
   shared({}, async (ctx: SharedContext): Promise<Value> => (await ctx.state.get<Value>(name)) ?? otherwise);
 
 const catalogue = object("catalogue", {
-  deployments: read<LegacyState["deployments"]>("deployments", []),
-  counters: read<LegacyState["counters"]>("counters", {}),
+  deployments: read<LegacySlipwayState["deployments"]>("deployments", []),
+  counters: read<LegacySlipwayState["counters"]>("counters", {}),
 });
 const domain = object("domain", { read: read("domain", NOTHING) });
 const region = object("region", {
@@ -74,7 +74,7 @@ const region = object("region", {
  * those invocations does not change the state. The first call converts the engine's directory to a format that the old
  * Slipway version cannot open.
  */
-export async function takeLegacyState(directory: string): Promise<LegacyState> {
+export async function extractLegacySlipwayState(directory: string): Promise<LegacySlipwayState> {
   const engine = await Holdfast.open({
     dir: directory,
     services: [catalogue, domain, region],

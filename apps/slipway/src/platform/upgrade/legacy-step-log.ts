@@ -1,4 +1,4 @@
-import type { StepTable } from "../../database/tables.ts";
+import type { DeploymentStepTable } from "../../database/tables.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
 
 /** A line of `ledger.jsonl`, in which Slipway recorded a deployment's steps at commit 8fc2ad8. */
@@ -14,7 +14,7 @@ export interface LegacyStepLine {
 }
 
 /** An execution of a step, in the current format. */
-export interface LegacyStep extends Omit<StepTable, "deploymentId" | "stepKey" | "result"> {
+export interface LegacyStep extends Omit<DeploymentStepTable, "deploymentId" | "stepKey" | "result"> {
   readonly key: string;
   readonly result: unknown;
 }

@@ -6,24 +6,24 @@ import { test } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { Database, sqliteDialect } from "../../database/database.ts";
-import { parsePlan } from "../../model/run-plan.ts";
+import { SlipwayDb, openSqliteDialect } from "../../database/database.ts";
+import { parseRunPlan } from "../../model/run-plan.ts";
 import { pruneDeployments } from "../../operations/retention.ts";
 import { BlobTreeStore } from "../../storage/blob-tree-store.ts";
 import { unpackGolden } from "./testing/golden.ts";
-import { upgradeData } from "./upgrade.ts";
+import { upgradeLegacyDataDir } from "./upgrade.ts";
 
 const HOUR_MS = 3_600_000;
 const OLD_STORE_FORMAT = 3;
 
 class OldData implements AsyncDisposable {
   readonly directory: string;
-  readonly database: Database;
+  readonly database: SlipwayDb;
   readonly store: BlobTreeStore;
   now = Date.now();
   readonly clock = { now: () => this.now, sleep: () => Promise.reject(new Error("Nothing sleeps here.")) };
 
-  private constructor(directory: string, database: Database, store: BlobTreeStore) {
+  private constructor(directory: string, database: SlipwayDb, store: BlobTreeStore) {
     this.directory = directory;
     this.database = database;
     this.store = store;
@@ -32,13 +32,13 @@ class OldData implements AsyncDisposable {
   static async open(directory: string, change: (directory: string) => void = () => undefined) {
     await unpackGolden(directory);
     change(directory);
-    const database = await Database.open(sqliteDialect(join(directory, "slipway.db")));
+    const database = await SlipwayDb.open(openSqliteDialect(join(directory, "slipway.db")));
     return new OldData(directory, database, await BlobTreeStore.open(join(directory, "store")));
   }
 
   upgrade(database = this.database): Promise<string | undefined> {
     const { directory: dataDirectory, store, clock } = this;
-    return upgradeData({
+    return upgradeLegacyDataDir({
       dataDirectory,
       store,
       clock,
@@ -112,7 +112,7 @@ test("every application becomes a project with its deployment numbers, history a
     .select(["plan", "liveAt"])
     .where("id", "=", blog.liveId)
     .executeTakeFirstOrThrow();
-  assert.equal(parsePlan(plan)?.start, "node server.js");
+  assert.equal(parseRunPlan(plan)?.start, "node server.js");
   assert.equal(liveAt, switches.at(-1)?.at);
 
   const broken = await data.database.read
@@ -157,7 +157,7 @@ test("an interrupted upgrade starts over, and a completed one is not repeated", 
   await using data = await OldData.open(temporaryDirectory(t));
   const broken = Object.create(data.database, {
     change: { value: () => Promise.reject(new Error("The disk is full.")) },
-  }) as Database;
+  }) as SlipwayDb;
   await assert.rejects(data.upgrade(broken), /disk is full/);
   // The old version rejects a store with this format.
   const store = new DatabaseSync(join(data.directory, "engine/checkpoint.db"));
@@ -187,7 +187,7 @@ test("damaged or missing ledgers and logs do not affect which deployments are li
     .select("plan")
     .where("status", "in", ["ready", "stopped"])
     .execute();
-  assert.ok(plans.every(({ plan }) => parsePlan(plan)?.start === "node server.js"));
+  assert.ok(plans.every(({ plan }) => parseRunPlan(plan)?.start === "node server.js"));
 });
 
 test("a directory without old data is left alone", async (t) => {

@@ -11,17 +11,17 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { BuildCache } from "../../builders/build-cache.ts";
-import { findSource, locateApp } from "../../builders/source.ts";
-import { selectDeployment } from "../../database/queries.ts";
-import { DEFAULT_SETTINGS } from "../../model/app-settings.ts";
-import { hostLabel } from "../../model/host-label.ts";
+import { BuildCacheIndex } from "../../builders/build-cache.ts";
+import { inspectApp, locateAppSource } from "../../builders/source.ts";
+import { deploymentQuery } from "../../database/queries.ts";
+import { DEFAULT_APP_SETTINGS } from "../../model/app-settings.ts";
+import { toDnsLabel } from "../../model/host-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
-import type { FileTree } from "../../model/interfaces/tree-store.ts";
+import type { DirTreeRef } from "../../model/interfaces/tree-store.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
-import { takeLegacyState, type LegacyState, type LegacyDeployment } from "./legacy-state.ts";
+import { extractLegacySlipwayState, type LegacySlipwayState, type LegacyDeployment } from "./legacy-state.ts";
 import { readLegacySteps } from "./legacy-step-log.ts";
-import { writeUpgradedRows, type RecoveredDeployment } from "./write-rows.ts";
+import { writeUpgradedRows, type LegacyDeploymentDetail } from "./write-rows.ts";
 
 /** The old version truncated longer names. */
 const OLD_NAME_CHARACTERS_MAX = 40;
@@ -32,14 +32,14 @@ type UpgradeDeps = Pick<PlatformDeps, "dataDirectory" | "database" | "store" | "
  * Upgrades the data directory if it contains data in the old format. Returns a message for the user, or undefined if there
  * was nothing to upgrade. Nothing else may use the data during the upgrade.
  */
-export async function upgradeData(parts: UpgradeDeps): Promise<string | undefined> {
+export async function upgradeLegacyDataDir(parts: UpgradeDeps): Promise<string | undefined> {
   const { dataDirectory, database, clock } = parts;
   const engine = join(dataDirectory, "engine");
   // Every event increments the counter, so a database without a counter has never been used.
   const counter = await database.read.selectFrom("counter").select("name").limit(1).executeTakeFirst();
   if (counter !== undefined || !existsSync(engine)) return undefined;
 
-  const old = await takeLegacyState(engine);
+  const old = await extractLegacySlipwayState(engine);
   if (old.deployments.length === 0) return undefined;
   const deployments = old.deployments.map((deployment) => recoverDeployment(dataDirectory, old, deployment));
   const at = clock.now();
@@ -64,24 +64,24 @@ export async function upgradeData(parts: UpgradeDeps): Promise<string | undefine
 
 function recoverDeployment(
   dataDirectory: string,
-  old: LegacyState,
+  old: LegacySlipwayState,
   deployment: LegacyDeployment,
-): RecoveredDeployment {
+): LegacyDeploymentDetail {
   const { deployment: id, directory } = deployment;
   const steps = readLegacySteps(join(dataDirectory, "deployments", id, "ledger.jsonl"));
   const resultOf = (name: string): unknown =>
     steps.findLast((step) => step.name === name && step.status === "done")?.result;
-  const tree = resultOf("upload") as FileTree | undefined;
+  const tree = resultOf("upload") as DirTreeRef | undefined;
   const built = (resultOf("build") ?? recoverBuild(old, id)) as
     | Pick<BuildResult, "artifact" | "start">
     | undefined;
-  const folder = tree === undefined && existsSync(directory) ? locateApp(directory).folder : undefined;
+  const folder = tree === undefined && existsSync(directory) ? locateAppSource(directory).folder : undefined;
   return {
     ...deployment,
     steps,
     ...(tree === undefined ? {} : { tree }),
     ...(folder === undefined ? {} : { folder }),
-    ...(built === undefined ? {} : { built: { ...built, settings: DEFAULT_SETTINGS, isCached: false } }),
+    ...(built === undefined ? {} : { built: { ...built, settings: DEFAULT_APP_SETTINGS, isCached: false } }),
   };
 }
 
@@ -90,7 +90,7 @@ function recoverDeployment(
  * lines in a power failure.
  */
 function recoverBuild(
-  { instances }: LegacyState,
+  { instances }: LegacySlipwayState,
   id: string,
 ): Pick<BuildResult, "artifact" | "start"> | undefined {
   const instance = instances.find(({ deployment }) => deployment === id);
@@ -101,12 +101,12 @@ function recoverBuild(
 /** Caches a finished build, so that it is not repeated when its deployment resumes. */
 async function cacheBuild(
   { dataDirectory, database, store }: UpgradeDeps,
-  known: RecoveredDeployment,
+  known: LegacyDeploymentDetail,
 ): Promise<void> {
   const { deployment, status, tree, built } = known;
   if (status !== "open" || tree === undefined || built === undefined) return;
-  const cache = new BuildCache(join(dataDirectory, "cache", "builds"), store);
-  const row = await selectDeployment(database.read, deployment)
+  const cache = new BuildCacheIndex(join(dataDirectory, "cache", "builds"), store);
+  const row = await deploymentQuery(database.read, deployment)
     .select("environment.projectId")
     .executeTakeFirst();
   if (row === undefined) return;
@@ -117,7 +117,7 @@ async function cacheBuild(
 function recoverName({ app, directory }: LegacyDeployment, dataDirectory: string): string {
   if (app.length < OLD_NAME_CHARACTERS_MAX - 1) return app;
   try {
-    const name = hostLabel(findSource(directory, dataDirectory).name);
+    const name = toDnsLabel(inspectApp(directory, dataDirectory).name);
     return name.startsWith(app) ? name : app;
   } catch {
     return app; // The directory no longer exists or is no longer an application.

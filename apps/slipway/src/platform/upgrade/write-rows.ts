@@ -1,17 +1,22 @@
 import type { Insertable } from "kysely";
 
 import type { DbTransaction } from "../../database/database.ts";
-import { appendEvent } from "../../database/event-log.ts";
+import { addProjectEvent } from "../../database/event-log.ts";
 import { insertRow } from "../../database/queries.ts";
-import type { DeploymentTable } from "../../database/tables.ts";
+import type { DeploymentDbTable } from "../../database/tables.ts";
 import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
-import type { FailureCode } from "../../model/failure-codes.ts";
+import type { DeployFailureCode } from "../../model/failure-codes.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
-import type { FileTree } from "../../model/interfaces/tree-store.ts";
+import type { DirTreeRef } from "../../model/interfaces/tree-store.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
 import { newId } from "../../operations/deploy-destinations.ts";
-import type { LegacyState, LegacyDeployment, LegacyDomain, LegacyTrafficSwitch } from "./legacy-state.ts";
+import type {
+  LegacySlipwayState,
+  LegacyDeployment,
+  LegacyDomain,
+  LegacyTrafficSwitch,
+} from "./legacy-state.ts";
 import type { LegacyStep } from "./legacy-step-log.ts";
 
 /** How long the old version kept a replaced or failed deployment. */
@@ -24,18 +29,18 @@ const OVERDUE_DELAY_MS = 3_600_000;
 const ACTOR = "local";
 
 /** An old deployment, with the information found outside the engine. */
-export interface RecoveredDeployment extends LegacyDeployment {
+export interface LegacyDeploymentDetail extends LegacyDeployment {
   readonly steps: readonly LegacyStep[];
   readonly built?: BuildResult;
   /** The source archive, if it had been created. */
-  readonly tree?: FileTree;
+  readonly tree?: DirTreeRef;
   /** The application's directory within the source. Set if the source archive had not been created yet. */
   readonly folder?: string;
 }
 
-export interface UpgradeInput {
-  readonly old: LegacyState;
-  readonly deployments: readonly RecoveredDeployment[];
+export interface LegacyUpgradeInput {
+  readonly old: LegacySlipwayState;
+  readonly deployments: readonly LegacyDeploymentDetail[];
   /** Returns an application's name under the current naming rules. */
   readonly nameOf: (deployment: LegacyDeployment) => string;
   readonly regions: readonly string[];
@@ -46,12 +51,12 @@ export interface UpgradeInput {
  * Writes the rows as if the current version had deployed everything. Each application becomes a project with a production
  * environment.
  */
-export async function writeUpgradedRows(change: DbTransaction, parts: UpgradeInput): Promise<void> {
+export async function writeUpgradedRows(change: DbTransaction, parts: LegacyUpgradeInput): Promise<void> {
   for (const host of new Set(parts.deployments.map((deployment) => deployment.host)))
     await writeProject(change, parts, host);
 }
 
-async function writeProject(change: DbTransaction, parts: UpgradeInput, host: string): Promise<void> {
+async function writeProject(change: DbTransaction, parts: LegacyUpgradeInput, host: string): Promise<void> {
   const { old, at } = parts;
   const own = parts.deployments.filter((deployment) => deployment.host === host);
   const [first] = own;
@@ -87,7 +92,7 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
     const { deployment: deploymentId, number } = deployment;
     const to = toStatus(domain, deployment);
     const detail = { from: null, to, number, trigger: "upgrade", actor: ACTOR };
-    await appendEvent(change, { at, projectId, environmentId, deploymentId, kind: "status", detail });
+    await addProjectEvent(change, { at, projectId, environmentId, deploymentId, kind: "status", detail });
   }
   for (const made of domain.history) await writeSwitch(change, environmentId, made);
 }
@@ -96,14 +101,17 @@ async function writeProject(change: DbTransaction, parts: UpgradeInput, host: st
  * Returns the environment's rollback hold columns. If the environment was rolled back, the hold prevents its existing
  * deployments from going live automatically.
  */
-function holdColumns({ newest, history }: LegacyDomain, live: RecoveredDeployment | undefined) {
+function holdColumns({ newest, history }: LegacyDomain, live: LegacyDeploymentDetail | undefined) {
   const isHeld = live !== undefined && live.number < newest;
   return isHeld
     ? { heldUpTo: newest, heldBy: ACTOR, heldReason: null, heldAt: history.at(-1)?.at ?? live.createdAt }
     : { heldUpTo: null, heldBy: null, heldReason: null, heldAt: null };
 }
 
-function toStatus(domain: LegacyDomain, { deployment, status, tree }: RecoveredDeployment): DeploymentStatus {
+function toStatus(
+  domain: LegacyDomain,
+  { deployment, status, tree }: LegacyDeploymentDetail,
+): DeploymentStatus {
   // A deployment that received traffic before its final check counts as live.
   if (domain.live === deployment) return "ready";
   if (status === "open") return tree === undefined ? "awaiting_upload" : "queued";
@@ -111,11 +119,11 @@ function toStatus(domain: LegacyDomain, { deployment, status, tree }: RecoveredD
 }
 
 function deploymentRow(
-  { regions, at }: UpgradeInput,
+  { regions, at }: LegacyUpgradeInput,
   environmentId: string,
   domain: LegacyDomain,
-  known: RecoveredDeployment,
-): Insertable<DeploymentTable> {
+  known: LegacyDeploymentDetail,
+): Insertable<DeploymentDbTable> {
   const { deployment: id, number, createdAt, directory, folder, tree, built, reason = null } = known;
   const status = toStatus(domain, known);
   const plan =
@@ -154,7 +162,7 @@ function deploymentRow(
 }
 
 /** Derives a failure code from the last failed step, because the old version stored only the message. */
-function failureCode({ status, steps }: RecoveredDeployment): FailureCode | null {
+function failureCode({ status, steps }: LegacyDeploymentDetail): DeployFailureCode | null {
   if (status === "superseded") return "superseded_by_newer";
   if (status !== "failed") return null;
   const failed = steps.findLast((step) => step.status === "failed")?.name ?? "";
@@ -166,7 +174,7 @@ function failureCode({ status, steps }: RecoveredDeployment): FailureCode | null
 
 async function writeSteps(
   change: DbTransaction,
-  { deployment: deploymentId, steps }: RecoveredDeployment,
+  { deployment: deploymentId, steps }: LegacyDeploymentDetail,
 ): Promise<void> {
   for (const { key: stepKey, result, ...step } of steps) {
     const row = { ...step, deploymentId, stepKey, result: JSON.stringify(result) ?? null };

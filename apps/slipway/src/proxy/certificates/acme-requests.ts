@@ -8,8 +8,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type Acme from "acme-client";
 
-import { errorReason } from "../../model/error-reason.ts";
-import { DNS_HINT } from "./certificate-state.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { ACME_DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 
 const RESPONSE_BYTES_MAX = 131_072;
@@ -94,7 +94,7 @@ export class AcmeRequests {
       try {
         return await current.run(this, call);
       } catch (error) {
-        if (!(error instanceof OrderError)) throw notAcmeError(errorReason(error));
+        if (!(error instanceof OrderError)) throw invalidAcmeResponseError(errorSummary(error));
         const { kind, afterMs = 0, isAborted = false } = error.trouble;
         const isPassing = kind !== "refused" && !isAborted && afterMs <= PAUSE_MS_MAX;
         if (!isPassing || attempts === ATTEMPTS_MAX) throw error;
@@ -119,7 +119,7 @@ export class AcmeRequests {
   }
 
   #check({ status, headers, data }: AcmeResponse): void {
-    if (++this.#responses > RESPONSES_MAX) throw notAcmeError("too many redirects or retries");
+    if (++this.#responses > RESPONSES_MAX) throw invalidAcmeResponseError("too many redirects or retries");
     const afterMs = (this.#afterMs = retryAfterMs(headers["retry-after"], headers["date"]));
     const { type, detail } = parseProblem(data);
     // The library retries these requests itself.
@@ -150,7 +150,7 @@ interface AcmeResponse {
 /** Creates the error for a problem document (RFC 8555, 6.7), or for whatever the authority sent instead. */
 export function acmeProblemError(problem: unknown, afterMs?: number): OrderError {
   const { type = "", detail = type || "no reason given" } = parseProblem(problem);
-  let hint = DNS_HINT;
+  let hint = ACME_DNS_HINT;
   if (/external ?account|\bEAB\b|\bH?MAC\b/i.test(`${type} ${detail}`)) hint = BINDING_HINT;
   else if (/^(rejectedIdentifier|unsupportedIdentifier|caa)$/.test(type)) hint = NAME_HINT;
   return new OrderError(`The certificate authority rejected the request: ${detail}`, {
@@ -161,12 +161,12 @@ export function acmeProblemError(problem: unknown, afterMs?: number): OrderError
 }
 
 /** Replaces the DNS hint in an account creation error, because creating an account does not involve any host name. */
-export function asAccountError(error: unknown): unknown {
-  if (!(error instanceof OrderError) || error.trouble.hint !== DNS_HINT) return error;
+export function withAcmeAccountHint(error: unknown): unknown {
+  if (!(error instanceof OrderError) || error.trouble.hint !== ACME_DNS_HINT) return error;
   return new OrderError(error.message, { ...error.trouble, hint: `Check --acme-email. ${BINDING_HINT}` });
 }
 
-export function notAcmeError(detail: string): OrderError {
+export function invalidAcmeResponseError(detail: string): OrderError {
   const message = `The certificate authority sent an invalid ACME response: ${oneLine(detail)}`;
   return new OrderError(message, { kind: "outage", hint: SERVER_HINT });
 }
@@ -178,7 +178,7 @@ function noResponseError(error: unknown): OrderError {
     const problem = { kind: "outage", hint: SERVER_HINT, isAborted: true } as const;
     return new OrderError("The certificate authority did not respond.", problem);
   }
-  if (code === "ERR_BAD_RESPONSE") return notAcmeError("it is truncated or too long");
+  if (code === "ERR_BAD_RESPONSE") return invalidAcmeResponseError("it is truncated or too long");
   const hint = /SELF_SIGNED|UNABLE_TO_(GET_ISSUER|VERIFY)/.test(code) ? TRUST_HINT : SERVER_HINT;
   const message = `The certificate authority is unreachable: ${oneLine(reported) || code}`;
   return new OrderError(message, { kind: "outage", hint });

@@ -11,7 +11,7 @@ import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { Child, freePort, makeCertificate, runBuild, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EdgeHarness } from "../testing/edge-harness.ts";
-import { CertificateAuthority, type AcmeOptions } from "./certificate-authority.ts";
+import { AcmeCertificateClient, type AcmeOptions } from "./certificate-authority.ts";
 import type { OrderError } from "./order-failures.ts";
 
 const PEBBLE = "github.com/letsencrypt/pebble/v2/cmd/pebble@v2.10.3";
@@ -86,11 +86,11 @@ it("an authority binds the account, validates through the edge proxy, and issues
     } satisfies AcmeOptions;
     const wrong = { ...binding, hmacKey: randomBytes(32).toString("base64url") };
     for (const refused of [options, { ...options, binding: wrong }]) {
-      await assert.rejects(new CertificateAuthority(refused).order(HOST), ({ trouble }: OrderError) =>
+      await assert.rejects(new AcmeCertificateClient(refused).order(HOST), ({ trouble }: OrderError) =>
         trouble.hint.includes("--acme-eab-id"),
       );
     }
-    const orders = new CertificateAuthority({ ...options, binding });
+    const orders = new AcmeCertificateClient({ ...options, binding });
     const pem = await orders.order(HOST);
     const certificate = new X509Certificate(pem);
     assert.equal(certificate.subjectAltName, `DNS:${HOST}`);

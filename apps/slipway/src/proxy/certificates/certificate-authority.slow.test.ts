@@ -8,7 +8,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { CertificateAuthority, type AcmeOptions } from "./certificate-authority.ts";
+import { AcmeCertificateClient, type AcmeOptions } from "./certificate-authority.ts";
 import { OrderError } from "./order-failures.ts";
 
 const STAGES = [
@@ -67,8 +67,8 @@ describe("an order", () => {
     };
     send(response, ...(answers[stage] ?? [404, ""]));
   });
-  const authority = (more: Partial<AcmeOptions> = {}): CertificateAuthority =>
-    new CertificateAuthority({
+  const authority = (more: Partial<AcmeOptions> = {}): AcmeCertificateClient =>
+    new AcmeCertificateClient({
       server: `${base}/directory`,
       email: "ann@shop.example",
       folder: folder.path,

@@ -7,8 +7,8 @@ import type { Authorization, Client, Order } from "acme-client";
 import { replaceFileSync } from "../../secrets/private-files.ts";
 import {
   AcmeRequests,
-  notAcmeError,
-  asAccountError,
+  invalidAcmeResponseError,
+  withAcmeAccountHint,
   acmeProblemError,
   type AcmeTimeouts,
 } from "./acme-requests.ts";
@@ -40,7 +40,7 @@ export interface AcmeOptions extends AcmeSettings {
 }
 
 /** Orders certificates from an ACME authority, such as Let's Encrypt. The authority validates the host name over HTTP. */
-export class CertificateAuthority {
+export class AcmeCertificateClient {
   /** True unless the server is a known public authority. A private authority might issue certificates for internal names. */
   readonly isPrivate: boolean;
   /** A fingerprint of the settings. It does not reveal the binding's secret. */
@@ -115,7 +115,7 @@ export class CertificateAuthority {
     });
     await requests
       .step(() => client.createAccount({ termsOfServiceAgreed: true, contact: [`mailto:${email}`] }))
-      .catch((error: unknown) => Promise.reject(asAccountError(error)));
+      .catch((error: unknown) => Promise.reject(withAcmeAccountHint(error)));
     return client;
   }
 
@@ -145,7 +145,7 @@ export class CertificateAuthority {
 }
 
 function findChallenge({ challenges }: Authorization): Authorization["challenges"][number] {
-  if (!Array.isArray(challenges)) throw notAcmeError("it has no challenges");
+  if (!Array.isArray(challenges)) throw invalidAcmeResponseError("it has no challenges");
   const challenge = challenges.find(({ type }) => type === "http-01");
   if (challenge !== undefined) return challenge;
   const hint =
@@ -168,7 +168,7 @@ async function settled<State extends { readonly status: string }>(
     await requests.pause(count, work);
     state = await requests.step(again);
   }
-  if (typeof state.status !== "string") throw notAcmeError("it has no status");
+  if (typeof state.status !== "string") throw invalidAcmeResponseError("it has no status");
   return state;
 }
 

@@ -2,7 +2,7 @@ import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import { errorMessage } from "../../model/error-reason.ts";
+import { messageWithoutCauses } from "../../model/error-reason.ts";
 import type { Certificate } from "../edge-listener.ts";
 
 /** Larger files cannot be certificates or keys. */
@@ -50,7 +50,7 @@ export function readCertificates(folder: string, now: number): FoundCertificates
       }
       for (const key of text.match(KEY) ?? []) keys.push(createPrivateKey(key));
     } catch (error) {
-      problems.push({ message: `${path} cannot be read: ${errorMessage(error)}`, hosts: [] });
+      problems.push({ message: `${path} cannot be read: ${messageWithoutCauses(error)}`, hosts: [] });
     }
   }
   const best = new Map<string, Chain & { readonly key: string }>();
@@ -75,7 +75,7 @@ export function readCertificates(folder: string, now: number): FoundCertificates
 }
 
 /** Returns a string that changes whenever a file in the directory changes. */
-export function folderFingerprint(folder: string): string {
+export function certFolderFingerprint(folder: string): string {
   return JSON.stringify(listFiles(folder));
 }
 

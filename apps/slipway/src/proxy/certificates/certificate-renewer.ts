@@ -3,19 +3,19 @@ import { mkdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 
-import { errorReason } from "../../model/error-reason.ts";
-import type { Certificates, CertificateState } from "../../model/interfaces/certificates.ts";
-import type { Clock } from "../../model/interfaces/clock.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { TlsCertificateManager, CertificateState } from "../../model/interfaces/certificates.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import { replaceFileSync } from "../../secrets/private-files.ts";
-import { findForHost, type Certificate } from "../edge-listener.ts";
+import { lookUpHostEntry, type Certificate } from "../edge-listener.ts";
 import {
   checkCertificate,
   readCertificates,
-  folderFingerprint,
+  certFolderFingerprint,
   type FoundCertificates,
 } from "./certificate-files.ts";
 import { certificateState, type ServedCertificate } from "./certificate-state.ts";
-import { failedAcmeOrder, interruptedAcmeOrder, OrderError, type AcmeFailure } from "./order-failures.ts";
+import { failedAcmeOrder, inFlightOrderFailure, OrderError, type AcmeFailure } from "./order-failures.ts";
 
 /** The interval between checks of the directories. */
 const POLL_MS = 10_000;
@@ -29,8 +29,8 @@ const LIFE_MS_MIN = 1.5 * POLL_MS;
 /** The maximum number of concurrent orders. */
 const ORDERS_MAX = 8;
 
-export interface RenewerOptions {
-  readonly clock: Clock;
+export interface CertRenewerOptions {
+  readonly clock: SlipwayClock;
   /** The directory with user-supplied certificates, which Slipway never renews. */
   readonly userFolder: string | undefined;
   /** The directory with ordered certificates and the record of failed orders. */
@@ -59,8 +59,8 @@ type Failures = Readonly<Record<string, AcmeFailure>>;
  * or are ordered. All persistent state is in files. Orders run in the background, so one host name does not block the
  * others.
  */
-export class CertificateRenewer implements Certificates {
-  readonly #options: RenewerOptions;
+export class CertificateRenewer implements TlsCertificateManager {
+  readonly #options: CertRenewerOptions;
   readonly #closing = new AbortController();
   readonly #ordering = new Set<string>();
   #state = "";
@@ -78,7 +78,7 @@ export class CertificateRenewer implements Certificates {
   #reported: ReadonlyMap<string, string> = new Map();
   #listener: (hosts: readonly string[]) => void = () => undefined;
 
-  constructor(options: RenewerOptions) {
+  constructor(options: CertRenewerOptions) {
     this.#options = options;
     mkdirSync(options.ownFolder, { recursive: true, mode: 0o700 });
   }
@@ -114,7 +114,7 @@ export class CertificateRenewer implements Certificates {
   /** Rereads the directories if they have changed or a certificate in them has expired. */
   read(): void {
     const { clock, userFolder, ownFolder, onCertificates } = this.#options;
-    const state = `${folderFingerprint(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
+    const state = `${certFolderFingerprint(ownFolder)}\n${userFolder === undefined ? "" : stateOrReason(userFolder)}`;
     const now = clock.now();
     if (state === this.#state && now < this.#firstEnd) return;
     if (userFolder !== undefined) this.#readUsers(userFolder, now);
@@ -126,7 +126,7 @@ export class CertificateRenewer implements Certificates {
     );
     const userHosts = new Map(users.map((each) => [each.host, each]));
     const own = readCertificates(ownFolder, now).certificates.filter(
-      ({ host }) => findForHost(userHosts, host) === undefined,
+      ({ host }) => lookUpHostEntry(userHosts, host) === undefined,
     );
     this.#served = new Map(
       [...own, ...users].map((each) => [each.host, this.#describe(each, userHosts.has(each.host))]),
@@ -142,7 +142,7 @@ export class CertificateRenewer implements Certificates {
       this.#users = readCertificates(folder, now);
       this.#warnings = this.#users.problems.map(({ message }) => message);
     } catch (error) {
-      this.#warnings = [`The --certificates directory cannot be read: ${errorReason(error)}`];
+      this.#warnings = [`The --certificates directory cannot be read: ${errorSummary(error)}`];
     }
     for (const warning of this.#warnings) if (!before.includes(warning)) this.#options.onWarning(warning);
   }
@@ -170,7 +170,7 @@ export class CertificateRenewer implements Certificates {
       this.#beginOrders();
       this.#notifyChanges();
     } catch (error) {
-      this.#options.onWarning(`Could not check the certificates: ${errorReason(error)}`);
+      this.#options.onWarning(`Could not check the certificates: ${errorSummary(error)}`);
     }
   }
 
@@ -187,14 +187,18 @@ export class CertificateRenewer implements Certificates {
     for (const host of due.slice(0, ORDERS_MAX - this.#ordering.size)) {
       // Record the attempt before placing the order. This prevents repeated orders if Slipway keeps crashing or cannot write
       // to disk.
-      this.#recordFailure(host, interruptedAcmeOrder(countOf(host), now));
+      this.#recordFailure(host, inFlightOrderFailure(countOf(host), now));
       this.#ordering.add(host);
       void this.#order(host, countOf(host), order);
     }
   }
 
   /** Orders a certificate and records the outcome. Never rejects. */
-  async #order(host: string, failures: number, order: NonNullable<RenewerOptions["order"]>): Promise<void> {
+  async #order(
+    host: string,
+    failures: number,
+    order: NonNullable<CertRenewerOptions["order"]>,
+  ): Promise<void> {
     const { clock, onWarning } = this.#options;
     const { signal } = this.#closing;
     try {
@@ -205,7 +209,7 @@ export class CertificateRenewer implements Certificates {
         error,
         failures,
         clock.now(),
-        findForHost(this.#served, host)?.validUntil,
+        lookUpHostEntry(this.#served, host)?.validUntil,
       );
       const { reason, hint = "", retryAt } = failure;
       const minutes = Math.ceil((retryAt - clock.now()) / 60_000);
@@ -229,7 +233,7 @@ export class CertificateRenewer implements Certificates {
     } catch (error) {
       const hint = "Check this machine's clock, and contact the authority's operator.";
       throw new OrderError(
-        `The certificate authority returned an unusable certificate: ${errorReason(error)}`,
+        `The certificate authority returned an unusable certificate: ${errorSummary(error)}`,
         {
           kind: "refused",
           hint,
@@ -246,7 +250,7 @@ export class CertificateRenewer implements Certificates {
   }
 
   #needsCertificate(host: string): boolean {
-    return (findForHost(this.#served, host)?.renewAt ?? 0) <= this.#options.clock.now();
+    return (lookUpHostEntry(this.#served, host)?.renewAt ?? 0) <= this.#options.clock.now();
   }
 
   /** Returns whether the authority could validate the host name. */
@@ -258,9 +262,9 @@ export class CertificateRenewer implements Certificates {
   #hostState(host: string, failures: Failures, isInUse: boolean): CertificateState {
     const { clock, order } = this.#options;
     return certificateState({
-      served: findForHost(this.#served, host),
+      served: lookUpHostEntry(this.#served, host),
       failure: this.#ordering.has(host) ? undefined : failures[host],
-      fileProblem: findForHost(this.#fileProblems, host),
+      fileProblem: lookUpHostEntry(this.#fileProblems, host),
       isCheckable: this.#isCheckable(host),
       isOrdering: order !== undefined,
       isInUse,
@@ -310,8 +314,8 @@ function expiryTime({ validToDate }: X509Certificate): number {
 
 function stateOrReason(folder: string): string {
   try {
-    return folderFingerprint(folder);
+    return certFolderFingerprint(folder);
   } catch (error) {
-    return errorReason(error);
+    return errorSummary(error);
   }
 }

@@ -5,7 +5,7 @@ const DAY_MS = 86_400_000;
 /** The warning period for expiring user-supplied certificates. Renewal tools normally renew earlier than this. */
 const SOON_MS = 14 * DAY_MS;
 const BRING = "provide a certificate with --certificates DIR";
-export const DNS_HINT =
+export const ACME_DNS_HINT =
   "The domain's DNS record must point to this machine, and the authority must be able to reach port 80.";
 
 export interface ServedCertificate {
@@ -18,7 +18,7 @@ export interface ServedCertificate {
   readonly isUsers: boolean;
 }
 
-export interface CertificateInfo {
+export interface HostCertificateFacts {
   readonly served: ServedCertificate | undefined;
   readonly failure: AcmeFailure | undefined;
   /** The reason why the user's certificate for the host name is not used. */
@@ -32,7 +32,7 @@ export interface CertificateInfo {
   readonly now: number;
 }
 
-export function certificateState(info: CertificateInfo): CertificateState {
+export function certificateState(info: HostCertificateFacts): CertificateState {
   const { served, failure, now } = info;
   if (served?.isUsers === true) {
     const { issuer, validUntil } = served;
@@ -50,7 +50,7 @@ export function certificateState(info: CertificateInfo): CertificateState {
   if (served !== undefined && now < served.renewAt) return found;
   if (blocker !== undefined) return { ...found, ...blocker };
   if (failure === undefined || failure.retryAt <= now) return found;
-  const { reason = "The certificate could not be ordered.", hint = DNS_HINT, retryAt } = failure;
+  const { reason = "The certificate could not be ordered.", hint = ACME_DNS_HINT, retryAt } = failure;
   return {
     ...found,
     problem: served === undefined ? reason : `The certificate has not been renewed yet. ${reason}`,
@@ -64,7 +64,7 @@ function orderBlocker({
   isCheckable,
   isOrdering,
   isInUse,
-}: CertificateInfo): CertificateState | undefined {
+}: HostCertificateFacts): CertificateState | undefined {
   if (isCheckable && isOrdering) {
     if (isInUse) return undefined;
     return {

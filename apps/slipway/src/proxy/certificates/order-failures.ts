@@ -1,4 +1,4 @@
-import { errorReason } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -51,7 +51,7 @@ export interface AcmeFailure {
  * Returns the failure record that is stored while an order is in flight. It takes effect only if Slipway exits before the
  * order completes. An interrupted first order is retried immediately.
  */
-export function interruptedAcmeOrder(failures: number, now: number): AcmeFailure {
+export function inFlightOrderFailure(failures: number, now: number): AcmeFailure {
   return {
     count: failures + 1,
     retryAt: failures === 0 ? now : now + backoffMs("later", failures),
@@ -75,7 +75,7 @@ export function failedAcmeOrder(
   // If the current certificate expires soon, shorten the wait so that several attempts fit before it expires. These extra
   // attempts do not increase the backoff.
   const wait = Math.min(fallback, Math.max((validUntil - now) / 2, WAIT_MS_MIN));
-  const text = errorReason(error).slice(0, REASON_CHARACTERS_MAX);
+  const text = errorSummary(error).slice(0, REASON_CHARACTERS_MAX);
   return {
     count: wait < fallback ? failures : failures + 1,
     retryAt: now + Math.ceil(Math.max(wait, Math.min(problem?.afterMs ?? 0, RETRY_AFTER_MS_MAX))),

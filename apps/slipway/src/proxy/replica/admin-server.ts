@@ -3,55 +3,55 @@
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from "node:http";
 import { json } from "node:stream/consumers";
 
-import { errorReason } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import type { EdgeResponse } from "../../model/interfaces/edge.ts";
 import {
-  UP_TO_DATE_HEADER,
-  ADMIN_TOKEN_HEADER,
-  type ReplicaReport,
+  EDGE_UP_TO_DATE_HEADER,
+  EDGE_ADMIN_TOKEN_HEADER,
+  type EdgeReplicaReport,
   type EdgeSyncRequest,
   type SmokeTestRequest,
   type SmokeTestResponse,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
-import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { hashEdgeAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
 
 const BODY_BYTES_MAX = 1_024 * 1_024;
 /** Longer than the API server keeps an idle connection, so that the replica never closes one that is about to be reused. */
 const IDLE_MS_MAX = 120_000;
 const JSON_TYPE = { "content-type": "application/json" };
 
-export interface AdminTarget {
+export interface EdgeAdminBackend {
   readonly region: string;
   readonly isReady: boolean;
-  /** See `ReplicaReport`. */
+  /** See `EdgeReplicaReport`. */
   readonly isCurrent: boolean;
   /** Undefined until the replica has routes. */
   readonly passHash: string | undefined;
-  sync(request: EdgeSyncRequest): Promise<ReplicaReport>;
+  sync(request: EdgeSyncRequest): Promise<EdgeReplicaReport>;
   visit(request: SmokeTestRequest, signal: AbortSignal): Promise<EdgeResponse>;
 }
 
-export function createAdminServer(target: AdminTarget): Server {
+export function createEdgeAdminServer(target: EdgeAdminBackend): Server {
   return createServer({ keepAliveTimeout: IDLE_MS_MAX }, (request, response) => {
     handle(target, request, response).catch((error: unknown) => {
       if (response.headersSent) response.destroy();
-      else respond(response, 400, { message: `the request is invalid: ${errorReason(error)}` });
+      else respond(response, 400, { message: `the request is invalid: ${errorSummary(error)}` });
     });
   });
 }
 
 async function handle(
-  target: AdminTarget,
+  target: EdgeAdminBackend,
   request: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const route = `${request.method} ${request.url}`;
-  if (target.isCurrent) response.setHeader(UP_TO_DATE_HEADER, target.region);
+  if (target.isCurrent) response.setHeader(EDGE_UP_TO_DATE_HEADER, target.region);
   if (route === "GET /live") return respond(response, 200, {});
   if (route === "GET /ready") return respond(response, target.isReady ? 200 : 503, {});
   if (target.passHash === undefined) return respond(response, 503, { message: "it has no routes yet" });
   // The comparison need not take constant time, because the hash is not secret.
-  if (hashAdminToken(String(request.headers[ADMIN_TOKEN_HEADER] ?? "")) !== target.passHash)
+  if (hashEdgeAdminToken(String(request.headers[EDGE_ADMIN_TOKEN_HEADER] ?? "")) !== target.passHash)
     return respond(response, 403, { message: "it rejected the token" });
   if (route !== "POST /sync" && route !== "POST /visit")
     return respond(response, 404, { message: "it does not support the request" });
@@ -65,7 +65,7 @@ async function handle(
   response.once("close", () => closed.abort());
   const result: SmokeTestResponse = await target
     .visit(body as SmokeTestRequest, closed.signal)
-    .catch((error: unknown) => ({ failure: errorReason(error) }));
+    .catch((error: unknown) => ({ failure: errorSummary(error) }));
   response.end(JSON.stringify(result));
 }
 

@@ -4,27 +4,27 @@ import { setImmediate as nextIteration, setTimeout as sleep } from "node:timers/
 
 import type { EdgeResponse, Edge } from "../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../model/traffic-counts.ts";
-import { listen } from "../../network/listen.ts";
+import { tryListenOnPort } from "../../network/listen.ts";
 import type { ProxyEnv } from "../../network/proxy-choice.ts";
-import { ClusterAccessSource } from "../../runtimes/kubernetes/cluster-access.ts";
-import { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
-import type { ClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
+import { K8sConfigLoader } from "../../runtimes/kubernetes/cluster-access.ts";
+import { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
+import type { K8sClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
 import {
-  replicasInformer,
-  podAdminPort,
-  UP_TO_DATE_HEADER,
-  type ReplicaReport,
+  edgeReplicasInformer,
+  edgePodAdminPort,
+  EDGE_UP_TO_DATE_HEADER,
+  type EdgeReplicaReport,
   type EdgeSyncRequest,
   type SmokeTestRequest,
-  type DrainRequest,
+  type EdgeDrainRequest,
   type TrafficBatch,
 } from "../../runtimes/kubernetes/edge/admin-protocol.ts";
-import type { RoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import type { ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
-import type { ListenerSettings } from "../edge-listener.ts";
-import { PublicServer } from "../public-server.ts";
-import { EdgePublisher } from "../route-publisher.ts";
-import { createAdminServer, type AdminTarget } from "./admin-server.ts";
+import type { EdgeRoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import type { K8sObject } from "../../runtimes/kubernetes/resource-kinds.ts";
+import type { EdgeListenConfig } from "../edge-listener.ts";
+import { EdgeProxyServer } from "../public-server.ts";
+import { RoutePublisher } from "../route-publisher.ts";
+import { createEdgeAdminServer, type EdgeAdminBackend } from "./admin-server.ts";
 import { RoutingWatcher } from "./routing-watcher.ts";
 
 const CHECK_MS = 1_000;
@@ -42,10 +42,10 @@ const LAST_SAMPLES_MS = 3_000;
 const LAST_REQUESTS_MS = 10_000;
 
 export interface EdgeReplicaOptions extends Pick<
-  ListenerSettings,
+  EdgeListenConfig,
   "host" | "port" | "trustedProxies" | "trustedHeaders"
 > {
-  readonly cluster: Pick<ClusterSettings, "name" | "namespace" | "kubeconfig" | "context">;
+  readonly cluster: Pick<K8sClusterSettings, "name" | "namespace" | "kubeconfig" | "context">;
   readonly adminPort: number;
   /** How long the replica accepts connections after it has stopped being ready, in milliseconds. */
   readonly shutdownDelayMs: number;
@@ -54,15 +54,15 @@ export interface EdgeReplicaOptions extends Pick<
 }
 
 /** A stateless edge proxy for one Kubernetes region. It needs neither Slipway nor its database to serve traffic. */
-export class EdgeReplica implements AdminTarget {
+export class EdgeReplica implements EdgeAdminBackend {
   readonly region: string;
   readonly #options: EdgeReplicaOptions;
   readonly #closing = new AbortController();
-  readonly #api: ClusterApi;
+  readonly #api: K8sApiClient;
   readonly #view: RoutingWatcher;
-  readonly #listener: PublicServer;
-  readonly #edge: EdgePublisher;
-  readonly #drains: RemoteDrains;
+  readonly #listener: EdgeProxyServer;
+  readonly #edge: RoutePublisher;
+  readonly #drains: EdgeReplicaDrains;
   readonly #outbox: TrafficOutbox;
   /** The host name of a held request, for each deployment that has no instances. */
   readonly #requested = new Map<string, string>();
@@ -79,17 +79,17 @@ export class EdgeReplica implements AdminTarget {
     const { cluster, host, trustedProxies, trustedHeaders, environment, log } = options;
     this.region = cluster.name;
     this.#options = options;
-    this.#api = new ClusterApi(new ClusterAccessSource(cluster, environment, log), this.#closing.signal);
+    this.#api = new K8sApiClient(new K8sConfigLoader(cluster, environment, log), this.#closing.signal);
     this.#view = new RoutingWatcher({
       api: this.#api,
       namespace: cluster.namespace,
       region: cluster.name,
       onRoutes: (routes, previous) => this.#route(routes, previous),
     });
-    this.#listener = new PublicServer(log, host);
-    this.#edge = new EdgePublisher([this.#view], this.#listener, { host, trustedProxies, trustedHeaders });
+    this.#listener = new EdgeProxyServer(log, host);
+    this.#edge = new RoutePublisher([this.#view], this.#listener, { host, trustedProxies, trustedHeaders });
     this.#edge.onWanted((name, deployment) => this.#requested.set(deployment, name));
-    this.#drains = new RemoteDrains(this.#edge);
+    this.#drains = new EdgeReplicaDrains(this.#edge);
     this.#outbox = new TrafficOutbox(() => this.#edge.takeSamples());
   }
 
@@ -112,12 +112,12 @@ export class EdgeReplica implements AdminTarget {
   async run(stop: AbortSignal): Promise<"stopped" | "isolated"> {
     const { cluster, host, port, adminPort, log } = this.#options;
     const { signal } = this.#closing;
-    const admin = createAdminServer(this);
+    const admin = createEdgeAdminServer(this);
     const ticker = setInterval(() => this.#tick(), TICK_MS);
     try {
-      if ((await listen(admin, adminPort, host)) === undefined) throw portInUse(adminPort);
+      if ((await tryListenOnPort(admin, adminPort, host)) === undefined) throw portInUse(adminPort);
       if ((await this.#edge.listen(port)) !== port) throw portInUse(port);
-      const peers = replicasInformer({ api: this.#api, name: cluster.namespace }, this.region);
+      const peers = edgeReplicasInformer({ api: this.#api, name: cluster.namespace }, this.region);
       void Promise.all([this.#view.run(signal), peers.run(signal)]); // Neither promise rejects.
       const isStale = (): boolean => this.#view.routes !== undefined && !this.#view.isCurrent;
       const isolation = { region: this.region, isStale, peers: () => peers.objects.values() };
@@ -133,7 +133,7 @@ export class EdgeReplica implements AdminTarget {
     }
   }
 
-  async sync(request: EdgeSyncRequest): Promise<ReplicaReport> {
+  async sync(request: EdgeSyncRequest): Promise<EdgeReplicaReport> {
     this.#syncedAt = performance.now();
     this.#drains.follow(request.drains, this.#view.routes?.version ?? 0);
     await nextIteration(); // Lets the drain of an idle deployment complete.
@@ -158,7 +158,7 @@ export class EdgeReplica implements AdminTarget {
     return this.#edge.visit(host, signal, deployment, path);
   }
 
-  #route(routes: RoutesDocument, previous: RoutesDocument | undefined): void {
+  #route(routes: EdgeRoutesDocument, previous: EdgeRoutesDocument | undefined): void {
     // The API server determines the order of the documents, so `routes.version` is not compared.
     const version = ++this.#updates;
     for (const [host] of previous?.hosts ?? []) this.#edge.route(host, { deployment: undefined, version });
@@ -214,7 +214,7 @@ interface ApiServerLossOptions {
   /** Returns true if this replica has routes, but its view of the cluster is not current. */
   readonly isStale: () => boolean;
   /** Returns the last known pods of the region's replicas. */
-  readonly peers: () => Iterable<ClusterObject>;
+  readonly peers: () => Iterable<K8sObject>;
 }
 
 /**
@@ -235,19 +235,19 @@ async function whenApiServerLost(options: ApiServerLossOptions, signal: AbortSig
 }
 
 /** Relies on a header instead of the status, because the address of a deleted replica may now belong to another program. */
-function isCurrent(pod: ClusterObject, region: string): Promise<boolean> {
+function isCurrent(pod: K8sObject, region: string): Promise<boolean> {
   const host = pod.status?.podIP;
   if (host === undefined) return Promise.resolve(false);
   const signal = AbortSignal.timeout(REQUEST_MS_MAX);
   return new Promise((resolve) => {
-    get({ host, port: podAdminPort(pod), path: "/live", agent: false, signal }, (response) => {
+    get({ host, port: edgePodAdminPort(pod), path: "/live", agent: false, signal }, (response) => {
       response.on("error", () => undefined).resume();
-      resolve(response.headers[UP_TO_DATE_HEADER] === region);
+      resolve(response.headers[EDGE_UP_TO_DATE_HEADER] === region);
     }).on("error", () => resolve(false));
   });
 }
 
-export class RemoteDrains {
+export class EdgeReplicaDrains {
   readonly #edge: Pick<Edge, "whenDrained">;
   readonly #drains = new Map<string, { readonly cancel: AbortController; isDone: boolean }>();
 
@@ -260,7 +260,7 @@ export class RemoteDrains {
   }
 
   /** Starts the requested drains and cancels all others. `version` is the version of the routes in use. */
-  follow(requests: readonly DrainRequest[], version: number): void {
+  follow(requests: readonly EdgeDrainRequest[], version: number): void {
     for (const [id, { cancel }] of this.#drains) {
       if (requests.some((request) => request.id === id)) continue;
       cancel.abort();

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { describe, it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { hashAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
+import { hashEdgeAdminToken } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import { InFlightTracker } from "../in-flight-tracker.ts";
-import { createAdminServer } from "./admin-server.ts";
-import { RemoteDrains, TrafficOutbox } from "./edge-replica.ts";
+import { createEdgeAdminServer } from "./admin-server.ts";
+import { EdgeReplicaDrains, TrafficOutbox } from "./edge-replica.ts";
 
 describe("the sample outbox", () => {
   it("repeats a batch until it is acknowledged", () => {
@@ -29,7 +29,7 @@ describe("the sample outbox", () => {
 
 it("completes a drain only with the required routes and after the last request", async () => {
   const inFlight = new InFlightTracker();
-  const drains = new RemoteDrains(inFlight);
+  const drains = new EdgeReplicaDrains(inFlight);
   const completedAt = async (version) => {
     drains.follow([{ id: "drain", deployment: "v1", version: 7, options: {} }], version);
     await setImmediate();
@@ -45,9 +45,9 @@ it("completes a drain only with the required routes and after the last request",
 });
 
 it("requires the token for everything on the admin port except the probes", async (t) => {
-  const passHash = hashAdminToken("token");
+  const passHash = hashEdgeAdminToken("token");
   const target = { region: "eu", isReady: true, passHash, sync: async () => ({ version: 1 }) };
-  const server = createAdminServer(target).listen(0, "127.0.0.1");
+  const server = createEdgeAdminServer(target).listen(0, "127.0.0.1");
   t.after(() => server.close().closeAllConnections());
   await once(server, "listening");
   const url = `http://127.0.0.1:${server.address().port}`;

@@ -1,33 +1,33 @@
 import { hash } from "node:crypto";
 
-import type { Instance } from "../../model/interfaces/region.ts";
-import type { ClusterApi } from "../../runtimes/kubernetes/cluster-api.ts";
-import type { Workload } from "../../runtimes/kubernetes/desired-objects.ts";
+import type { AppInstance } from "../../model/interfaces/region.ts";
+import type { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
+import type { K8sWorkload } from "../../runtimes/kubernetes/desired-objects.ts";
 import {
-  decodeRoutes,
-  routesInformer,
+  decodeRoutesConfigMap,
+  routesConfigMapInformer,
   routesConfigMapName,
-  type RoutesDocument,
+  type EdgeRoutesDocument,
 } from "../../runtimes/kubernetes/edge/routes-document.ts";
-import type { Informer } from "../../runtimes/kubernetes/informer.ts";
-import { NamespaceCache } from "../../runtimes/kubernetes/namespace-cache.ts";
+import type { K8sInformer } from "../../runtimes/kubernetes/informer.ts";
+import { K8sNamespaceCache } from "../../runtimes/kubernetes/namespace-cache.ts";
 import {
   podAddress,
   podHealth,
-  PodInstances,
-  toInstanceView,
+  PodHealthTracker,
+  podToAppInstance,
   type PodHealth,
   type PodInstance,
 } from "../../runtimes/kubernetes/pod-instances.ts";
-import { appContainerStatus, LABELS, type ClusterObject } from "../../runtimes/kubernetes/resource-kinds.ts";
+import { appContainerStatus, K8S_LABELS, type K8sObject } from "../../runtimes/kubernetes/resource-kinds.ts";
 import type { UpstreamSource } from "../routing-snapshot.ts";
 
 export interface RoutingWatcherOptions {
-  readonly api: ClusterApi;
+  readonly api: K8sApiClient;
   readonly namespace: string;
   readonly region: string;
   /** Called after the instances have been updated for new routes. */
-  readonly onRoutes: (routes: RoutesDocument, previous: RoutesDocument | undefined) => void;
+  readonly onRoutes: (routes: EdgeRoutesDocument, previous: EdgeRoutesDocument | undefined) => void;
 }
 
 /**
@@ -36,13 +36,13 @@ export interface RoutingWatcherOptions {
  */
 export class RoutingWatcher implements UpstreamSource {
   readonly name: string;
-  routes: RoutesDocument | undefined = undefined;
+  routes: EdgeRoutesDocument | undefined = undefined;
   readonly #options: RoutingWatcherOptions;
-  readonly #configMaps: Informer;
-  readonly #pods: NamespaceCache;
-  readonly #instances: PodInstances;
-  #programs: readonly Workload[] = [];
-  #configMap: ClusterObject | undefined = undefined;
+  readonly #configMaps: K8sInformer;
+  readonly #pods: K8sNamespaceCache;
+  readonly #instances: PodHealthTracker;
+  #programs: readonly K8sWorkload[] = [];
+  #configMap: K8sObject | undefined = undefined;
   #isValid = true;
   #listener: () => void = () => undefined;
   #isUpdateScheduled = false;
@@ -53,10 +53,10 @@ export class RoutingWatcher implements UpstreamSource {
     this.name = region;
     this.#options = options;
     // Program names are unique across regions and Slipway servers, so the selector does not need the owner.
-    const selector = `${LABELS.role}=web`;
-    this.#pods = new NamespaceCache({ api, name, selector, kinds: ["Pod"], pods: [], onChange });
-    this.#configMaps = routesInformer(this.#pods, region, () => this.#readRoutes());
-    this.#instances = new PodInstances(this.#pods, {}, onChange);
+    const selector = `${K8S_LABELS.role}=web`;
+    this.#pods = new K8sNamespaceCache({ api, name, selector, kinds: ["Pod"], pods: [], onChange });
+    this.#configMaps = routesConfigMapInformer(this.#pods, region, () => this.#readRoutes());
+    this.#instances = new PodHealthTracker(this.#pods, {}, onChange);
   }
 
   /** Watches the cluster until `signal` aborts. Never rejects. */
@@ -107,11 +107,11 @@ export class RoutingWatcher implements UpstreamSource {
     );
   }
 
-  list(): readonly Instance[] {
-    return this.#programs.flatMap((program): readonly Instance[] => {
+  list(): readonly AppInstance[] {
+    return this.#programs.flatMap((program): readonly AppInstance[] => {
       // The index is part of the affinity cookie, so it must be the same on every replica.
       const views = this.#instances.of(program).map((instance) => ({
-        ...toInstanceView(instance),
+        ...podToAppInstance(instance),
         index: hash("sha256", instance.pod.metadata.uid ?? "", "buffer").readUInt32BE(),
       }));
       if (views.length > 0) return views;
@@ -130,7 +130,7 @@ export class RoutingWatcher implements UpstreamSource {
     const configMap = this.#configMaps.objects.get(routesConfigMapName(this.name));
     if (configMap === this.#configMap) return;
     this.#configMap = configMap;
-    const [previous, routes] = [this.routes, configMap && decodeRoutes(configMap)];
+    const [previous, routes] = [this.routes, configMap && decodeRoutesConfigMap(configMap)];
     this.#isValid = routes !== undefined;
     if (routes === undefined) return;
     this.routes = routes;

@@ -5,11 +5,11 @@ import { connect, type AddressInfo } from "node:net";
 
 import { freePort } from "@holdfast/testkit";
 
-import type { Instance } from "../../model/interfaces/region.ts";
-import { addCounts, emptyCounts } from "../../model/traffic-counts.ts";
-import type { ListenerSettings } from "../edge-listener.ts";
-import { PublicServer } from "../public-server.ts";
-import { EdgePublisher } from "../route-publisher.ts";
+import type { AppInstance } from "../../model/interfaces/region.ts";
+import { addTrafficCounts, emptyTrafficCounts } from "../../model/traffic-counts.ts";
+import type { EdgeListenConfig } from "../edge-listener.ts";
+import { EdgeProxyServer } from "../public-server.ts";
+import { RoutePublisher } from "../route-publisher.ts";
 import type { UpstreamSource } from "../routing-snapshot.ts";
 
 export const HOST = "shop.localhost";
@@ -20,7 +20,7 @@ const HELD_MS = 500;
 export class ServedRegion implements UpstreamSource {
   readonly name: string;
   readonly #listeners = new Set<() => void>();
-  #instances: readonly Instance[] = [];
+  #instances: readonly AppInstance[] = [];
 
   constructor(name: string) {
     this.name = name;
@@ -32,7 +32,7 @@ export class ServedRegion implements UpstreamSource {
 
   /** Adds instances. */
   become(
-    ...instances: readonly (Pick<Instance, "deployment" | "status" | "address"> & Partial<Instance>)[]
+    ...instances: readonly (Pick<AppInstance, "deployment" | "status" | "address"> & Partial<AppInstance>)[]
   ): void {
     const news = instances.map((instance) => ({
       index: 0,
@@ -50,7 +50,7 @@ export class ServedRegion implements UpstreamSource {
     this.become();
   }
 
-  list(): readonly Instance[] {
+  list(): readonly AppInstance[] {
     return this.#instances;
   }
 
@@ -63,16 +63,16 @@ export class ServedRegion implements UpstreamSource {
 export class EdgeHarness implements AsyncDisposable {
   readonly fra = new ServedRegion("fra");
   readonly iad = new ServedRegion("iad");
-  readonly edge: EdgePublisher;
+  readonly edge: RoutePublisher;
   port = 0;
   readonly #servers: Server[] = [];
 
-  private constructor(settings: Partial<ListenerSettings>) {
+  private constructor(settings: Partial<EdgeListenConfig>) {
     const all = { heldMsMax: HELD_MS, ...settings };
-    this.edge = new EdgePublisher([this.fra, this.iad], new PublicServer(), all);
+    this.edge = new RoutePublisher([this.fra, this.iad], new EdgeProxyServer(), all);
   }
 
-  static async open(settings: Partial<ListenerSettings> = {}): Promise<EdgeHarness> {
+  static async open(settings: Partial<EdgeListenConfig> = {}): Promise<EdgeHarness> {
     const harness = new EdgeHarness(settings);
     harness.port = await harness.edge.listen(0);
     return harness;
@@ -103,8 +103,8 @@ export class EdgeHarness implements AsyncDisposable {
 
   /** Returns the requests, client errors and server errors that were counted since the last call. */
   counted(): readonly number[] {
-    const sum = emptyCounts();
-    for (const sample of this.edge.takeSamples()) addCounts(sum, sample);
+    const sum = emptyTrafficCounts();
+    for (const sample of this.edge.takeSamples()) addTrafficCounts(sum, sample);
     return [sum.requests, sum.clientErrors, sum.serverErrors];
   }
 

@@ -10,7 +10,7 @@ import { Agent, request } from "node:http";
 import { Child, TemporaryDirectory } from "@holdfast/testkit";
 
 import { EdgeProcess } from "../edge-process.ts";
-import { EdgePublisher } from "../route-publisher.ts";
+import { RoutePublisher } from "../route-publisher.ts";
 import { HOST, ServedRegion } from "./edge-harness.ts";
 
 const ROUNDS = 20;
@@ -23,7 +23,7 @@ await using application = new Child({ command: process.execPath, args: ["-e", pr
 const direct = Number((await application.says(/port (\d+)/))[1]);
 const region = new ServedRegion("fra");
 region.serve("shop-1", direct);
-const edge = new EdgePublisher(
+const edge = new RoutePublisher(
   [region],
   new EdgeProcess({ dataDirectory: folder.path, onWarning: console.error }),
 );

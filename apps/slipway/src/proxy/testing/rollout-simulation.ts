@@ -7,12 +7,18 @@
 import { seededRandom } from "@holdfast/testkit";
 
 import { CanaryMeasurements } from "../../model/canary-measurements.ts";
-import { addMeasurements, advanceCanary, canarySplit, canarySteps, type Canary } from "../../model/canary.ts";
-import { countRequest, emptyCounts, type TrafficCounts } from "../../model/traffic-counts.ts";
-import { CanarySplit, type SplitRoute } from "../canary-split.ts";
+import {
+  recordCanaryMeasurements,
+  advanceCanary,
+  canarySplit,
+  canarySteps,
+  type Canary,
+} from "../../model/canary.ts";
+import { addToTrafficCounts, emptyTrafficCounts, type TrafficCounts } from "../../model/traffic-counts.ts";
+import { CanaryRequestAssigner, type CanaryRoute } from "../canary-split.ts";
 import { LoadBalancer } from "../load-balancer.ts";
 import type { Upstream } from "../routing-snapshot.ts";
-import { TrafficCounter, type MeasuredRequest } from "../traffic-counter.ts";
+import { TrafficCounter, type UncountedRequest } from "../traffic-counter.ts";
 
 const [LIVE, CANARY] = ["shop-1", "shop-2"];
 const STEPS = [10, 50].map((percent) => ({ percent, durationMs: 120_000 }));
@@ -119,11 +125,11 @@ class Application {
 
   /** Returns the traffic history of the minute before a release command. */
   history(): TrafficCounts {
-    const counts = emptyCounts();
+    const counts = emptyTrafficCounts();
     for (let sent = 0; sent < (this.requestsPerTick * 60_000) / TICK_MS; sent++) {
       const client = this.nextClient();
       const result = this.resultFor(client, false);
-      countRequest(counts, typeof result === "number" ? result : 200, this.latencyFor(client));
+      addToTrafficCounts(counts, typeof result === "number" ? result : 200, this.latencyFor(client));
     }
     return counts;
   }
@@ -132,11 +138,11 @@ class Application {
 /** Sends one request through an edge proxy. */
 function send(
   application: Application,
-  route: SplitRoute,
-  parts: ConstructorParameters<typeof CanarySplit>[3],
+  route: CanaryRoute,
+  parts: ConstructorParameters<typeof CanaryRequestAssigner>[3],
 ): void {
   const client = application.nextClient();
-  const request: MeasuredRequest = {
+  const request: UncountedRequest = {
     environment: "env_shop",
     arrivedAt: 1,
     headersAt: 1 + application.latencyFor(client),
@@ -146,7 +152,7 @@ function send(
     client: undefined,
     isExcluded: false,
   };
-  const split = new CanarySplit(request, { cookie: client.cookie, address: "" }, "other", parts);
+  const split = new CanaryRequestAssigner(request, { cookie: client.cookie, address: "" }, "other", parts);
   const result = application.resultFor(client, split.choose(route, NONE).deployment === CANARY);
   if (client.keepsCookies) client.cookie = split.cookie(false) ?? client.cookie;
   parts.traffic.count(request, typeof result === "number" ? result : 200);
@@ -172,10 +178,10 @@ export function simulateRollout(seed: number, fault?: Fault): Outcome {
   while (canary.state === "running") {
     const route = { ...versions, canary: canarySplit(CANARY, canary), unchecked: [], isPerRequest: false };
     for (let sent = 0; sent < application.requestsPerTick; sent++)
-      send(application, route as SplitRoute, edges[sent % edges.length] as (typeof edges)[number]);
+      send(application, route as CanaryRoute, edges[sent % edges.length] as (typeof edges)[number]);
     now += TICK_MS;
     for (const { traffic } of edges) measurements.add(traffic.takeSamples(), now);
-    addMeasurements(CANARY, canary, measurements.take(), now);
+    recordCanaryMeasurements(CANARY, canary, measurements.take(), now);
     while (advanceCanary(canary, now, undefined, 0));
   }
   const failure = steps[canary.current]?.isInconclusive === true ? "inconclusive" : "unhealthy";

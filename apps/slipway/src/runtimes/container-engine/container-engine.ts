@@ -4,7 +4,7 @@ import { request, type ClientRequest, type IncomingMessage } from "node:http";
 import type { Duplex, Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 
-import type { CommandOutput } from "../../model/interfaces/region.ts";
+import type { CommandOutputChunk } from "../../model/interfaces/region.ts";
 
 /** The prefix of podman's own API. */
 export const PODMAN_API = "/v4.0.0/libpod";
@@ -26,7 +26,7 @@ export class EngineRefusal extends Error {
   }
 }
 
-export function isNotFound(error: unknown): boolean {
+export function isDockerNotFound(error: unknown): boolean {
   return error instanceof EngineRefusal && error.status === 404;
 }
 
@@ -42,7 +42,7 @@ export interface DockerApiRequest {
  * A Docker API client. Request paths omit the API version, because recent engines reject old versions and old engines reject
  * recent ones. The endpoints used here are the same in all versions.
  */
-export class ContainerEngine {
+export class DockerApiClient {
   readonly socket: string;
 
   constructor(socket: string) {
@@ -98,7 +98,7 @@ export class ContainerEngine {
     await this.call("POST", `${path}/kill`).catch((error: unknown) => {
       if (error instanceof EngineGone) throw error;
     });
-    await this.read("DELETE", `${path}?force=1&v=1`).catch(ignoreMissing);
+    await this.read("DELETE", `${path}?force=1&v=1`).catch(ignoreDocker404);
   }
 
   #send(
@@ -145,8 +145,8 @@ function parseErrorMessage(body: string): string | undefined {
   }
 }
 
-export function ignoreMissing(error: unknown): undefined {
-  if (isNotFound(error)) return undefined;
+export function ignoreDocker404(error: unknown): undefined {
+  if (isDockerNotFound(error)) return undefined;
   throw error;
 }
 
@@ -159,7 +159,7 @@ const STDERR = 2;
  * Yields a container's stdout and stderr, which the engine multiplexes over one connection. Ends when the connection closes
  * or fails.
  */
-export async function* demuxOutput(connection: Readable): AsyncGenerator<CommandOutput> {
+export async function* demuxOutput(connection: Readable): AsyncGenerator<CommandOutputChunk> {
   let rest = Buffer.alloc(0);
   try {
     for await (const chunk of connection) {

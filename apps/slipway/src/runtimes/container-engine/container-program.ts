@@ -5,15 +5,21 @@ import { dirname, join } from "node:path";
 import { pipeline, type Duplex, type Readable } from "node:stream";
 import { setTimeout as delay } from "node:timers/promises";
 
-import type { CommandOutput } from "../../model/interfaces/region.ts";
+import type { CommandOutputChunk } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
-import { unsavedFilesText } from "../../model/unsaved-files-text.ts";
+import { lostContainerFilesText } from "../../model/unsaved-files-text.ts";
 import { findOwnedProcesses, killOrphans, signalProcess } from "../../processes/orphans.ts";
 import { toExitStatus, waitAtMost, type ExitStatus } from "../../processes/process-group.ts";
-import { ContainerEngine, EngineGone, EngineRefusal, isNotFound, demuxOutput } from "./container-engine.ts";
+import {
+  DockerApiClient,
+  EngineGone,
+  EngineRefusal,
+  isDockerNotFound,
+  demuxOutput,
+} from "./container-engine.ts";
 import type { ContainerSpec } from "./container-spec.ts";
-import { stopGracefully } from "./graceful-stop.ts";
-import { UNSAVED_LIST_FILE, listUnsavedFiles } from "./unsaved-files.ts";
+import { stopContainer } from "./graceful-stop.ts";
+import { EPHEMERAL_FILE_LIST_NAME, listEphemeralContainerFiles } from "./unsaved-files.ts";
 
 const LINK = /^(\w+_URL)=http:\/\/127\.0\.0\.1:(\d+)$/;
 /** The delay between attempts to reach the engine, in milliseconds. */
@@ -35,9 +41,9 @@ const NOT_STARTED = ["created", "configured", "initialized"];
 /** Matches podman's error when catatonit is not installed. */
 const NO_INIT = /container-init binary not found|lookup init binary/;
 
-export interface ContainerListener {
+export interface ContainerRunCallbacks {
   /** Receives output. A returned promise applies backpressure to the container. */
-  readonly onOutput: (output: CommandOutput) => void | Promise<void>;
+  readonly onOutput: (output: CommandOutputChunk) => void | Promise<void>;
   /** Receives messages from Slipway, as opposed to the program's own output. */
   readonly onNote: (text: string) => void;
   readonly input?: Readable;
@@ -58,14 +64,14 @@ interface Inspected {
  * confirmed, because the next version takes over its files once it has exited. While the engine is unreachable, the
  * container's processes are found on the host by their environment variables.
  */
-export class ContainerProgram {
+export class ContainerRun {
   /** A container has no process group on the host. */
   readonly pid = undefined;
   /** Resolves when the container has exited and all its output has been received. */
   readonly exited: Promise<ExitStatus>;
   readonly #run: ContainerSpec;
-  readonly #listener: ContainerListener;
-  readonly #engine: ContainerEngine;
+  readonly #listener: ContainerRunCallbacks;
+  readonly #engine: DockerApiClient;
   readonly #relays: HostPortRelays | undefined;
   /** Timers that each kill the container when they fire. */
   readonly #overdue: NodeJS.Timeout[] = [];
@@ -84,10 +90,10 @@ export class ContainerProgram {
   #connection: Duplex | undefined = undefined;
   #reading: Promise<void> = Promise.resolve();
 
-  constructor(run: ContainerSpec, listener: ContainerListener) {
+  constructor(run: ContainerSpec, listener: ContainerRunCallbacks) {
     this.#run = run;
     this.#listener = listener;
-    this.#engine = new ContainerEngine(run.socket);
+    this.#engine = new DockerApiClient(run.socket);
     this.#relays = run.gateway === undefined ? undefined : new HostPortRelays(run.gateway);
     this.exited = this.#runOnce();
   }
@@ -185,7 +191,7 @@ export class ContainerProgram {
           .catch((error: unknown) => (renew?.aborted === true ? undefined : Promise.reject(error)));
       } catch (error) {
         const { message } = error as Error;
-        if (isNotFound(error)) return { code: undefined, reason: "its container was removed" };
+        if (isDockerNotFound(error)) return { code: undefined, reason: "its container was removed" };
         const isEngineGone = error instanceof EngineGone;
         if (!this.#isCutOff) this.#listener.onNote(message);
         this.#isCutOff = true;
@@ -207,10 +213,10 @@ export class ContainerProgram {
   }
 
   async #reportUnsavedFiles(): Promise<void> {
-    const paths = await listUnsavedFiles(this.#engine, this.#id ?? "");
+    const paths = await listEphemeralContainerFiles(this.#engine, this.#id ?? "");
     if (paths.length === 0) return;
-    this.#listener.onNote(`the program ${unsavedFilesText(paths)}`);
-    const file = join(dirname(this.#run.home), UNSAVED_LIST_FILE);
+    this.#listener.onNote(`the program ${lostContainerFilesText(paths)}`);
+    const file = join(dirname(this.#run.home), EPHEMERAL_FILE_LIST_NAME);
     await writeFile(file, JSON.stringify(paths)).catch(() => undefined); // The warning is already in the log.
   }
 
@@ -238,7 +244,7 @@ export class ContainerProgram {
     if (!this.#isRunning) return;
     const { home, definition } = this.#run;
     const signal = request === "kill" ? SIGKILL : Number(definition.StopSignal ?? SIGTERM);
-    if (request === "stop" && this.#hasInit && (await stopGracefully(home, signal, this.#graceMs))) return;
+    if (request === "stop" && this.#hasInit && (await stopContainer(home, signal, this.#graceMs))) return;
     const path = `/containers/${this.#id}/kill?signal=${signal}`;
     // Also kill the processes directly, in case the engine hangs.
     if (request === "kill") killOrphans(home);

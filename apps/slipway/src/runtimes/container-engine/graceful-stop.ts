@@ -23,7 +23,7 @@ const SIGNALS_GROUP = /^[^\0]*(dumb-init[^\0/]*\0(?!-c\0|--single-child\0)|tini[
  * Stops the container's processes and resolves with true when none is left. If the processes are inaccessible, resolves with
  * false without sending a stop signal.
  */
-export async function stopGracefully(home: string, signal: number, graceMs: number): Promise<boolean> {
+export async function stopContainer(home: string, signal: number, graceMs: number): Promise<boolean> {
   const init = findOwnedProcesses(home).find(isInit);
   if (init === undefined || !signalProcess(init, "SIGSTOP")) return false;
   try {

@@ -2,13 +2,13 @@
 
 import { posix } from "node:path";
 
-import type { ContainerEngine } from "./container-engine.ts";
+import type { DockerApiClient } from "./container-engine.ts";
 
 /**
  * The name of a JSON file in a deployment's directory. When a container exits with unsaved files, their paths are written to
  * this file, replacing the previous list.
  */
-export const UNSAVED_LIST_FILE = "unsaved-files";
+export const EPHEMERAL_FILE_LIST_NAME = "unsaved-files";
 
 /**
  * The timeout for listing changes, in milliseconds. The engine compares the whole file system, which can be slow for a large
@@ -22,8 +22,8 @@ const DISPOSABLE =
   /\/(\.?te?mp|\.?cache|logs?|__pycache__|\.npm|\.gunicorn|\w+_temp)(\/|$)|\.(pid|sock|lock|log|pyc)$/;
 
 /** Returns a container's unsaved files, or an empty list if the engine does not respond. */
-export async function listUnsavedFiles(
-  engine: ContainerEngine,
+export async function listEphemeralContainerFiles(
+  engine: DockerApiClient,
   container: string,
 ): Promise<readonly string[]> {
   type Inspected = { Config: { WorkingDir?: string }; Mounts?: readonly { Destination: string }[] | null };

@@ -8,25 +8,25 @@
 
 import { Socket } from "node:net";
 
-import { onJson } from "../../processes/json-lines.ts";
-import { ContainerProgram } from "../container-engine/container-program.ts";
+import { onJsonLine } from "../../processes/json-lines.ts";
+import { ContainerRun } from "../container-engine/container-program.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
 
-export const COMMAND_HOLDER = import.meta.filename;
+export const CONTAINER_COMMAND_HELPER_PATH = import.meta.filename;
 
 /** The exit code that shells use for a command that cannot be executed. */
 const NOT_RUN = 126;
 
-if (process.argv[1] === COMMAND_HOLDER) {
+if (process.argv[1] === CONTAINER_COMMAND_HELPER_PATH) {
   const line = new Socket({ fd: 3 }).on("error", () => undefined); // "close" follows.
   for (const output of [process.stdout, process.stderr]) output.on("error", () => undefined); // The reader has gone away.
-  onJson(line, (run) => void hold(run as ContainerSpec, line));
+  onJsonLine(line, (run) => void hold(run as ContainerSpec, line));
 }
 
 async function hold(run: ContainerSpec, line: Socket): Promise<void> {
   const write = (kind: "stdout" | "stderr", data: Uint8Array | string): Promise<void> =>
     new Promise((resolve) => process[kind].write(data, () => resolve()));
-  const program = new ContainerProgram(run, {
+  const program = new ContainerRun(run, {
     input: process.stdin,
     onOutput: ({ kind, data }) => write(kind, data),
     onNote: (text) => void write("stderr", `[slipway] ${text}\n`),

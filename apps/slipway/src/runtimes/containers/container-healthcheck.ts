@@ -5,13 +5,13 @@ import { join } from "node:path";
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { EngineGone, demuxOutput, type ContainerEngine } from "../container-engine/container-engine.ts";
+import { EngineGone, demuxOutput, type DockerApiClient } from "../container-engine/container-engine.ts";
 
 /**
  * A marker file in an instance's directory that records that the current container has passed its health check. A new
  * Slipway process that adopts the container does not wait for the check again.
  */
-export const HEALTHY_MARKER = "healthcheck-passed";
+export const HEALTHY_FILE = "healthcheck-passed";
 
 const OUTPUT_CHARACTERS = 200;
 /** Matches the messages of shells and container runtimes about a program that is missing from the image. */
@@ -26,7 +26,7 @@ export interface HealthcheckResult {
 }
 
 /** Returns the reason an image's HEALTHCHECK is skipped, or undefined if the check runs or the image has none. */
-export function healthcheckWarning(
+export function skippedHealthcheckReason(
   { imageConfig, health, port }: Pick<InstanceSpec, "imageConfig" | "health" | "port">,
   network: string,
 ): string | undefined {
@@ -45,12 +45,12 @@ export function healthcheckWarning(
 
 export class ContainerHealthcheck {
   readonly settings: ImageHealthcheck;
-  readonly #engine: ContainerEngine;
+  readonly #engine: DockerApiClient;
   readonly #container: string;
   readonly #home: string;
 
   constructor(
-    engine: ContainerEngine,
+    engine: DockerApiClient,
     settings: ImageHealthcheck,
     location: { readonly name: string; readonly home: string },
   ) {
@@ -61,11 +61,11 @@ export class ContainerHealthcheck {
   }
 
   get hasPassed(): boolean {
-    return existsSync(join(this.#home, HEALTHY_MARKER));
+    return existsSync(join(this.#home, HEALTHY_FILE));
   }
 
   async markPassed(): Promise<void> {
-    await writeFile(join(this.#home, HEALTHY_MARKER), "").catch(() => undefined); // At worst, the check runs again after Slipway restarts.
+    await writeFile(join(this.#home, HEALTHY_FILE), "").catch(() => undefined); // At worst, the check runs again after Slipway restarts.
   }
 
   /** Runs the check once. Never rejects. */

@@ -9,11 +9,11 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { ContainerEngine } from "../container-engine/container-engine.ts";
-import { ContainerProgram } from "../container-engine/container-program.ts";
-import { listUnsavedFiles } from "../container-engine/unsaved-files.ts";
-import { healthcheckWarning } from "./container-healthcheck.ts";
-import { Containers } from "./containers.ts";
+import { DockerApiClient } from "../container-engine/container-engine.ts";
+import { ContainerRun } from "../container-engine/container-program.ts";
+import { listEphemeralContainerFiles } from "../container-engine/unsaved-files.ts";
+import { skippedHealthcheckReason } from "./container-healthcheck.ts";
+import { ContainerManager } from "./containers.ts";
 
 const IMAGE = `registry.example/api@sha256:${"1".repeat(64)}`;
 const HAS_IT = { [`/images/${IMAGE}/json`]: { Id: "sha256:1", Config: {} } };
@@ -33,7 +33,7 @@ async function open(t, answers, pullOf = async (reference) => ({ reference })) {
   return {
     root,
     socket,
-    containers: new Containers({ socket, network: "bridge", images: { pullOf }, dataDirectory: root }),
+    containers: new ContainerManager({ socket, network: "bridge", images: { pullOf }, dataDirectory: root }),
   };
 }
 
@@ -67,7 +67,7 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
         "/containers/1/json": { State: { Status, Running: false, ExitCode: 0 } },
       });
       const run = { socket, name: "migration", home: root, definition: { Env: [], HostConfig: {} } };
-      assert.equal((await new ContainerProgram(run, { onOutput() {}, onNote() {} }).exited).code, code);
+      assert.equal((await new ContainerRun(run, { onOutput() {}, onNote() {} }).exited).code, code);
     }
   });
 
@@ -82,8 +82,7 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
     });
     const definition = { Env: [], HostConfig: {} };
     const run = { socket, name: "migration", home: root, needsCode: true, engineWaitMs: 1, definition };
-    const { code, reason, isEngineGone } = await new ContainerProgram(run, { onOutput() {}, onNote() {} })
-      .exited;
+    const { code, reason, isEngineGone } = await new ContainerRun(run, { onOutput() {}, onNote() {} }).exited;
     assert.deepEqual([code, isEngineGone], [undefined, true]);
     assert.match(reason, /exit code is unknown, because the container engine .* does not respond/);
   });
@@ -99,7 +98,9 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
       "/containers/1/json": { Config: {} },
       "/containers/1/changes": paths.map((Path) => ({ Path, Kind: 1 })),
     });
-    assert.deepEqual(await listUnsavedFiles(new ContainerEngine(socket), "1"), ["/var/lib/shop.db"]);
+    assert.deepEqual(await listEphemeralContainerFiles(new DockerApiClient(socket), "1"), [
+      "/var/lib/shop.db",
+    ]);
   });
 
   it("warn about a missing USER, and advise adding one only if it would apply", async (t) => {
@@ -127,7 +128,7 @@ describe("containers", { skip: needsPosix("Unix sockets") }, () => {
 
 it("skips a HEALTHCHECK with a fixed port on a bridge network if Slipway chooses the port", () => {
   const healthcheck = { command: ["curl", "http://localhost:3000"] };
-  assert.match(healthcheckWarning({ imageConfig: { healthcheck } }, "bridge"), /Add EXPOSE/);
-  assert.equal(healthcheckWarning({ imageConfig: { healthcheck, port: 3000 } }, "bridge"), undefined);
-  assert.equal(healthcheckWarning({ imageConfig: { healthcheck }, port: 3000 }, "bridge"), undefined);
+  assert.match(skippedHealthcheckReason({ imageConfig: { healthcheck } }, "bridge"), /Add EXPOSE/);
+  assert.equal(skippedHealthcheckReason({ imageConfig: { healthcheck, port: 3000 } }, "bridge"), undefined);
+  assert.equal(skippedHealthcheckReason({ imageConfig: { healthcheck }, port: 3000 }, "bridge"), undefined);
 });

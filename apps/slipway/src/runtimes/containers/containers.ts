@@ -5,34 +5,34 @@ import { basename, dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { tryParseJson } from "../../images/manifests.ts";
+import { tryParseJsonBytes } from "../../images/manifests.ts";
 import { splitCommandLine, containerCommand } from "../../model/container-command.ts";
 import { exposedPorts, portGuessText } from "../../model/image-ports.ts";
-import { missingUserWarning, resolveUser, type ImageUser } from "../../model/image-user.ts";
-import type { PullResolver } from "../../model/interfaces/images.ts";
-import type { ImageVersion, InstanceSpec } from "../../model/interfaces/region.ts";
+import { noImageUserWarning, findImageUser, type ImageUser } from "../../model/image-user.ts";
+import type { PullSpecProvider } from "../../model/interfaces/images.ts";
+import type { DeploymentImageSpec, InstanceSpec } from "../../model/interfaces/region.ts";
 import { SIGTERM } from "../../model/stop-signal.ts";
-import { OWNER_VARIABLE } from "../../processes/orphans.ts";
+import { PROCESS_OWNER_ENV_VAR } from "../../processes/orphans.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
-import { ContainerEngine, EngineGone, ignoreMissing } from "../container-engine/container-engine.ts";
+import { DockerApiClient, EngineGone, ignoreDocker404 } from "../container-engine/container-engine.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
-import { UNSAVED_LIST_FILE, listUnsavedFiles } from "../container-engine/unsaved-files.ts";
+import { EPHEMERAL_FILE_LIST_NAME, listEphemeralContainerFiles } from "../container-engine/unsaved-files.ts";
 import { PersistentFiles } from "../files/persistent-files.ts";
-import { VersionFolder } from "../files/version-folder.ts";
+import { DeploymentDir } from "../files/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
-import { COMMAND_HOLDER } from "./command-holder.ts";
-import { ContainerHealthcheck, healthcheckWarning, HEALTHY_MARKER } from "./container-healthcheck.ts";
-import { ImageContents } from "./image-contents.ts";
+import { CONTAINER_COMMAND_HELPER_PATH } from "./command-holder.ts";
+import { ContainerHealthcheck, skippedHealthcheckReason, HEALTHY_FILE } from "./container-healthcheck.ts";
+import { PulledImageFs } from "./image-contents.ts";
 import {
-  ONE_OFF_LABEL,
+  ONE_OFF_CONTAINER_LABEL,
   containerLabels,
-  ENGINE_SOCKET_FILE,
+  DOCKER_SOCKET_PATH_FILE,
   findContainers,
-  removeOrphans,
+  removeOrphanContainers,
 } from "./orphan-containers.ts";
-import { PulledImages, type PulledImage } from "./pulled-images.ts";
+import { ImagePuller, type PulledImage } from "./pulled-images.ts";
 import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
-import { mountVolumes, type VolumeRequest } from "./volume-mounts.ts";
+import { mountVolumes, type VolumeMountOptions } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";
 
 /** A marker file in the directory of an instance that has had a container. */
@@ -50,13 +50,13 @@ export interface ContainerSettings {
   readonly network: string;
 }
 
-export interface ContainersOptions extends ContainerSettings {
-  readonly images: PullResolver;
+export interface ContainerManagerOptions extends ContainerSettings {
+  readonly images: PullSpecProvider;
   readonly dataDirectory: string;
 }
 
 /** A program to run from a deployment's image. */
-export interface ContainerRequest {
+export interface ContainerRunRequest {
   readonly spec: InstanceSpec;
   readonly commandLine: string;
   /** The program's own directory, inside its deployment's directory. */
@@ -71,7 +71,7 @@ export interface ContainerRequest {
   /** See `ContainerSpec`. */
   readonly engineWaitMs?: number;
   readonly graceMs: number;
-  readonly withoutBackup: VolumeRequest["withoutBackup"];
+  readonly withoutBackup: VolumeMountOptions["withoutBackup"];
 }
 
 interface EngineInfo {
@@ -83,28 +83,28 @@ interface EngineInfo {
  * The regions' interface to the local container engine. Converts an instance spec into a container definition, which the
  * instance's supervisor then runs.
  */
-export class Containers {
-  readonly commandHolder = COMMAND_HOLDER;
-  readonly #options: ContainersOptions;
-  readonly #engine: ContainerEngine;
-  readonly #images: PulledImages;
+export class ContainerManager {
+  readonly commandHolder = CONTAINER_COMMAND_HELPER_PATH;
+  readonly #options: ContainerManagerOptions;
+  readonly #engine: DockerApiClient;
+  readonly #images: ImagePuller;
   readonly #accounts = new Map<string, ImageUser>();
   /** The most recent volume operation of each environment. */
   readonly #mounting = new Map<string, Promise<unknown>>();
   #sweepAgain: NodeJS.Timeout | undefined = undefined;
 
-  constructor(options: ContainersOptions) {
+  constructor(options: ContainerManagerOptions) {
     this.#options = options;
-    this.#engine = new ContainerEngine(options.socket);
-    this.#images = new PulledImages(this.#engine, options.images, options.dataDirectory);
+    this.#engine = new DockerApiClient(options.socket);
+    this.#images = new ImagePuller(this.#engine, options.images, options.dataDirectory);
   }
 
-  /** See `PulledImages.get`. */
+  /** See `ImagePuller.get`. */
   async pull(image: string): Promise<void> {
     await this.#images.get(image);
   }
 
-  /** See `PulledImages.prune`. Does nothing while the engine is down. */
+  /** See `ImagePuller.prune`. Does nothing while the engine is down. */
   async prune(needed: () => Promise<ReadonlySet<string>>): Promise<void> {
     await this.#images.prune(needed).catch((error: unknown) => {
       if (!(error instanceof EngineGone)) throw error;
@@ -112,7 +112,7 @@ export class Containers {
   }
 
   /** See `Region.imageWarnings`. */
-  async warningsOf(version: ImageVersion): Promise<readonly string[]> {
+  async warningsOf(version: DeploymentImageSpec): Promise<readonly string[]> {
     const { dataDirectory, network } = this.#options;
     const image = await this.#images.get(version.image ?? "");
     await using contents = this.#imageContents(image, this.#folderPath(version.deployment));
@@ -128,7 +128,7 @@ export class Containers {
     ];
     // On the host network, Slipway assigns a free port.
     const ofPort = version.portGuess && network !== "host" ? [`${portGuessText(version.portGuess)}.`] : [];
-    return [...warnings, ofPort, healthcheckWarning(version, network) ?? [], ofVolumes ?? []].flat();
+    return [...warnings, ofPort, skippedHealthcheckReason(version, network) ?? [], ofVolumes ?? []].flat();
   }
 
   /** See `Region.unsavedFiles`. */
@@ -138,9 +138,9 @@ export class Containers {
     const isFirst = ({ home }: { readonly home: string }): boolean =>
       dirname(home) === folder && basename(home).endsWith(".0");
     const found = await findContainers(this.#engine, this.#options.dataDirectory, isFirst).catch(() => []);
-    const running = await Promise.all(found.map(({ Id }) => listUnsavedFiles(this.#engine, Id)));
-    const list = readIfExists(join(folder, UNSAVED_LIST_FILE));
-    const exited = (list && tryParseJson(list)) as string[] | undefined;
+    const running = await Promise.all(found.map(({ Id }) => listEphemeralContainerFiles(this.#engine, Id)));
+    const list = readIfExists(join(folder, EPHEMERAL_FILE_LIST_NAME));
+    const exited = (list && tryParseJsonBytes(list)) as string[] | undefined;
     return [...new Set([...running.flat(), ...(exited ?? [])])];
   }
 
@@ -150,7 +150,7 @@ export class Containers {
    */
   getHealthcheck(spec: InstanceSpec, home: string): ContainerHealthcheck | undefined {
     const settings = spec.worker === undefined ? spec.imageConfig?.healthcheck : undefined;
-    if (settings === undefined || healthcheckWarning(spec, this.#options.network) !== undefined)
+    if (settings === undefined || skippedHealthcheckReason(spec, this.#options.network) !== undefined)
       return undefined;
     return new ContainerHealthcheck(this.#engine, settings, {
       name: containerName(spec.deployment, home),
@@ -162,12 +162,12 @@ export class Containers {
    * Pulls the image, prepares the volumes and returns the container's definition, along with the port that it must listen
    * on.
    */
-  async define(wish: ContainerRequest): Promise<{ readonly run: ContainerSpec; readonly port: number }> {
+  async define(wish: ContainerRunRequest): Promise<{ readonly run: ContainerSpec; readonly port: number }> {
     const { socket, network, dataDirectory } = this.#options;
     const { spec, commandLine, home, data, hasInput, needsCode = false, engineWaitMs, withoutBackup } = wish;
-    await writeFile(join(dataDirectory, ENGINE_SOCKET_FILE), socket);
+    await writeFile(join(dataDirectory, DOCKER_SOCKET_PATH_FILE), socket);
     await writeFile(join(home, CONTAINER_MARK), "");
-    await rm(join(home, HEALTHY_MARKER), { force: true });
+    await rm(join(home, HEALTHY_FILE), { force: true });
     const image = await this.#images.get(spec.image ?? "");
     await using contents = this.#imageContents(image, home);
     const gateway = network === "host" ? undefined : await this.#gateway();
@@ -183,7 +183,7 @@ export class Containers {
       ...(image.Config.Env?.some((each) => each.startsWith("HOME=")) ? {} : { HOME: account.home }),
       ...wish.variables,
       PORT: String(port),
-      [OWNER_VARIABLE]: home,
+      [PROCESS_OWNER_ENV_VAR]: home,
     };
     const [program, ...args] = containerCommand(commandLine, spec.imageConfig);
     if (splitCommandLine(commandLine)[0] === "/bin/sh" && !(await contents.has("/bin/sh"))) throw noShell();
@@ -195,7 +195,7 @@ export class Containers {
       User: `${account.uid}:${account.gid}`,
       Labels: {
         ...containerLabels(dataDirectory, home),
-        ...((hasInput || needsCode) && { [ONE_OFF_LABEL]: "1" }),
+        ...((hasInput || needsCode) && { [ONE_OFF_CONTAINER_LABEL]: "1" }),
       },
       OpenStdin: hasInput,
       StdinOnce: hasInput,
@@ -248,7 +248,7 @@ export class Containers {
   async sweep(leaving?: string): Promise<void> {
     try {
       const isStray = (home: string): boolean => home === leaving || !existsSync(home);
-      await removeOrphans(this.#engine, this.#options.dataDirectory, isStray);
+      await removeOrphanContainers(this.#engine, this.#options.dataDirectory, isStray);
     } catch {
       clearTimeout(this.#sweepAgain);
       this.#sweepAgain = setTimeout(() => void this.sweep(), SWEEP_AGAIN_MS).unref();
@@ -256,11 +256,11 @@ export class Containers {
   }
 
   #folderPath(deployment: string): string {
-    return new VersionFolder(join(this.#options.dataDirectory, "apps"), deployment).path;
+    return new DeploymentDir(join(this.#options.dataDirectory, "apps"), deployment).path;
   }
 
-  #imageContents({ Id }: PulledImage, home: string): ImageContents {
-    return new ImageContents(this.#engine, Id, containerLabels(this.#options.dataDirectory, home));
+  #imageContents({ Id }: PulledImage, home: string): PulledImageFs {
+    return new PulledImageFs(this.#engine, Id, containerLabels(this.#options.dataDirectory, home));
   }
 
   /**
@@ -269,17 +269,17 @@ export class Containers {
    */
   async #resolveAccount(
     { Id, Config: { User = "" } }: PulledImage,
-    contents: ImageContents,
+    contents: PulledImageFs,
   ): Promise<ImageUser> {
     const account =
       this.#accounts.get(Id) ??
-      resolveUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
+      findImageUser(User, User === "" ? { passwd: "", group: "" } : await contents.accountFiles());
     this.#accounts.set(Id, account);
     const uid = process.getuid?.() ?? 0;
-    if (uid === 0) return User === "" ? { ...account, warnings: [missingUserWarning()] } : account;
+    if (uid === 0) return User === "" ? { ...account, warnings: [noImageUserWarning()] } : account;
     const warning =
       User === ""
-        ? missingUserWarning(uid)
+        ? noImageUserWarning(uid)
         : `The image's USER "${User}" is not used, because Slipway does not run as root. The program runs as user ${uid}.`;
     const warnings = User !== "" && account.uid === uid ? account.warnings : [warning];
     return {
@@ -292,7 +292,7 @@ export class Containers {
   }
 
   /** Serializes volume preparation, because the instances of a deployment start concurrently and share their volumes. */
-  #mount(requested: Omit<VolumeRequest, "vacate">, graceMs: number): Promise<readonly object[]> {
+  #mount(requested: Omit<VolumeMountOptions, "vacate">, graceMs: number): Promise<readonly object[]> {
     const vacate = (folder: string) =>
       stopVolumeUsers(this.#engine, this.#options.dataDirectory, folder, graceMs);
     const request = { ...requested, vacate };
@@ -310,7 +310,7 @@ export class Containers {
     type Network = { readonly IPAM: { readonly Config: readonly Range[] | null } };
     const found = await this.#engine
       .call<Network>("GET", `/networks/${encodeURIComponent(network)}`)
-      .catch(ignoreMissing);
+      .catch(ignoreDocker404);
     const { Subnet = "", Gateway } = found?.IPAM.Config?.find((range) => range.Subnet?.includes(".")) ?? {};
     // Docker reports no gateway until the daemon's first restart. In that case, the gateway is the first address of the
     // subnet.
@@ -365,7 +365,7 @@ function containerName(deployment: string, home: string): string {
  * stopped in that case.
  */
 async function stopVolumeUsers(
-  engine: ContainerEngine,
+  engine: DockerApiClient,
   dataDirectory: string,
   folder: string,
   graceMs: number,
@@ -373,14 +373,14 @@ async function stopVolumeUsers(
   const users = await findContainers(engine, dataDirectory, ({ Mounts }) =>
     (Mounts ?? []).some(({ Source }) => Source === folder),
   );
-  if (users.some(({ Labels, State }) => ONE_OFF_LABEL in Labels && State === "running"))
+  if (users.some(({ Labels, State }) => ONE_OFF_CONTAINER_LABEL in Labels && State === "running"))
     throw new TerminalError(
       "The new image changes a VOLUME path to a subdirectory, but a running command is using that volume. Retry when the command has finished.",
       { code: "volume_in_use", status: 409 },
     );
   await Promise.all(
     users.map(async ({ Id, home, Labels }) => {
-      const program = ONE_OFF_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
+      const program = ONE_OFF_CONTAINER_LABEL in Labels ? undefined : await SupervisedProcess.takeOver(home);
       program?.stop(program.graceMs ?? graceMs);
       await program?.exited;
       // A supervisor that was killed leaves its container behind.

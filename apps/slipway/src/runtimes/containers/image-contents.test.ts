@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { describe, it } from "node:test";
 
-import { encodeTarHeader, tarPadding } from "../../storage/tar-header.ts";
-import { ImageContents } from "./image-contents.ts";
+import { encodeTarHeader, tarBlockPadding } from "../../storage/tar-header.ts";
+import { PulledImageFs } from "./image-contents.ts";
 
 /** Creates an image whose stub engine returns an archive with the given entries for each path. */
 function imageWith(archives) {
   const blocksOf = ({ text = "", ...entry }) => [
     ...encodeTarHeader({ type: "0", mode: 0o644, size: text.length, target: "", ...entry }),
     Buffer.from(text),
-    tarPadding(text.length),
+    tarBlockPadding(text.length),
   ];
   const engine = {
     isPodman: async () => false,
@@ -20,7 +20,7 @@ function imageWith(archives) {
       return Readable.from([Buffer.concat([...entries.flatMap(blocksOf), Buffer.alloc(1024)])]);
     },
   };
-  return new ImageContents(engine, "image", {});
+  return new PulledImageFs(engine, "image", {});
 }
 
 describe("the contents of an image", () => {

@@ -9,10 +9,10 @@ import { pipeline } from "node:stream/promises";
 import { promisify } from "node:util";
 
 import type { PasswdFiles } from "../../model/image-user.ts";
-import { readTarContent, tarEntries } from "../../storage/tar-entries.ts";
-import { tarPadding } from "../../storage/tar-header.ts";
-import { type ContainerEngine, ignoreMissing, PODMAN_API } from "../container-engine/container-engine.ts";
-import { isRealFolder } from "./volume-layout.ts";
+import { readTarContent, streamTarEntries } from "../../storage/tar-entries.ts";
+import { tarBlockPadding } from "../../storage/tar-header.ts";
+import { type DockerApiClient, ignoreDocker404, PODMAN_API } from "../container-engine/container-engine.ts";
+import { isNonSymlinkDir } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;
 const LINKS_MAX = 4;
@@ -22,13 +22,13 @@ const EXECUTABLE = 0o100;
  * Reads the files of a pulled image. The engine exposes them only through a container, which is created on demand and never
  * started.
  */
-export class ImageContents implements AsyncDisposable {
-  readonly #engine: ContainerEngine;
+export class PulledImageFs implements AsyncDisposable {
+  readonly #engine: DockerApiClient;
   readonly #image: string;
   readonly #labels: object;
   #container: Promise<string> | undefined = undefined;
 
-  constructor(engine: ContainerEngine, image: string, labels: object) {
+  constructor(engine: DockerApiClient, image: string, labels: object) {
     this.#engine = engine;
     this.#image = image;
     this.#labels = labels;
@@ -75,14 +75,14 @@ export class ImageContents implements AsyncDisposable {
     const archive: Readable | undefined = await this.#archive("GET", `${path}/.`);
     if (archive === undefined) return digests;
     try {
-      for await (const entry of tarEntries(archive)) {
+      for await (const entry of streamTarEntries(archive)) {
         const [file, target] = [posix.join(path, entry.path), entry.target];
         const hash = createHash("sha256").update(
           JSON.stringify([target, entry.mode & EXECUTABLE, entry.size]),
         );
         for await (const chunk of entry.content) hash.update(chunk);
         // Hash the padding too, for compatibility with the digests in existing volume seeds.
-        hash.update(tarPadding(entry.size));
+        hash.update(tarBlockPadding(entry.size));
         const isPlaceholder = entry.size === 0 && target === "" && posix.basename(file).startsWith(".");
         if (entry.type !== "directory" && !isPlaceholder) digests.set(file, hash.digest("base64"));
       }
@@ -110,7 +110,7 @@ export class ImageContents implements AsyncDisposable {
     const root = await realpath(/\/[^"\n]+/.exec(mount)?.[0] ?? "").catch(() => undefined);
     if (root === undefined) return undefined;
     const folder = posix.join(root, posix.resolve("/", linkTarget || path));
-    return (await isRealFolder(folder)) ? folder : undefined;
+    return (await isNonSymlinkDir(folder)) ? folder : undefined;
   }
 
   async #create(): Promise<string> {
@@ -140,7 +140,7 @@ export class ImageContents implements AsyncDisposable {
     const archive: Readable | undefined = await this.#archive("GET", path);
     if (archive === undefined) return "";
     try {
-      for await (const entry of tarEntries(archive)) {
+      for await (const entry of streamTarEntries(archive)) {
         if (entry.type === "symlink" && links < LINKS_MAX)
           return await this.#text(posix.resolve(posix.dirname(path), entry.target), links + 1);
         return (await readTarContent(entry, ACCOUNT_BYTES_MAX)).toString();
@@ -155,6 +155,6 @@ export class ImageContents implements AsyncDisposable {
     const id = await (this.#container ??= this.#create());
     return this.#engine
       .open(method, `/containers/${id}/archive?path=${encodeURIComponent(path)}`)
-      .catch(ignoreMissing);
+      .catch(ignoreDocker404);
   }
 }

@@ -3,16 +3,16 @@
  * only if its supervisor was killed or the engine was down.
  */
 
-import type { ContainerEngine } from "../container-engine/container-engine.ts";
+import type { DockerApiClient } from "../container-engine/container-engine.ts";
 
 /** A file in the data directory that stores the container engine's socket path, for commands that run without settings. */
-export const ENGINE_SOCKET_FILE = "container-engine";
+export const DOCKER_SOCKET_PATH_FILE = "container-engine";
 
 const LIST_MS = 30_000;
 const DATA_LABEL = "slipway.data";
 const HOME_LABEL = "slipway.instance";
 /** Marks the container of a release command or of `slipway run`. */
-export const ONE_OFF_LABEL = "slipway.command";
+export const ONE_OFF_CONTAINER_LABEL = "slipway.command";
 
 export function containerLabels(dataDirectory: string, home: string): Readonly<Record<string, string>> {
   return { [DATA_LABEL]: dataDirectory, [HOME_LABEL]: home };
@@ -28,7 +28,7 @@ interface ListedContainer {
 }
 
 export async function findContainers(
-  engine: ContainerEngine,
+  engine: DockerApiClient,
   dataDirectory: string,
   matches: (container: ListedContainer) => boolean,
 ): Promise<readonly ListedContainer[]> {
@@ -44,8 +44,8 @@ export async function findContainers(
 }
 
 /** Removes the containers whose instance directory satisfies `isStray`. The caller must hold the lock on the data directory. */
-export async function removeOrphans(
-  engine: ContainerEngine,
+export async function removeOrphanContainers(
+  engine: DockerApiClient,
   dataDirectory: string,
   isStray: (home: string) => boolean,
 ): Promise<void> {

@@ -2,18 +2,18 @@ import { join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { tryParseJson } from "../../images/manifests.ts";
-import { isLocalRegistry, storedImageName } from "../../model/image-name.ts";
-import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
+import { tryParseJsonBytes } from "../../images/manifests.ts";
+import { isLocalRegistry, parseStoredImageName } from "../../model/image-name.ts";
+import type { PullSpecProvider, ImagePullSpec } from "../../model/interfaces/images.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
 import {
-  type ContainerEngine,
+  type DockerApiClient,
   EngineRefusal,
-  ignoreMissing,
-  isNotFound,
+  ignoreDocker404,
+  isDockerNotFound,
   PODMAN_API,
 } from "../container-engine/container-engine.ts";
-import { replaceFile } from "../files/version-folder.ts";
+import { writeAtomic } from "../files/version-folder.ts";
 
 /** Records the images that Slipway has pulled for this data directory. Only these images are ever pruned. */
 class PullRecord {
@@ -25,7 +25,7 @@ class PullRecord {
   constructor(dataDirectory: string) {
     this.#file = join(dataDirectory, "pulled-images.json");
     // A corrupt file counts as empty. At worst, some images are never pruned.
-    const stored = tryParseJson(readIfExists(this.#file) ?? new Uint8Array()) as
+    const stored = tryParseJsonBytes(readIfExists(this.#file) ?? new Uint8Array()) as
       | Record<string, string>
       | undefined;
     this.#images = new Map(Object.entries(stored ?? {}));
@@ -47,7 +47,7 @@ class PullRecord {
 
   #save(): Promise<void> {
     const saving = this.#saved.then(() =>
-      replaceFile(this.#file, JSON.stringify(Object.fromEntries(this.#images))),
+      writeAtomic(this.#file, JSON.stringify(Object.fromEntries(this.#images))),
     );
     this.#saved = saving.catch(() => undefined); // The caller receives the error.
     return saving;
@@ -74,9 +74,9 @@ export interface PulledImage {
   readonly Config: EngineImageConfig;
 }
 
-export class PulledImages {
-  readonly #engine: ContainerEngine;
-  readonly #images: PullResolver;
+export class ImagePuller {
+  readonly #engine: DockerApiClient;
+  readonly #images: PullSpecProvider;
   /** In-flight pulls, by image. */
   readonly #pulls = new Map<string, Promise<PulledImage>>();
   readonly #record: PullRecord;
@@ -87,7 +87,7 @@ export class PulledImages {
   #requested = new Set<string>();
   #removal: Promise<unknown> = Promise.resolve();
 
-  constructor(engine: ContainerEngine, images: PullResolver, dataDirectory: string) {
+  constructor(engine: DockerApiClient, images: PullSpecProvider, dataDirectory: string) {
     this.#record = new PullRecord(dataDirectory);
     this.#engine = engine;
     this.#images = images;
@@ -129,7 +129,7 @@ export class PulledImages {
         await this.#engine.read("DELETE", `/images/${reference}`);
       } catch (error) {
         if (error instanceof EngineRefusal && error.status === 409) return;
-        if (!isNotFound(error)) throw error;
+        if (!isDockerNotFound(error)) throw error;
       }
     }
     await this.#record.delete(reference);
@@ -137,7 +137,7 @@ export class PulledImages {
 
   async #get(image: string): Promise<PulledImage> {
     await this.#removal;
-    const { registry } = storedImageName(image);
+    const { registry } = parseStoredImageName(image);
     // Look for the image locally before requesting credentials, so that a failed login cannot prevent the live version from
     // restarting.
     const known = registry === undefined ? undefined : await this.#find(image);
@@ -156,7 +156,7 @@ export class PulledImages {
   }
 
   /** Resolves with the failure reason, or undefined on success. `isHere` is true if the registry is on this machine. */
-  async #pull({ reference, credentials }: ImagePull, isHere: boolean): Promise<string | undefined> {
+  async #pull({ reference, credentials }: ImagePullSpec, isHere: boolean): Promise<string | undefined> {
     const login = JSON.stringify({ ...credentials, serveraddress: reference.split("/")[0] });
     // Docker expects the URL-safe base64 alphabet, with padding.
     const auth = Buffer.from(login).toString("base64").replaceAll("+", "-").replaceAll("/", "_");
@@ -179,7 +179,7 @@ export class PulledImages {
   }
 
   async #find(reference: string): Promise<PulledImage | undefined> {
-    return this.#engine.call<PulledImage>("GET", `/images/${reference}/json`).catch(ignoreMissing);
+    return this.#engine.call<PulledImage>("GET", `/images/${reference}/json`).catch(ignoreDocker404);
   }
 }
 

@@ -8,7 +8,7 @@ import { lstat, realpath } from "node:fs/promises";
 import { basename, dirname, join, posix } from "node:path";
 import { unescape } from "node:querystring";
 
-import { listEntries, hasFile } from "../files/created-files.ts";
+import { listDir, hasAnyFile } from "../files/created-files.ts";
 
 /** The path of CONTAINER_DATA_DIR in a container, chosen so that it does not collide with an image's files. */
 export const CONTAINER_DATA_DIR = "/slipway/data";
@@ -40,7 +40,7 @@ export class VolumeLayout {
       if (paths.includes(path) || parent === undefined) continue;
       const folder = this.volumeFolder(path);
       // After a crash, all of the volume's files may still be in `incoming/`.
-      if (!(await hasFile(folder)) && !(await hasFile(volumeMetadataPaths(folder).incoming))) continue;
+      if (!(await hasAnyFile(folder)) && !(await hasAnyFile(volumeMetadataPaths(folder).incoming))) continue;
       if ((await this.#folderInParent(parent, path)) === undefined) paths.push(path);
     }
     return paths.toSorted(childrenFirst);
@@ -62,8 +62,8 @@ export class VolumeLayout {
     const next = declared.map((path) => posix.resolve("/", path));
     const removed: string[] = [];
     for (const path of await this.mounts()) {
-      if (next.some((each) => each === path || isWithin(each, path) || isWithin(path, each))) continue;
-      if (await hasFile(`${this.volumeFolder(path)}/.`)) removed.push(path);
+      if (next.some((each) => each === path || isSubpath(each, path) || isSubpath(path, each))) continue;
+      if (await hasAnyFile(`${this.volumeFolder(path)}/.`)) removed.push(path);
     }
     return removed;
   }
@@ -81,7 +81,7 @@ export class VolumeLayout {
       const folder = this.volumeFolder(path);
       const isMounted = mounts.includes(path);
       if (!isMounted && (await hasFileOutside(folder, path, mounts))) warn(path, folder);
-      const hidden = isMounted && (await hasFile(folder)) ? await this.filesInParent(path) : undefined;
+      const hidden = isMounted && (await hasAnyFile(folder)) ? await this.filesInParent(path) : undefined;
       if (hidden !== undefined) warn(path, hidden);
     }
     return warnings;
@@ -89,7 +89,7 @@ export class VolumeLayout {
 
   /** Returns the paths of the stored volumes, children first. */
   async #stored(): Promise<readonly string[]> {
-    const names = (await listEntries(this.#folder)).map(({ name }) => name);
+    const names = (await listDir(this.#folder)).map(({ name }) => name);
     // An administrator may have added other directories.
     const paths = names.flatMap((name) => (name.startsWith("%2F") ? [unescape(name)] : []));
     return paths.toSorted(childrenFirst);
@@ -103,7 +103,7 @@ export class VolumeLayout {
     const root = await realpath(this.volumeFolder(parent)).catch(() => undefined);
     if (root === undefined) return undefined;
     const folder = join(root, posix.relative(parent, path));
-    return (await isRealFolder(folder)) && (await hasFile(folder)) ? folder : undefined;
+    return (await isNonSymlinkDir(folder)) && (await hasAnyFile(folder)) ? folder : undefined;
   }
 }
 
@@ -120,11 +120,11 @@ export function volumeMetadataPaths(
 }
 
 /** Returns true if the absolute path is a directory and none of its components is a symlink. */
-export async function isRealFolder(path: string): Promise<boolean> {
+export async function isNonSymlinkDir(path: string): Promise<boolean> {
   return (await realpath(path).catch(() => undefined)) === path && (await lstat(path)).isDirectory();
 }
 
-export function isWithin(parent: string, path: string): boolean {
+export function isSubpath(parent: string, path: string): boolean {
   return path !== parent && path.startsWith(posix.join(parent, "/"));
 }
 
@@ -133,7 +133,7 @@ function childrenFirst(one: string, other: string): number {
 }
 
 function findParent(paths: readonly string[], path: string): string | undefined {
-  return paths.toSorted(childrenFirst).find((each) => isWithin(each, path));
+  return paths.toSorted(childrenFirst).find((each) => isSubpath(each, path));
 }
 
 /**
@@ -142,8 +142,8 @@ function findParent(paths: readonly string[], path: string): string | undefined 
  */
 async function hasFileOutside(folder: string, path: string, mounts: readonly string[]): Promise<boolean> {
   if (mounts.includes(path)) return false;
-  if (!mounts.some((mount) => isWithin(path, mount))) return hasFile(folder);
-  for (const entry of await listEntries(folder)) {
+  if (!mounts.some((mount) => isSubpath(path, mount))) return hasAnyFile(folder);
+  for (const entry of await listDir(folder)) {
     if (!entry.isDirectory()) return true;
     if (await hasFileOutside(join(folder, entry.name), posix.join(path, entry.name), mounts)) return true;
   }

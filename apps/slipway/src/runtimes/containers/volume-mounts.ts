@@ -21,29 +21,29 @@ import { promisify } from "node:util";
 
 import { FALLBACK_USER_ID, type ImageUser } from "../../model/image-user.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
-import { listEntries, hasFile } from "../files/created-files.ts";
-import type { ImageContents } from "./image-contents.ts";
+import { listDir, hasAnyFile } from "../files/created-files.ts";
+import type { PulledImageFs } from "./image-contents.ts";
 import {
   CONTAINER_DATA_DIR,
-  isRealFolder,
-  isWithin,
+  isNonSymlinkDir,
+  isSubpath,
   volumeMetadataPaths,
   VolumeLayout,
 } from "./volume-layout.ts";
-import { volumeFiles, writeVolumeSeed } from "./volume-seeds.ts";
+import { volumeFileDigests, writeVolumeSeedDigests } from "./volume-seeds.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
 const run = promisify(execFile);
 
-export interface VolumeRequest {
+export interface VolumeMountOptions {
   /** The host directory that is mounted as CONTAINER_DATA_DIR. */
   readonly data: string;
   /** The deployment's directory. */
   readonly version: string;
   readonly declared: readonly string[];
   readonly account: Pick<ImageUser, "uid" | "gid">;
-  readonly contents: Pick<ImageContents, "copy" | "digestsOf">;
+  readonly contents: Pick<PulledImageFs, "copy" | "digestsOf">;
   /** Stops the containers that have this directory mounted. */
   readonly vacate: (folder: string) => Promise<void>;
   /** Runs `move` while no backup is reading the environment's files. */
@@ -54,7 +54,7 @@ export interface VolumeRequest {
  * Prepares the volumes and returns their mounts in the engine's format. The caller must serialize calls for each
  * environment.
  */
-export async function mountVolumes(request: VolumeRequest): Promise<readonly object[]> {
+export async function mountVolumes(request: VolumeMountOptions): Promise<readonly object[]> {
   const { data, version, declared, account } = request;
   const user = `${account.uid}:${account.gid}`;
   const layout = new VolumeLayout(dirname(data), declared);
@@ -65,14 +65,14 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
     const folder = layout.volumeFolder(path);
     const { incoming, userFile, seedFile } = volumeMetadataPaths(folder);
     for (const each of [folder, ...[incoming, userFile, seedFile].map(dirname)]) await mkdir(each, PRIVATE);
-    if (!existsSync(incoming) && !(await hasFile(`${folder}/.`))) {
+    if (!existsSync(incoming) && !(await hasAnyFile(`${folder}/.`))) {
       const inParent = await layout.filesInParent(path);
       if (inParent !== undefined) {
         // Stop the live version first, so that its files are not moved while it is using them. When the live version
         // restarts, it waits for this call to finish and then mounts the new volume too.
         await request.vacate(layout.volumeFolder((await layout.parentVolume(path)) ?? path));
         await request.withoutBackup(() => takeFromParent(inParent, folder));
-      } else if (isFirstStart && (await listEntries(folder)).length === 0)
+      } else if (isFirstStart && (await listDir(folder)).length === 0)
         await copyFromImage(request, path, folder, paths);
     }
     if (existsSync(incoming)) await request.withoutBackup(() => moveIn(incoming, folder));
@@ -89,7 +89,7 @@ export async function mountVolumes(request: VolumeRequest): Promise<readonly obj
 }
 
 async function copyFromImage(
-  { contents, account }: VolumeRequest,
+  { contents, account }: VolumeMountOptions,
   path: string,
   folder: string,
   mounts: readonly string[],
@@ -99,13 +99,13 @@ async function copyFromImage(
   await rm(part, DELETE);
   await mkdir(part, PRIVATE);
   await contents.copy(path, part);
-  await writeVolumeSeed(seedFile, volumeFiles(await contents.digestsOf(path), path, mounts));
+  await writeVolumeSeedDigests(seedFile, volumeFileDigests(await contents.digestsOf(path), path, mounts));
   // These files belong to the nested volumes.
-  for (const nested of mounts.filter((each) => isWithin(path, each))) {
+  for (const nested of mounts.filter((each) => isSubpath(path, each))) {
     const copy = join(await realpath(part), posix.relative(path, nested));
-    if (await isRealFolder(copy)) await rm(copy, DELETE);
+    if (await isNonSymlinkDir(copy)) await rm(copy, DELETE);
   }
-  if (await hasFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
+  if (await hasAnyFile(part)) await run("sync", ["-f", part]).catch(() => run("sync"));
   const user = `${account.uid}:${account.gid}`;
   // Keep the image's file ownership, unless the program was meant to run as root and runs as the substitute user instead.
   // Such a program expects to be able to write everywhere.
@@ -132,7 +132,7 @@ async function takeFromParent(source: string, folder: string): Promise<void> {
 async function moveIn(incoming: string, folder: string): Promise<void> {
   const stats = await lstat(incoming);
   if (stats.isDirectory()) {
-    for (const { name } of await listEntries(incoming)) {
+    for (const { name } of await listDir(incoming)) {
       const target = join(folder, name);
       // Directories are not merged, because a running container could redirect the merge with a symlink.
       if (await lstat(target).catch(() => undefined))

@@ -7,51 +7,51 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 
-import { errorReason } from "../../model/error-reason.ts";
-import { listPaths } from "../../model/unsaved-files-text.ts";
-import { listEntries } from "../files/created-files.ts";
-import type { ImageContents } from "./image-contents.ts";
-import { isWithin, volumeMetadataPaths, type VolumeLayout } from "./volume-layout.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { formatPathList } from "../../model/unsaved-files-text.ts";
+import { listDir } from "../files/created-files.ts";
+import type { PulledImageFs } from "./image-contents.ts";
+import { isSubpath, volumeMetadataPaths, type VolumeLayout } from "./volume-layout.ts";
 
 /** Digests keyed by the file's path in the container. */
 type Digests = ReadonlyMap<string, string>;
 
-export function writeVolumeSeed(file: string, digests: Digests): Promise<void> {
+export function writeVolumeSeedDigests(file: string, digests: Digests): Promise<void> {
   return writeFile(file, JSON.stringify([...digests]));
 }
 
 /** Returns the files of the volume at `path`, excluding those of nested volumes. */
-export function volumeFiles(digests: Digests, path: string, mounts: readonly string[]): Digests {
-  const nested = mounts.filter((mount) => isWithin(path, mount));
+export function volumeFileDigests(digests: Digests, path: string, mounts: readonly string[]): Digests {
+  const nested = mounts.filter((mount) => isSubpath(path, mount));
   return new Map(
-    [...digests].filter(([file]) => isWithin(path, file) && !nested.some((mount) => isWithin(mount, file))),
+    [...digests].filter(([file]) => isSubpath(path, file) && !nested.some((mount) => isSubpath(mount, file))),
   );
 }
 
 /** Returns one warning for each volume in which the image has added, changed or deleted files since the volume was populated. */
 export async function hiddenImageFilesWarnings(
   layout: VolumeLayout,
-  contents: Pick<ImageContents, "digestsOf">,
+  contents: Pick<PulledImageFs, "digestsOf">,
 ): Promise<readonly string[]> {
   const warnings: string[] = [];
   const mounts = await layout.mounts();
   for (const path of mounts) {
     try {
       const isInParent = (await layout.filesInParent(path)) !== undefined;
-      if (!isInParent && (await listEntries(layout.volumeFolder(path))).length === 0) continue;
-      const image = volumeFiles(await contents.digestsOf(path), path, mounts);
-      const seed = volumeFiles(await readSeed(layout, path), path, mounts);
+      if (!isInParent && (await listDir(layout.volumeFolder(path))).length === 0) continue;
+      const image = volumeFileDigests(await contents.digestsOf(path), path, mounts);
+      const seed = volumeFileDigests(await readSeed(layout, path), path, mounts);
       const changed = [...new Set([...image.keys(), ...seed.keys()])].filter(
         (file) => image.get(file) !== seed.get(file),
       );
       if (changed.length === 0) continue;
       warnings.push(
-        `The volume ${path} keeps its old files, so this version runs without the image's changes to ${listPaths(changed)}. ` +
+        `The volume ${path} keeps its old files, so this version runs without the image's changes to ${formatPathList(changed)}. ` +
           "If these are code or assets, move them out of the volume, or limit VOLUME to the folder with the data.",
       );
     } catch (error) {
       warnings.push(
-        `Slipway could not check whether the volume ${path} hides changes in the image: ${errorReason(error)}.`,
+        `Slipway could not check whether the volume ${path} hides changes in the image: ${errorSummary(error)}.`,
       );
     }
   }

@@ -13,7 +13,7 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { snapshotFiles } from "../../platform/backup/application-files.ts";
+import { snapshotPersistentFiles } from "../../platform/backup/application-files.ts";
 import { PersistentFiles } from "../files/persistent-files.ts";
 import { VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes } from "./volume-mounts.ts";
@@ -85,7 +85,7 @@ describe("volumes", { skip: needsPosix("file owners and modes") }, () => {
         scratch: root,
         checkAbort() {},
       };
-      const entries = await Array.fromAsync((await snapshotFiles(requested)).entries());
+      const entries = await Array.fromAsync((await snapshotPersistentFiles(requested)).entries());
       backups.push(entries.map(({ path }) => String(path)).filter((path) => path.endsWith("/orders")));
     }
     await mount(["/shop/data"]);

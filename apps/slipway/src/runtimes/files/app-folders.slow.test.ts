@@ -15,8 +15,8 @@ import { describe, it, type TestContext } from "node:test";
 
 import { needsLinux, needsPosix, temporaryDirectory } from "@holdfast/testkit";
 
-import type { TreeStore } from "../../model/interfaces/tree-store.ts";
-import { AppFolders } from "./app-folders.ts";
+import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
+import { AppDirManager } from "./app-folders.ts";
 
 type Files = Readonly<Record<string, string>>;
 
@@ -33,8 +33,8 @@ function open(
     write(to, artifacts[digest] ?? {});
     return Promise.resolve();
   };
-  const store = { unpack } as unknown as TreeStore;
-  const folders = new AppFolders({ store, directory, regions: ["fra"] });
+  const store = { unpack } as unknown as FileTreeStore;
+  const folders = new AppDirManager({ store, directory, regions: ["fra"] });
   const app = (version: string): string => join(directory, "apps", version, "app");
   return {
     directory,
@@ -61,7 +61,7 @@ function write(folder: string, files: Files): void {
 }
 
 /** Lists the reported files in `aside/`, each with its version and its content. */
-function setAside(folders: AppFolders): readonly string[] {
+function setAside(folders: AppDirManager): readonly string[] {
   return folders
     .environment("shop")
     .setAside()
@@ -296,7 +296,7 @@ describe("files that an application creates in its working directory", () => {
     await start("v1");
     await start("v2");
     // An earlier Slipway process made the switch.
-    new AppFolders({ directory, regions: ["fra"] }).recordLive("v2", "shop");
+    new AppDirManager({ directory, regions: ["fra"] }).recordLive("v2", "shop");
     write(app("v2"), { "orders.db": "customers" });
     await stop("v2");
     await start("v2");

@@ -3,13 +3,13 @@ import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { InstanceSpec, VersionSpec } from "../../model/interfaces/region.ts";
-import type { TreeStore } from "../../model/interfaces/tree-store.ts";
+import type { InstanceSpec, DeploymentFilesSpec } from "../../model/interfaces/region.ts";
+import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { findFileConflicts } from "./combine-files.ts";
-import { listEntries, findFileChanges, readFileStamps, movePath, hasFile } from "./created-files.ts";
-import { versionFileChanges, createdPaths, PersistentFiles } from "./persistent-files.ts";
-import { VersionFolder } from "./version-folder.ts";
+import { findDirMergeConflicts } from "./combine-files.ts";
+import { listDir, findFileChanges, readFileFingerprints, movePath, hasAnyFile } from "./created-files.ts";
+import { findRuntimeFileChanges, pathsCreatedByApp, PersistentFiles } from "./persistent-files.ts";
+import { DeploymentDir } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 /**
@@ -19,7 +19,7 @@ const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true, maxRetries: 5 };
 
 export interface AppFoldersOptions {
-  readonly store: TreeStore;
+  readonly store: FileTreeStore;
   readonly directory: string;
   /** The names of all regions. */
   readonly regions: readonly string[];
@@ -37,8 +37,8 @@ export interface AppFolder {
  * one directory, so they see the same files. Files that persist across deployments are in `files/<environment>` (see
  * `persistent-files.ts`).
  */
-export class AppFolders {
-  readonly #store: TreeStore;
+export class AppDirManager {
+  readonly #store: FileTreeStore;
   readonly #apps: string;
   readonly #files: string;
   /**
@@ -101,7 +101,7 @@ export class AppFolders {
   }
 
   /** Unpacks a deployment's artifact in advance, so that its first instance starts immediately. */
-  async prepare(spec: VersionSpec): Promise<void> {
+  async prepare(spec: DeploymentFilesSpec): Promise<void> {
     // After a crash, workflows resume while the regions are cleaning up. A region would mistake a half-unpacked directory
     // for a leftover and delete it.
     await this.whenSorted;
@@ -230,8 +230,8 @@ export class AppFolders {
     // Files can move between the environment's `app/` directory and the version's directory during the search, so list the
     // waiting files both before and after it.
     const paths = new Set(await files?.waiting());
-    for (const path of await createdPaths(version))
-      if (await hasFile(join(version.app, path))) paths.add(path);
+    for (const path of await pathsCreatedByApp(version))
+      if (await hasAnyFile(join(version.app, path))) paths.add(path);
     for (const name of (await files?.waiting()) ?? []) paths.add(name);
     return [...paths];
   }
@@ -240,8 +240,10 @@ export class AppFolders {
   async conflictingFiles(one: string, other: string): Promise<readonly string[]> {
     const [first, second] = [this.#versionFolder(one), this.#versionFolder(other)];
     // Search in both directions, so that a file which one version has only shipped does not count.
-    const forward = await findFileConflicts(first.app, second.app, await createdPaths(first));
-    const backward = new Set(await findFileConflicts(second.app, first.app, await createdPaths(second)));
+    const forward = await findDirMergeConflicts(first.app, second.app, await pathsCreatedByApp(first));
+    const backward = new Set(
+      await findDirMergeConflicts(second.app, first.app, await pathsCreatedByApp(second)),
+    );
     return forward.filter((path) => backward.has(path));
   }
 
@@ -250,9 +252,9 @@ export class AppFolders {
     const paths = new Set<string>();
     for (const version of await this.#findVersions(files)) {
       if (version.deployment === deployment || !version.mayHoldData) continue;
-      const { created, modified } = await versionFileChanges(version);
+      const { created, modified } = await findRuntimeFileChanges(version);
       for (const path of [...created, ...modified])
-        if (await hasFile(join(version.app, path))) paths.add(path);
+        if (await hasAnyFile(join(version.app, path))) paths.add(path);
     }
     return [...new Set([...paths, ...(await this.environment(files).waiting())])];
   }
@@ -279,28 +281,28 @@ export class AppFolders {
    * Returns true if another program of this version has been started. A program that never started, because of a crash or a
    * full disk, has an empty home directory.
    */
-  async #isShared(version: VersionFolder, instance: string): Promise<boolean> {
+  async #isShared(version: DeploymentDir, instance: string): Promise<boolean> {
     for (const name of await version.instances())
-      if (name !== instance && (await listEntries(this.instanceHome(version.deployment, name))).length > 0)
+      if (name !== instance && (await listDir(this.instanceHome(version.deployment, name))).length > 0)
         return true;
     return false;
   }
 
-  async #unpack({ deployment, artifact, image, files }: VersionSpec): Promise<void> {
+  async #unpack({ deployment, artifact, image, files }: DeploymentFilesSpec): Promise<void> {
     const version = this.#versionFolder(deployment);
     if (version.read() !== undefined) return;
     await rm(version.app, DELETE); // Left by an interrupted attempt. Nothing has run in it.
     await mkdir(version.path, PRIVATE);
     await version.markNew();
     await (image === undefined ? this.#store.unpack(artifact, version.app) : mkdir(version.app, PRIVATE));
-    await version.write({ files, contents: await readFileStamps(version.app) });
+    await version.write({ files, contents: await readFileFingerprints(version.app) });
   }
 
   /**
    * Migrates the old layout. Until commit 8fc2ad8, instances ran in `regions/<region>/<deployment>/app`. Files created in
    * the first region are carried over. Files created in other regions stay where they are.
    */
-  async #adoptOldFolder(version: VersionFolder): Promise<void> {
+  async #adoptOldFolder(version: DeploymentDir): Promise<void> {
     const old = join(this.#old, version.deployment);
     const unpacked = version.read();
     if (unpacked === undefined || !existsSync(old)) return;
@@ -311,7 +313,7 @@ export class AppFolders {
 
   /** Finishes the deletions that an earlier process did not complete. */
   async #emptyTrash(): Promise<void> {
-    for (const { name } of await listEntries(this.#trash).catch(() => [])) {
+    for (const { name } of await listDir(this.#trash).catch(() => [])) {
       await rm(join(this.#trash, name), DELETE).catch(() => undefined); // Retried at the next start.
     }
   }
@@ -320,7 +322,7 @@ export class AppFolders {
    * Saves the files that a version has created, then deletes its directory. `isIdle` is true if no version of the
    * environment is running.
    */
-  async #saveAndDelete(version: VersionFolder, isIdle = false): Promise<void> {
+  async #saveAndDelete(version: DeploymentDir, isIdle = false): Promise<void> {
     const files = version.read()?.files;
     if (files !== undefined) {
       const environment = this.environment(files);
@@ -345,15 +347,15 @@ export class AppFolders {
     rm(path, DELETE).catch(() => undefined); // Retried at the next start.
   }
 
-  #versionFolder(deployment: string): VersionFolder {
-    return new VersionFolder(this.#apps, deployment);
+  #versionFolder(deployment: string): DeploymentDir {
+    return new DeploymentDir(this.#apps, deployment);
   }
 
-  async #versions(): Promise<readonly VersionFolder[]> {
-    return (await listEntries(this.#apps)).map(({ name }) => this.#versionFolder(name));
+  async #versions(): Promise<readonly DeploymentDir[]> {
+    return (await listDir(this.#apps)).map(({ name }) => this.#versionFolder(name));
   }
 
-  async #findVersions(files: string): Promise<readonly VersionFolder[]> {
+  async #findVersions(files: string): Promise<readonly DeploymentDir[]> {
     return (await this.#versions()).filter((version) => version.read()?.files === files);
   }
 

@@ -6,8 +6,8 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import type { TreeStore } from "../../model/interfaces/tree-store.ts";
-import { AppFolders } from "./app-folders.ts";
+import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
+import { AppDirManager } from "./app-folders.ts";
 import { moveWithoutReplacing } from "./combine-files.ts";
 
 type Files = Readonly<Record<string, string>>;
@@ -35,7 +35,7 @@ class Shop {
   readonly #directory: string;
   readonly #artifacts: Readonly<Record<string, Files>>;
   #live = "v1";
-  folders: AppFolders;
+  folders: AppDirManager;
 
   constructor(test: TestContext, artifacts: Readonly<Record<string, Files>> = {}) {
     this.#directory = temporaryDirectory(test);
@@ -43,11 +43,11 @@ class Shop {
     this.folders = this.restart();
   }
 
-  restart(): AppFolders {
+  restart(): AppDirManager {
     const unpack = async (digest: string, to: string): Promise<void> =>
       write(to, this.#artifacts[digest] ?? SOURCE);
-    this.folders = new AppFolders({
-      store: { unpack } as unknown as TreeStore,
+    this.folders = new AppDirManager({
+      store: { unpack } as unknown as FileTreeStore,
       directory: this.#directory,
       regions: ["fra"],
     });

@@ -6,10 +6,10 @@ import { dirname, join } from "node:path";
 
 import { DS_STORE } from "../../storage/ds-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { listEntries } from "./created-files.ts";
+import { listDir } from "./created-files.ts";
 
 /** Returns the paths at or below `paths` that exist in both directories. Two directories do not conflict, but their entries can. */
-export async function findFileConflicts(
+export async function findDirMergeConflicts(
   from: string,
   to: string,
   paths: readonly string[],
@@ -20,7 +20,7 @@ export async function findFileConflicts(
     if (source === "missing" || source === "below a file" || target === "missing") return;
     if (target === "below a file") conflicts.push(path);
     else if (source.isDirectory() && target.isDirectory())
-      for (const { name } of await listEntries(join(from, path))) await compare(`${path}/${name}`);
+      for (const { name } of await listDir(join(from, path))) await compare(`${path}/${name}`);
     else if (!isSameFile(source, target)) conflicts.push(path);
   };
   for (const path of paths) await compare(path);

@@ -52,12 +52,12 @@ const FOLDER = "folder";
 const DATA_FOLDER = "data folder";
 
 /** Maps the paths of an artifact's files to stamps that change when a file changes. */
-export type FileStamps = ReadonlyMap<string, string>;
+export type FileFingerprints = ReadonlyMap<string, string>;
 
-export async function readFileStamps(root: string): Promise<FileStamps> {
+export async function readFileFingerprints(root: string): Promise<FileFingerprints> {
   const contents = new Map<string, string>();
   const check = async (folder: string): Promise<void> => {
-    for (const entry of await listEntries(join(root, folder))) {
+    for (const entry of await listDir(join(root, folder))) {
       const path = childPath(folder, entry);
       contents.set(path, entry.isDirectory() ? FOLDER : fileStamp(await lstat(join(root, path))));
       if (entry.isDirectory() && !DEPENDENCIES.has(entry.name)) await check(path);
@@ -67,18 +67,18 @@ export async function readFileStamps(root: string): Promise<FileStamps> {
   return contents;
 }
 
-export interface FileChanges {
+export interface AppWrittenFiles {
   /** The files and directories that the application has created, or that otherwise count as data. */
   readonly created: readonly string[];
   /** The artifact files that the application has modified, and that the next version replaces with its own. */
   readonly modified: readonly string[];
 }
 
-export async function findFileChanges(root: string, contents: FileStamps): Promise<FileChanges> {
+export async function findFileChanges(root: string, contents: FileFingerprints): Promise<AppWrittenFiles> {
   const created = new Set<string>();
   const modified: string[] = [];
   const check = async (folder: string): Promise<void> => {
-    const entries = await listEntries(join(root, folder));
+    const entries = await listDir(join(root, folder));
     const shipped = entries.filter((entry) => contents.has(childPath(folder, entry)));
     const isWhole = contents.get(folder) === DATA_FOLDER || isToBeFilled(folder, shipped);
     for (const entry of entries) {
@@ -112,14 +112,14 @@ export async function findFileChanges(root: string, contents: FileStamps): Promi
  * artifact's contents afterwards. The auxiliary files of a replaced SQLite database must make way too, because SQLite would
  * apply them to the new one.
  */
-export async function planFileMove(
+export async function planAppFileHandover(
   from: string,
-  before: FileStamps,
-): Promise<{ readonly replaced: readonly string[]; readonly contents: FileStamps }> {
+  before: FileFingerprints,
+): Promise<{ readonly replaced: readonly string[]; readonly contents: FileFingerprints }> {
   const contents = new Map(before);
   const replaced: string[] = [];
   const check = async (folder: string): Promise<void> => {
-    for (const entry of await listEntries(join(from, folder))) {
+    for (const entry of await listDir(join(from, folder))) {
       const path = childPath(folder, entry);
       const stamp = before.get(path);
       if (isFolder(stamp) && entry.isDirectory()) {
@@ -154,7 +154,7 @@ export async function movePath(from: string, to: string): Promise<void> {
 }
 
 /** Returns a directory's entries without `DS_STORE`, or an empty list if it does not exist. */
-export async function listEntries(folder: string): Promise<readonly Dirent[]> {
+export async function listDir(folder: string): Promise<readonly Dirent[]> {
   const entries = await readdir(folder, { withFileTypes: true }).catch(ignoreMissingFile);
   return (entries ?? []).filter(({ name }) => name !== DS_STORE);
 }
@@ -213,7 +213,7 @@ export async function* walkFiles(path: string): AsyncGenerator<Stats> {
   for await (const { name } of entries) if (name !== DS_STORE) yield* walkFiles(join(path, name));
 }
 
-export async function hasFile(path: string): Promise<boolean> {
+export async function hasAnyFile(path: string): Promise<boolean> {
   // Returning from the loop closes the generator's open directories.
   for await (const _ of walkFiles(path)) return true;
   return false;

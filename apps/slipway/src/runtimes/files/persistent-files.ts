@@ -20,20 +20,20 @@ import { existsSync, readdirSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import type { SetAsideFiles } from "../../model/interfaces/region.ts";
+import type { OrphanedAppFiles } from "../../model/interfaces/region.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { findFileConflicts, moveWithoutReplacing } from "./combine-files.ts";
+import { findDirMergeConflicts, moveWithoutReplacing } from "./combine-files.ts";
 import {
-  listEntries,
+  listDir,
   findFileChanges,
   movePath,
-  planFileMove,
+  planAppFileHandover,
   walkFiles,
-  hasFile,
-  type FileChanges,
+  hasAnyFile,
+  type AppWrittenFiles,
 } from "./created-files.ts";
-import { replaceFile, type PendingFileMove, type VersionFolder } from "./version-folder.ts";
+import { writeAtomic, type PendingFileMove, type DeploymentDir } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };
@@ -56,20 +56,20 @@ export class PersistentFiles {
   async hasAny(): Promise<boolean> {
     // Check "volumes" twice, because a file can move from one volume to another through `incoming` during the search.
     for (const name of ["data", "volumes", "incoming", "volumes", "app"])
-      if (await hasFile(join(this.path, name))) return true;
+      if (await hasAnyFile(join(this.path, name))) return true;
     return false;
   }
 
   /** Returns the files and non-empty directories that are waiting for a version to start, for example after a restore. */
   async waiting(): Promise<readonly string[]> {
     const names: string[] = [];
-    for (const { name } of await listEntries(this.#app))
-      if (await hasFile(join(this.#app, name))) names.push(name);
+    for (const { name } of await listDir(this.#app))
+      if (await hasAnyFile(join(this.#app, name))) names.push(name);
     return names;
   }
 
   /** Lists the sets of files in `aside/`, oldest first. */
-  setAside(): readonly SetAsideFiles[] {
+  setAside(): readonly OrphanedAppFiles[] {
     const folder = join(this.path, ASIDE);
     if (!existsSync(folder)) return [];
     return readdirSync(folder)
@@ -86,19 +86,19 @@ export class PersistentFiles {
    * Moves the waiting files into the directory of a version that is about to start. No instance may be using that directory.
    * `live` is the environment's live deployment, if it is known.
    */
-  async moveInto(version: VersionFolder, live: string | undefined): Promise<void> {
+  async moveInto(version: DeploymentDir, live: string | undefined): Promise<void> {
     await mkdir(this.data, PRIVATE);
-    if ((await listEntries(this.#app)).length > 0) {
-      const created = await createdPaths(version);
+    if ((await listDir(this.#app)).length > 0) {
+      const created = await pathsCreatedByApp(version);
       if (!(await this.#resolveConflict(version, created, live))) await this.#moveAside(version, created);
     }
     version.markHoldsData();
     await this.#setOwner(version);
-    const moving = await listEntries(this.#app);
+    const moving = await listDir(this.#app);
     const unpacked = version.read();
     if (moving.length === 0 || unpacked === undefined) return;
-    const { replaced, contents } = await planFileMove(this.#app, unpacked.contents);
-    const { modified } = await versionFileChanges(version);
+    const { replaced, contents } = await planAppFileHandover(this.#app, unpacked.contents);
+    const { modified } = await findRuntimeFileChanges(version);
     await this.#moveAside(
       version,
       modified.filter((path) => !contents.has(path)),
@@ -110,13 +110,14 @@ export class PersistentFiles {
   }
 
   /** Adds the waiting files to the directory of the running live version, or sets them aside if a path is taken. */
-  async deliverTo(live: VersionFolder): Promise<void> {
-    const names = (await listEntries(this.#app)).map(({ name }) => name).toSorted();
+  async deliverTo(live: DeploymentDir): Promise<void> {
+    const names = (await listDir(this.#app)).map(({ name }) => name).toSorted();
     const unpacked = live.read();
     // If the live version is the owner, its start was interrupted, and the next attempt moves the files.
     if (names.length === 0 || unpacked === undefined || this.owner === live.deployment) return;
-    const { replaced, contents } = await planFileMove(this.#app, unpacked.contents);
-    let isMoved = replaced.length === 0 && (await findFileConflicts(this.#app, live.app, names)).length === 0;
+    const { replaced, contents } = await planAppFileHandover(this.#app, unpacked.contents);
+    let isMoved =
+      replaced.length === 0 && (await findDirMergeConflicts(this.#app, live.app, names)).length === 0;
     if (isMoved) await live.write({ ...unpacked, contents });
     for (const name of names)
       isMoved &&= await moveWithoutReplacing(join(this.#app, name), join(live.app, name));
@@ -128,24 +129,24 @@ export class PersistentFiles {
    * Saves everything that a version has written, so that its directory can be deleted. No instance may be using that
    * directory. The created files are passed on only if `isPassedOn` is true.
    */
-  async moveOutOf(version: VersionFolder, isPassedOn: boolean, live: string | undefined): Promise<void> {
-    const { created, modified } = await versionFileChanges(version);
+  async moveOutOf(version: DeploymentDir, isPassedOn: boolean, live: string | undefined): Promise<void> {
+    const { created, modified } = await findRuntimeFileChanges(version);
     const isRetained =
       isPassedOn && created.length > 0 && (await this.#resolveConflict(version, created, live));
     if (isRetained) {
-      if (version.deployment === live || !(await hasFile(this.#app))) await this.#setOwner(version);
+      if (version.deployment === live || !(await hasAnyFile(this.#app))) await this.#setOwner(version);
       await this.#move(version, { paths: created, to: APP });
     }
     await this.#moveAside(version, isRetained ? modified : [...created, ...modified]);
     // Node cannot address a file whose name is not valid UTF-8, and that must not block the next version.
     // Only the original paths count, because a log can look like data once the shipped files next to it have moved.
-    const left = new Set(await createdPaths(version));
+    const left = new Set(await pathsCreatedByApp(version));
     if (created.some((path) => left.has(path)))
       await renameWithRetry(version.app, join(this.path, await this.#newAside(version.deployment)));
   }
 
   /** Completes a move out of the version's directory that a crash or a full disk has interrupted. */
-  async finishMove(version: VersionFolder): Promise<void> {
+  async finishMove(version: DeploymentDir): Promise<void> {
     const move = version.pendingMove;
     if (move === undefined) return;
     for (const path of move.paths) {
@@ -162,11 +163,11 @@ export class PersistentFiles {
    * aside. Otherwise the two sets can be combined, if necessary because the waiting files have been set aside.
    */
   async #resolveConflict(
-    version: VersionFolder,
+    version: DeploymentDir,
     created: readonly string[],
     live: string | undefined,
   ): Promise<boolean> {
-    if ((await findFileConflicts(version.app, this.#app, created)).length === 0) return true;
+    if ((await findDirMergeConflicts(version.app, this.#app, created)).length === 0) return true;
     // If the version is the owner, it has not run since the waiting files began to move in.
     if (this.owner === version.deployment) return false;
     if (version.deployment !== live) {
@@ -179,22 +180,22 @@ export class PersistentFiles {
     return true;
   }
 
-  async #move(version: VersionFolder, move: PendingFileMove): Promise<void> {
+  async #move(version: DeploymentDir, move: PendingFileMove): Promise<void> {
     await version.recordMove(move);
     await this.finishMove(version);
   }
 
   /** Directories without files are not worth reporting, so they are deleted if the set has nothing else. */
-  async #moveAside(version: VersionFolder, paths: readonly string[]): Promise<void> {
+  async #moveAside(version: DeploymentDir, paths: readonly string[]): Promise<void> {
     for (const path of paths) {
-      if (await hasFile(join(version.app, path)))
+      if (await hasAnyFile(join(version.app, path)))
         return this.#move(version, { paths, to: await this.#newAside(version.deployment) });
     }
     for (const path of paths) await rm(join(version.app, path), DELETE);
   }
 
   async #setWaitingAside(): Promise<void> {
-    if (!(await hasFile(this.#app))) return rm(this.#app, DELETE);
+    if (!(await hasAnyFile(this.#app))) return rm(this.#app, DELETE);
     await renameWithRetry(this.#app, join(this.path, await this.#newAside(this.owner ?? "unknown")));
   }
 
@@ -211,14 +212,14 @@ export class PersistentFiles {
     return readIfExists(join(this.path, "owner"))?.toString();
   }
 
-  async #setOwner({ deployment }: VersionFolder): Promise<void> {
+  async #setOwner({ deployment }: DeploymentDir): Promise<void> {
     if (this.owner === deployment) return;
     await mkdir(this.path, PRIVATE);
-    await replaceFile(join(this.path, "owner"), deployment);
+    await writeAtomic(join(this.path, "owner"), deployment);
   }
 }
 
-export async function versionFileChanges(version: VersionFolder): Promise<FileChanges> {
+export async function findRuntimeFileChanges(version: DeploymentDir): Promise<AppWrittenFiles> {
   const unpacked = version.read();
   return unpacked === undefined
     ? { created: [], modified: [] }
@@ -226,8 +227,8 @@ export async function versionFileChanges(version: VersionFolder): Promise<FileCh
 }
 
 /** Returns the paths that a version has created, relative to its directory. */
-export async function createdPaths(version: VersionFolder): Promise<readonly string[]> {
-  return (await versionFileChanges(version)).created;
+export async function pathsCreatedByApp(version: DeploymentDir): Promise<readonly string[]> {
+  return (await findRuntimeFileChanges(version)).created;
 }
 
 /** Returns the latest modification time of these files, in epoch milliseconds. */

@@ -4,7 +4,7 @@ import { join } from "node:path";
 
 import { readIfExists } from "../../secrets/private-files.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
-import { type FileStamps, listEntries } from "./created-files.ts";
+import { type FileFingerprints, listDir } from "./created-files.ts";
 
 const CONTENTS = "contents.json";
 const APP = "app";
@@ -24,14 +24,14 @@ export interface PendingFileMove {
   readonly to: string;
 }
 
-export interface UnpackedArtifact {
+export interface UnpackedArtifactInfo {
   /** The environment whose files the deployment uses. */
   readonly files: string | undefined;
-  readonly contents: FileStamps;
+  readonly contents: FileFingerprints;
 }
 
 /** A deployment's directory, which contains its unpacked artifact and a subdirectory for each instance. */
-export class VersionFolder {
+export class DeploymentDir {
   readonly deployment: string;
   readonly path: string;
   /** The directory that the instances run in. */
@@ -44,15 +44,15 @@ export class VersionFolder {
   }
 
   /** Reads the artifact's metadata. Returns undefined until the artifact is fully unpacked. */
-  read(): UnpackedArtifact | undefined {
+  read(): UnpackedArtifactInfo | undefined {
     const text = readIfExists(join(this.path, CONTENTS))?.toString();
     if (text === undefined) return undefined;
     const { files, contents } = JSON.parse(text) as { files?: string; contents: [string, string][] };
     return { files, contents: new Map(contents) };
   }
 
-  write({ files, contents }: UnpackedArtifact): Promise<void> {
-    return replaceFile(join(this.path, CONTENTS), JSON.stringify({ files, contents: [...contents] }));
+  write({ files, contents }: UnpackedArtifactInfo): Promise<void> {
+    return writeAtomic(join(this.path, CONTENTS), JSON.stringify({ files, contents: [...contents] }));
   }
 
   get hasBeenLive(): boolean {
@@ -89,7 +89,7 @@ export class VersionFolder {
 
   recordMove(move: PendingFileMove | undefined): Promise<void> {
     const path = join(this.path, PENDING_MOVE);
-    return move === undefined ? rm(path, { force: true }) : replaceFile(path, JSON.stringify(move));
+    return move === undefined ? rm(path, { force: true }) : writeAtomic(path, JSON.stringify(move));
   }
 
   /**
@@ -97,13 +97,13 @@ export class VersionFolder {
    * exited.
    */
   async instances(): Promise<readonly string[]> {
-    const entries = await listEntries(this.path);
+    const entries = await listDir(this.path);
     return entries.filter((entry) => entry.isDirectory() && entry.name !== APP).map(({ name }) => name);
   }
 }
 
 /** Replaces a file atomically, so that it is complete even after a power failure. */
-export async function replaceFile(path: string, text: string): Promise<void> {
+export async function writeAtomic(path: string, text: string): Promise<void> {
   await writeFile(`${path}.new`, text, { mode: 0o600, flush: true });
   await renameWithRetry(`${path}.new`, path);
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { FakeNamespace } from "./testing/fake-namespace.ts";
-import { commandWaitReason, instancesWaitReason } from "./wait-reasons.ts";
+import { commandPodWaitReason, podsWaitReason } from "./wait-reasons.ts";
 
 const CONFLICT = "0/1 nodes are available: 1 node(s) didn't satisfy existing pods anti-affinity rules.";
 
@@ -30,8 +30,8 @@ function reasonOf(live, next, message = CONFLICT) {
   const program = { name: "shop-2", role: next.metadata.labels["slipway/role"], spec: {} };
   const { code, reason } =
     program.role === "release"
-      ? commandWaitReason(namespace, pod, undefined)
-      : instancesWaitReason(namespace, program, [{ program, pod }], undefined, { pods: 1, minReadyMs: 0 });
+      ? commandPodWaitReason(namespace, pod, undefined)
+      : podsWaitReason(namespace, program, [{ program, pod }], undefined, { pods: 1, minReadyMs: 0 });
   assert.equal(code, "no_node");
   return reason;
 }

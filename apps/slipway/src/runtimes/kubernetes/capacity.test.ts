@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { CapacityPlanner, planReservation } from "./capacity.ts";
-import { resizePatch, withReplicas } from "./reconciler.ts";
+import { PodCapacityPlanner, planPodReservation } from "./capacity.ts";
+import { replicaCountPatch, withK8sReplicaCount } from "./reconciler.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
 
 const terms = (count, min, max) => ({ count, autoscaler: max && { min, max }, minReadyMs: 0 });
@@ -28,7 +28,7 @@ describe("the size of a new version", () => {
     ["does not wait for pods that the live one lacks too", terms(1, 1, 10), live(1, 8, true, 3), [8, 3]],
   ])
     it(name, () => {
-      const reservation = planReservation(next, previous);
+      const reservation = planPodReservation(next, previous);
       assert.deepEqual(reservation && [reservation.replicas, reservation.required], expected);
     });
 });
@@ -42,7 +42,7 @@ describe("the capacity of a worker with an autoscaler", () => {
   function scaledTo(replicas) {
     const namespace = new FakeNamespace();
     const open = (memory) =>
-      new CapacityPlanner(namespace, () => terms(1, 1, 10), JSON.parse(JSON.stringify(memory)));
+      new PodCapacityPlanner(namespace, () => terms(1, 1, 10), JSON.parse(JSON.stringify(memory)));
     const capacity = open({ sizes: {}, reservations: {} });
     namespace.objects.Deployment = [{ metadata: { name: "shop-1" }, spec: { replicas } }];
     capacity.follow(input("shop-1", old), 0);
@@ -87,9 +87,9 @@ describe("the capacity of a worker with an autoscaler", () => {
 it("an autoscaler gets its own minimum back when a reservation ends, and keeps manual changes", () => {
   const desired = { kind: "HorizontalPodAutoscaler", metadata: {}, spec: { minReplicas: 1, maxReplicas: 9 } };
   const size = { replicas: 4, isReserved: true };
-  const existing = withReplicas({ ...desired, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
-  assert.equal(resizePatch(withReplicas(desired, size), existing, size), undefined);
-  const released = resizePatch(desired, existing, { replicas: 1, isReserved: false });
+  const existing = withK8sReplicaCount({ ...desired, spec: { minReplicas: 1, maxReplicas: 20 } }, size);
+  assert.equal(replicaCountPatch(withK8sReplicaCount(desired, size), existing, size), undefined);
+  const released = replicaCountPatch(desired, existing, { replicas: 1, isReserved: false });
   assert.deepEqual(released.spec, { minReplicas: 1, maxReplicas: 20 });
-  assert.equal(resizePatch(desired, { ...released, spec: { minReplicas: 7 } }, size), undefined);
+  assert.equal(replicaCountPatch(desired, { ...released, spec: { minReplicas: 7 } }, size), undefined);
 });

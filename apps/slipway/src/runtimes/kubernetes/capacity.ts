@@ -1,9 +1,9 @@
 /** Decides how many pods a version starts with, so that it can take over the traffic of the live version. */
 
-import type { Workload } from "./desired-objects.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
-import type { RolloutSettings } from "./rollout-settings.ts";
+import type { K8sWorkload } from "./desired-objects.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { appContainerStatus, type K8sObject } from "./resource-kinds.ts";
+import type { K8sWorkloadSettings } from "./rollout-settings.ts";
 
 /**
  * How long a reservation lasts after the traffic switch, in milliseconds. During this time, an autoscaler's metrics might
@@ -29,7 +29,7 @@ export interface LivePodCount {
  * The number of pods reserved for a program until it receives traffic. A reservation exists only if that number exceeds the
  * program's minimum.
  */
-export interface PodReservation {
+export interface ReservedPodCount {
   readonly replicas: number;
   /** The number of ready pods that the traffic switch waits for. */
   readonly required: number;
@@ -37,15 +37,15 @@ export interface PodReservation {
   readonly liveSince?: number;
 }
 
-export interface CapacityState {
+export interface PodCountsAndReservations {
   /** Live sizes by environment and process. */
   readonly sizes: Readonly<Record<string, LivePodCount>>;
   /** Reservations by program name. */
-  readonly reservations: Readonly<Record<string, PodReservation>>;
+  readonly reservations: Readonly<Record<string, ReservedPodCount>>;
 }
 
 /** The size that the reconciler applies to a program. */
-export interface WorkloadSize {
+export interface WorkloadScale {
   /** The replica count for a Deployment that does not exist yet. */
   readonly replicas: number;
   /** True if the autoscaler must not go below `replicas`. */
@@ -54,25 +54,25 @@ export interface WorkloadSize {
   readonly isScaledUp: boolean;
 }
 
-export interface CapacityInput {
-  readonly programs: readonly Workload[];
+export interface PodCapacityInput {
+  readonly programs: readonly K8sWorkload[];
   /** See `DesiredInstances.live`. */
   readonly live: Readonly<Record<string, string>>;
   /** Whether a switch is waiting for this deployment. */
   readonly isAwaited: (deployment: string) => boolean;
 }
 
-export class CapacityPlanner {
-  readonly #namespace: NamespaceCache;
-  readonly #rolloutSettings: (program: Workload) => RolloutSettings;
+export class PodCapacityPlanner {
+  readonly #namespace: K8sNamespaceCache;
+  readonly #rolloutSettings: (program: K8sWorkload) => K8sWorkloadSettings;
   readonly #sizes: Map<string, LivePodCount>;
-  #reservations: ReadonlyMap<string, PodReservation>;
-  #input: CapacityInput = { programs: [], live: {}, isAwaited: () => false };
+  #reservations: ReadonlyMap<string, ReservedPodCount>;
+  #input: PodCapacityInput = { programs: [], live: {}, isAwaited: () => false };
 
   constructor(
-    namespace: NamespaceCache,
-    termsOf: (program: Workload) => RolloutSettings,
-    memory: CapacityState,
+    namespace: K8sNamespaceCache,
+    termsOf: (program: K8sWorkload) => K8sWorkloadSettings,
+    memory: PodCountsAndReservations,
   ) {
     this.#namespace = namespace;
     this.#rolloutSettings = termsOf;
@@ -80,12 +80,12 @@ export class CapacityPlanner {
     this.#reservations = new Map(Object.entries(memory.reservations));
   }
 
-  get memory(): CapacityState {
+  get memory(): PodCountsAndReservations {
     return { sizes: Object.fromEntries(this.#sizes), reservations: Object.fromEntries(this.#reservations) };
   }
 
   /** Must be called after every change of the input or the namespace, before the reconciler acts on it. */
-  follow(input: CapacityInput, now: number): void {
+  follow(input: PodCapacityInput, now: number): void {
     this.#input = input;
     const livePrograms = input.programs.filter((program) => this.isLive(program));
     const keys = new Set(livePrograms.map(capacityKey));
@@ -100,11 +100,11 @@ export class CapacityPlanner {
     );
   }
 
-  isLive({ spec }: Workload): boolean {
+  isLive({ spec }: K8sWorkload): boolean {
     return this.#input.live[spec.files ?? ""] === spec.deployment;
   }
 
-  sizeOf(program: Workload): WorkloadSize {
+  sizeOf(program: K8sWorkload): WorkloadScale {
     const reservation = this.#reservations.get(program.name);
     return {
       replicas: reservation?.replicas ?? minReplicas(this.#rolloutSettings(program)),
@@ -114,12 +114,12 @@ export class CapacityPlanner {
   }
 
   /** The Deployment's desired replicas. An autoscaler or an operator may have changed them. */
-  replicaCount(program: Workload): number {
+  replicaCount(program: K8sWorkload): number {
     return replicaCount(this.#namespace.get("Deployment", program.name)) ?? this.sizeOf(program).replicas;
   }
 
   /** Returns how many pods must be ready for the program to count as healthy. */
-  requiredPods(program: Workload): number {
+  requiredPods(program: K8sWorkload): number {
     const { required = minReplicas(this.#rolloutSettings(program)) } =
       this.#reservations.get(program.name) ?? {};
     return this.sizeOf(program).isScaledUp
@@ -131,16 +131,16 @@ export class CapacityPlanner {
    * Returns true if a running version must scale up before a switch. Returns false while the API server is unavailable,
    * because scaling is impossible and the switch must not wait.
    */
-  isShort(program: Workload, serving: number): boolean {
+  isShort(program: K8sWorkload, serving: number): boolean {
     if (this.isLive(program) || this.#namespace.failure !== undefined) return false;
     return serving < (this.#reserve(program)?.required ?? 0);
   }
 
-  #isCandidate(program: Workload): boolean {
+  #isCandidate(program: K8sWorkload): boolean {
     return !this.isLive(program) && this.#input.isAwaited(program.spec.deployment);
   }
 
-  #observe(program: Workload): void {
+  #observe(program: K8sWorkload): void {
     const namespace = this.#namespace;
     const object = namespace.get("Deployment", program.name);
     const replicas = replicaCount(object);
@@ -148,7 +148,7 @@ export class CapacityPlanner {
     const { count, autoscaler } = this.#rolloutSettings(program);
     // Count pods that have run, including those in a restart loop. Counting only ready pods would understate the size of an
     // overloaded version.
-    const hasRun = (pod: ClusterObject): boolean =>
+    const hasRun = (pod: K8sObject): boolean =>
       (appContainerStatus(pod)?.state?.running ?? appContainerStatus(pod)?.lastState?.terminated) !==
       undefined;
     this.#sizes.set(capacityKey(program), {
@@ -162,7 +162,7 @@ export class CapacityPlanner {
     });
   }
 
-  #nextReservation(program: Workload, now: number): PodReservation | undefined {
+  #nextReservation(program: K8sWorkload, now: number): ReservedPodCount | undefined {
     const namespace = this.#namespace;
     const isMissing = namespace.isCurrent && namespace.get("Deployment", program.name) === undefined;
     if (isMissing || (this.#isCandidate(program) && namespace.failure === undefined))
@@ -175,15 +175,15 @@ export class CapacityPlanner {
     return now - liveSince < RESERVED_AFTER_SWITCH_MS ? reservation : undefined;
   }
 
-  #reserve(program: Workload): PodReservation | undefined {
-    return planReservation(this.#rolloutSettings(program), this.#sizes.get(capacityKey(program)));
+  #reserve(program: K8sWorkload): ReservedPodCount | undefined {
+    return planPodReservation(this.#rolloutSettings(program), this.#sizes.get(capacityKey(program)));
   }
 }
 
-export function planReservation(
-  terms: RolloutSettings,
+export function planPodReservation(
+  terms: K8sWorkloadSettings,
   live: LivePodCount | undefined,
-): PodReservation | undefined {
+): ReservedPodCount | undefined {
   const { count, autoscaler } = terms;
   const minimum = minReplicas(terms);
   const bounded = (pods: number): number =>
@@ -202,20 +202,20 @@ export function planReservation(
  * - If the new version has an autoscaler, it inherits the count unless the live version is also autoscaled and has not
  *   scaled above its configured count.
  */
-function isInherited({ count, autoscaler }: RolloutSettings, live: LivePodCount): boolean {
+function isInherited({ count, autoscaler }: K8sWorkloadSettings, live: LivePodCount): boolean {
   if (autoscaler === undefined) return count === live.count && !live.isAutoscaled;
   return !live.isAutoscaled || live.replicas > live.count;
 }
 
-function minReplicas({ count, autoscaler }: RolloutSettings): number {
+function minReplicas({ count, autoscaler }: K8sWorkloadSettings): number {
   return autoscaler?.min ?? count;
 }
 
-function capacityKey({ spec }: Workload): string {
+function capacityKey({ spec }: K8sWorkload): string {
   return `${spec.files} ${spec.worker ?? "web"}`;
 }
 
-export function replicaCount(deployment: ClusterObject | undefined): number | undefined {
+export function replicaCount(deployment: K8sObject | undefined): number | undefined {
   const replicas = deployment?.spec?.["replicas"];
   return typeof replicas === "number" ? replicas : undefined;
 }

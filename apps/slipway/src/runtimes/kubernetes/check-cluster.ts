@@ -1,19 +1,19 @@
-import { errorReason } from "../../model/error-reason.ts";
-import { ClusterAccessSource } from "./cluster-access.ts";
-import { ClusterApi } from "./cluster-api.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
-import { podAdminPath, isPodReady, replicaSelector } from "./edge/admin-protocol.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { K8sConfigLoader } from "./cluster-access.ts";
+import { K8sApiClient } from "./cluster-api.ts";
+import type { K8sClusterSettings } from "./cluster-settings.ts";
+import { edgePodAdminPath, isPodReady, edgePodSelector } from "./edge/admin-protocol.ts";
 import { routesConfigMapName } from "./edge/routes-document.ts";
-import { GRANTED_KINDS, RESOURCE_KINDS, resourcePath } from "./resource-kinds.ts";
+import { REFERENCEABLE_K8S_KINDS, MANAGED_K8S_RESOURCES, k8sApiPath } from "./resource-kinds.ts";
 
 type Permission = readonly [version: string, resource: string, verb: string];
 
 /** The permissions that a region needs in its namespace. */
 const RIGHTS: readonly Permission[] = [
-  ...Object.values(RESOURCE_KINDS).flatMap((kind) =>
+  ...Object.values(MANAGED_K8S_RESOURCES).flatMap((kind) =>
     ["list", "watch", "create", "patch", "delete"].map((verb): Permission => [...kind, verb]),
   ),
-  ...Object.values(GRANTED_KINDS).map((kind): Permission => [...kind, "get"]),
+  ...Object.values(REFERENCEABLE_K8S_KINDS).map((kind): Permission => [...kind, "get"]),
   ["v1", "pods/log", "get"],
   ["v1", "pods/attach", "get"],
   ["v1", "pods/attach", "create"],
@@ -31,13 +31,13 @@ const EDGE_RIGHTS: readonly Permission[] = Object.entries({
  * lists the missing ones. Also checks the region's edge replicas.
  */
 export async function checkCluster(
-  settings: ClusterSettings,
+  settings: K8sClusterSettings,
   environment: Readonly<Record<string, string | undefined>>,
 ): Promise<string> {
   const { namespace, edge } = settings;
   const warnings: string[] = [];
-  const source = new ClusterAccessSource(settings, environment, (warning) => warnings.push(warning));
-  const api = new ClusterApi(source, new AbortController().signal);
+  const source = new K8sConfigLoader(settings, environment, (warning) => warnings.push(warning));
+  const api = new K8sApiClient(source, new AbortController().signal);
   const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
   const missing = new Map<string, readonly string[]>();
   for (const [version, name, verb] of edge === undefined ? RIGHTS : [...RIGHTS, ...EDGE_RIGHTS]) {
@@ -65,9 +65,9 @@ export async function checkCluster(
 }
 
 /** Checks that a region has ready edge replicas, and that each one responds through the API server. Throws otherwise. */
-async function checkEdgeReplicas(api: ClusterApi, namespace: string, region: string): Promise<string> {
-  const selector = replicaSelector(region);
-  const { items } = await api.list(resourcePath(namespace, "Pod"), selector);
+async function checkEdgeReplicas(api: K8sApiClient, namespace: string, region: string): Promise<string> {
+  const selector = edgePodSelector(region);
+  const { items } = await api.list(k8sApiPath(namespace, "Pod"), selector);
   const pods = items.filter(({ metadata }) => metadata.deletionTimestamp === undefined);
   if (pods.length === 0)
     throw new Error(`In ${namespace}, no pod has the labels ${selector}. Install the edge replicas`);
@@ -77,9 +77,9 @@ async function checkEdgeReplicas(api: ClusterApi, namespace: string, region: str
       `In ${namespace}, no edge replica is ready. The replicas need the ConfigMap ${routesConfigMapName(region)}, which Slipway creates when it starts. If the ConfigMap exists, run: kubectl -n ${namespace} logs -l ${selector}`,
     );
   for (const pod of ready)
-    await api.call(`${podAdminPath(namespace, pod)}/live`).catch((error: unknown) => {
+    await api.call(`${edgePodAdminPath(namespace, pod)}/live`).catch((error: unknown) => {
       throw new Error(
-        `The edge replica ${pod.metadata.name} does not respond through the API server (${errorReason(error)}). Allow connections from the API server to the replica's admin port`,
+        `The edge replica ${pod.metadata.name} does not respond through the API server (${errorSummary(error)}). Allow connections from the API server to the replica's admin port`,
       );
     });
   const warning = ready.length === 1 ? ". Warning: a single ready replica is a single point of failure" : "";

@@ -8,9 +8,9 @@ import { describe, it } from "node:test";
 
 import { makeCertificate, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { ClusterAccessSource } from "./cluster-access.ts";
-import { ClusterApi } from "./cluster-api.ts";
-import { parseClusterSettings } from "./cluster-settings.ts";
+import { K8sConfigLoader } from "./cluster-access.ts";
+import { K8sApiClient } from "./cluster-api.ts";
+import { parseK8sClusterSettings } from "./cluster-settings.ts";
 
 function sourceOf(user, context = "one") {
   const folder = new TemporaryDirectory().path;
@@ -29,7 +29,7 @@ users:
   return {
     folder,
     write,
-    source: new ClusterAccessSource({ kubeconfig, context: context || undefined }, {}),
+    source: new K8sConfigLoader({ kubeconfig, context: context || undefined }, {}),
   };
 }
 
@@ -72,11 +72,11 @@ users:
 `,
     };
     for (const [name, text] of Object.entries(files)) write(name, text.replaceAll("\n", "\r\n"));
-    assert.deepEqual(await new ClusterApi(source, t.signal).call("/version"), ["slipway", "Bearer rye"]);
+    assert.deepEqual(await new K8sApiClient(source, t.signal).call("/version"), ["slipway", "Bearer rye"]);
   });
 
   it("may be given as a path relative to the home directory", () => {
-    const [{ kubeconfig }] = parseClusterSettings(
+    const [{ kubeconfig }] = parseK8sClusterSettings(
       { eu: { namespace: "apps", kubeconfig: "~/.kube/config" } },
       "/etc",
     );
@@ -122,10 +122,10 @@ users:
       [sourceOf("{ client-key-data: hunter2 }"), /needs both "client-certificate" and "client-key"/],
       [sourceOf("{}", "three"), /does not define the user of the context "three".*--flatten/],
       [
-        { source: new ClusterAccessSource({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) },
+        { source: new K8sConfigLoader({ kubeconfig: ["eu", "us"].join(delimiter) }, {}) },
         /reads only one file/,
       ],
-      [{ source: new ClusterAccessSource({}, {}) }, /not running in a cluster/],
+      [{ source: new K8sConfigLoader({}, {}) }, /not running in a cluster/],
     ])
       await assert.rejects(source.get(), { message });
   });

@@ -5,11 +5,11 @@ import { isIPv6 } from "node:net";
 import { delimiter, dirname, join, resolve } from "node:path";
 
 import { decodeText } from "../../model/text-decoding.ts";
-import type { OutboundRoute } from "../../network/outbound-request.ts";
+import type { OutboundTlsAndProxy } from "../../network/outbound-request.ts";
 import { parseProxy, selectProxy, type ProxyEnv } from "../../network/proxy-choice.ts";
 import { basicAuthorization } from "../../network/tunnel.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
-import { CredentialPlugin, type ExecCredential } from "./credential-plugin.ts";
+import type { K8sClusterSettings } from "./cluster-settings.ts";
+import { K8sCredentialPlugin, type ExecCredential } from "./credential-plugin.ts";
 import {
   hasStaticCredentials,
   ONE_KUBECONFIG_HINT,
@@ -19,9 +19,9 @@ import {
 
 const SERVICE_ACCOUNT = "/var/run/secrets/kubernetes.io/serviceaccount";
 
-type Settings = Pick<ClusterSettings, "kubeconfig" | "context">;
+type Settings = Pick<K8sClusterSettings, "kubeconfig" | "context">;
 
-export interface ClusterAccess extends OutboundRoute {
+export interface K8sConnectionConfig extends OutboundTlsAndProxy {
   readonly server: URL;
   readonly token: string | undefined;
   /** Headers for basic authentication and impersonation. A token overrides the `authorization` header. */
@@ -32,11 +32,11 @@ export interface ClusterAccess extends OutboundRoute {
  * Rereads the credential files for each request, so a rotated token takes effect immediately. Errors never quote file
  * contents.
  */
-export class ClusterAccessSource {
+export class K8sConfigLoader {
   readonly #settings: Settings;
   readonly #environment: ProxyEnv;
   readonly #onWarning: ((warning: string) => void) | undefined;
-  readonly #plugin: CredentialPlugin;
+  readonly #plugin: K8sCredentialPlugin;
   #parsed: { readonly content: string; readonly context: KubeContext } | undefined;
 
   /** `onWarning` is called for fields that have no effect, each time the kubeconfig changes. */
@@ -44,10 +44,10 @@ export class ClusterAccessSource {
     this.#settings = settings;
     this.#environment = environment;
     this.#onWarning = onWarning;
-    this.#plugin = new CredentialPlugin(dirname(settings.kubeconfig ?? ""), environment);
+    this.#plugin = new K8sCredentialPlugin(dirname(settings.kubeconfig ?? ""), environment);
   }
 
-  async get(): Promise<ClusterAccess> {
+  async get(): Promise<K8sConnectionConfig> {
     const { kubeconfig: path } = this.#settings;
     if (path === undefined) return this.#inCluster();
     const { cluster, user } = await this.#readContext(path);
@@ -98,7 +98,7 @@ export class ClusterAccessSource {
     this.#plugin.expire();
   }
 
-  async #inCluster(): Promise<ClusterAccess> {
+  async #inCluster(): Promise<K8sConnectionConfig> {
     const { KUBERNETES_SERVICE_HOST: host, KUBERNETES_SERVICE_PORT: port = "443" } = this.#environment;
     if (host === undefined)
       throw new Error('Slipway is not running in a cluster, so the region requires a "kubeconfig"');
@@ -124,7 +124,7 @@ export class ClusterAccessSource {
   }
 }
 
-function toHeaders(user: KubeContext["user"], server: URL): ClusterAccess["headers"] {
+function toHeaders(user: KubeContext["user"], server: URL): K8sConnectionConfig["headers"] {
   const { username, password = "", as } = user;
   const authorization =
     username === undefined

@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 
 import { WebSocketServer } from "ws";
 
-import { ClusterApi } from "./cluster-api.ts";
+import { K8sApiClient } from "./cluster-api.ts";
 
 /** Creates a client for a server that sends these responses in order. */
 async function clientOf(t, ...responses) {
@@ -19,7 +19,11 @@ async function clientOf(t, ...responses) {
   const closing = new AbortController();
   t.after(() => (closing.abort(), server.close()));
   const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {}, token: "secret" };
-  return { api: new ClusterApi({ get: async () => access, refused() {} }, closing.signal), queries, server };
+  return {
+    api: new K8sApiClient({ get: async () => access, refused() {} }, closing.signal),
+    queries,
+    server,
+  };
 }
 
 const busy = (after, status = 429) => [status, { message: "too many requests" }, { "retry-after": after }];

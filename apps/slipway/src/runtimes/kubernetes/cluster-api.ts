@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket, type ClientOptions } from "ws";
 
 import { outboundRequest, withOutboundAgent } from "../../network/outbound-request.ts";
-import type { ClusterAccessSource } from "./cluster-access.ts";
-import { FIELD_MANAGER, type ClusterObject } from "./resource-kinds.ts";
+import type { K8sConfigLoader } from "./cluster-access.ts";
+import { FIELD_MANAGER, type K8sObject } from "./resource-kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */
 const IDLE_MS = 20_000;
@@ -38,11 +38,11 @@ export class ApiError extends Error {
   }
 }
 
-export function isApiStatus(error: unknown, ...statuses: readonly number[]): error is ApiError {
+export function isK8sApiError(error: unknown, ...statuses: readonly number[]): error is ApiError {
   return error instanceof ApiError && statuses.includes(error.status);
 }
 
-export interface ClusterRequest {
+export interface K8sApiRequest {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
   readonly query?: Readonly<Record<string, string | number | boolean>>;
   readonly body?: object;
@@ -55,24 +55,24 @@ export interface ClusterRequest {
   readonly onWarning?: (text: string) => void;
 }
 
-export interface ObjectList {
+export interface K8sObjectList {
   readonly metadata: { readonly resourceVersion: string; readonly continue?: string };
-  readonly items: readonly ClusterObject[];
+  readonly items: readonly K8sObject[];
 }
 
 /** A client for a cluster's API server. Its error messages are user-facing and omit the final period. */
-export class ClusterApi {
-  readonly #source: ClusterAccessSource;
+export class K8sApiClient {
+  readonly #source: K8sConfigLoader;
   readonly #closing: AbortSignal;
   /** The latest response with `Retry-After`. No request is sent before `until`, a `performance.now()` time. */
   #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
 
-  constructor(source: ClusterAccessSource, closing: AbortSignal) {
+  constructor(source: K8sConfigLoader, closing: AbortSignal) {
     this.#source = source;
     this.#closing = closing;
   }
 
-  async call<Answer>(path: string, call: ClusterRequest = {}): Promise<Answer> {
+  async call<Answer>(path: string, call: K8sApiRequest = {}): Promise<Answer> {
     return JSON.parse(await text(await this.stream(path, call))) as Answer;
   }
 
@@ -80,8 +80,8 @@ export class ClusterApi {
    * Reads all pages of a list. The pages form one snapshot. If the snapshot expires between pages, this fails with status
    * 410.
    */
-  async list(path: string, labelSelector: string, fieldSelector?: string): Promise<ObjectList> {
-    const items: ClusterObject[] = [];
+  async list(path: string, labelSelector: string, fieldSelector?: string): Promise<K8sObjectList> {
+    const items: K8sObject[] = [];
     for (let token = ""; ;) {
       const query = {
         labelSelector,
@@ -89,7 +89,7 @@ export class ClusterApi {
         limit: PAGE_ITEMS,
         ...(token !== "" && { continue: token }),
       };
-      const page = await this.call<ObjectList>(path, { query });
+      const page = await this.call<K8sObjectList>(path, { query });
       for (const item of page.items) items.push(item);
       token = page.metadata.continue ?? "";
       if (token === "") return { metadata: page.metadata, items };
@@ -102,11 +102,11 @@ export class ClusterApi {
     return this.call(path, { method: "PATCH", query, body });
   }
 
-  async stream(path: string, call: ClusterRequest = {}): Promise<IncomingMessage> {
+  async stream(path: string, call: K8sApiRequest = {}): Promise<IncomingMessage> {
     return (await this.#send(path, call)).response;
   }
 
-  async upgrade(path: string, call: ClusterRequest, protocol: string): Promise<WebSocket> {
+  async upgrade(path: string, call: K8sApiRequest, protocol: string): Promise<WebSocket> {
     const { response, socket } = await this.#send(path, call, protocol);
     if (socket !== undefined) return socket;
     response.destroy();
@@ -114,7 +114,7 @@ export class ClusterApi {
   }
 
   /** Retries a request that the API server rejects with `Retry-After`. With `protocol`, the request opens a WebSocket. */
-  async #send(path: string, call: ClusterRequest, protocol?: string) {
+  async #send(path: string, call: K8sApiRequest, protocol?: string) {
     const signal = AbortSignal.any([this.#closing, ...(call.signal === undefined ? [] : [call.signal])]);
     for (let attempts = 1; ; attempts++) {
       while (this.#throttle !== undefined && performance.now() < this.#throttle.until) {
@@ -133,7 +133,7 @@ export class ClusterApi {
     }
   }
 
-  async #sendOnce(path: string, call: ClusterRequest, protocol?: string) {
+  async #sendOnce(path: string, call: K8sApiRequest, protocol?: string) {
     const { method = "GET", query = {}, body, idleMs = IDLE_MS } = call;
     const patchType = call.isMerge === true ? "application/merge-patch+json" : "application/apply-patch+yaml";
     const access = await this.#source.get();
@@ -242,7 +242,7 @@ function parseErrorMessage(body: string): string | undefined {
  * Yields the complete lines of a response, including their line breaks. A final unterminated line is yielded only if the
  * response is complete. If a line is much longer than `bytesMax`, its middle is omitted.
  */
-export async function* responseLines(
+export async function* readResponseLines(
   response: AsyncIterable<Buffer>,
   bytesMax = Number.POSITIVE_INFINITY,
 ): AsyncGenerator<Buffer> {
@@ -260,8 +260,8 @@ export async function* responseLines(
   if (buffered.length > 0) yield Buffer.concat(buffered);
 }
 
-export function ignoreNotFound(error: unknown): undefined {
-  if (isApiStatus(error, 404)) return undefined;
+export function ignoreK8sNotFound(error: unknown): undefined {
+  if (isK8sApiError(error, 404)) return undefined;
   throw error;
 }
 

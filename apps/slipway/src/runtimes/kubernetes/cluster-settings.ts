@@ -3,11 +3,11 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 
-import { isJsonObject } from "../../model/as-record.ts";
-import { closestName } from "../../model/closest-name.ts";
+import { isRecordLike } from "../../model/as-record.ts";
+import { closestKnownName } from "../../model/closest-name.ts";
 import type { ResourceRequests } from "../../model/interfaces/region.ts";
 
-export interface ClusterSettings {
+export interface K8sClusterSettings {
   readonly name: string;
   readonly namespace: string;
   /** If undefined, Slipway uses the cluster that it runs in, with its pod's service account. */
@@ -27,8 +27,8 @@ const QUANTITIES = new Map([
   ["cpu", /^(?:\d+m|\d+(?:\.\d{1,3})?)$/],
   ["memory", /^\d+(?:\.\d+)?(?:[kMGT]|[KMGT]i)$/],
 ]);
-export const REGION_PATTERN = /^[a-z][a-z0-9-]{0,30}$/;
-export const NAMESPACE_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
+export const REGION_NAME_PATTERN = /^[a-z][a-z0-9-]{0,30}$/;
+export const K8S_NAMESPACE_PATTERN = /^[a-z0-9](?:[a-z0-9-]{0,61}[a-z0-9])?$/;
 const ROLLOUT_S_MAX = 86_400;
 const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
 
@@ -39,23 +39,23 @@ const EXAMPLE = '{ "eu": { "kubeconfig": "eu.yaml", "namespace": "apps" } }';
  * @throws Error whose message is meant to follow the setting's name. It never quotes a value, which could be a misplaced
  * token.
  */
-export function parseClusterSettings(value: unknown, from: string): readonly ClusterSettings[] {
-  if (!isJsonObject(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
+export function parseK8sClusterSettings(value: unknown, from: string): readonly K8sClusterSettings[] {
+  if (!isRecordLike(value)) throw new Error(`must be an object keyed by region name, such as ${EXAMPLE}`);
   return Object.entries(value).map(([name, input]) => {
     const fault = (reason: string): Error =>
       new Error(`has an invalid region ${JSON.stringify(name)}: ${reason}`);
-    if (!REGION_PATTERN.test(name) || name === "build")
+    if (!REGION_NAME_PATTERN.test(name) || name === "build")
       throw fault(
         'the name must consist of lowercase letters, digits and hyphens, such as "eu-1", and cannot be "build"',
       );
-    if (!isJsonObject(input)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
+    if (!isRecordLike(input)) throw fault(`the region must be an object, as in ${EXAMPLE}`);
     const other = Object.keys(input).find((key) => !KEYS.includes(key));
     if (other !== undefined) {
-      const known = closestName(other, KEYS) ?? KEYS.join(", ");
+      const known = closestKnownName(other, KEYS) ?? KEYS.join(", ");
       throw fault(`unknown setting ${JSON.stringify(other)}. Expected: ${known}`);
     }
     const { namespace, kubeconfig, context, rolloutTimeout: seconds, edge, requests } = input;
-    if (typeof namespace !== "string" || !NAMESPACE_PATTERN.test(namespace))
+    if (typeof namespace !== "string" || !K8S_NAMESPACE_PATTERN.test(namespace))
       throw fault('"namespace" is required and must consist of lowercase letters, digits and hyphens');
     if (kubeconfig !== undefined && (typeof kubeconfig !== "string" || !/^.+$/.test(kubeconfig)))
       throw fault('"kubeconfig" must be a file path');
@@ -83,13 +83,13 @@ export function parseClusterSettings(value: unknown, from: string): readonly Clu
   });
 }
 
-export function serializeClusters(clusters: readonly ClusterSettings[]): string {
+export function k8sClustersToJson(clusters: readonly K8sClusterSettings[]): string {
   return JSON.stringify(Object.fromEntries(clusters.map(({ name, ...others }) => [name, others])));
 }
 
 function isRequests(value: unknown): value is ResourceRequests {
   return (
-    isJsonObject(value) &&
+    isRecordLike(value) &&
     Object.entries(value).every(
       ([name, text]) => typeof text === "string" && QUANTITIES.get(name)?.test(text) === true,
     )

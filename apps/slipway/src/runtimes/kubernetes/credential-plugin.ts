@@ -7,7 +7,7 @@ import { toSingleLine } from "@holdfast/ui/text";
 import { z } from "zod";
 
 import type { ProxyEnv } from "../../network/proxy-choice.ts";
-import type { KubeContext, ExecPlugin } from "./kubeconfig.ts";
+import type { KubeContext, K8sExecPlugin } from "./kubeconfig.ts";
 
 const TIMEOUT_MS = 30_000;
 /** The plugin runs again this long before its credentials expire. */
@@ -22,7 +22,7 @@ const credential = z
   .refine(({ token, clientCertificateData }) => token || clientCertificateData);
 export type ExecCredential = z.infer<typeof credential>;
 
-export class CredentialPlugin {
+export class K8sCredentialPlugin {
   readonly #folder: string;
   readonly #environment: ProxyEnv;
   #cached: { readonly key: string; readonly credential: Promise<ExecCredential>; until: number } | undefined;
@@ -33,7 +33,7 @@ export class CredentialPlugin {
     this.#environment = environment;
   }
 
-  get(exec: ExecPlugin, cluster: KubeContext["cluster"], ca: string | undefined): Promise<ExecCredential> {
+  get(exec: K8sExecPlugin, cluster: KubeContext["cluster"], ca: string | undefined): Promise<ExecCredential> {
     const spec = { interactive: false, ...(exec.provideClusterInfo && { cluster: execInfo(cluster, ca) }) };
     const key = JSON.stringify([exec, cluster.server, spec]);
     if (this.#cached?.key === key && Date.now() < this.#cached.until) return this.#cached.credential;
@@ -73,7 +73,7 @@ function execInfo(cluster: KubeContext["cluster"], ca: string | undefined): obje
 
 /** Runs the plugin. Error messages omit the plugin's output, which may contain part of a credential. */
 function run(
-  { command, args, installHint }: ExecPlugin,
+  { command, args, installHint }: K8sExecPlugin,
   folder: string,
   env: ProxyEnv,
 ): Promise<ExecCredential> {

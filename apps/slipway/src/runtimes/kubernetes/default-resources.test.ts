@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { clusterSpec, parsePlan } from "../../model/run-plan.ts";
+import { k8sInstanceSpec, parseRunPlan } from "../../model/run-plan.ts";
 import { TestSlipway } from "../../testing/test-slipway.ts";
-import { parseClusterSettings } from "./cluster-settings.ts";
-import { defaultResources } from "./default-resources.ts";
-import { buildManifests, toWorkload } from "./desired-objects.ts";
-import { NamespaceCache } from "./namespace-cache.ts";
+import { parseK8sClusterSettings } from "./cluster-settings.ts";
+import { defaultK8sRequests } from "./default-resources.ts";
+import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
+import { K8sNamespaceCache } from "./namespace-cache.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const REQUESTS = { cpu: "10m", memory: "32Mi" };
 
 function resourcesOf({ patch, defaultRequests = { eu: REQUESTS }, ...settings }) {
   const plan = { image: "shop", patchWarnings: [], defaultRequests, settings: { kubernetes: patch } };
-  const spec = { deployment: "shop-1", start: "", ...settings, ...clusterSpec(plan, {}) };
-  const objects = buildManifests(SITE, toWorkload(SITE, spec, "web"), { reference: "shop" });
+  const spec = { deployment: "shop-1", start: "", ...settings, ...k8sInstanceSpec(plan, {}) };
+  const objects = buildK8sManifests(SITE, toK8sWorkload(SITE, spec, "web"), { reference: "shop" });
   return objects.find(({ kind }) => kind === "Deployment").spec.template.spec.containers[0].resources;
 }
 
@@ -47,14 +47,14 @@ describe("the default resource requests", () => {
       .orderBy("number")
       .execute();
     assert.deepEqual(
-      rows.map(({ plan }) => parsePlan(plan).defaultRequests),
+      rows.map(({ plan }) => parseRunPlan(plan).defaultRequests),
       [undefined, { fra: REQUESTS }],
     );
   });
 
   it("are omitted if the namespace may have a LimitRange", async () => {
     const requestsWith = (call) =>
-      defaultResources(new NamespaceCache({ api: { call }, name: "apps", kinds: [] }));
+      defaultK8sRequests(new K8sNamespaceCache({ api: { call }, name: "apps", kinds: [] }));
     const listing = (items) => (path) =>
       Promise.resolve(path === "/api/v1/namespaces/apps/limitranges" && { items });
     assert.deepEqual(await requestsWith(listing([])), REQUESTS);
@@ -63,7 +63,8 @@ describe("the default resource requests", () => {
   });
 
   it("can be replaced in the region's settings", () => {
-    const read = (requests) => parseClusterSettings({ eu: { namespace: "apps", requests } }, "/")[0].requests;
+    const read = (requests) =>
+      parseK8sClusterSettings({ eu: { namespace: "apps", requests } }, "/")[0].requests;
     for (const valid of [{}, REQUESTS, { cpu: "0.5" }]) assert.deepEqual(read(valid), valid);
     for (const invalid of ["10m", { memory: "128m" }, { memory: "128MB" }, { cpus: "1" }, { cpu: -1 }])
       assert.throws(() => read(invalid), /"requests" must have the form/);

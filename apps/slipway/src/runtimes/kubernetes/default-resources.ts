@@ -1,9 +1,9 @@
 /** Resource requests for applications that specify none. Without requests, a pod is the first to be evicted or starved. */
 
 import type { InstanceSpec, ResourceRequests } from "../../model/interfaces/region.ts";
-import { objectAt, objectItems } from "../../model/patch/cluster-patch.ts";
-import type { ObjectList } from "./cluster-api.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
+import { objectAtPath, objectsInArray } from "../../model/patch/cluster-patch.ts";
+import type { K8sObjectList } from "./cluster-api.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import type { PodTemplate } from "./pod-patch.ts";
 import { CONTAINER } from "./resource-kinds.ts";
 
@@ -15,10 +15,10 @@ const LIST_MS = 5_000;
  * Returns Slipway's default requests, but only if the namespace is known to have no LimitRange. They would override a
  * LimitRange's defaults, and could violate its minimum.
  */
-export async function defaultResources(namespace: NamespaceCache): Promise<ResourceRequests> {
+export async function defaultK8sRequests(namespace: K8sNamespaceCache): Promise<ResourceRequests> {
   try {
     const call = { query: { limit: 1 }, signal: AbortSignal.timeout(LIST_MS) };
-    const { items } = await namespace.api.call<ObjectList>(namespace.pathOf("LimitRange"), call);
+    const { items } = await namespace.api.call<K8sObjectList>(namespace.pathOf("LimitRange"), call);
     return items.length === 0 ? REQUESTS : {};
   } catch {
     // The permission is optional, and the later steps report an unreachable cluster.
@@ -39,9 +39,9 @@ export function withDefaultRequests(
   const isAutoscaled = patch.some(({ kind }) => kind === "HorizontalPodAutoscaler");
   if (!Object.hasOwn(defaultRequests, region) || isAutoscaled || "resources" in template.spec)
     return template;
-  const containers = objectItems(template.spec["containers"]).map((container) => {
-    const resources = objectAt(container, "resources");
-    const [requests, limits] = [objectAt(resources, "requests"), objectAt(resources, "limits")];
+  const containers = objectsInArray(template.spec["containers"]).map((container) => {
+    const resources = objectAtPath(container, "resources");
+    const [requests, limits] = [objectAtPath(resources, "requests"), objectAtPath(resources, "limits")];
     const added = Object.entries(defaultRequests[region] ?? {}).filter(
       ([name]) => !(name in requests) && !(name in limits),
     );

@@ -6,13 +6,13 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readImageSettings } from "../../builders/image-settings.ts";
-import { parseSettings } from "../../model/app-settings.ts";
-import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import { patchReferences } from "../../model/patch/kubernetes-references.ts";
-import { readPatch } from "../../model/patch/read-patch.ts";
+import { parseSlipwayJson } from "../../model/app-settings.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { k8sPatchRefs } from "../../model/patch/kubernetes-references.ts";
+import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
-import { buildManifests, toWorkload } from "./desired-objects.ts";
-import { isGranted } from "./grants.ts";
+import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
+import { grantListCoversEnvironment } from "./grants.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };
@@ -22,23 +22,26 @@ const PAGE = join(import.meta.dirname, "../../../../../docs/slipway/kubernetes-m
 
 const made = (spec, role = "web", pull = PULL) =>
   Object.fromEntries(
-    buildManifests(SITE, toWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [each.kind, each]),
+    buildK8sManifests(SITE, toK8sWorkload(SITE, { ...SPEC, ...spec }, role), pull).map((each) => [
+      each.kind,
+      each,
+    ]),
   );
 const ofPods = (spec) => [{ kind: "Deployment", spec: { template: { spec } } }];
 
 function patchIn(yaml) {
   const folder = new TemporaryDirectory().path;
-  writeFileSync(join(folder, PATCH_FILE), yaml);
-  return parseSettings(JSON.stringify(readImageSettings(folder))).app.kubernetes;
+  writeFileSync(join(folder, K8S_PATCH_FILE), yaml);
+  return parseSlipwayJson(JSON.stringify(readImageSettings(folder))).app.kubernetes;
 }
 
 describe("the objects of a program", () => {
   it("have valid Kubernetes names that differ between programs", () => {
     const deployment = `${"a".repeat(58)}-1`;
     const names = [{ worker: "a_" }, { worker: "a-" }, { worker: "web" }, {}].map(
-      (each) => toWorkload(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
+      (each) => toK8sWorkload(SITE, { ...SPEC, deployment, ...each }, each.worker ? "worker" : "web").name,
     );
-    names.push(toWorkload({ ...SITE, region: "us" }, { ...SPEC, deployment }, "web").name);
+    names.push(toK8sWorkload({ ...SITE, region: "us" }, { ...SPEC, deployment }, "web").name);
     assert.equal(new Set(names).size, 5);
     for (const name of names) assert.match(name, /^[a-z0-9][a-z0-9-]{0,51}[a-z0-9]$/);
   });
@@ -108,8 +111,8 @@ describe("a patch", () => {
       { name: "app", livenessProbe },
       { name: "proxy", securityContext: { capabilities: { drop: null } } },
     ];
-    const pod = made({ cluster: { patch: readPatch(ofPods({ containers })) } }, "release").Job.spec.template
-      .spec;
+    const pod = made({ cluster: { patch: toStoredK8sPatch(ofPods({ containers })) } }, "release").Job.spec
+      .template.spec;
     const [[app], [proxy]] = [pod.containers, pod.initContainers];
     assert.equal(app.livenessProbe, undefined);
     assert.deepEqual(proxy.securityContext, {
@@ -146,7 +149,7 @@ describe("a patch", () => {
       ],
       [[{ kind: "RoleBinding" }], /kind: must be one of Deployment, /],
     ])
-      assert.throws(() => readPatch(patch), { code: "settings_invalid", message });
+      assert.throws(() => toStoredK8sPatch(patch), { code: "settings_invalid", message });
     assert.throws(() => patchIn("kind: Job\n\tpassword: hunter2"), {
       message: /^slipway\.kubernetes\.yaml: line \d is not valid YAML \(\w+\)\.$/,
     });
@@ -181,14 +184,14 @@ describe("a patch", () => {
       imagePullSecrets: [{ name: "f" }],
     });
     assert.equal(
-      patchReferences(readPatch(patch))
+      k8sPatchRefs(toStoredK8sPatch(patch))
         .map(({ kind, name }) => `${kind} ${name}`)
         .join(),
       "ServiceAccount default,Secret a,ConfigMap b,Secret c,PersistentVolumeClaim d,Secret e,Secret f",
     );
     const grants = ["shop", "blog, shop/test", "*", "shop/production", "shop-api", "", undefined];
     assert.deepEqual(
-      grants.map((grant) => isGranted(grant, "shop/test")),
+      grants.map((grant) => grantListCoversEnvironment(grant, "shop/test")),
       [true, true, true, false, false, false, false],
     );
   });

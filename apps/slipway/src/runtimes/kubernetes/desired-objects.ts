@@ -3,25 +3,25 @@
 import { createHmac } from "node:crypto";
 
 import { containerCommand } from "../../model/container-command.ts";
-import { hostLabel } from "../../model/host-label.ts";
-import { storedImageName } from "../../model/image-name.ts";
-import type { ImagePull } from "../../model/interfaces/images.ts";
+import { toDnsLabel } from "../../model/host-label.ts";
+import { parseStoredImageName } from "../../model/image-name.ts";
+import type { ImagePullSpec } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { APP_PORT_NAME, selectPatches, type PatchDocument } from "../../model/patch/cluster-patch.ts";
-import { pullSecretLogin } from "../../model/registry-credentials.ts";
-import { usesDiscovery, withServiceLinks } from "../../model/service-discovery.ts";
+import { APP_PORT_NAME, selectPatches, type K8sPatch } from "../../model/patch/cluster-patch.ts";
+import { encodePullSecretLogin } from "../../model/registry-credentials.ts";
+import { usesServiceDiscovery, withK8sServiceUrls } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-resources.ts";
 import { podUserFields, withPreStopDelay } from "./pod-fields-from-image.ts";
-import { selectMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
+import { selectPatchMerger, patchedTemplate, podPatches } from "./pod-patch.ts";
 import {
-  ANNOTATIONS,
-  type ClusterObject,
+  K8S_ANNOTATIONS,
+  type K8sObject,
   CONTAINER,
   FIELD_MANAGER,
-  type JsonObject,
-  LABELS,
-  RESOURCE_KINDS,
-  type ResourceKind,
+  type JsonRecord,
+  K8S_LABELS,
+  MANAGED_K8S_RESOURCES,
+  type ManagedK8sKind,
 } from "./resource-kinds.ts";
 
 /** The SIGTERM delay, in seconds. It must exceed the one second that the Job controller takes to react to a pod change. */
@@ -34,11 +34,11 @@ const DELAY_S = 3;
  * Without the delay, a command that quickly exits with 0 on SIGTERM would complete its Job. If Slipway were down at that
  * time, it would later find no trace of the interruption.
  */
-function withStopDelay<Template extends { readonly spec: JsonObject }>(template: Template): Template {
+function withStopDelay<Template extends { readonly spec: JsonRecord }>(template: Template): Template {
   const { spec } = template;
-  const containers = (spec["containers"] as readonly JsonObject[]).map((container) => {
+  const containers = (spec["containers"] as readonly JsonRecord[]).map((container) => {
     if (container["name"] !== CONTAINER) return container;
-    const lifecycle = container["lifecycle"] as JsonObject | undefined;
+    const lifecycle = container["lifecycle"] as JsonRecord | undefined;
     const preStop = withPreStopDelay(lifecycle?.["preStop"] ?? { sleep: { seconds: DELAY_S } }, DELAY_S);
     return { ...container, lifecycle: { ...lifecycle, preStop } };
   });
@@ -55,7 +55,7 @@ const LOST_NODE_S = 30;
 const NAME_LETTERS = 44;
 const PORTS = { from: 20_000, count: 10_000 };
 
-export interface RegionConfig {
+export interface K8sRegionConfig {
   readonly region: string;
   /**
    * A stable secret of this Slipway installation. It is the HMAC key for all digests, so that they reveal nothing about
@@ -66,35 +66,38 @@ export interface RegionConfig {
 }
 
 /** A runnable part of a deployment: the web process, a worker, the release command or a `slipway run` command. */
-export interface Workload {
+export interface K8sWorkload {
   readonly name: string;
   readonly role: "web" | "worker" | "release" | "run";
   /** `spec.start` is this program's command line. */
   readonly spec: InstanceSpec;
 }
 
-export interface DesiredObject extends ClusterObject {
-  readonly kind: ResourceKind;
+export interface DesiredK8sObject extends K8sObject {
+  readonly kind: ManagedK8sKind;
 }
 
-export function regionDigest({ identity, region }: RegionConfig, ...parts: readonly unknown[]): string {
+export function regionScopedHash(
+  { identity, region }: K8sRegionConfig,
+  ...parts: readonly unknown[]
+): string {
   return createHmac("sha256", identity)
     .update(JSON.stringify([region, ...parts]))
     .digest("hex")
     .slice(0, 16);
 }
 
-export function ownerLabel(site: RegionConfig): string {
-  return regionDigest(site);
+export function k8sOwnerLabelValue(site: K8sRegionConfig): string {
+  return regionScopedHash(site);
 }
 
 /** `mark` distinguishes the program from others with the same deployment and role. */
-export function toWorkload(
-  site: RegionConfig,
+export function toK8sWorkload(
+  site: K8sRegionConfig,
   spec: InstanceSpec,
-  role: Workload["role"],
+  role: K8sWorkload["role"],
   mark = "",
-): Workload {
+): K8sWorkload {
   return { name: objectName(site, spec.deployment, spec.worker ?? role, role, mark), role, spec };
 }
 
@@ -103,18 +106,18 @@ export function toWorkload(
  * installations that share a namespace.
  */
 function objectName(
-  site: RegionConfig,
+  site: K8sRegionConfig,
   deployment: string,
   what: string,
   ...more: readonly unknown[]
 ): string {
   const words = `${deployment}-${what}`.toLowerCase().replaceAll(/[^a-z0-9]+/g, "-");
-  const digest = regionDigest(site, deployment, what, ...more).slice(0, 8);
+  const digest = regionScopedHash(site, deployment, what, ...more).slice(0, 8);
   return `${words.slice(0, NAME_LETTERS).replace(/-$/, "")}-${digest}`;
 }
 
-export function specVersion(site: RegionConfig, { image, start, variables }: InstanceSpec): string {
-  return regionDigest(site, image, start, variables);
+export function specHash(site: K8sRegionConfig, { image, start, variables }: InstanceSpec): string {
+  return regionScopedHash(site, image, start, variables);
 }
 
 /**
@@ -127,11 +130,11 @@ export function appPort({ port, cluster, deployment }: InstanceSpec): number {
 }
 
 /** Returns a program's objects in the order in which they are applied. */
-export function buildManifests(
-  site: RegionConfig,
-  program: Workload,
-  pull: ImagePull,
-): readonly DesiredObject[] {
+export function buildK8sManifests(
+  site: K8sRegionConfig,
+  program: K8sWorkload,
+  pull: ImagePullSpec,
+): readonly DesiredK8sObject[] {
   const secrets = buildSecrets(site, program.spec, pull);
   const template = buildTemplate(site, program, pull, secrets);
   const all = [
@@ -140,39 +143,43 @@ export function buildManifests(
     ...buildWorkload(site, program, template),
   ];
   return all.map((object) => {
-    const annotations = { ...object.metadata.annotations, [ANNOTATIONS.digest]: regionDigest(site, object) };
+    const annotations = {
+      ...object.metadata.annotations,
+      [K8S_ANNOTATIONS.digest]: regionScopedHash(site, object),
+    };
     return { ...object, metadata: { ...object.metadata, annotations } };
   });
 }
 
-function buildLabels(site: RegionConfig, deployment: string): Readonly<Record<string, string>> {
+function buildLabels(site: K8sRegionConfig, deployment: string): Readonly<Record<string, string>> {
   return {
     "app.kubernetes.io/managed-by": FIELD_MANAGER,
-    [LABELS.owner]: ownerLabel(site),
-    [LABELS.deployment]: deployment,
+    [K8S_LABELS.owner]: k8sOwnerLabelValue(site),
+    [K8S_LABELS.deployment]: deployment,
   };
 }
 
 function buildObject(
-  kind: ResourceKind,
-  metadata: ClusterObject["metadata"],
+  kind: ManagedK8sKind,
+  metadata: K8sObject["metadata"],
   content: object,
-): DesiredObject {
-  return { apiVersion: RESOURCE_KINDS[kind][0], kind, metadata, ...content } as DesiredObject;
+): DesiredK8sObject {
+  return { apiVersion: MANAGED_K8S_RESOURCES[kind][0], kind, metadata, ...content } as DesiredK8sObject;
 }
 
 /** Builds the Secrets, which all programs of a deployment share. */
-function buildSecrets(site: RegionConfig, spec: InstanceSpec, { reference, credentials }: ImagePull) {
+function buildSecrets(site: K8sRegionConfig, spec: InstanceSpec, { reference, credentials }: ImagePullSpec) {
   const { deployment } = spec;
-  const variables = withServiceLinks(spec.variables ?? {}, spec.cluster?.discovery, site.region);
-  const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): DesiredObject => {
+  const variables = withK8sServiceUrls(spec.variables ?? {}, spec.cluster?.discovery, site.region);
+  const secret = (name: string, type: string, texts: Readonly<Record<string, string>>): DesiredK8sObject => {
     const data = Object.fromEntries(
       Object.entries(texts).map(([key, text]) => [key, Buffer.from(text).toString("base64")]),
     );
     return buildObject("Secret", { name, labels: buildLabels(site, deployment) }, { type, data });
   };
-  const auth = pullSecretLogin(credentials);
-  const auths = auth === undefined ? undefined : { [storedImageName(reference).registry ?? ""]: { auth } };
+  const auth = encodePullSecretLogin(credentials);
+  const auths =
+    auth === undefined ? undefined : { [parseStoredImageName(reference).registry ?? ""]: { auth } };
   return {
     variables: secret(objectName(site, deployment, "variables", variables), "Opaque", {
       PYTHONUNBUFFERED: "1",
@@ -188,23 +195,23 @@ function buildSecrets(site: RegionConfig, spec: InstanceSpec, { reference, crede
 }
 
 function buildTemplate(
-  site: RegionConfig,
-  program: Workload,
-  pull: ImagePull,
+  site: K8sRegionConfig,
+  program: K8sWorkload,
+  pull: ImagePullSpec,
   secrets: ReturnType<typeof buildSecrets>,
 ) {
   const { name, role, spec } = program;
   const isPersistent = role === "web" || role === "worker";
   const labels = {
-    ...(usesDiscovery(spec.cluster?.discovery, site.region) && standardLabels(role, spec)),
+    ...(usesServiceDiscovery(spec.cluster?.discovery, site.region) && standardLabels(role, spec)),
     ...buildLabels(site, spec.deployment),
-    [LABELS.program]: name,
-    [LABELS.role]: role,
+    [K8S_LABELS.program]: name,
+    [K8S_LABELS.role]: role,
   };
   const annotations = {
-    [ANNOTATIONS.version]: specVersion(site, spec),
-    ...(spec.files !== undefined && { [ANNOTATIONS.environment]: spec.files }),
-    ...(spec.worker !== undefined && { [ANNOTATIONS.worker]: spec.worker }),
+    [K8S_ANNOTATIONS.version]: specHash(site, spec),
+    ...(spec.files !== undefined && { [K8S_ANNOTATIONS.environment]: spec.files }),
+    ...(spec.worker !== undefined && { [K8S_ANNOTATIONS.worker]: spec.worker }),
   };
   const hasAccount = podPatches(program).some((each) => each.spec?.template?.spec?.serviceAccountName);
   const pod = {
@@ -242,7 +249,7 @@ function buildTemplate(
   return withDefaultRequests(patched, spec, site.region);
 }
 
-function buildContainer({ region }: RegionConfig, { role, spec }: Workload): object {
+function buildContainer({ region }: K8sRegionConfig, { role, spec }: K8sWorkload): object {
   const { deployment, start, memoryBytes, cpus, health, protocol, host } = spec;
   const port = appPort(spec);
   // Escape "$", because Kubernetes expands $(NAME) and turns $$ into $.
@@ -271,38 +278,38 @@ function buildContainer({ region }: RegionConfig, { role, spec }: Workload): obj
 }
 
 function buildWorkload(
-  site: RegionConfig,
-  program: Workload,
+  site: K8sRegionConfig,
+  program: K8sWorkload,
   template: ReturnType<typeof buildTemplate>,
-): readonly DesiredObject[] {
+): readonly DesiredK8sObject[] {
   const { name, role, spec } = program;
   const { count = 1, cluster, worker } = spec;
   if (role === "run") return [buildObject("Pod", { ...template.metadata, name }, { spec: template.spec })];
   const metadata = {
     name,
-    labels: { ...buildLabels(site, spec.deployment), [LABELS.program]: name, [LABELS.role]: role },
+    labels: { ...buildLabels(site, spec.deployment), [K8S_LABELS.program]: name, [K8S_LABELS.role]: role },
   };
-  const documents = (kind: PatchDocument["kind"]): readonly PatchDocument[] =>
+  const documents = (kind: K8sPatch["kind"]): readonly K8sPatch[] =>
     selectPatches(cluster?.patch ?? [], kind, role === "release" ? undefined : (worker ?? "web"));
-  const patched = (kind: PatchDocument["kind"], content: object): DesiredObject =>
+  const patched = (kind: K8sPatch["kind"], content: object): DesiredK8sObject =>
     documents(kind).reduce(
       (object, each) =>
-        selectMerger(program)(object, {
+        selectPatchMerger(program)(object, {
           metadata: { ...each.metadata, name },
           spec: { ...each.spec, template: undefined },
-        }) as DesiredObject,
+        }) as DesiredK8sObject,
       buildObject(kind, metadata, { spec: content }),
     );
   // A failed pod is not retried, because the command may have done part of its work.
   if (role === "release") return [patched("Job", { backoffLimit: 0, template: withStopDelay(template) })];
-  const selector = { matchLabels: { [LABELS.program]: name } };
-  const ifNeeded = (kind: PatchDocument["kind"], content: object): readonly DesiredObject[] =>
+  const selector = { matchLabels: { [K8S_LABELS.program]: name } };
+  const ifNeeded = (kind: K8sPatch["kind"], content: object): readonly DesiredK8sObject[] =>
     documents(kind).length > 0 && count > 0 ? [patched(kind, content)] : [];
   const strategy = role === "worker" ? { type: "Recreate" } : { rollingUpdate: { maxUnavailable: 0 } };
   return [
     patched("Deployment", { replicas: count, selector, strategy, revisionHistoryLimit: 0, template }),
     ...ifNeeded("HorizontalPodAutoscaler", {
-      scaleTargetRef: { apiVersion: RESOURCE_KINDS.Deployment[0], kind: "Deployment", name },
+      scaleTargetRef: { apiVersion: MANAGED_K8S_RESOURCES.Deployment[0], kind: "Deployment", name },
       minReplicas: count,
     }),
     ...ifNeeded("PodDisruptionBudget", { selector }),
@@ -317,10 +324,10 @@ function standardLabels(role: string, spec: InstanceSpec): Readonly<Record<strin
   const { place = "", patch = [] } = spec.cluster ?? {};
   const [project = ""] = place.split("/");
   const labels = {
-    "app.kubernetes.io/name": hostLabel(project),
-    "app.kubernetes.io/instance": hostLabel(place),
+    "app.kubernetes.io/name": toDnsLabel(project),
+    "app.kubernetes.io/instance": toDnsLabel(place),
     "app.kubernetes.io/version": spec.deployment,
-    "app.kubernetes.io/component": hostLabel(spec.worker ?? role),
+    "app.kubernetes.io/component": toDnsLabel(spec.worker ?? role),
   };
   const patched = new Set(patch.flatMap((each) => Object.keys(each.spec?.template?.metadata?.labels ?? {})));
   return Object.fromEntries(Object.entries(labels).filter(([name]) => !patched.has(name)));

@@ -6,25 +6,25 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorReason } from "../../model/error-reason.ts";
-import type { PullResolver } from "../../model/interfaces/images.ts";
-import type { PreflightRequest, PreflightResult } from "../../model/interfaces/region.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { PullSpecProvider } from "../../model/interfaces/images.ts";
+import type { PreflightPrograms, PreflightResult } from "../../model/interfaces/region.ts";
 import { omit } from "../../model/patch/cluster-patch.ts";
 import { ANTI_AFFINITY_WARNING, hasVersionAntiAffinity } from "./anti-affinity.ts";
-import { ApiError, isApiStatus } from "./cluster-api.ts";
+import { ApiError, isK8sApiError } from "./cluster-api.ts";
 import {
-  buildManifests,
-  toWorkload,
-  type Workload,
-  type RegionConfig,
-  type DesiredObject,
+  buildK8sManifests,
+  toK8sWorkload,
+  type K8sWorkload,
+  type K8sRegionConfig,
+  type DesiredK8sObject,
 } from "./desired-objects.ts";
-import { checkGrants } from "./grants.ts";
+import { checkPatchRefGrants } from "./grants.ts";
 import { matchesSelector } from "./label-selector.ts";
 import { missingFieldPaths } from "./manual-changes.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { checkOverriddenSettings } from "./overridden-settings.ts";
-import { RESOURCE_KINDS, LABELS, type ClusterObject } from "./resource-kinds.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { checkPatchOverriddenSettings } from "./overridden-settings.ts";
+import { MANAGED_K8S_RESOURCES, K8S_LABELS, type K8sObject } from "./resource-kinds.ts";
 
 const RETRY_MS = 2_000;
 /** Matches a rejection by admission control. Other 403 responses concern Slipway's permissions or the namespace. */
@@ -37,10 +37,10 @@ const NOT_SET_UP = /serviceaccount "default" not found|status unknown for quota/
 const QUOTA = /exceeded quota/;
 const NO_DRY_RUN = /does not support dry run/;
 
-export interface DryRunOptions {
-  readonly namespace: NamespaceCache;
-  readonly site: RegionConfig;
-  readonly images: PullResolver;
+export interface K8sDryRunOptions {
+  readonly namespace: K8sNamespaceCache;
+  readonly site: K8sRegionConfig;
+  readonly images: PullSpecProvider;
   /** How long a quota may block the pods. */
   readonly rolloutMs: number;
   /** How long a deployment waits for this region if it can proceed without it. */
@@ -69,19 +69,22 @@ interface Findings {
 }
 
 /** See `Region.check`. */
-export async function dryRun(request: PreflightRequest, options: DryRunOptions): Promise<PreflightResult> {
+export async function k8sDryRun(
+  request: PreflightPrograms,
+  options: K8sDryRunOptions,
+): Promise<PreflightResult> {
   const { site, images, signal, onWait } = options;
   const { web, workers, release, isDispensable } = request;
   const programs = [
-    toWorkload(site, web, "web"),
-    ...workers.map((spec) => toWorkload(site, spec, "worker")),
-    ...(release === undefined ? [] : [toWorkload(site, { ...web, start: release }, "release", release)]),
+    toK8sWorkload(site, web, "web"),
+    ...workers.map((spec) => toK8sWorkload(site, spec, "worker")),
+    ...(release === undefined ? [] : [toK8sWorkload(site, { ...web, start: release }, "release", release)]),
   ];
   const pull = await images.pullOf(web.image ?? "");
-  const desired = new Map(programs.map((program) => [program, buildManifests(site, program, pull)]));
+  const desired = new Map(programs.map((program) => [program, buildK8sManifests(site, program, pull)]));
   const started = Date.now();
   for (let delayedMs = 0; ; await sleep(RETRY_MS, undefined, { signal })) {
-    const outcome = await attempt(desired, request, options).catch((error: unknown) => errorReason(error));
+    const outcome = await attempt(desired, request, options).catch((error: unknown) => errorSummary(error));
     signal.throwIfAborted();
     if (typeof outcome === "string") {
       if (Date.now() - started > options.dispensableMs && isDispensable("unreachable"))
@@ -106,12 +109,12 @@ export async function dryRun(request: PreflightRequest, options: DryRunOptions):
 
 /** Runs the dry run once. Throws if the cluster neither accepts nor rejects the objects. */
 async function attempt(
-  desired: ReadonlyMap<Workload, readonly DesiredObject[]>,
-  { web, replacesLive }: PreflightRequest,
-  options: DryRunOptions,
+  desired: ReadonlyMap<K8sWorkload, readonly DesiredK8sObject[]>,
+  { web, replacesLive }: PreflightPrograms,
+  options: K8sDryRunOptions,
 ): Promise<Findings> {
   const findings: Findings = { problems: new Map(), warnings: new Map(), delays: new Map() };
-  const { missing, absent } = await checkGrants(options.namespace, web, options.signal);
+  const { missing, absent } = await checkPatchRefGrants(options.namespace, web, options.signal);
   for (const { reason } of missing) findings.problems.set(reason, []);
   for (const { kind, name } of absent)
     findings.warnings.set(
@@ -119,7 +122,7 @@ async function attempt(
       [],
     );
   if (missing.length === 0) {
-    const { problems, warnings } = await checkOverriddenSettings(options.namespace, web, options.signal);
+    const { problems, warnings } = await checkPatchOverriddenSettings(options.namespace, web, options.signal);
     for (const problem of problems) findings.problems.set(problem, []);
     for (const warning of warnings) findings.warnings.set(warning, []);
   }
@@ -156,12 +159,12 @@ async function attempt(
  * budgets select, so its node cannot be drained.
  */
 async function budgetWarnings(
-  namespace: NamespaceCache,
-  objects: readonly DesiredObject[],
+  namespace: K8sNamespaceCache,
+  objects: readonly DesiredK8sObject[],
 ): Promise<readonly string[]> {
   if (!objects.some(({ kind }) => kind === "PodDisruptionBudget")) return [];
-  const template = objects.find(({ kind }) => kind === "Deployment")?.spec?.["template"] as ClusterObject;
-  const { items } = await namespace.api.list(namespace.pathOf("PodDisruptionBudget"), `!${LABELS.owner}`);
+  const template = objects.find(({ kind }) => kind === "Deployment")?.spec?.["template"] as K8sObject;
+  const { items } = await namespace.api.list(namespace.pathOf("PodDisruptionBudget"), `!${K8S_LABELS.owner}`);
   return items
     .filter(({ spec }) => matchesSelector(spec?.["selector"], template.metadata.labels ?? {}))
     .map(
@@ -175,7 +178,7 @@ async function budgetWarnings(
  * Returns a function that adds a dry-run result to `findings`. If `needsCapacity` is true, the pods must fit into the quota now.
  * If it is false, they can use the quota that is freed by the pods they replace.
  */
-function reporter(findings: Findings, { metadata }: DesiredObject, owner: string, needsCapacity: boolean) {
+function reporter(findings: Findings, { metadata }: DesiredK8sObject, owner: string, needsCapacity: boolean) {
   return (kind: string, { errors, warnings }: Verdict): void => {
     const add = (messages: Messages, message: string): void => {
       const general = message
@@ -202,12 +205,15 @@ function toLines(messages: Messages): readonly string[] {
  * Builds a sample pod. If the service account does not exist, omits it from the pod. That problem has already been reported,
  * and it would stop the request before the later admission plugins run.
  */
-function samplePod({ kind, metadata: { name }, spec }: DesiredObject, lacksAccount: boolean): DesiredObject {
-  const template = spec?.["template"] as Required<ClusterObject>;
+function samplePod(
+  { kind, metadata: { name }, spec }: DesiredK8sObject,
+  lacksAccount: boolean,
+): DesiredK8sObject {
+  const template = spec?.["template"] as Required<K8sObject>;
   // Some policies reject pods without a controller.
   const controller = kind === "Job" ? kind : "ReplicaSet";
   const owner = {
-    apiVersion: RESOURCE_KINDS[kind][0],
+    apiVersion: MANAGED_K8S_RESOURCES[kind][0],
     kind: controller,
     name,
     uid: randomUUID(),
@@ -215,7 +221,7 @@ function samplePod({ kind, metadata: { name }, spec }: DesiredObject, lacksAccou
   };
   const metadata = { ...template.metadata, name, ownerReferences: [owner] };
   const pod = omit(template.spec, lacksAccount ? ["serviceAccountName"] : []);
-  return { apiVersion: RESOURCE_KINDS.Pod[0], kind: "Pod", metadata, spec: pod } as DesiredObject;
+  return { apiVersion: MANAGED_K8S_RESOURCES.Pod[0], kind: "Pod", metadata, spec: pod } as DesiredK8sObject;
 }
 
 interface Verdict {
@@ -226,8 +232,8 @@ interface Verdict {
 }
 
 async function submit(
-  object: DesiredObject,
-  options: DryRunOptions,
+  object: DesiredK8sObject,
+  options: K8sDryRunOptions,
   fieldValidation = "Strict",
 ): Promise<Verdict> {
   const { namespace, site, signal, onWarning } = options;
@@ -242,7 +248,7 @@ async function submit(
   } as const;
   try {
     const stored = await namespace.creatingIfMissing(
-      () => namespace.api.call<ClusterObject>(namespace.pathOf(object.kind), call),
+      () => namespace.api.call<K8sObject>(namespace.pathOf(object.kind), call),
       (message) => onWarning(`${site.region}: ${message}`),
     );
     // Detect fields that the API server silently dropped because their feature gate is off. Skip pods, because admission
@@ -259,7 +265,7 @@ async function submit(
     if (error.status === 409) return { errors: [], warnings, isSettled: true };
     if (NO_DRY_RUN.test(details)) return { errors: [], warnings: [...warnings, details], isSettled: false };
     if (REJECTED.test(details)) return { errors: [details], warnings, isSettled: false };
-    if (!isApiStatus(error, 400, 413, 422)) throw error;
+    if (!isK8sApiError(error, 400, 413, 422)) throw error;
     const [, unknown] = /strict decoding error: (.*)/.exec(details) ?? [];
     if (unknown === undefined || fieldValidation !== "Strict")
       return { errors: [details], warnings, isSettled: true };

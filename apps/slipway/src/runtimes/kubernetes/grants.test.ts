@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { withPlaceholderRefs } from "../../model/patch/kubernetes-references.ts";
+import { maskMissingK8sRefs } from "../../model/patch/kubernetes-references.ts";
 import { ApiError } from "./cluster-api.ts";
-import { checkGrants } from "./grants.ts";
+import { checkPatchRefGrants } from "./grants.ts";
 
 const ofPods = (spec) => ({ kind: "Deployment", spec: { template: { spec } } });
 const inApp = (fields) => ofPods({ containers: [{ name: "app", ...fields }] });
@@ -31,10 +31,12 @@ it("an optional object needs a grant only if it exists, and references to an abs
     }),
   ];
   const patch = patchWith("gone");
-  const { missing, absent } = await checkGrants(namespace, { cluster: { patch, place: "shop/test" } });
+  const { missing, absent } = await checkPatchRefGrants(namespace, {
+    cluster: { patch, place: "shop/test" },
+  });
   assert.deepEqual(
     missing.map(({ kind, name }) => `${kind} ${name}`),
     ["Secret foreign", "ConfigMap gone"],
   );
-  assert.deepEqual(withPlaceholderRefs(patch, absent), patchWith("slipway-absent-optional-object"));
+  assert.deepEqual(maskMissingK8sRefs(patch, absent), patchWith("slipway-absent-optional-object"));
 });

@@ -5,8 +5,8 @@ import { it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { ClusterApi } from "./cluster-api.ts";
-import { Informer } from "./informer.ts";
+import { K8sApiClient } from "./cluster-api.ts";
+import { K8sInformer } from "./informer.ts";
 
 const pod = (name, resourceVersion) => ({ metadata: { name, resourceVersion } });
 const event = (type, object) => `${JSON.stringify({ type, object })}\n`;
@@ -40,8 +40,8 @@ it("a mirror resumes its watch, and lists again when the watch expires, times ou
   const closing = new AbortController();
   t.after(() => (closing.abort(), server.close()));
   const access = { server: new URL(`http://127.0.0.1:${server.address().port}`), tls: {} };
-  const api = new ClusterApi({ get: async () => access, refused() {} }, closing.signal);
-  const informer = new Informer({ api, path: "/pods", labelSelector: "", onChange() {}, watchMs: 1_000 });
+  const api = new K8sApiClient({ get: async () => access, refused() {} }, closing.signal);
+  const informer = new K8sInformer({ api, path: "/pods", labelSelector: "", onChange() {}, watchMs: 1_000 });
   void informer.run(closing.signal);
   await until(() => requested.length === 8);
   assert.deepEqual(requested, [

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorReason } from "../../model/error-reason.ts";
-import { ApiError, isApiStatus, responseLines, type ClusterApi } from "./cluster-api.ts";
-import type { ClusterObject } from "./resource-kinds.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { ApiError, isK8sApiError, readResponseLines, type K8sApiClient } from "./cluster-api.ts";
+import type { K8sObject } from "./resource-kinds.ts";
 
 /** The API server ends each watch after this time. A watch that lasts much longer has silently lost its connection. */
 const WATCH_MS = 20_000;
@@ -10,31 +10,31 @@ const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 5_000;
 const GONE = 410;
 
-export interface InformerOptions {
-  readonly api: ClusterApi;
+export interface K8sInformerOptions {
+  readonly api: K8sApiClient;
   readonly path: string;
   readonly labelSelector: string;
   readonly fieldSelector?: string;
   readonly onChange: () => void;
   /** The objects that Slipway last saw before it restarted. */
-  readonly known?: readonly ClusterObject[];
+  readonly known?: readonly K8sObject[];
   readonly watchMs?: number;
 }
 
 type WatchEvent =
-  | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: ClusterObject }
+  | { readonly type: "ADDED" | "MODIFIED" | "DELETED" | "BOOKMARK"; readonly object: K8sObject }
   | { readonly type: "ERROR"; readonly object: { readonly code: number; readonly message: string } };
 
 /** A local cache of Slipway's objects of one kind. It keeps the last known state while the API server is unreachable. */
-export class Informer {
+export class K8sInformer {
   /** Objects by name. */
-  objects: Map<string, ClusterObject>;
+  objects: Map<string, K8sObject>;
   /** True if the objects have been listed and no request has failed since. */
   isCurrent = false;
   failure: string | undefined = undefined;
-  readonly #options: InformerOptions;
+  readonly #options: K8sInformerOptions;
 
-  constructor(options: InformerOptions) {
+  constructor(options: K8sInformerOptions) {
     this.#options = options;
     this.objects = byName(options.known ?? []);
   }
@@ -53,10 +53,10 @@ export class Informer {
           version = await this.#watch(version, signal);
       } catch (error) {
         // An interrupted or expired watch is not a failure, as long as the next list succeeds.
-        if (!this.isCurrent || isApiStatus(error, 403)) this.failure = errorReason(error);
+        if (!this.isCurrent || isK8sApiError(error, 403)) this.failure = errorSummary(error);
         this.isCurrent = false;
         if (!signal.aborted) onChange();
-        if (isApiStatus(error, GONE)) pauseMs = PAUSE_MS;
+        if (isK8sApiError(error, GONE)) pauseMs = PAUSE_MS;
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => undefined);
     }
@@ -76,7 +76,7 @@ export class Informer {
     };
     const pause = sleep(PAUSE_MS); // Avoids a busy loop if a proxy ends each watch immediately.
     let version = from;
-    for await (const line of responseLines(
+    for await (const line of readResponseLines(
       await api.stream(path, { query, idleMs: 1.5 * watchMs, signal }),
     )) {
       const { type, object } = JSON.parse(line.toString()) as WatchEvent;
@@ -92,6 +92,6 @@ export class Informer {
   }
 }
 
-function byName(objects: readonly ClusterObject[]): Map<string, ClusterObject> {
+function byName(objects: readonly K8sObject[]): Map<string, K8sObject> {
   return new Map(objects.map((object) => [object.metadata.name, object]));
 }

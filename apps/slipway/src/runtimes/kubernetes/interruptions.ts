@@ -4,12 +4,12 @@
  */
 
 import {
-  getCondition,
+  k8sCondition,
   appContainerStatus,
-  type ClusterObject,
-  type StatusCondition,
+  type K8sObject,
+  type K8sStatusCondition,
 } from "./resource-kinds.ts";
-import { trimMessage } from "./start-blockers.ts";
+import { normalizeK8sText } from "./start-blockers.ts";
 
 /** Messages keyed by the reason in the `DisruptionTarget` condition or in the pod's status. */
 const CAUSES: Readonly<Record<string, string>> = {
@@ -38,8 +38,8 @@ export interface PodInterruption {
  * Returns the Job's failure condition as soon as the Job controller has decided that the Job failed. Checks `FailureTarget`
  * first, because `Failed` is set only after the pod has terminated.
  */
-export function jobFailure(job: ClusterObject | undefined): StatusCondition | undefined {
-  return [getCondition(job, "FailureTarget"), getCondition(job, "Failed")].find(
+export function k8sJobFailure(job: K8sObject | undefined): K8sStatusCondition | undefined {
+  return [k8sCondition(job, "FailureTarget"), k8sCondition(job, "Failed")].find(
     (each) => each?.status === "True",
   );
 }
@@ -49,17 +49,17 @@ export function jobFailure(job: ClusterObject | undefined): StatusCondition | un
  * pod. It is needed because the pod's final deletion overwrites the original interruption time.
  */
 export function podInterruption(
-  pod: ClusterObject | undefined,
-  job?: ClusterObject,
+  pod: K8sObject | undefined,
+  job?: K8sObject,
   earlier?: PodInterruption,
 ): PodInterruption | undefined {
   const signs: { readonly reason: string; readonly at: number }[] = [];
-  const failed = jobFailure(job);
+  const failed = k8sJobFailure(job);
   const failedAt = Date.parse(failed?.lastTransitionTime ?? "");
   if (failed?.reason === "DeadlineExceeded") signs.push({ reason: describeCause(failed), at: failedAt });
   // The kubelet reports its own evictions only after it has stopped the containers.
   if (pod?.status?.reason !== undefined) signs.push({ reason: describeCause(pod.status), at: 0 });
-  const disruption = getCondition(pod, "DisruptionTarget");
+  const disruption = k8sCondition(pod, "DisruptionTarget");
   if (disruption?.status === "True") {
     const isByKubelet = disruption.reason === "TerminationByKubelet";
     signs.push({
@@ -76,7 +76,7 @@ export function podInterruption(
   // of an interruption or the pod is gone.
   if (earlier !== undefined && (signs.length > 0 || pod === undefined)) signs.push(earlier);
   if (failed !== undefined && appContainerStatus(pod)?.state?.terminated?.exitCode === 0)
-    signs.push({ reason: `its Job failed: ${trimMessage(failed.message)}`, at: failedAt });
+    signs.push({ reason: `its Job failed: ${normalizeK8sText(failed.message)}`, at: failedAt });
   const [first] = signs;
   const times = signs.map(({ at }) => at).filter((at) => !Number.isNaN(at));
   return first && { reason: first.reason, at: times.length === 0 ? 0 : Math.min(...times) };
@@ -86,11 +86,11 @@ export function podInterruption(
  * Returns whether the command exited before the interruption. Cluster timestamps have one-second resolution, so a command
  * that exits in the same second counts as interrupted.
  */
-export function exitedBeforeInterrupt(pod: ClusterObject, { at }: PodInterruption): boolean {
+export function podExitedBeforeInterrupt(pod: K8sObject, { at }: PodInterruption): boolean {
   return Date.parse(appContainerStatus(pod)?.state?.terminated?.finishedAt ?? "") < at;
 }
 
-function describeCause({ reason = "", message }: Pick<StatusCondition, "reason" | "message">): string {
+function describeCause({ reason = "", message }: Pick<K8sStatusCondition, "reason" | "message">): string {
   const cause = CAUSES[reason] ?? "its pod was stopped by the cluster";
-  return message === undefined ? cause : `${cause} (${trimMessage(message)})`;
+  return message === undefined ? cause : `${cause} (${normalizeK8sText(message)})`;
 }

@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 
 import { needsPosix } from "@holdfast/testkit";
 
-import { ClusterAccessSource } from "./cluster-access.ts";
-import { ClusterApi } from "./cluster-api.ts";
+import { K8sConfigLoader } from "./cluster-access.ts";
+import { K8sApiClient } from "./cluster-api.ts";
 import { selectKubeContext } from "./kubeconfig.ts";
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";
 
@@ -13,7 +13,7 @@ describe("Slipway uses a kubeconfig with", { skip: needsPosix("shell scripts") }
   for (const [name, input] of Object.entries(KUBECONFIG_CASES))
     it(name, async (t) => {
       const { kubeconfig, environment, expected } = await prepareCase(t, input);
-      const api = new ClusterApi(new ClusterAccessSource({ kubeconfig }, environment), t.signal);
+      const api = new K8sApiClient(new K8sConfigLoader({ kubeconfig }, environment), t.signal);
       if (expected === undefined) return assert.rejects(api.call("/version"), /CERT|UNABLE_TO/);
       assert.deepEqual(await api.call("/version"), expected);
       assert.deepEqual(await api.call("/version", { method: "POST", body: {} }), expected);
@@ -25,7 +25,7 @@ it("names a proxy that rejects its password, and omits the password", async (t) 
     const { kubeconfig } = await prepareCase(t, { proxy: [scheme, "proxy-url"], seen: undefined });
     writeFileSync(kubeconfig, readFileSync(kubeconfig, "utf8").replace("p%40ss", "hunter2"));
     await assert.rejects(
-      new ClusterApi(new ClusterAccessSource({ kubeconfig }, {}), t.signal).call("/version"),
+      new K8sApiClient(new K8sConfigLoader({ kubeconfig }, {}), t.signal).call("/version"),
       /\(the proxy 127\.0\.0\.1:\d+ failed: it (responded with 407|rejected the user name or password)\)$/,
     );
   }
@@ -34,7 +34,7 @@ it("names a proxy that rejects its password, and omits the password", async (t) 
 it("shows the installation hint of a missing plugin", async (t) => {
   const exec = { apiVersion: "v1", command: "./missing", installHint: "Install\nit first" };
   const { kubeconfig } = await prepareCase(t, { user: { exec }, seen: undefined });
-  await assert.rejects(new ClusterAccessSource({ kubeconfig }, {}).get(), /\(ENOENT\)\. Install it first$/);
+  await assert.rejects(new K8sConfigLoader({ kubeconfig }, {}).get(), /\(ENOENT\)\. Install it first$/);
 });
 
 it("accepts YAML 1.1, and warns about fields that have no effect", () => {

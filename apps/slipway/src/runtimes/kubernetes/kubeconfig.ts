@@ -60,7 +60,7 @@ const entries = z.array(z.looseObject({ name: z.string() })).nullish();
 const file = z.object({ contexts: entries, clusters: entries, users: entries });
 const context = z.object({ cluster: text, user: text });
 
-export type ExecPlugin = z.infer<typeof plugin>;
+export type K8sExecPlugin = z.infer<typeof plugin>;
 
 export interface KubeContext {
   readonly cluster: z.infer<typeof cluster>;

@@ -3,60 +3,72 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { PullResolver } from "../../model/interfaces/images.ts";
+import type { PullSpecProvider } from "../../model/interfaces/images.ts";
 import type {
-  Address,
-  PreflightRequest,
+  HostPort,
+  PreflightPrograms,
   PreflightResult,
   DesiredInstances,
-  Instance,
+  AppInstance,
   InstanceSpec,
   Region,
   ResourceRequests,
-  RunningCommand,
-  VersionSpec,
+  RunningOneOffCommand,
+  DeploymentFilesSpec,
   WorkerReadiness,
 } from "../../model/interfaces/region.ts";
-import { patchReferences } from "../../model/patch/kubernetes-references.ts";
+import { k8sPatchRefs } from "../../model/patch/kubernetes-references.ts";
 import { imageRequiredError } from "../../model/run-plan.ts";
 import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { readLogTail } from "../local/log-reader.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
-import { CapacityPlanner } from "./capacity.ts";
-import { ClusterAccessSource } from "./cluster-access.ts";
-import { ClusterApi } from "./cluster-api.ts";
-import type { ClusterSettings } from "./cluster-settings.ts";
-import { defaultResources } from "./default-resources.ts";
-import { ownerLabel, type RegionConfig, specVersion, toWorkload, type Workload } from "./desired-objects.ts";
-import { dryRun } from "./dry-run.ts";
+import { PodCapacityPlanner } from "./capacity.ts";
+import { K8sConfigLoader } from "./cluster-access.ts";
+import { K8sApiClient } from "./cluster-api.ts";
+import type { K8sClusterSettings } from "./cluster-settings.ts";
+import { defaultK8sRequests } from "./default-resources.ts";
+import {
+  k8sOwnerLabelValue,
+  type K8sRegionConfig,
+  specHash,
+  toK8sWorkload,
+  type K8sWorkload,
+} from "./desired-objects.ts";
+import { k8sDryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
-import { jobFailure } from "./interruptions.ts";
-import { hasPodEnded, NamespaceCache } from "./namespace-cache.ts";
+import { k8sJobFailure } from "./interruptions.ts";
+import { hasPodEnded, K8sNamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
 import {
-  instanceStatus,
+  podInstanceStatus,
   podAddress,
   type PodInstance,
-  PodInstances,
-  toInstanceView,
+  PodHealthTracker,
+  podToAppInstance,
 } from "./pod-instances.ts";
-import { PodLogs } from "./pod-logs.ts";
+import { PodLogCollector } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
-import { Reconciler } from "./reconciler.ts";
-import { ReleaseJobs } from "./release-jobs.ts";
-import { getAnnotation, appContainerStatus, getLabel, LABELS, type ClusterObject } from "./resource-kinds.ts";
-import { rolloutSettings } from "./rollout-settings.ts";
+import { K8sReconciler } from "./reconciler.ts";
+import { K8sReleaseCommandJobs } from "./release-jobs.ts";
+import {
+  k8sAnnotation,
+  appContainerStatus,
+  labelValue,
+  K8S_LABELS,
+  type K8sObject,
+} from "./resource-kinds.ts";
+import { k8sRolloutSettings } from "./rollout-settings.ts";
 import { startPodCommand } from "./run-in-pod.ts";
-import { exitReason, lastAppExit, releaseWaitReason } from "./start-blockers.ts";
+import { podExitReason, lastAppExit, releaseCommandWaitText } from "./start-blockers.ts";
 import { RegionStateFile } from "./state-file.ts";
-import { WaitTimer, commandWaitReason, instancesWaitReason, type WaitReason } from "./wait-reasons.ts";
+import { PodWaitTimer, commandPodWaitReason, podsWaitReason, type PodWaitReason } from "./wait-reasons.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 /** A region's own settings, plus the settings and services that it gets from Slipway. */
-export interface KubernetesRegionOptions extends Omit<ClusterSettings, "name"> {
+export interface KubernetesRegionOptions extends Omit<K8sClusterSettings, "name"> {
   /** See `Site`. */
   readonly identity: string;
-  readonly images: PullResolver;
+  readonly images: PullSpecProvider;
   /** The file that stores the region's `Memory`. */
   readonly memory: string;
   readonly logPath: (name: string, deployment: string) => string;
@@ -86,20 +98,20 @@ export class KubernetesRegion implements Region {
   readonly takes = "images";
   readonly edge: ReplicatedEdge | undefined;
   readonly #options: KubernetesRegionOptions;
-  readonly #site: RegionConfig;
+  readonly #site: K8sRegionConfig;
   readonly #firstApply = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
   readonly #memory: RegionStateFile;
-  readonly #namespace: NamespaceCache;
-  readonly #reconciler: Reconciler;
-  readonly #instances: PodInstances;
-  readonly #logs: PodLogs;
-  readonly #capacity: CapacityPlanner;
-  readonly #releases: ReleaseJobs;
+  readonly #namespace: K8sNamespaceCache;
+  readonly #reconciler: K8sReconciler;
+  readonly #instances: PodHealthTracker;
+  readonly #logs: PodLogCollector;
+  readonly #capacity: PodCapacityPlanner;
+  readonly #releases: K8sReleaseCommandJobs;
   readonly #workers = new WorkerReadinessTracker({
     waitOf: (program) => this.#waitReason(program),
     isEarly: (program) => this.#isEarly(program),
-    minReadyMsOf: (program) => rolloutSettings(this.#site, program).minReadyMs,
+    minReadyMsOf: (program) => k8sRolloutSettings(this.#site, program).minReadyMs,
     waitTimer: () => this.#newWaitTimer(),
   });
   /** One entry for each call of `whenHealthy` in flight. */
@@ -108,12 +120,12 @@ export class KubernetesRegion implements Region {
   /** Called after each change and each tick. */
   readonly #waiters = new Set<() => void>();
   /** The running release commands and `slipway run` commands. Each `slipway run` command maps to its exit promise. */
-  readonly #commands = new Map<Workload, Promise<unknown> | undefined>();
+  readonly #commands = new Map<K8sWorkload, Promise<unknown> | undefined>();
   /** The reason each deployment's dry run is waiting. */
   readonly #checkNotes = new Map<string, string>();
   #desired: DesiredInstances | undefined = undefined;
   /** The web processes and workers of `#desired`. */
-  #programs: readonly Workload[] = [];
+  #programs: readonly K8sWorkload[] = [];
   /** The start time of the last reconciler pass. Reset to 0 when something changes. */
   #passedAt = 0;
   #isPassing = false;
@@ -127,20 +139,21 @@ export class KubernetesRegion implements Region {
     const site = (this.#site = { region: name, identity, graceMs: STOP_GRACE_MS });
     this.#memory = new RegionStateFile(options.memory);
     const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
-    const api = new ClusterApi(
-      new ClusterAccessSource(options, environment, onWarning),
-      this.#closing.signal,
-    );
+    const api = new K8sApiClient(new K8sConfigLoader(options, environment, onWarning), this.#closing.signal);
     const onChange = (): void => this.#changed();
-    const selector = `${LABELS.owner}=${ownerLabel(site)}`;
-    const namespace = new NamespaceCache({ api, name: options.namespace, selector, pods, onChange });
+    const selector = `${K8S_LABELS.owner}=${k8sOwnerLabelValue(site)}`;
+    const namespace = new K8sNamespaceCache({ api, name: options.namespace, selector, pods, onChange });
     this.#namespace = namespace;
     const isExclusive = options.edge === "replicated";
-    const programs = (): readonly Workload[] => this.#programs;
+    const programs = (): readonly K8sWorkload[] => this.#programs;
     this.edge = options.edge && new ReplicatedEdge({ namespace, site, isExclusive, programs, onChange });
-    this.#capacity = new CapacityPlanner(namespace, (program) => rolloutSettings(site, program), capacity);
-    this.#releases = new ReleaseJobs(namespace, releases);
-    this.#reconciler = new Reconciler({
+    this.#capacity = new PodCapacityPlanner(
+      namespace,
+      (program) => k8sRolloutSettings(site, program),
+      capacity,
+    );
+    this.#releases = new K8sReleaseCommandJobs(namespace, releases);
+    this.#reconciler = new K8sReconciler({
       namespace,
       site,
       images,
@@ -151,8 +164,8 @@ export class KubernetesRegion implements Region {
       onWarning,
       onAssigned: () => this.#saveState(),
     });
-    this.#instances = new PodInstances(namespace, instances, () => this.#refresh());
-    this.#logs = new PodLogs(namespace, logs);
+    this.#instances = new PodHealthTracker(namespace, instances, () => this.#refresh());
+    this.#logs = new PodLogCollector(namespace, logs);
   }
 
   apply(desired: DesiredInstances): void {
@@ -164,7 +177,7 @@ export class KubernetesRegion implements Region {
     this.#desired = desired;
     this.#firstApply.resolve();
     this.#programs = desired.instances.map((spec) =>
-      toWorkload(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
+      toK8sWorkload(this.#site, spec, spec.worker === undefined ? "web" : "worker"),
     );
     for (const program of this.#commands.keys())
       if (program.role === "run" && this.#webProgram(program.spec.deployment) === undefined)
@@ -176,13 +189,13 @@ export class KubernetesRegion implements Region {
     deployment: string,
     signal: AbortSignal,
     isDispensable?: () => boolean,
-  ): Promise<Address> {
+  ): Promise<HostPort> {
     const waitTimer = this.#newWaitTimer();
     const failed = `${deployment} did not become healthy in ${this.name}`;
     const call = { deployment };
     this.#awaited.add(call);
     this.#changed();
-    const result = await this.#until((): Address | WaitReason | undefined => {
+    const result = await this.#until((): HostPort | PodWaitReason | undefined => {
       const program = this.#webProgram(deployment);
       if (this.#desired === undefined) return undefined;
       if (program === undefined)
@@ -206,7 +219,7 @@ export class KubernetesRegion implements Region {
   }
 
   async defaultRequests(): Promise<ResourceRequests> {
-    return this.#options.requests ?? defaultResources(this.#namespace);
+    return this.#options.requests ?? defaultK8sRequests(this.#namespace);
   }
 
   lacksCapacity(deployment: string): boolean {
@@ -227,9 +240,9 @@ export class KubernetesRegion implements Region {
     await this.#until(() => (this.#desired === undefined || this.#isLeaving(deployment) ? undefined : true));
   }
 
-  list(): readonly Instance[] {
+  list(): readonly AppInstance[] {
     return this.#programs.flatMap((program) => {
-      const views = this.#instances.of(program).map(toInstanceView);
+      const views = this.#instances.of(program).map(podToAppInstance);
       const { deployment, worker } = program.spec;
       const missing = {
         deployment,
@@ -287,7 +300,7 @@ export class KubernetesRegion implements Region {
   /** Runs the release command as a Job. Its name is deterministic, so a retry finds the existing Job. */
   async runOnce(spec: InstanceSpec, command: string, signal: AbortSignal): Promise<void> {
     const { deployment } = spec;
-    const program = toWorkload(this.#site, { ...spec, start: command }, "release", command);
+    const program = toK8sWorkload(this.#site, { ...spec, start: command }, "release", command);
     const failed = `The release command "${command}" of ${deployment} failed`;
     const waitTimer = this.#newWaitTimer();
     this.#commands.set(program, undefined);
@@ -302,13 +315,13 @@ export class KubernetesRegion implements Region {
       }, signal);
       if ("stage" in reported) {
         if (reported.culprit !== undefined) await this.#logs.copyTail(reported.culprit);
-        const hasJobFailed = jobFailure(this.#namespace.get("Job", program.name)) !== undefined;
+        const hasJobFailed = k8sJobFailure(this.#namespace.get("Job", program.name)) !== undefined;
         const code = hasJobFailed ? "release_failed" : reported.code;
-        throw this.#failure(deployment, `${failed}: ${releaseWaitReason(reported)}`, { code });
+        throw this.#failure(deployment, `${failed}: ${releaseCommandWaitText(reported)}`, { code });
       }
       const [pod] = this.#namespace.listPods(program.name);
       const latest = Date.now() + LAST_LINES_MS;
-      const isLogDone = (ended: ClusterObject): boolean =>
+      const isLogDone = (ended: K8sObject): boolean =>
         this.#logs.isWhole(ended) ||
         this.#namespace.listPods(program.name).length === 0 ||
         Date.now() > latest;
@@ -318,7 +331,7 @@ export class KubernetesRegion implements Region {
       const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
       if (outcome.kind === "exited" && outcome.exitCode === 0) return;
       const exit = pod && lastAppExit(pod, spec.memoryBytes);
-      const reason = outcome.kind === "exited" ? (exit?.reason ?? exitReason(outcome)) : outcome.reason;
+      const reason = outcome.kind === "exited" ? (exit?.reason ?? podExitReason(outcome)) : outcome.reason;
       throw this.#failure(deployment, `${failed}: ${reason}`, {
         code: "release_failed",
         lastLines: exit?.lastLines ?? [],
@@ -329,14 +342,14 @@ export class KubernetesRegion implements Region {
     }
   }
 
-  startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+  startCommand(deployment: string, commandLine: string): Promise<RunningOneOffCommand | undefined> {
     const web = this.#webProgram(deployment);
     if (web === undefined) return Promise.resolve(undefined);
-    const program = toWorkload(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
+    const program = toK8sWorkload(this.#site, { ...web.spec, start: commandLine }, "run", randomUUID());
     const { name } = program;
     const namespace = this.#namespace;
     const waitTimer = this.#newWaitTimer();
-    const until = async (isSo: (pod: ClusterObject) => boolean): Promise<ClusterObject | undefined> =>
+    const until = async (isSo: (pod: K8sObject) => boolean): Promise<K8sObject | undefined> =>
       (await this.#until(() => {
         const pod = namespace.get("Pod", name);
         if (pod !== undefined && isSo(pod)) return pod;
@@ -370,15 +383,15 @@ export class KubernetesRegion implements Region {
   }
 
   /** Pulls nothing in advance. Each node pulls the image when a pod is scheduled on it. */
-  prepare({ image }: VersionSpec): Promise<void> {
+  prepare({ image }: DeploymentFilesSpec): Promise<void> {
     return image === undefined ? Promise.reject(imageRequiredError(this.name)) : Promise.resolve();
   }
 
-  async check(request: PreflightRequest, signal: AbortSignal): Promise<PreflightResult> {
+  async check(request: PreflightPrograms, signal: AbortSignal): Promise<PreflightResult> {
     const { deployment } = request.web;
     const { images, onWarning, rolloutTimeout = ROLLOUT_S } = this.#options;
     try {
-      return await dryRun(request, {
+      return await k8sDryRun(request, {
         namespace: this.#namespace,
         site: this.#site,
         images,
@@ -401,7 +414,7 @@ export class KubernetesRegion implements Region {
   async keepsFiles(deployment: string): Promise<boolean> {
     // After a restart, a workflow can call this before the region has received its programs.
     await this.#firstApply.promise;
-    const references = patchReferences(this.#webProgram(deployment)?.spec.cluster?.patch ?? []);
+    const references = k8sPatchRefs(this.#webProgram(deployment)?.spec.cluster?.patch ?? []);
     return references.some(({ kind }) => kind === "PersistentVolumeClaim");
   }
 
@@ -419,13 +432,13 @@ export class KubernetesRegion implements Region {
     return Promise.resolve();
   }
 
-  #webProgram(deployment: string): Workload | undefined {
+  #webProgram(deployment: string): K8sWorkload | undefined {
     return this.#programs.find(({ role, spec }) => role === "web" && spec.deployment === deployment);
   }
 
-  #currentInstances(program: Workload) {
-    const version = specVersion(this.#site, program.spec);
-    return this.#instances.of(program).filter(({ pod }) => getAnnotation(pod, "version") === version);
+  #currentInstances(program: K8sWorkload) {
+    const version = specHash(this.#site, program.spec);
+    return this.#instances.of(program).filter(({ pod }) => k8sAnnotation(pod, "version") === version);
   }
 
   #isAwaited(deployment: string): boolean {
@@ -434,7 +447,7 @@ export class KubernetesRegion implements Region {
 
   /** Returns true if another version of the environment is starting or running its release command. */
   #hasRival({ files, deployment }: InstanceSpec): boolean {
-    const isInFlight = (program: Workload): boolean =>
+    const isInFlight = (program: K8sWorkload): boolean =>
       program.role === "release" ||
       (this.#isAwaited(program.spec.deployment) && !this.#capacity.isLive(program));
     return [...this.#programs, ...this.#commands.keys()].some(
@@ -443,24 +456,24 @@ export class KubernetesRegion implements Region {
     );
   }
 
-  #waitReason(program: Workload): WaitReason | undefined {
+  #waitReason(program: K8sWorkload): PodWaitReason | undefined {
     const { name, role, spec } = program;
     const rejection = this.#reconciler.rejections.get(name);
     if (role === "release" || role === "run")
-      return commandWaitReason(this.#namespace, this.#namespace.listPods(name)[0], rejection);
+      return commandPodWaitReason(this.#namespace, this.#namespace.listPods(name)[0], rejection);
     // Apply `minReadySeconds` only before a traffic switch. On a restart of the live version, it would only delay requests.
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     const blocker = rejection ?? (role === "web" ? this.edge?.blocker : undefined);
-    return instancesWaitReason(this.#namespace, program, this.#currentInstances(program), blocker, {
+    return podsWaitReason(this.#namespace, program, this.#currentInstances(program), blocker, {
       pods: this.#capacity.requiredPods(program),
-      minReadyMs: isBeforeSwitch ? rolloutSettings(this.#site, program).minReadyMs : 0,
+      minReadyMs: isBeforeSwitch ? k8sRolloutSettings(this.#site, program).minReadyMs : 0,
     });
   }
 
-  #newWaitTimer(): WaitTimer {
+  #newWaitTimer(): PodWaitTimer {
     const { rolloutTimeout = ROLLOUT_S, healthTimeoutMs } = this.#options;
-    return new WaitTimer({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
+    return new PodWaitTimer({ rollout: 1_000 * rolloutTimeout, health: healthTimeoutMs });
   }
 
   #isLeaving(deployment: string): boolean {
@@ -468,23 +481,23 @@ export class KubernetesRegion implements Region {
       ({ spec }) => spec.deployment === deployment,
     );
     if (desired.length === 0 && this.#reconciler.placed.has(deployment)) return true;
-    const isSurplus = (pod: ClusterObject): boolean =>
-      !desired.some(({ name }) => name === getLabel(pod, "program"));
+    const isSurplus = (pod: K8sObject): boolean =>
+      !desired.some(({ name }) => name === labelValue(pod, "program"));
     return this.#namespace
       .all("Pod")
-      .some((pod) => getLabel(pod, "deployment") === deployment && !hasPodEnded(pod) && isSurplus(pod));
+      .some((pod) => labelValue(pod, "deployment") === deployment && !hasPodEnded(pod) && isSurplus(pod));
   }
 
   /** True if the program must wait for another version's worker, or for an abandoned release command, to exit. */
-  #isEarly({ role, name, spec }: Workload): boolean {
+  #isEarly({ role, name, spec }: K8sWorkload): boolean {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
     if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
     const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
-    const isBlocking = (pod: ClusterObject): boolean =>
-      getLabel(pod, "role") === role &&
+    const isBlocking = (pod: K8sObject): boolean =>
+      labelValue(pod, "role") === role &&
       !hasPodEnded(pod) &&
-      getAnnotation(pod, "environment") === spec.files &&
-      !going.includes(getLabel(pod, "deployment"));
+      k8sAnnotation(pod, "environment") === spec.files &&
+      !going.includes(labelValue(pod, "deployment"));
     const peers = role === "worker" ? (this.#options.peers?.() ?? []) : [];
     return [this, ...peers].some((region) => region.#namespace.all("Pod").some(isBlocking));
   }
@@ -492,7 +505,7 @@ export class KubernetesRegion implements Region {
   #failure(
     deployment: string,
     message: string,
-    wait: Pick<WaitReason, "code" | "lastLines"> = { code: "region_unhealthy" },
+    wait: Pick<PodWaitReason, "code" | "lastLines"> = { code: "region_unhealthy" },
   ): TerminalError {
     const lastLines = wait.lastLines?.length
       ? wait.lastLines
@@ -618,18 +631,18 @@ export class KubernetesRegion implements Region {
 
 /** Describes the unready pods and the manual scaling of a web process or a worker. `replicas` is the size of its Deployment. */
 function podNotes(
-  site: RegionConfig,
-  program: Workload,
+  site: K8sRegionConfig,
+  program: K8sWorkload,
   instances: readonly PodInstance[],
   replicas: number,
 ): readonly string[] {
   const notes = instances
-    .filter((instance) => instanceStatus(instance) === "unready")
+    .filter((instance) => podInstanceStatus(instance) === "unready")
     .map(
       ({ pod }) =>
         `the pod ${pod.metadata.name} is not ready: ${failingProbe(pod) ?? "a container is not running"}`,
     );
-  const { count, autoscaler } = rolloutSettings(site, program);
+  const { count, autoscaler } = k8sRolloutSettings(site, program);
   if (autoscaler !== undefined || replicas <= count) return notes;
   const scaled = `the Deployment ${program.name} has ${replicas} replicas instead of ${count} because of manual scaling`;
   return [...notes, `${scaled}. New versions keep that size until you change "instances" or scale it back`];

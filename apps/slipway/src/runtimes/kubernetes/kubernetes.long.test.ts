@@ -9,7 +9,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { buildKubeconfig } from "../../../test-servers/kubernetes-cluster.ts";
 import { nodeMissing } from "../../../test-servers/kubernetes-node.ts";
 import { enterNetns } from "../../../test-servers/network-namespace.ts";
-import { readPatch } from "../../model/patch/read-patch.ts";
+import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";
@@ -32,7 +32,7 @@ const OF_ONE_MACHINE =
 
 const patched = (spec, ...patch) => ({
   ...spec,
-  cluster: { place: "shop/production", patch: readPatch(patch) },
+  cluster: { place: "shop/production", patch: toStoredK8sPatch(patch) },
 });
 const ofPods = (spec) => ({ kind: "Deployment", spec: { template: { spec } } });
 const notesOf = (region, deployment) => region.notes().get(deployment)?.join("\n") ?? "";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { parseSettings } from "../../model/app-settings.ts";
+import { parseSlipwayJson } from "../../model/app-settings.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
@@ -15,7 +15,7 @@ const deployment = (name, pod, more = {}) => ({
 const app = (fields) => ({ containers: [{ name: "app", ...fields }] });
 
 function warningsOf(kubernetes, built = {}) {
-  const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
+  const { app: settings } = parseSlipwayJson(JSON.stringify({ kubernetes }));
   const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
   return createRunPlan(all, [{ name: "eu", takes: "images" }]).patchWarnings?.join("\n") ?? "";
 }

@@ -6,14 +6,14 @@ import { describe, it } from "node:test";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readImageSettings } from "../../builders/image-settings.ts";
-import { parseSettings } from "../../model/app-settings.ts";
+import { parseSlipwayJson } from "../../model/app-settings.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { patchDocumentSchema } from "../../model/patch/allowed-fields.ts";
-import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import { clusterSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
-import { buildManifests, toWorkload } from "./desired-objects.ts";
-import { checkGrants } from "./grants.ts";
-import { checkOverriddenSettings } from "./overridden-settings.ts";
+import { k8sPatchSchema } from "../../model/patch/allowed-fields.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { k8sInstanceSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
+import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
+import { checkPatchRefGrants } from "./grants.ts";
+import { checkPatchOverriddenSettings } from "./overridden-settings.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
@@ -27,12 +27,12 @@ const complete = (name, spec) => ({ ...ofPods(spec, { selector: {} }), metadata:
 
 function read(yaml) {
   const folder = new TemporaryDirectory().path;
-  writeFileSync(join(folder, PATCH_FILE), yaml);
+  writeFileSync(join(folder, K8S_PATCH_FILE), yaml);
   return readImageSettings(folder).kubernetes;
 }
 
 function planWith(kubernetes, built = {}) {
-  const { app: settings } = parseSettings(JSON.stringify({ kubernetes }));
+  const { app: settings } = parseSlipwayJson(JSON.stringify({ kubernetes }));
   const all = { artifact: {}, image: IMAGE, imageConfig: { port: 8080 }, start: "", settings, ...built };
   return createRunPlan(all, [{ name: "eu", takes: "images" }]);
 }
@@ -43,7 +43,7 @@ function objects(plan, role = "web") {
   };
   const terms = {
     ...baseInstanceSpec(plan),
-    ...clusterSpec(plan, { project: "shop", environment: "production" }),
+    ...k8sInstanceSpec(plan, { project: "shop", environment: "production" }),
   };
   const spec = {
     deployment: "shop-1",
@@ -54,7 +54,10 @@ function objects(plan, role = "web") {
     ...own,
   };
   return Object.fromEntries(
-    buildManifests(SITE, toWorkload(SITE, spec, role), { reference: IMAGE }).map((each) => [each.kind, each]),
+    buildK8sManifests(SITE, toK8sWorkload(SITE, spec, role), { reference: IMAGE }).map((each) => [
+      each.kind,
+      each,
+    ]),
   );
 }
 
@@ -259,7 +262,7 @@ describe("the traffic port of a manifest", () => {
     const fields = { envFrom: [{ secretRef: { name: "a" } }], readinessProbe: { httpGet: { port: 4000 } } };
     const namespace = { pathOf: () => "", api: { call: async () => ({ data: { PORT: btoa("4000") } }) } };
     const find = (document, port) =>
-      checkOverriddenSettings(namespace, {
+      checkPatchOverriddenSettings(namespace, {
         deployment: "a",
         port,
         cluster: { patch: planWith([document]).settings.kubernetes },
@@ -463,7 +466,7 @@ describe("a partial patch", () => {
     const metadata = { annotations: { "slipway/for": "a;b" } };
     const namespace = { name: "apps", pathOf: () => "", api: { call: async () => ({ metadata }) } };
     const patch = [ofPods({ imagePullSecrets: [{ name: "a$(b)" }, { name: "--all" }, { name: "ok" }] })];
-    const { missing } = await checkGrants(namespace, { cluster: { patch, place: "shop/test" } });
+    const { missing } = await checkPatchRefGrants(namespace, { cluster: { patch, place: "shop/test" } });
     assert.deepEqual(
       missing.map(({ reason }) => /kubectl .*/.exec(reason)?.[0]),
       [undefined, undefined, "kubectl -n apps annotate --overwrite secret ok 'slipway/for=a;b,shop/test'"],
@@ -483,7 +486,9 @@ it("warns about the variables and pull secrets of referenced objects that Slipwa
     ofPods({ serviceAccountName: "shop", imagePullSecrets: [{ name: "a" }] }),
   ];
   assert.match(
-    (await checkOverriddenSettings(namespace, { deployment: "a", cluster: { patch } })).warnings.join("\n"),
+    (await checkPatchOverriddenSettings(namespace, { deployment: "a", cluster: { patch } })).warnings.join(
+      "\n",
+    ),
     /^Slipway overrides REGION from the ConfigMap shop\..*\n.*ServiceAccount shop\. If a container needs b,.*$/,
   );
 });
@@ -525,7 +530,7 @@ describe("the patch file", () => {
 describe("the table of accepted fields", () => {
   const shapeOf = (schema) => schema.shape ?? shapeOf(schema.element ?? schema.unwrap());
   const specs = Object.fromEntries(
-    patchDocumentSchema.options.map(({ shape }) => [shape.kind.value, shapeOf(shape.spec)]),
+    k8sPatchSchema.options.map(({ shape }) => [shape.kind.value, shapeOf(shape.spec)]),
   );
   const template = shapeOf(specs.Deployment.template);
   const pod = shapeOf(template.spec);

@@ -1,16 +1,16 @@
 /** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
 
-import { isJsonObject } from "../../model/as-record.ts";
-import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
-import type { DesiredObject } from "./desired-objects.ts";
-import { type ClusterObject, FIELD_MANAGER, getAnnotation, type JsonObject } from "./resource-kinds.ts";
+import { isRecordLike } from "../../model/as-record.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import type { DesiredK8sObject } from "./desired-objects.ts";
+import { type K8sObject, FIELD_MANAGER, k8sAnnotation, type JsonRecord } from "./resource-kinds.ts";
 
 const LISTED_FIELDS_MAX = 4;
 /** Field managers whose changes are not manual: Slipway and the Kubernetes controllers, including the autoscaler. */
 const CONTROLLERS = new Set([FIELD_MANAGER, "kube-controller-manager", "k3s"]);
 
 /** Describes the manual changes to an object. The cluster records who set each field, but not who removed one. */
-export function findManualChanges(desired: DesiredObject, existing: ClusterObject): readonly string[] {
+export function findManualK8sChanges(desired: DesiredK8sObject, existing: K8sObject): readonly string[] {
   const { kind, metadata } = desired;
   const print = (action: string, fields: readonly string[]): readonly string[] => {
     if (fields.length === 0) return [];
@@ -18,7 +18,7 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
       ...fields.slice(0, LISTED_FIELDS_MAX),
       ...(fields.length > LISTED_FIELDS_MAX ? ["…"] : []),
     ].join(", ");
-    const home = kind === "Secret" ? "its variables" : `slipway.json and ${PATCH_FILE}`;
+    const home = kind === "Secret" ? "its variables" : `slipway.json and ${K8S_PATCH_FILE}`;
     const exception = fields.includes("spec.replicas") ? ", but it inherits the number of replicas" : "";
     return [
       `${action} ${displayed} of the ${kind} ${metadata.name}. The change lasts until this version stops. The next version uses only ${home}${exception}`,
@@ -32,7 +32,7 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
           fieldPaths({ "f:spec": fieldsV1["f:spec"], "f:data": fieldsV1["f:data"] }, ""),
         ),
   );
-  if (getAnnotation(desired, "digest") !== getAnnotation(existing, "digest")) return set;
+  if (k8sAnnotation(desired, "digest") !== k8sAnnotation(existing, "digest")) return set;
   const removed = [
     ...missingFieldPaths(existing.spec, desired.spec, "spec"),
     ...missingFieldPaths(existing.data, desired.data, "data"),
@@ -47,12 +47,12 @@ export function findManualChanges(desired: DesiredObject, existing: ClusterObjec
 export function missingFieldPaths(existing: unknown, desired: unknown, path: string): readonly string[] {
   if (isEmpty(desired)) return [];
   if (existing === undefined) return [path];
-  if (isJsonObject(desired) && isJsonObject(existing))
+  if (isRecordLike(desired) && isRecordLike(existing))
     return Object.entries(desired).flatMap(([name, value]) =>
       missingFieldPaths(existing[name], value, `${path}.${name}`),
     );
   if (!Array.isArray(desired) || !Array.isArray(existing)) return [];
-  const nameOf = (item: unknown): unknown => (isJsonObject(item) ? item["name"] : undefined);
+  const nameOf = (item: unknown): unknown => (isRecordLike(item) ? item["name"] : undefined);
   const names = desired.map(nameOf);
   if (names.includes(undefined) || new Set(names).size < names.length)
     return existing.length < desired.length ? [`an item of ${path}`] : [];
@@ -70,7 +70,7 @@ function isEmpty(value: unknown): boolean {
 }
 
 /** Converts `fieldsV1` to paths. In that format, "f:NAME" is a field, and "k:{…}" is the list item with the given key fields. */
-function fieldPaths(fields: JsonObject, above: string): readonly string[] {
+function fieldPaths(fields: JsonRecord, above: string): readonly string[] {
   return Object.entries(fields).flatMap(([key, inner]) => {
     if (inner === undefined || key === ".") return [];
     const item = key.startsWith("k:")
@@ -78,9 +78,9 @@ function fieldPaths(fields: JsonObject, above: string): readonly string[] {
       : undefined;
     const path = item === undefined ? `${above}${above && "."}${key.slice(2)}` : `${above}[${item}]`;
     const below =
-      Object.hasOwn(inner as JsonObject, ".") && item !== undefined
+      Object.hasOwn(inner as JsonRecord, ".") && item !== undefined
         ? []
-        : fieldPaths(inner as JsonObject, path);
+        : fieldPaths(inner as JsonRecord, path);
     return below.length === 0 ? [path] : below;
   });
 }

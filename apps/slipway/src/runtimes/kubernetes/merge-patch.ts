@@ -2,9 +2,9 @@
 
 import { isDeepStrictEqual } from "node:util";
 
-import { isJsonObject } from "../../model/as-record.ts";
-import { objectAt } from "../../model/patch/cluster-patch.ts";
-import type { JsonObject } from "./resource-kinds.ts";
+import { isRecordLike } from "../../model/as-record.ts";
+import { objectAtPath } from "../../model/patch/cluster-patch.ts";
+import type { JsonRecord } from "./resource-kinds.ts";
 
 export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;
 
@@ -32,19 +32,19 @@ const PROBE = /Probe$/;
 const ALTERNATIVES = new Set(["env", "valueFrom", "volumes", "postStart", "preStop"]);
 
 /** Merges objects field by field. A null value removes the field. Items of a list that has no merge key are appended. */
-export const mergePatch: PatchMerger = (base, patch, field = "") => {
+export const mergeK8sPatch: PatchMerger = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;
   if (Array.isArray(patch)) return mergeLists(Array.isArray(base) ? base : [], patch, field);
-  if (!isJsonObject(patch)) return patch;
-  const fields = isJsonObject(base) ? base : {};
+  if (!isRecordLike(patch)) return patch;
+  const fields = isRecordLike(base) ? base : {};
   const names = [
     ...new Set([...(ALTERNATIVES.has(field) ? [] : Object.keys(fields)), ...Object.keys(patch)]),
   ];
   return Object.fromEntries(
     names
       .filter((name) => patch[name] !== null)
-      .map((name) => [name, mergePatch(fields[name], patch[name], name)]),
+      .map((name) => [name, mergeK8sPatch(fields[name], patch[name], name)]),
   );
 };
 
@@ -53,13 +53,13 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
   const keys = KEYS.get(field);
   const idOf = (item: unknown): string =>
     JSON.stringify(
-      keys !== undefined && isJsonObject(item)
+      keys !== undefined && isRecordLike(item)
         ? keys.map((key) => item[key] ?? (key === "protocol" ? "TCP" : null))
         : item,
     );
   const all = new Map(base.map((item) => [idOf(item), item]));
   for (const item of patch) {
-    const merged = mergePatch(all.get(idOf(item)), item, field);
+    const merged = mergeK8sPatch(all.get(idOf(item)), item, field);
     if (field === "env" && all.has(idOf(item)) && refersToLater([...all.values()], item))
       all.delete(idOf(item));
     all.set(idOf(item), merged);
@@ -72,8 +72,8 @@ function mergeLists(base: readonly unknown[], patch: readonly unknown[], field: 
  * an entry must move to the end instead of keeping the position of the entry that it replaces.
  */
 function refersToLater(env: readonly unknown[], entry: unknown): boolean {
-  const { name, value } = objectAt(entry);
-  const names = env.map((each) => objectAt(each)["name"]);
+  const { name, value } = objectAtPath(entry);
+  const names = env.map((each) => objectAtPath(each)["name"]);
   const later = new Set(names.slice(names.indexOf(name) + 1));
   return (
     typeof value === "string" && [...value.matchAll(/\$\(([\w.-]+)\)/g)].some(([, each]) => later.has(each))
@@ -85,15 +85,15 @@ function refersToLater(env: readonly unknown[], entry: unknown): boolean {
  * applies indefinitely.
  */
 function mergeTolerations(base: readonly unknown[], patch: readonly unknown[]): unknown[] {
-  const overrides = (item: unknown, earlier: unknown): item is JsonObject =>
-    isJsonObject(item) &&
-    isJsonObject(earlier) &&
+  const overrides = (item: unknown, earlier: unknown): item is JsonRecord =>
+    isRecordLike(item) &&
+    isRecordLike(earlier) &&
     isDeepStrictEqual([item["key"], item["value"]], [earlier["key"], earlier["value"]]) &&
     (item["effect"] ?? earlier["effect"]) === earlier["effect"];
   const retained = base.filter((earlier) => !patch.some((item) => overrides(item, earlier)));
   const added = patch.map((item) => {
-    const isTimed = isJsonObject(item) && item["tolerationSeconds"] !== undefined;
-    return mergePatch(isTimed ? base.find((earlier) => overrides(item, earlier)) : undefined, item);
+    const isTimed = isRecordLike(item) && item["tolerationSeconds"] !== undefined;
+    return mergeK8sPatch(isTimed ? base.find((earlier) => overrides(item, earlier)) : undefined, item);
   });
   return [...retained, ...added];
 }
@@ -108,26 +108,26 @@ const LEGACY_KEYS: ReadonlyMap<string, string> = new Map([
  * The merge function for versions with `hasLegacyPatch`. Its results must never change, because a different pod template
  * would restart the pods of those versions.
  */
-export const legacyMerge: PatchMerger = (base, patch, field = "") => {
+export const legacyMergePatch: PatchMerger = (base, patch, field = "") => {
   if (patch === undefined) return base;
   if (REPLACED.has(field) || PROBE.test(field)) return patch;
   if (Array.isArray(base) && Array.isArray(patch)) {
     const key = LEGACY_KEYS.get(field);
     const idOf = (item: unknown): unknown =>
-      key !== undefined && isJsonObject(item) ? item[key] : undefined;
+      key !== undefined && isRecordLike(item) ? item[key] : undefined;
     const all = [...(base as readonly unknown[])];
     for (const item of patch) {
       const at = idOf(item) === undefined ? -1 : base.findIndex((each) => idOf(each) === idOf(item));
       if (at < 0) all.push(item);
-      else all[at] = legacyMerge(all[at], item);
+      else all[at] = legacyMergePatch(all[at], item);
     }
     return all;
   }
-  if (!isJsonObject(base) || !isJsonObject(patch)) return patch;
+  if (!isRecordLike(base) || !isRecordLike(patch)) return patch;
   const names = [...new Set([...Object.keys(base), ...Object.keys(patch)])];
   return Object.fromEntries(
     names
       .filter((name) => patch[name] !== null)
-      .map((name) => [name, legacyMerge(base[name], patch[name], name)]),
+      .map((name) => [name, legacyMergePatch(base[name], patch[name], name)]),
   );
 };

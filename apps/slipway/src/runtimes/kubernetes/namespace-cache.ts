@@ -1,34 +1,34 @@
-import { isApiStatus, type ClusterApi } from "./cluster-api.ts";
-import { Informer } from "./informer.ts";
+import { isK8sApiError, type K8sApiClient } from "./cluster-api.ts";
+import { K8sInformer } from "./informer.ts";
 import {
-  MANAGED_KINDS,
-  getLabel,
-  resourcePath,
+  MANAGED_K8S_KINDS,
+  labelValue,
+  k8sApiPath,
   type KubernetesKind,
-  type ClusterObject,
-  type ResourceKind,
+  type K8sObject,
+  type ManagedK8sKind,
 } from "./resource-kinds.ts";
 
-export interface NamespaceOptions {
-  readonly api: ClusterApi;
+export interface K8sNamespaceCacheOptions {
+  readonly api: K8sApiClient;
   readonly name: string;
   readonly selector: string;
   /** The kinds to watch. Default: all. */
-  readonly kinds?: readonly ResourceKind[];
+  readonly kinds?: readonly ManagedK8sKind[];
   /** The pods that Slipway last saw before it restarted. */
-  readonly pods: readonly ClusterObject[];
+  readonly pods: readonly K8sObject[];
   readonly onChange: () => void;
 }
 
-export class NamespaceCache {
-  readonly api: ClusterApi;
+export class K8sNamespaceCache {
+  readonly api: K8sApiClient;
   readonly name: string;
   readonly selector: string;
   /** Pods whose Deployment Slipway has started to delete. The cluster reflects the deletion slightly later. */
-  readonly doomed = new WeakSet<ClusterObject>();
-  readonly #informers: ReadonlyMap<ResourceKind, Informer>;
+  readonly doomed = new WeakSet<K8sObject>();
+  readonly #informers: ReadonlyMap<ManagedK8sKind, K8sInformer>;
 
-  constructor({ api, name, selector, kinds = MANAGED_KINDS, pods, onChange }: NamespaceOptions) {
+  constructor({ api, name, selector, kinds = MANAGED_K8S_KINDS, pods, onChange }: K8sNamespaceCacheOptions) {
     this.api = api;
     this.name = name;
     this.selector = selector;
@@ -36,7 +36,7 @@ export class NamespaceCache {
     this.#informers = new Map(
       kinds.map((kind) => [
         kind,
-        new Informer({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
+        new K8sInformer({ ...shared, path: this.pathOf(kind), known: kind === "Pod" ? pods : [] }),
       ]),
     );
   }
@@ -56,7 +56,7 @@ export class NamespaceCache {
   }
 
   pathOf(kind: KubernetesKind, name?: string): string {
-    return resourcePath(this.name, kind, name);
+    return k8sApiPath(this.name, kind, name);
   }
 
   /** If the request fails because the namespace does not exist, creates the namespace and repeats the request. */
@@ -67,7 +67,7 @@ export class NamespaceCache {
     try {
       return await send();
     } catch (error) {
-      if (!isApiStatus(error, 404)) throw error;
+      if (!isK8sApiError(error, 404)) throw error;
       const body = { apiVersion: "v1", kind: "Namespace", metadata: { name: this.name } };
       await this.api.call("/api/v1/namespaces", { method: "POST", body }).catch(() => Promise.reject(error));
       onCreated(`the namespace ${this.name} did not exist, so Slipway created it.`);
@@ -75,21 +75,21 @@ export class NamespaceCache {
     }
   }
 
-  get(kind: ResourceKind, name: string): ClusterObject | undefined {
+  get(kind: ManagedK8sKind, name: string): K8sObject | undefined {
     return this.#informers.get(kind)?.objects.get(name);
   }
 
-  all(kind: ResourceKind): readonly ClusterObject[] {
+  all(kind: ManagedK8sKind): readonly K8sObject[] {
     return [...(this.#informers.get(kind)?.objects.values() ?? [])];
   }
 
-  listPods(program: string): readonly ClusterObject[] {
-    return this.all("Pod").filter((pod) => getLabel(pod, "program") === program);
+  listPods(program: string): readonly K8sObject[] {
+    return this.all("Pod").filter((pod) => labelValue(pod, "program") === program);
   }
 
   /** Returns true if the pod has not terminated and is not being deleted. */
-  isStaying(pod: ClusterObject): boolean {
-    const objects = [pod, this.get("Deployment", getLabel(pod, "program"))];
+  isStaying(pod: K8sObject): boolean {
+    const objects = [pod, this.get("Deployment", labelValue(pod, "program"))];
     return (
       !this.doomed.has(pod) &&
       !hasPodEnded(pod) &&
@@ -98,6 +98,6 @@ export class NamespaceCache {
   }
 }
 
-export function hasPodEnded({ status }: ClusterObject): boolean {
+export function hasPodEnded({ status }: K8sObject): boolean {
   return status?.phase === "Failed" || status?.phase === "Succeeded";
 }

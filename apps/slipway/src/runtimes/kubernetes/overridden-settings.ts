@@ -5,18 +5,18 @@
 
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import {
-  appContainers,
+  containerPatches,
   selectPatches,
-  objectAt,
-  objectItems,
-  type JsonObject,
+  objectAtPath,
+  objectsInArray,
+  type JsonRecord,
 } from "../../model/patch/cluster-patch.ts";
-import { patchReferences, type ObjectReference } from "../../model/patch/kubernetes-references.ts";
-import type { PatchFindings } from "../../model/patch/manifest-to-patch.ts";
-import { probePorts } from "../../model/patch/port-ranking.ts";
-import { ignoreNotFound } from "./cluster-api.ts";
+import { k8sPatchRefs, type K8sObjectReference } from "../../model/patch/kubernetes-references.ts";
+import type { K8sPatchFindings } from "../../model/patch/manifest-to-patch.ts";
+import { portsUsedByProbes } from "../../model/patch/port-ranking.ts";
+import { ignoreK8sNotFound } from "./cluster-api.ts";
 import { appPort } from "./desired-objects.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
 
 /** Slipway sets these in `env`, which takes precedence over `envFrom`. */
 const OWN_VARIABLES = ["PORT", "REGION", "DEPLOYMENT"];
@@ -29,26 +29,26 @@ const SOURCES = [
  * Returns problems and warnings about overridden settings, as messages without a final period. The caller must have verified
  * the grants. Optional objects may be absent.
  */
-export async function checkOverriddenSettings(
-  namespace: NamespaceCache,
+export async function checkPatchOverriddenSettings(
+  namespace: K8sNamespaceCache,
   web: InstanceSpec,
   signal: AbortSignal,
-): Promise<PatchFindings> {
+): Promise<K8sPatchFindings> {
   const { patch = [] } = web.cluster ?? {};
-  const read = ({ kind, name }: ObjectReference): Promise<unknown> =>
-    namespace.api.call(namespace.pathOf(kind, name), { signal }).catch(ignoreNotFound);
+  const read = ({ kind, name }: K8sObjectReference): Promise<unknown> =>
+    namespace.api.call(namespace.pathOf(kind, name), { signal }).catch(ignoreK8sNotFound);
   const [problems, warnings]: [string[], string[]] = [[], []];
-  const servers = appContainers(selectPatches(patch, "Deployment", "web"));
+  const servers = containerPatches(selectPatches(patch, "Deployment", "web"));
   const portless = patch.filter(({ omitsPort }) => omitsPort).map(({ metadata }) => metadata?.name);
-  const withoutPort = appContainers(patch.filter(({ metadata }) => portless.includes(metadata?.name)));
+  const withoutPort = containerPatches(patch.filter(({ metadata }) => portless.includes(metadata?.name)));
   let sourcedPort: { readonly port: number; readonly source: string } | undefined;
-  for (const app of appContainers(patch))
-    for (const source of objectItems(app.envFrom))
+  for (const app of containerPatches(patch))
+    for (const source of objectsInArray(app.envFrom))
       for (const [field, kind] of SOURCES) {
-        const { name } = objectAt(source, field);
+        const { name } = objectAtPath(source, field);
         if (typeof name !== "string") continue;
         const prefix = typeof source["prefix"] === "string" ? source["prefix"] : "";
-        const data = Object.entries(objectAt(await read({ kind, name }), "data"));
+        const data = Object.entries(objectAtPath(await read({ kind, name }), "data"));
         const values = new Map(data.map(([key, value]) => [prefix + key, String(value)]));
         const port = Number(
           Buffer.from(values.get("PORT") ?? "", kind === "Secret" ? "base64" : "utf8").toString(),
@@ -73,8 +73,8 @@ export async function checkOverriddenSettings(
   const listed = new Set<unknown>(
     patch.flatMap(({ spec }) => spec?.template?.spec?.imagePullSecrets ?? []).map(({ name }) => name),
   );
-  for (const account of patchReferences(patch).filter(({ kind }) => kind === "ServiceAccount")) {
-    const names = objectItems(objectAt(await read(account))["imagePullSecrets"]).map(({ name }) =>
+  for (const account of k8sPatchRefs(patch).filter(({ kind }) => kind === "ServiceAccount")) {
+    const names = objectsInArray(objectAtPath(await read(account))["imagePullSecrets"]).map(({ name }) =>
       String(name),
     );
     const unlisted = names.filter((name) => !listed.has(name));
@@ -86,16 +86,16 @@ export async function checkOverriddenSettings(
   return { problems, warnings };
 }
 
-function setsVariable({ env }: JsonObject, variable: string): boolean {
-  return objectItems(env).some(({ name }) => name === variable);
+function setsVariable({ env }: JsonRecord, variable: string): boolean {
+  return objectsInArray(env).some(({ name }) => name === variable);
 }
 
 /** Returns true if a probe expects the application on `port`, but the application gets a different PORT. */
-function probesWrongPort(port: number, servers: readonly JsonObject[], web: InstanceSpec): boolean {
+function probesWrongPort(port: number, servers: readonly JsonRecord[], web: InstanceSpec): boolean {
   if (port === appPort(web) || servers.some((app) => setsVariable(app, "PORT"))) return false;
   const names = servers
-    .flatMap(({ ports }) => objectItems(ports))
+    .flatMap(({ ports }) => objectsInArray(ports))
     .filter(({ containerPort }) => containerPort === port)
     .map(({ name }) => name);
-  return probePorts(servers).some((each) => each === port || names.includes(each));
+  return portsUsedByProbes(servers).some((each) => each === port || names.includes(each));
 }

@@ -5,9 +5,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { isApiStatus } from "./cluster-api.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { CONTAINER, type TerminatedState } from "./resource-kinds.ts";
+import { isK8sApiError } from "./cluster-api.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, type ContainerExit } from "./resource-kinds.ts";
 
 const ATTEMPTS_MAX = 6;
 const PAUSE_MS = 500;
@@ -25,7 +25,7 @@ export interface PodEvent {
  * release command count as successful.
  */
 export async function listPodEvents(
-  { api, name }: NamespaceCache,
+  { api, name }: K8sNamespaceCache,
   uid: string | undefined,
   signal: AbortSignal,
 ): Promise<readonly PodEvent[]> {
@@ -42,7 +42,7 @@ export async function listPodEvents(
       );
     } catch (error) {
       signal.throwIfAborted();
-      if (isApiStatus(error, 403, 404) || attempt === ATTEMPTS_MAX) return [];
+      if (isK8sApiError(error, 403, 404) || attempt === ATTEMPTS_MAX) return [];
       await sleep(attempt * PAUSE_MS, undefined, { signal });
     }
   }
@@ -63,7 +63,7 @@ export function probeFailures(events: readonly PodEvent[], hasExited: boolean): 
  * Returns the reason the kubelet stopped the application's container, if it did. Events are needed for this, because a pod
  * that is evicted for exceeding a storage limit and then exits with 0 shows no trace of the eviction in its status.
  */
-export function findStopReason(events: readonly PodEvent[]): string | undefined {
+export function podStopReason(events: readonly PodEvent[]): string | undefined {
   if (!events.some(isStopOfApp)) return undefined;
   const eviction = events.find(({ reason }) => reason === "Evicted");
   return eviction
@@ -72,7 +72,7 @@ export function findStopReason(events: readonly PodEvent[]): string | undefined 
 }
 
 /** Returns the kubelet's reason for stopping one run of the application's container, such as a failed liveness probe. */
-export function findRestartCause(events: readonly PodEvent[], run: TerminatedState): string | undefined {
+export function podRestartCause(events: readonly PodEvent[], run: ContainerExit): string | undefined {
   const { startedAt = "", finishedAt = "" } = run;
   const stop = events.filter(isStopOfApp).findLast(({ lastTimestamp }) => {
     const at = Date.parse(lastTimestamp ?? "");

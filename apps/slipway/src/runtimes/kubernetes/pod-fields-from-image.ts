@@ -2,8 +2,8 @@
 
 import { FALLBACK_USER_ID } from "../../model/image-user.ts";
 import type { ImageConfig } from "../../model/interfaces/builder.ts";
-import { signalNumber, SIGTERM } from "../../model/stop-signal.ts";
-import { CONTAINER, type JsonObject } from "./resource-kinds.ts";
+import { parseUnixSignal, SIGTERM } from "../../model/stop-signal.ts";
+import { CONTAINER, type JsonRecord } from "./resource-kinds.ts";
 
 /**
  * The preStop hook script. $1 is the signal number, and $2 is an optional delay in seconds.
@@ -50,16 +50,16 @@ exit 0`;
  * Adds the preStop hook to the application's container in a patched pod. A container can have only one, so a hook from the
  * patch takes precedence.
  */
-export function withStopHook(
-  pod: JsonObject,
+export function withPreStopHook(
+  pod: JsonRecord,
   { hasShell, stopSignal = SIGTERM }: ImageConfig = {},
-): JsonObject {
+): JsonRecord {
   if (hasShell !== true) return pod;
-  type Container = { readonly name: string; readonly lifecycle?: JsonObject };
+  type Container = { readonly name: string; readonly lifecycle?: JsonRecord };
   const containers = (pod["containers"] as readonly Container[]).map((each) => {
     if (each.name !== CONTAINER) return each;
     const named = each.lifecycle?.["stopSignal"];
-    const signal = (typeof named === "string" ? signalNumber(named) : undefined) ?? stopSignal;
+    const signal = (typeof named === "string" ? parseUnixSignal(named) : undefined) ?? stopSignal;
     const preStop = { exec: { command: ["/bin/sh", "-c", PRE_STOP, "sh", String(signal)] } };
     return { ...each, lifecycle: { preStop, ...each.lifecycle } };
   });

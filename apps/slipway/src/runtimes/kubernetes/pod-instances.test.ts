@@ -6,9 +6,9 @@ import { setImmediate } from "node:timers/promises";
 
 import { until } from "@holdfast/testkit";
 
-import { PodInstances, toInstanceView } from "./pod-instances.ts";
+import { PodHealthTracker, podToAppInstance } from "./pod-instances.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
-import { WaitTimer, instancesWaitReason } from "./wait-reasons.ts";
+import { PodWaitTimer, podsWaitReason } from "./wait-reasons.ts";
 
 const RUNNING = { restartCount: 0, state: { running: {} }, ready: true, started: true };
 const HTTP = { httpGet: { path: "/readyz", port: "http" } };
@@ -42,7 +42,7 @@ function open(port = 1, more = {}) {
   const namespace = new FakeNamespace();
   const program = { name: "web", role: "web", spec: { deployment: "shop-1", host: "shop", port, ...more } };
   const follow = () => instances.follow([program]);
-  const instances = new PodInstances(
+  const instances = new PodHealthTracker(
     namespace,
     { a: { index: 0, isServing: true }, b: { index: 1, isServing: true } },
     follow,
@@ -50,10 +50,10 @@ function open(port = 1, more = {}) {
   const report = (...pods) => {
     namespace.objects.Pod = pods;
     follow();
-    return instances.of(program).map((each) => toInstanceView(each).status);
+    return instances.of(program).map((each) => podToAppInstance(each).status);
   };
   const wait = (minReadyMs = 0) =>
-    instancesWaitReason(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
+    podsWaitReason(namespace, program, instances.of(program), undefined, { pods: 1, minReadyMs });
   return { namespace, instances, report, wait, first: () => instances.of(program)[0] };
 }
 
@@ -94,7 +94,7 @@ it("the status of a restarted pod names the liveness probe that may have stopped
   });
   const reasonsOf = (containers) => {
     report(pod("a", containers));
-    const { lastExit, trouble } = toInstanceView(first());
+    const { lastExit, trouble } = podToAppInstance(first());
     return [lastExit.reason, trouble.reason];
   };
   for (const exitCode of [0, 137, 143])
@@ -124,7 +124,7 @@ it("the status of a restarted pod quotes the kubelet's event only for the run th
     report(pod("a", { app: { livenessProbe: HTTP, lastState: { terminated } } }));
     instances.examineExits(t.signal);
     await setImmediate();
-    return toInstanceView(first()).lastExit.reason;
+    return podToAppInstance(first()).lastExit.reason;
   };
   for (let round = 0; round < 2; round++)
     assert.match(
@@ -148,7 +148,7 @@ describe("a pod that fails its health checks", () => {
       const { misses } = first();
       instances.check();
       await until(() => first().misses > misses);
-      const { isUnresponsive, isStalled } = toInstanceView(first());
+      const { isUnresponsive, isStalled } = podToAppInstance(first());
       return isUnresponsive ? "unresponsive" : isStalled ? "stalled" : "kept";
     };
   }
@@ -182,7 +182,7 @@ describe("the wait for a new pod", () => {
   function failureOf(containers) {
     const { report, wait } = open();
     report(pod("new", containers));
-    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    const waitTimer = new PodWaitTimer({ rollout: 600_000, health: 60_000 });
     waitTimer.check(wait(), 0);
     return waitTimer.check(wait(), 3_600_000);
   }
@@ -275,7 +275,7 @@ describe("the wait for a new pod", () => {
   });
 
   it("times out even if the cluster keeps replacing the pod", () => {
-    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    const waitTimer = new PodWaitTimer({ rollout: 600_000, health: 60_000 });
     const results = Array.from({ length: 15 }, (_, index) =>
       waitTimer.check({ stage: "health", pod: String(index), reason: "unready" }, 50_000 * index),
     );
@@ -284,7 +284,7 @@ describe("the wait for a new pod", () => {
   });
 
   it("gives each pod its own timeout", () => {
-    const waitTimer = new WaitTimer({ rollout: 600_000, health: 60_000 });
+    const waitTimer = new PodWaitTimer({ rollout: 600_000, health: 60_000 });
     const at = (seconds, uid) => waitTimer.check({ stage: "health", pod: uid, reason: uid }, 1_000 * seconds);
     assert.deepEqual(
       [at(0, "a"), at(50, "b"), at(100, "b"), at(110, "b")],

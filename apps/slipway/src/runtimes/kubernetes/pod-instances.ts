@@ -1,20 +1,25 @@
 import { connect } from "node:net";
 
-import type { Address, Instance, InstanceStatus, InstanceFailure } from "../../model/interfaces/region.ts";
+import type {
+  HostPort,
+  AppInstance,
+  InstanceStatus,
+  InstanceFailure,
+} from "../../model/interfaces/region.ts";
 import { probeHealth, type ProbeResult } from "../local/health-probe.ts";
-import { appPort, type Workload } from "./desired-objects.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { listPodEvents, findRestartCause } from "./pod-events.ts";
-import { areContainersReady, hasRestartingProbe, suspectProbes } from "./probes.ts";
+import { appPort, type K8sWorkload } from "./desired-objects.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { listPodEvents, podRestartCause } from "./pod-events.ts";
+import { areContainersReady, hasRestartingProbe, probesSuspectedOfKill } from "./probes.ts";
 import {
-  getCondition,
+  k8sCondition,
   CONTAINER,
   appContainerStatus,
-  type ClusterObject,
-  type TerminatedState,
+  type K8sObject,
+  type ContainerExit,
 } from "./resource-kinds.ts";
-import { lastAppExit, podBlocker, type StartBlocker } from "./start-blockers.ts";
-import type { SavedInstance, SavedRegionState } from "./state-file.ts";
+import { lastAppExit, podStartBlocker, type PodStartBlocker } from "./start-blockers.ts";
+import type { SavedPodInstance, SavedRegionState } from "./state-file.ts";
 
 /** The interval between health checks of a healthy pod, in milliseconds. Other pods are checked on every call to `check`. */
 const CHECK_MS = 2_000;
@@ -39,9 +44,9 @@ const ENDS_MAX = 3;
 const FORGIVEN_MS = 600_000;
 
 export interface PodInstance {
-  readonly program: Workload;
+  readonly program: K8sWorkload;
   readonly index: number;
-  pod: ClusterObject;
+  pod: K8sObject;
   /** True if the pod passes Slipway's health checks. */
   isAnswering: boolean;
   isServing: boolean;
@@ -69,7 +74,7 @@ export type PodHealth = Pick<PodInstance, "isAnswering"> &
   Partial<Pick<PodInstance, "reason" | "isListening" | "silentSince">>;
 
 interface Check {
-  readonly address: Address;
+  readonly address: HostPort;
   readonly begunAt: number;
   readonly result: ProbeResult;
   /** False if not even a TCP connection could be opened. */
@@ -81,14 +86,14 @@ interface Check {
  * ready. The kubelet's last report stays valid if the API server is down or the node cannot reach the API server, so neither
  * outage affects traffic.
  */
-export class PodInstances {
-  readonly #namespace: NamespaceCache;
+export class PodHealthTracker {
+  readonly #namespace: K8sNamespaceCache;
   readonly #onChange: () => void;
-  readonly #remembered: Map<string, SavedInstance>;
+  readonly #remembered: Map<string, SavedPodInstance>;
   /** Instances by pod UID. */
   #instances = new Map<string, PodInstance>();
 
-  constructor(namespace: NamespaceCache, remembered: SavedRegionState["instances"], onChange: () => void) {
+  constructor(namespace: K8sNamespaceCache, remembered: SavedRegionState["instances"], onChange: () => void) {
     this.#namespace = namespace;
     this.#remembered = new Map(Object.entries(remembered));
     this.#onChange = onChange;
@@ -106,14 +111,14 @@ export class PodInstances {
     return [...this.#instances.values()];
   }
 
-  of({ name }: Pick<Workload, "name">): readonly PodInstance[] {
+  of({ name }: Pick<K8sWorkload, "name">): readonly PodInstance[] {
     return [...this.#instances.values()]
       .filter(({ program }) => program.name === name)
       .toSorted((one, other) => one.index - other.index);
   }
 
   /** Updates the instances from the namespace's current pods. */
-  follow(programs: readonly Workload[]): void {
+  follow(programs: readonly K8sWorkload[]): void {
     const next = new Map<string, PodInstance>();
     for (const program of programs) {
       const pods = this.#namespace.listPods(program.name).filter((pod) => this.#namespace.isStaying(pod));
@@ -189,7 +194,7 @@ export class PodInstances {
       instance.examined = examined;
       void listPodEvents(this.#namespace, pod.metadata.uid, signal).then(
         (events) => {
-          examined.cause = findRestartCause(events, run);
+          examined.cause = podRestartCause(events, run);
           if (examined.cause !== undefined) this.#onChange();
         },
         () => undefined, // The region has closed.
@@ -199,7 +204,7 @@ export class PodInstances {
 
   #assignTraffic(instances: readonly PodInstance[]): void {
     const isReady = ({ isAnswering, hasServed, pod }: PodInstance): boolean =>
-      isAnswering && areContainersReady(pod) && (hasServed || getCondition(pod, "Ready")?.status === "True");
+      isAnswering && areContainersReady(pod) && (hasServed || k8sCondition(pod, "Ready")?.status === "True");
     // If the API server is unreachable and no pod is ready, fall back to Slipway's own health checks. Slipway would
     // otherwise never learn that a pod has become ready again.
     const isLastResort = this.#namespace.failure !== undefined && !instances.some(isReady);
@@ -242,19 +247,19 @@ export class PodInstances {
   }
 }
 
-function lastTermination(pod: ClusterObject): TerminatedState | undefined {
+function lastTermination(pod: K8sObject): ContainerExit | undefined {
   const { state, lastState } = appContainerStatus(pod) ?? {};
   return state?.terminated ?? lastState?.terminated;
 }
 
-function update(instance: PodInstance, pod: ClusterObject): void {
+function update(instance: PodInstance, pod: K8sObject): void {
   const [before, now] = [appContainerStatus(instance.pod), appContainerStatus(pod)];
   if (now?.state?.running === undefined || now.restartCount !== before?.restartCount) {
     instance.isAnswering = false;
     instance.checkAt = Number.isFinite(instance.checkAt) ? 0 : instance.checkAt;
   }
   // The pod may have been unready between two observations, for example while Slipway was down.
-  const readySince = (each: ClusterObject) => getCondition(each, "ContainersReady")?.lastTransitionTime;
+  const readySince = (each: K8sObject) => k8sCondition(each, "ContainersReady")?.lastTransitionTime;
   if (readySince(pod) !== readySince(instance.pod)) instance.servingSince = undefined;
   instance.pod = pod;
 }
@@ -276,7 +281,7 @@ function findFailure(
 }
 
 /** Returns true if the pod is reachable. A refused connection counts, because it is a response from the pod's network stack. */
-function isOnNetwork({ host, port }: Address): Promise<boolean> {
+function isOnNetwork({ host, port }: HostPort): Promise<boolean> {
   const socket = connect({ host, port, timeout: CONNECT_MS_MAX });
   return new Promise<boolean>((resolve) => {
     socket.once("connect", () => resolve(true)).once("timeout", () => resolve(false));
@@ -285,9 +290,9 @@ function isOnNetwork({ host, port }: Address): Promise<boolean> {
 }
 
 function newInstance(
-  program: Workload,
-  pod: ClusterObject,
-  known: SavedInstance | undefined,
+  program: K8sWorkload,
+  pod: K8sObject,
+  known: SavedPodInstance | undefined,
   taken: Set<number | undefined>,
 ): PodInstance {
   let index = known?.index ?? 0;
@@ -313,7 +318,7 @@ function newInstance(
   };
 }
 
-export function podAddress({ program: { role, spec }, pod }: PodInstance): Address | undefined {
+export function podAddress({ program: { role, spec }, pod }: PodInstance): HostPort | undefined {
   const host = pod.status?.podIP;
   if (role !== "web" || host === undefined) return undefined;
   return { host, port: appPort(spec), ...(spec.protocol && { protocol: spec.protocol }) };
@@ -327,7 +332,7 @@ export function podHealth({ isAnswering, reason, isListening, silentSince }: Pod
  * Returns an obstacle if the program is in a crash loop. That is the case if it has exited at least `ENDS_MAX` times and has
  * not since run for `FORGIVEN_MS`.
  */
-export function crashLoopBlocker({ pod, program }: PodInstance): StartBlocker | undefined {
+export function crashLoopBlocker({ pod, program }: PodInstance): PodStartBlocker | undefined {
   const { restartCount = 0, state } = appContainerStatus(pod) ?? {};
   const ends = restartCount + (state?.running === undefined ? 1 : 0);
   const exit = lastAppExit(pod, program.spec.memoryBytes);
@@ -342,7 +347,7 @@ export function crashLoopBlocker({ pod, program }: PodInstance): StartBlocker | 
   return { code: "region_unhealthy", reason: `${exit.reason}${advice}`, isFinal: true };
 }
 
-export function instanceStatus({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
+export function podInstanceStatus({ program, pod, isServing, hasServed }: PodInstance): InstanceStatus {
   const isRunning = appContainerStatus(pod)?.state?.running !== undefined;
   const isWorker = program.role === "worker";
   if (isWorker ? isRunning && areContainersReady(pod) : isServing) return "healthy";
@@ -350,17 +355,17 @@ export function instanceStatus({ program, pod, isServing, hasServed }: PodInstan
   return lastAppExit(pod) === undefined && !hasServed ? "starting" : "restarting";
 }
 
-export function toInstanceView(instance: PodInstance): Instance {
+export function podToAppInstance(instance: PodInstance): AppInstance {
   const { program, index, pod, hasServed, isUnresponsive, isStalled, examined } = instance;
   const { deployment, worker, memoryBytes } = program.spec;
   const { restartCount: restarts = 0, state } = appContainerStatus(pod) ?? {};
   const reported = examined?.finishedAt === lastTermination(pod)?.finishedAt ? examined?.cause : undefined;
-  const cause = reported ?? suspectProbes(pod, CONTAINER);
+  const cause = reported ?? probesSuspectedOfKill(pod, CONTAINER);
   const explained = (text: string): string => (cause === undefined ? text : `${text}. ${cause}`);
   const exit = lastAppExit(pod, memoryBytes);
   const lastExit = exit && { ...exit, reason: explained(exit.reason) };
   const named = worker === undefined ? {} : { worker };
-  const blocker = podBlocker(pod);
+  const blocker = podStartBlocker(pod);
   const isStuck = blocker?.isFinal === true || blocker?.pull?.isDenied === true;
   const ends = crashLoopBlocker(instance);
   const reason = isStuck ? blocker.reason : ends && explained(ends.reason);
@@ -370,7 +375,7 @@ export function toInstanceView(instance: PodInstance): Instance {
     deployment,
     ...named,
     index,
-    status: instanceStatus(instance),
+    status: podInstanceStatus(instance),
     address: hasServed ? podAddress(instance) : undefined,
     ...(isUnresponsive && { isUnresponsive }),
     ...(isStalled && { isStalled }),

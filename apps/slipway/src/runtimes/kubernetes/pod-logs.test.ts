@@ -5,8 +5,8 @@ import { it } from "node:test";
 
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { readLog } from "../local/log-reader.ts";
-import { PodLogs } from "./pod-logs.ts";
+import { readAppLog } from "../local/log-reader.ts";
+import { PodLogCollector } from "./pod-logs.ts";
 import { CONTAINER } from "./resource-kinds.ts";
 
 it("a pod's lines keep the times that the node recorded", async (t) => {
@@ -15,12 +15,12 @@ it("a pod's lines keep the times that the node recorded", async (t) => {
   const pod = { metadata: { name: "web", uid: "1" }, status };
   const output = "2026-01-02T03:04:05.678901234Z one\n2026-01-02T03:04:06.000000000Z two\n";
   const api = { stream: () => Promise.resolve(Readable.from([Buffer.from(output)])) };
-  const logs = new PodLogs({ api, get: () => pod, pathOf: () => "" }, {});
+  const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, {});
   t.after(() => logs.keep([]));
   logs.copy(pod, path);
-  await until(() => readLog(path, 10).lines.length === 2);
+  await until(() => readAppLog(path, 10).lines.length === 2);
   assert.deepEqual(
-    readLog(path, 10).lines.map(({ at, text }) => [at, text]),
+    readAppLog(path, 10).lines.map(({ at, text }) => [at, text]),
     [
       [Date.UTC(2026, 0, 2, 3, 4, 5, 678), "one"],
       [Date.UTC(2026, 0, 2, 3, 4, 6), "two"],

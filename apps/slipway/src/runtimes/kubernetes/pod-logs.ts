@@ -2,10 +2,10 @@ import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
 import { RotatingLog } from "../../processes/rotating-log.ts";
-import { responseLines } from "./cluster-api.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
-import { lastAppExit, type PodContainer } from "./start-blockers.ts";
+import { readResponseLines } from "./cluster-api.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
+import { lastAppExit, type PodContainerRef } from "./start-blockers.ts";
 import type { SavedRegionState } from "./state-file.ts";
 
 const PAUSE_MS = 250;
@@ -28,15 +28,15 @@ interface Copy {
 }
 
 /** Copies pod output into the deployments' logs. After an interruption, copying resumes after the last copied line. */
-export class PodLogs {
-  readonly #namespace: NamespaceCache;
+export class PodLogCollector {
+  readonly #namespace: K8sNamespaceCache;
   readonly #remembered: Map<string, string>;
   /** Active copies by pod UID. */
   readonly #copies = new Map<string, Copy>();
   /** Log files by path. Several pods may write to the same file. */
   readonly #files = new Map<string, RotatingLog>();
 
-  constructor(namespace: NamespaceCache, remembered: SavedRegionState["logs"]) {
+  constructor(namespace: K8sNamespaceCache, remembered: SavedRegionState["logs"]) {
     this.#namespace = namespace;
     this.#remembered = new Map(Object.entries(remembered));
   }
@@ -49,7 +49,7 @@ export class PodLogs {
   }
 
   /** Copies the pod's log to `path` until the pod is gone. Idempotent. */
-  copy({ metadata: { name, uid = "" } }: ClusterObject, path: string): void {
+  copy({ metadata: { name, uid = "" } }: K8sObject, path: string): void {
     if (this.#copies.has(uid)) return;
     const copy = { path, stop: new AbortController(), cursor: this.#remembered.get(uid) ?? "", whole: -1 };
     this.#copies.set(uid, copy);
@@ -58,7 +58,7 @@ export class PodLogs {
   }
 
   /** Appends the last lines of an init container or sidecar to its pod's log, if the node still has them. */
-  async copyTail({ pod: { metadata }, name }: PodContainer): Promise<void> {
+  async copyTail({ pod: { metadata }, name }: PodContainerRef): Promise<void> {
     const copy = this.#copies.get(metadata.uid ?? "");
     if (copy === undefined) return;
     const path = `${this.#namespace.pathOf("Pod", metadata.name)}/log`;
@@ -72,12 +72,12 @@ export class PodLogs {
     file?.write(Buffer.from(`${output.trimEnd()}\n`));
   }
 
-  isWhole(pod: ClusterObject): boolean {
+  isWhole(pod: K8sObject): boolean {
     return this.#copies.get(pod.metadata.uid ?? "")?.whole === appContainerStatus(pod)?.restartCount;
   }
 
   /** Stops copying the logs of all pods that are not in `pods`. */
-  keep(pods: readonly ClusterObject[]): void {
+  keep(pods: readonly K8sObject[]): void {
     const uids = new Set(pods.map(({ metadata }) => metadata.uid));
     for (const uid of this.#remembered.keys()) if (!uids.has(uid)) this.#remembered.delete(uid);
     for (const [uid, { stop }] of this.#copies) {
@@ -131,7 +131,7 @@ export class PodLogs {
     // `sinceTime` has one-second resolution, so skip lines that were already copied. Skip only at the start, because stdout
     // and stderr timestamps can be out of order.
     let isNew = false;
-    for await (const line of responseLines(response, LINE_BYTES_MAX)) {
+    for await (const line of readResponseLines(response, LINE_BYTES_MAX)) {
       const time = TIME.exec(line.toString("latin1", 0, TIME_BYTES_MAX))?.[1];
       if (time === undefined || (!isNew && time <= from) || stop.signal.aborted) continue;
       isNew = true;

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { parseSettings } from "../../model/app-settings.ts";
+import { parseSlipwayJson } from "../../model/app-settings.ts";
 import { exposedPorts } from "../../model/image-ports.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
-import { clusterSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
+import { k8sInstanceSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
 import { appPort } from "./desired-objects.ts";
 
 const IMAGE = "registry.example/shop@sha256:" + "0".repeat(64);
@@ -35,7 +35,7 @@ const service = (...ports) => ({
 
 function planFor(exposed, kubernetes, more = {}) {
   const [port, ...otherPorts] = exposedPorts(Object.fromEntries(exposed.map((each) => [`${each}/tcp`, {}])));
-  const { app: settings } = parseSettings(JSON.stringify({ kubernetes, ...more }));
+  const { app: settings } = parseSlipwayJson(JSON.stringify({ kubernetes, ...more }));
   const built = { artifact: {}, image: IMAGE, imageConfig: { port, otherPorts }, start: "", settings };
   return createRunPlan(built, [{ name: "eu", takes: "images" }]);
 }
@@ -43,7 +43,7 @@ function planFor(exposed, kubernetes, more = {}) {
 /** Returns the selected port, followed by the other candidates if it is a guess. */
 function select(...input) {
   const plan = planFor(...input);
-  const spec = { deployment: "shop-1", ...baseInstanceSpec(plan), ...clusterSpec(plan, {}) };
+  const spec = { deployment: "shop-1", ...baseInstanceSpec(plan), ...k8sInstanceSpec(plan, {}) };
   if (spec.portGuess) assert.equal(spec.portGuess.port, appPort(spec));
   return [appPort(spec), ...(spec.portGuess?.others ?? [])];
 }

@@ -1,6 +1,6 @@
 /** Reads a pod's probes: how much time they allow, and which one is failing. */
 
-import { getCondition, CONTAINER, type ClusterObject, type ContainerStatus } from "./resource-kinds.ts";
+import { k8sCondition, CONTAINER, type K8sObject, type ContainerStatus } from "./resource-kinds.ts";
 
 /** The Kubernetes defaults. */
 const PERIOD_S = 10;
@@ -30,7 +30,7 @@ interface Container extends Partial<Record<ProbeName, Probe>> {
  * Returns the pod's containers with their statuses. Returns an empty list for a pod restored from `Memory`, which has no
  * spec.
  */
-function listContainers({ spec, status }: ClusterObject): readonly Container[] {
+function listContainers({ spec, status }: K8sObject): readonly Container[] {
   const statuses = [...(status?.initContainerStatuses ?? []), ...(status?.containerStatuses ?? [])];
   return ["initContainers", "containers"]
     .flatMap((field) => (spec?.[field] ?? []) as readonly Container[])
@@ -41,15 +41,15 @@ function listContainers({ spec, status }: ClusterObject): readonly Container[] {
  * Returns true if the kubelet reports all containers as ready. Unlike `Ready`, this stays true when the control plane loses
  * contact with the node.
  */
-export function areContainersReady(pod: ClusterObject): boolean {
-  return getCondition(pod, "ContainersReady")?.status === "True";
+export function areContainersReady(pod: K8sObject): boolean {
+  return k8sCondition(pod, "ContainersReady")?.status === "True";
 }
 
 /**
  * Returns the total time that the pod's startup probes allow, in milliseconds. The times add up because sidecars start
  * sequentially.
  */
-export function startupAllowanceMs(pod: ClusterObject): number {
+export function startupProbeBudgetMs(pod: K8sObject): number {
   const seconds = listContainers(pod).map(({ startupProbe: probe }) => {
     if (probe === undefined) return 0;
     const interval = Math.max(probe.periodSeconds ?? PERIOD_S, probe.timeoutSeconds ?? 1);
@@ -62,7 +62,7 @@ export function startupAllowanceMs(pod: ClusterObject): number {
  * Returns how long a healthy pod's probes may delay its readiness, in milliseconds. A liveness probe's initial delay counts
  * too, because it indicates a slow start.
  */
-export function readinessDelayMs(pod: ClusterObject): number {
+export function probeStartupDelayMs(pod: K8sObject): number {
   const seconds = listContainers(pod).map(({ readinessProbe: probe, livenessProbe }) => {
     const delay = Math.max(probe?.initialDelaySeconds ?? 0, livenessProbe?.initialDelaySeconds ?? 0);
     const checks = (probe?.successThreshold ?? 1) * (probe?.periodSeconds ?? PERIOD_S);
@@ -72,13 +72,13 @@ export function readinessDelayMs(pod: ClusterObject): number {
 }
 
 /** Returns the path of the application's readiness probe, if it is an HTTP probe. */
-export function readinessPath(pod: ClusterObject): string | undefined {
+export function readinessPath(pod: K8sObject): string | undefined {
   const { httpGet } = listContainers(pod).find(({ name }) => name === CONTAINER)?.readinessProbe ?? {};
   return httpGet && (httpGet.path ?? "/");
 }
 
 /** Names the startup probe that a running container has not passed yet. */
-export function pendingStartupProbe(pod: ClusterObject): string | undefined {
+export function pendingStartupProbe(pod: K8sObject): string | undefined {
   const container = listContainers(pod).find(
     ({ startupProbe, status }) => startupProbe && status?.state?.running && status.started !== true,
   );
@@ -86,7 +86,7 @@ export function pendingStartupProbe(pod: ClusterObject): string | undefined {
 }
 
 /** Names the probe that keeps a running container from being ready. */
-export function failingProbe(pod: ClusterObject): string | undefined {
+export function failingProbe(pod: K8sObject): string | undefined {
   const unready = listContainers(pod).filter(
     ({ readinessProbe, status }) => readinessProbe && status?.state?.running && status.ready !== true,
   );
@@ -95,7 +95,7 @@ export function failingProbe(pod: ClusterObject): string | undefined {
 }
 
 /** Whether the application's container has a probe whose failure restarts it. */
-export function hasRestartingProbe(pod: ClusterObject): boolean {
+export function hasRestartingProbe(pod: K8sObject): boolean {
   const app = listContainers(pod).find(({ name }) => name === CONTAINER);
   return (app?.livenessProbe ?? app?.startupProbe) !== undefined;
 }
@@ -104,7 +104,7 @@ export function hasRestartingProbe(pod: ClusterObject): boolean {
  * Names the probes that may have stopped a container, limited to the container `only` if given. A pod's status does not
  * record why the kubelet stopped a container.
  */
-export function suspectProbes(pod: ClusterObject, only?: string): string | undefined {
+export function probesSuspectedOfKill(pod: K8sObject, only?: string): string | undefined {
   const names = listContainers(pod).flatMap((container) => {
     if (only !== undefined && container.name !== only) return [];
     const { state, lastState } = container.status ?? {};

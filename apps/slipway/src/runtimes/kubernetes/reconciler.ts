@@ -1,22 +1,27 @@
-import { errorReason } from "../../model/error-reason.ts";
-import type { PullResolver, ImagePull } from "../../model/interfaces/images.ts";
-import { withPlaceholderRefs, type ObjectReference } from "../../model/patch/kubernetes-references.ts";
-import { replicaCount, type WorkloadSize } from "./capacity.ts";
-import { ApiError, isApiStatus } from "./cluster-api.ts";
-import { buildManifests, type Workload, type RegionConfig, type DesiredObject } from "./desired-objects.ts";
-import { checkGrants } from "./grants.ts";
-import { findManualChanges } from "./manual-changes.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { PullSpecProvider, ImagePullSpec } from "../../model/interfaces/images.ts";
+import { maskMissingK8sRefs, type K8sObjectReference } from "../../model/patch/kubernetes-references.ts";
+import { replicaCount, type WorkloadScale } from "./capacity.ts";
+import { ApiError, isK8sApiError } from "./cluster-api.ts";
 import {
-  MANAGED_KINDS,
-  getAnnotation,
+  buildK8sManifests,
+  type K8sWorkload,
+  type K8sRegionConfig,
+  type DesiredK8sObject,
+} from "./desired-objects.ts";
+import { checkPatchRefGrants } from "./grants.ts";
+import { findManualK8sChanges } from "./manual-changes.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import {
+  MANAGED_K8S_KINDS,
+  k8sAnnotation,
   FIELD_MANAGER,
-  getLabel,
-  ANNOTATIONS,
-  type ClusterObject,
-  type ResourceKind,
+  labelValue,
+  K8S_ANNOTATIONS,
+  type K8sObject,
+  type ManagedK8sKind,
 } from "./resource-kinds.ts";
-import type { StartBlocker } from "./start-blockers.ts";
+import type { PodStartBlocker } from "./start-blockers.ts";
 import type { SavedRegionState } from "./state-file.ts";
 
 /** The delay before retrying a request that failed or whose effect has not been observed, in milliseconds. */
@@ -33,8 +38,8 @@ const OF_THE_OBJECT = /denied the request|denied request|is forbidden(?!.*being 
  */
 const FOR_GOOD = /denied the request|denied request|violates PodSecurity|must specify/;
 
-export interface ReconcileInput {
-  readonly programs: readonly Workload[];
+export interface K8sReconcileInput {
+  readonly programs: readonly K8sWorkload[];
   /** Deployments whose release Job must be kept, because it is the only record that the command has run. */
   readonly releasing: ReadonlySet<string>;
   /** The names of programs that must not be created yet. */
@@ -42,19 +47,19 @@ export interface ReconcileInput {
 }
 
 /** The reason a program's objects are not in the cluster. */
-export interface ApplyRejection extends StartBlocker {
+export interface K8sApplyRejection extends PodStartBlocker {
   /** True if the problem is with the cluster rather than the deployment. The deployment then waits indefinitely. */
   readonly isOfCluster?: boolean;
   readonly at: number;
 }
 
-export interface ReconcilerOptions {
-  readonly namespace: NamespaceCache;
-  readonly site: RegionConfig;
-  readonly images: PullResolver;
+export interface K8sReconcilerOptions {
+  readonly namespace: K8sNamespaceCache;
+  readonly site: K8sRegionConfig;
+  readonly images: PullSpecProvider;
   readonly placed: readonly string[];
   readonly begun: SavedRegionState["begun"];
-  readonly sizeOf: (program: Workload) => WorkloadSize;
+  readonly sizeOf: (program: K8sWorkload) => WorkloadScale;
   /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
   readonly isInUse?: (deployment: string) => boolean;
   /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
@@ -68,9 +73,9 @@ class NotGranted extends Error {}
  * Creates desired objects that are missing, and deletes Slipway's objects that are no longer desired. Manual changes to
  * existing objects are kept.
  */
-export class Reconciler {
+export class K8sReconciler {
   /** Rejections by program name. */
-  readonly rejections = new Map<string, ApplyRejection>();
+  readonly rejections = new Map<string, K8sApplyRejection>();
   /** Deployments that may have objects in the namespace. */
   readonly placed: Set<string>;
   /** See `SavedRegionState`. */
@@ -78,25 +83,25 @@ export class Reconciler {
   /** Maps the description of each manual change to its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
   failure: string | undefined = undefined;
-  readonly #options: ReconcilerOptions;
-  readonly #pulls = new Map<string, { readonly pull: Promise<ImagePull>; readonly at: number }>();
+  readonly #options: K8sReconcilerOptions;
+  readonly #pulls = new Map<string, { readonly pull: Promise<ImagePullSpec>; readonly at: number }>();
   /** When each desired object was last applied, and whether it has been observed since. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
-  readonly #deleted = new WeakMap<ClusterObject, number>();
+  readonly #deleted = new WeakMap<K8sObject, number>();
   /**
    * The cached objects for which a resize request has been sent. This prevents a second request until the watch delivers the
    * updated object.
    */
-  readonly #resized = new WeakSet<ClusterObject>();
+  readonly #resized = new WeakSet<K8sObject>();
 
-  constructor(options: ReconcilerOptions) {
+  constructor(options: K8sReconcilerOptions) {
     this.#options = options;
     this.placed = new Set(options.placed);
     this.begun = new Map(Object.entries(options.begun));
   }
 
   /** Returns true if a command's Job or pod was created and no longer exists. It is never recreated. */
-  hasLost({ name, role }: Workload): boolean {
+  hasLost({ name, role }: K8sWorkload): boolean {
     const kind = role === "release" ? "Job" : "Pod";
     const { namespace } = this.#options;
     const { at = Number.POSITIVE_INFINITY, wasThere = this.begun.has(name) } =
@@ -109,7 +114,7 @@ export class Reconciler {
   }
 
   /** Runs one reconciliation pass. Passes must not overlap. Does nothing if the view of the namespace is stale. */
-  async pass({ programs, releasing, early }: ReconcileInput): Promise<void> {
+  async pass({ programs, releasing, early }: K8sReconcileInput): Promise<void> {
     const { namespace } = this.#options;
     if (!namespace.isCurrent) return;
     const keys = new Set<string>();
@@ -124,21 +129,21 @@ export class Reconciler {
         keys.add(`${kind} ${metadata.name}`);
         // Skip pods, because admission webhooks routinely modify them.
         const existing = kind === "Pod" ? undefined : namespace.get(kind, metadata.name);
-        for (const change of existing ? findManualChanges(object, existing) : [])
+        for (const change of existing ? findManualK8sChanges(object, existing) : [])
           changes.set(change, program.spec.deployment);
       }
     }
     this.changes = changes;
     const names = new Set(programs.map(({ name }) => name));
     const desired = new Set(programs.map(({ spec }) => spec.deployment));
-    const isRetained = (kind: ResourceKind, object: ClusterObject): boolean => {
-      const deployment = getLabel(object, "deployment");
-      if (releasing.has(deployment) && (kind === "Secret" || getLabel(object, "role") === "release"))
+    const isRetained = (kind: ManagedK8sKind, object: K8sObject): boolean => {
+      const deployment = labelValue(object, "deployment");
+      if (releasing.has(deployment) && (kind === "Secret" || labelValue(object, "role") === "release"))
         return true;
       if (kind === "Secret" && desired.has(deployment))
         return unknown.has(deployment) || keys.has(`${kind} ${object.metadata.name}`);
-      if (names.has(getLabel(object, "program"))) return true;
-      const isForTraffic = kind === "Secret" || getLabel(object, "role") === "web";
+      if (names.has(labelValue(object, "program"))) return true;
+      const isForTraffic = kind === "Secret" || labelValue(object, "role") === "web";
       return isForTraffic && this.#options.isInUse?.(deployment) === true;
     };
     if (unknown.size === 0)
@@ -150,19 +155,22 @@ export class Reconciler {
     try {
       await this.#sweep(isRetained, new Set([...releasing, ...desired]));
     } catch (error) {
-      this.failure = errorReason(error);
+      this.failure = errorSummary(error);
     }
   }
 
   /** Applies a program's objects and returns them. Returns undefined if they cannot be determined. */
-  async #applyObjects(program: Workload, isEarly: boolean): Promise<readonly DesiredObject[] | undefined> {
+  async #applyObjects(
+    program: K8sWorkload,
+    isEarly: boolean,
+  ): Promise<readonly DesiredK8sObject[] | undefined> {
     const { site, onAssigned, namespace } = this.#options;
     const { name, spec } = program;
-    let objects: readonly DesiredObject[] | undefined;
+    let objects: readonly DesiredK8sObject[] | undefined;
     try {
       const pull = await this.#resolvePull(spec.image ?? "");
       const size = this.#options.sizeOf(program);
-      objects = buildManifests(site, program, pull).map((object) => withReplicas(object, size));
+      objects = buildK8sManifests(site, program, pull).map((object) => withK8sReplicaCount(object, size));
       const due = objects.filter((object) => this.#isDue(object));
       const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
       const isDone = due.length + resizes.length === 0;
@@ -174,41 +182,41 @@ export class Reconciler {
       this.placed.add(spec.deployment);
       onAssigned();
       for (const resize of resizes) await resize();
-      for (const object of due) await this.#apply(withPlaceholderRefs(object, absent));
+      for (const object of due) await this.#apply(maskMissingK8sRefs(object, absent));
       this.rejections.delete(name);
     } catch (error) {
       const rejection =
         objects === undefined
-          ? ({ code: "image_pull_failed", reason: errorReason(error) } as const)
+          ? ({ code: "image_pull_failed", reason: errorSummary(error) } as const)
           : toRejection(error);
       this.rejections.set(name, { ...rejection, at: Date.now() });
     }
     return objects;
   }
 
-  #resolvePull(image: string): Promise<ImagePull> {
+  #resolvePull(image: string): Promise<ImagePullSpec> {
     const known = this.#pulls.get(image) ?? { pull: this.#options.images.pullOf(image), at: Date.now() };
     this.#pulls.set(image, known);
     return known.pull;
   }
 
   /** Returns a function that resizes an existing object, if it needs resizing. */
-  #planResize(desired: DesiredObject, size: WorkloadSize): (() => Promise<void>) | undefined {
+  #planResize(desired: DesiredK8sObject, size: WorkloadScale): (() => Promise<void>) | undefined {
     const { namespace } = this.#options;
     const { kind, metadata } = desired;
     const existing = namespace.get(kind, metadata.name);
-    const body = existing && resizePatch(desired, existing, size);
+    const body = existing && replicaCountPatch(desired, existing, size);
     if (existing === undefined || body === undefined || this.#resized.has(existing)) return undefined;
     const call = { method: "PATCH", isMerge: true, query: { fieldManager: FIELD_MANAGER }, body } as const;
     return async () => {
       await namespace.api.call(namespace.pathOf(kind, metadata.name), call).catch((error: unknown) => {
-        if (!isApiStatus(error, 404, 409)) throw error;
+        if (!isK8sApiError(error, 404, 409)) throw error;
       });
       this.#resized.add(existing);
     };
   }
 
-  #isDue(desired: DesiredObject): boolean {
+  #isDue(desired: DesiredK8sObject): boolean {
     const { kind, metadata } = desired;
     const key = `${kind} ${metadata.name}`;
     const existing = this.#options.namespace.get(kind, metadata.name);
@@ -218,10 +226,10 @@ export class Reconciler {
       return existing === undefined && applied === undefined && !this.begun.has(metadata.name);
     if (Date.now() - (applied?.at ?? 0) < AGAIN_MS || existing?.metadata.deletionTimestamp !== undefined)
       return false;
-    return existing === undefined || getAnnotation(existing, "digest") !== getAnnotation(desired, "digest");
+    return existing === undefined || k8sAnnotation(existing, "digest") !== k8sAnnotation(desired, "digest");
   }
 
-  async #apply(desired: DesiredObject): Promise<void> {
+  async #apply(desired: DesiredK8sObject): Promise<void> {
     const { namespace, site, onWarning } = this.#options;
     const { kind, metadata } = desired;
     const key = `${kind} ${metadata.name}`;
@@ -232,15 +240,15 @@ export class Reconciler {
     const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
     if (kind === "Job") {
       // Dry-run the pod first, because a Job does not report that its pod was rejected, for example by a quota.
-      const template = desired.spec?.["template"] as ClusterObject;
+      const template = desired.spec?.["template"] as K8sObject;
       const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
       await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
     }
     await namespace
       .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
       .catch((error: unknown) => {
-        // Ignore a conflict on an existing object. It indicates a manual change, which `findManualChanges` reports.
-        if (!isApiStatus(error, 409) || existing === undefined) throw error;
+        // Ignore a conflict on an existing object. It indicates a manual change, which `findManualK8sChanges` reports.
+        if (!isK8sApiError(error, 409) || existing === undefined) throw error;
       });
     if (existing === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
@@ -248,13 +256,13 @@ export class Reconciler {
       );
     this.#applied.set(key, { at: Date.now(), wasThere: false });
     if (kind !== "Job") return;
-    this.begun.set(metadata.name, getLabel(desired, "deployment"));
+    this.begun.set(metadata.name, labelValue(desired, "deployment"));
     this.#options.onAssigned();
   }
 
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
-  async #requireGrants({ spec }: Workload): Promise<readonly ObjectReference[]> {
-    const { missing, absent } = await checkGrants(this.#options.namespace, spec);
+  async #requireGrants({ spec }: K8sWorkload): Promise<readonly K8sObjectReference[]> {
+    const { missing, absent } = await checkPatchRefGrants(this.#options.namespace, spec);
     // Callers append a period. End with a separate sentence, so that the period does not become part of the last suggested
     // command.
     if (missing.length > 0)
@@ -263,16 +271,16 @@ export class Reconciler {
   }
 
   async #sweep(
-    isRetained: (kind: ResourceKind, object: ClusterObject) => boolean,
+    isRetained: (kind: ManagedK8sKind, object: K8sObject) => boolean,
     desired: ReadonlySet<string>,
   ): Promise<void> {
     const { namespace } = this.#options;
     const existing = new Set<string>();
     const failures: unknown[] = [];
     // Delete pods first and Secrets last.
-    for (const kind of MANAGED_KINDS.toReversed()) {
+    for (const kind of MANAGED_K8S_KINDS.toReversed()) {
       for (const object of namespace.all(kind)) {
-        existing.add(getLabel(object, "deployment"));
+        existing.add(labelValue(object, "deployment"));
         if (namespace.isCurrent && !isRetained(kind, object))
           await this.#delete(kind, object).catch((error: unknown) => failures.push(error));
       }
@@ -281,17 +289,17 @@ export class Reconciler {
     const gone = [...this.placed].filter(
       (deployment) => !existing.has(deployment) && !desired.has(deployment),
     );
-    this.failure = failures.length === 0 ? undefined : errorReason(failures[0]);
+    this.failure = failures.length === 0 ? undefined : errorSummary(failures[0]);
     if (gone.length === 0) return;
     // List again, because a watch may not yet show recently created objects.
-    for (const kind of MANAGED_KINDS) {
+    for (const kind of MANAGED_K8S_KINDS) {
       const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
-      for (const object of items) existing.add(getLabel(object, "deployment"));
+      for (const object of items) existing.add(labelValue(object, "deployment"));
     }
     for (const deployment of gone) if (!existing.has(deployment)) this.placed.delete(deployment);
   }
 
-  async #delete(kind: ResourceKind, object: ClusterObject): Promise<void> {
+  async #delete(kind: ManagedK8sKind, object: K8sObject): Promise<void> {
     const { namespace } = this.#options;
     const { name, uid, deletionTimestamp } = object.metadata;
     const isOverdue = kind === "Pod" && Date.now() - Date.parse(deletionTimestamp ?? "") > OVERDUE_MS;
@@ -308,18 +316,18 @@ export class Reconciler {
     await namespace.api
       .call(namespace.pathOf(kind, name), { method: "DELETE", body })
       .catch((error: unknown) => {
-        if (!isApiStatus(error, 404, 409)) throw error;
+        if (!isK8sApiError(error, 404, 409)) throw error;
       });
     this.#deleted.set(object, Date.now());
   }
 }
 
-function toRejection(error: unknown): Omit<ApplyRejection, "at"> {
-  const reason = errorReason(error);
+function toRejection(error: unknown): Omit<K8sApplyRejection, "at"> {
+  const reason = errorSummary(error);
   if (error instanceof NotGranted) return { code: "cluster_refused", reason, isFinal: true };
   // The API server responds with 500 to a patch that has an unknown field.
   const isInvalid =
-    isApiStatus(error, 400, 413, 422) || (isApiStatus(error, 500) && /typed patch/.test(reason));
+    isK8sApiError(error, 400, 413, 422) || (isK8sApiError(error, 500) && /typed patch/.test(reason));
   if (!isInvalid && !(error instanceof ApiError && OF_THE_OBJECT.test(reason)))
     return { code: "cluster_refused", reason, isOfCluster: true };
   return {
@@ -329,12 +337,15 @@ function toRejection(error: unknown): Omit<ApplyRejection, "at"> {
   };
 }
 
-/** Applies a program's `WorkloadSize` to its objects. The digests stay the same, because a size is not part of a version. */
-export function withReplicas(object: DesiredObject, { replicas, isReserved }: WorkloadSize): DesiredObject {
+/** Applies a program's `WorkloadScale` to its objects. The digests stay the same, because a size is not part of a version. */
+export function withK8sReplicaCount(
+  object: DesiredK8sObject,
+  { replicas, isReserved }: WorkloadScale,
+): DesiredK8sObject {
   const { kind, metadata, spec } = object;
   if (kind === "Deployment") return { ...object, spec: { ...spec, replicas } };
   if (kind !== "HorizontalPodAutoscaler" || !isReserved) return object;
-  const annotations = { ...metadata.annotations, [ANNOTATIONS.reserved]: String(replicas) };
+  const annotations = { ...metadata.annotations, [K8S_ANNOTATIONS.reserved]: String(replicas) };
   return { ...object, metadata: { ...metadata, annotations }, spec: { ...spec, minReplicas: replicas } };
 }
 
@@ -343,10 +354,10 @@ export function withReplicas(object: DesiredObject, { replicas, isReserved }: Wo
  * conflict with the autoscaler and with manual changes. The patch includes the resource version, so it fails if the object
  * has changed since.
  */
-export function resizePatch(
-  desired: DesiredObject,
-  existing: ClusterObject,
-  size: WorkloadSize,
+export function replicaCountPatch(
+  desired: DesiredK8sObject,
+  existing: K8sObject,
+  size: WorkloadScale,
 ): object | undefined {
   const metadata = { ...existing.metadata, managedFields: undefined };
   if (metadata.deletionTimestamp !== undefined) return undefined;
@@ -354,15 +365,15 @@ export function resizePatch(
     return size.isScaledUp && (replicaCount(existing) ?? 0) < size.replicas
       ? { metadata, spec: { ...existing.spec, replicas: size.replicas } }
       : undefined;
-  const reserved = getAnnotation(desired, "reserved") ?? null;
-  if (reserved === (getAnnotation(existing, "reserved") ?? null)) return undefined;
+  const reserved = k8sAnnotation(desired, "reserved") ?? null;
+  if (reserved === (k8sAnnotation(existing, "reserved") ?? null)) return undefined;
   // An operator may have lowered the maximum.
   const minReplicas = Math.min(
     Number(desired.spec?.["minReplicas"] ?? 1),
     Number(existing.spec?.["maxReplicas"]),
   );
   return {
-    metadata: { ...metadata, annotations: { ...metadata.annotations, [ANNOTATIONS.reserved]: reserved } },
+    metadata: { ...metadata, annotations: { ...metadata.annotations, [K8S_ANNOTATIONS.reserved]: reserved } },
     spec: { ...existing.spec, minReplicas },
   };
 }

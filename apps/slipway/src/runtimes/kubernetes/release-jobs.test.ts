@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { ApiError } from "./cluster-api.ts";
-import { ReleaseJobs } from "./release-jobs.ts";
+import { K8sReleaseCommandJobs } from "./release-jobs.ts";
 import { FakeNamespace } from "./testing/fake-namespace.ts";
-import { commandWaitReason } from "./wait-reasons.ts";
+import { commandPodWaitReason } from "./wait-reasons.ts";
 
 const at = (seconds) => new Date(1_000 * seconds).toISOString();
 const condition = (type, reason, seconds) => ({
@@ -32,13 +32,13 @@ function pod(finishedAt, metadata = {}, status = {}) {
 /** Each state is a pod and its Job's conditions. Slipway restarts after each. */
 function outcomeAfter(states, seconds = 20) {
   const namespace = new FakeNamespace();
-  let releases = new ReleaseJobs(namespace, {});
+  let releases = new K8sReleaseCommandJobs(namespace, {});
   for (const [each, ...conditions] of states) {
     namespace.objects = {
       Pod: each ? [each] : [],
       Job: [{ metadata: { name: "migrate" }, status: { conditions } }],
     };
-    releases = new ReleaseJobs(namespace, JSON.parse(JSON.stringify(releases.memory)));
+    releases = new K8sReleaseCommandJobs(namespace, JSON.parse(JSON.stringify(releases.memory)));
     releases.follow(new Map([["migrate", "shop-1"]]));
   }
   const outcome = releases.outcomeOf("migrate", false, 1_000 * seconds);
@@ -109,7 +109,7 @@ it("a release command on a lost node fails after its grace period", () => {
 it("a success is checked against the pod's events, if Slipway may read them", async (t) => {
   const namespace = new FakeNamespace();
   namespace.objects.Pod = [pod(13)];
-  const releases = new ReleaseJobs(namespace, {});
+  const releases = new K8sReleaseCommandJobs(namespace, {});
   releases.follow(new Map());
   const confirm = (list) => {
     namespace.api = { call: list };
@@ -136,7 +136,7 @@ it("a success is checked against the pod's events, if Slipway may read them", as
 it("a release command with a readiness gate is not mistaken for one on a lost node", () => {
   const waitOf = (reason) => {
     const conditions = [condition("ContainersReady", "", 0), { type: "Ready", status: "False", reason }];
-    return commandWaitReason(new FakeNamespace(), pod(0, {}, { conditions }), undefined);
+    return commandPodWaitReason(new FakeNamespace(), pod(0, {}, { conditions }), undefined);
   };
   assert.equal(waitOf("ReadinessGatesNotReady"), undefined);
   assert.equal(waitOf(undefined).code, "release_failed");

@@ -1,11 +1,11 @@
 /** The kinds of objects that Slipway manages in a namespace, and the fields that it reads from them. */
 
-import { APP_CONTAINER, type JsonObject } from "../../model/patch/cluster-patch.ts";
+import { APP_CONTAINER_NAME, type JsonRecord } from "../../model/patch/cluster-patch.ts";
 
-export { APP_CONTAINER as CONTAINER, type JsonObject } from "../../model/patch/cluster-patch.ts";
+export { APP_CONTAINER_NAME as CONTAINER, type JsonRecord } from "../../model/patch/cluster-patch.ts";
 
 /** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
-export const RESOURCE_KINDS = {
+export const MANAGED_K8S_RESOURCES = {
   Secret: ["v1", "secrets"],
   Deployment: ["apps/v1", "deployments"],
   HorizontalPodAutoscaler: ["autoscaling/v2", "horizontalpodautoscalers"],
@@ -13,20 +13,20 @@ export const RESOURCE_KINDS = {
   Job: ["batch/v1", "jobs"],
   Pod: ["v1", "pods"],
 } as const;
-export type ResourceKind = keyof typeof RESOURCE_KINDS;
-export const MANAGED_KINDS = Object.keys(RESOURCE_KINDS) as readonly ResourceKind[];
+export type ManagedK8sKind = keyof typeof MANAGED_K8S_RESOURCES;
+export const MANAGED_K8S_KINDS = Object.keys(MANAGED_K8S_RESOURCES) as readonly ManagedK8sKind[];
 
 /** The kinds that a patch may refer to. Slipway only reads these objects, except for the Secrets that it owns. */
-export const GRANTED_KINDS = {
-  Secret: RESOURCE_KINDS.Secret,
+export const REFERENCEABLE_K8S_KINDS = {
+  Secret: MANAGED_K8S_RESOURCES.Secret,
   ConfigMap: ["v1", "configmaps"],
   ServiceAccount: ["v1", "serviceaccounts"],
   PersistentVolumeClaim: ["v1", "persistentvolumeclaims"],
 } as const;
 
 const RESOURCES = {
-  ...RESOURCE_KINDS,
-  ...GRANTED_KINDS,
+  ...MANAGED_K8S_RESOURCES,
+  ...REFERENCEABLE_K8S_KINDS,
   Service: ["v1", "services"],
   LimitRange: ["v1", "limitranges"],
 } as const;
@@ -34,7 +34,7 @@ export type KubernetesKind = keyof typeof RESOURCES;
 
 export const FIELD_MANAGER = "slipway";
 
-export const LABELS = {
+export const K8S_LABELS = {
   /** Identifies the Slipway installation and region. Objects without this label are never changed or deleted. */
   owner: "slipway/owner",
   deployment: "slipway/deployment",
@@ -44,7 +44,7 @@ export const LABELS = {
   role: "slipway/role",
 } as const;
 
-export const ANNOTATIONS = {
+export const K8S_ANNOTATIONS = {
   /** A digest of the object as Slipway applied it. */
   digest: "slipway/digest",
   /** A digest of the pod's image, command and variables. */
@@ -57,7 +57,7 @@ export const ANNOTATIONS = {
   grant: "slipway/for",
 } as const;
 
-export interface StatusCondition {
+export interface K8sStatusCondition {
   readonly type: string;
   readonly status: string;
   readonly lastTransitionTime?: string;
@@ -65,7 +65,7 @@ export interface StatusCondition {
   readonly message?: string;
 }
 
-export interface TerminatedState {
+export interface ContainerExit {
   readonly exitCode: number;
   readonly reason?: string;
   /** The tail of the container's log, if the container failed. */
@@ -82,12 +82,12 @@ export interface ContainerStatus {
   readonly state?: {
     readonly waiting?: { readonly reason?: string; readonly message?: string };
     readonly running?: { readonly startedAt?: string };
-    readonly terminated?: TerminatedState;
+    readonly terminated?: ContainerExit;
   };
-  readonly lastState?: { readonly terminated?: TerminatedState };
+  readonly lastState?: { readonly terminated?: ContainerExit };
 }
 
-export interface ClusterObject {
+export interface K8sObject {
   readonly metadata: {
     readonly name: string;
     readonly uid?: string;
@@ -102,44 +102,44 @@ export interface ClusterObject {
       readonly manager: string;
       readonly operation?: string;
       readonly subresource?: string;
-      readonly fieldsV1?: JsonObject;
+      readonly fieldsV1?: JsonRecord;
     }[];
   };
-  readonly spec?: JsonObject;
-  readonly data?: JsonObject;
+  readonly spec?: JsonRecord;
+  readonly data?: JsonRecord;
   readonly binaryData?: Readonly<Record<string, string>>;
   readonly status?: {
     readonly phase?: string;
     readonly reason?: string;
     readonly message?: string;
     readonly podIP?: string;
-    readonly conditions?: readonly StatusCondition[];
+    readonly conditions?: readonly K8sStatusCondition[];
     readonly containerStatuses?: readonly ContainerStatus[];
     readonly initContainerStatuses?: readonly ContainerStatus[];
   };
 }
 
-export function resourcePath(namespace: string, kind: KubernetesKind, name?: string): string {
+export function k8sApiPath(namespace: string, kind: KubernetesKind, name?: string): string {
   const [version, plural] = RESOURCES[kind];
   const all = `/${version === "v1" ? "api" : "apis"}/${version}/namespaces/${namespace}/${plural}`;
   return name === undefined ? all : `${all}/${encodeURIComponent(name)}`;
 }
 
-export function getLabel({ metadata }: ClusterObject, label: keyof typeof LABELS): string {
-  return metadata.labels?.[LABELS[label]] ?? "";
+export function labelValue({ metadata }: K8sObject, label: keyof typeof K8S_LABELS): string {
+  return metadata.labels?.[K8S_LABELS[label]] ?? "";
 }
 
-export function getAnnotation(
-  { metadata }: ClusterObject,
-  name: keyof typeof ANNOTATIONS,
+export function k8sAnnotation(
+  { metadata }: K8sObject,
+  name: keyof typeof K8S_ANNOTATIONS,
 ): string | undefined {
-  return metadata.annotations?.[ANNOTATIONS[name]];
+  return metadata.annotations?.[K8S_ANNOTATIONS[name]];
 }
 
-export function getCondition(object: ClusterObject | undefined, type: string): StatusCondition | undefined {
+export function k8sCondition(object: K8sObject | undefined, type: string): K8sStatusCondition | undefined {
   return object?.status?.conditions?.find((each) => each.type === type);
 }
 
-export function appContainerStatus(pod: ClusterObject | undefined): ContainerStatus | undefined {
-  return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER);
+export function appContainerStatus(pod: K8sObject | undefined): ContainerStatus | undefined {
+  return pod?.status?.containerStatuses?.find(({ name }) => name === APP_CONTAINER_NAME);
 }

@@ -1,23 +1,23 @@
-import { buildManifests, type Workload, type RegionConfig } from "./desired-objects.ts";
+import { buildK8sManifests, type K8sWorkload, type K8sRegionConfig } from "./desired-objects.ts";
 
 /** The size and rollout parameters of one process, derived from a version's settings and patch. */
-export interface RolloutSettings {
+export interface K8sWorkloadSettings {
   readonly count: number;
   readonly autoscaler: { readonly min: number; readonly max: number } | undefined;
   readonly minReadyMs: number;
 }
 
-const known = new WeakMap<Workload, RolloutSettings>();
+const known = new WeakMap<K8sWorkload, K8sWorkloadSettings>();
 
 /** Derives the terms from the objects that Slipway applies, so no request to the API server is needed. */
-export function rolloutSettings(site: RegionConfig, program: Workload): RolloutSettings {
+export function k8sRolloutSettings(site: K8sRegionConfig, program: K8sWorkload): K8sWorkloadSettings {
   const terms = known.get(program) ?? read(site, program);
   known.set(program, terms);
   return terms;
 }
 
-function read(site: RegionConfig, program: Workload): RolloutSettings {
-  const objects = buildManifests(site, program, { reference: program.spec.image ?? "" });
+function read(site: K8sRegionConfig, program: K8sWorkload): K8sWorkloadSettings {
+  const objects = buildK8sManifests(site, program, { reference: program.spec.image ?? "" });
   const deployment = objects.find(({ kind }) => kind === "Deployment")?.spec;
   const autoscaler = objects.find(({ kind }) => kind === "HorizontalPodAutoscaler")?.spec;
   return {

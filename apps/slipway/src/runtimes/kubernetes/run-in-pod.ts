@@ -6,12 +6,12 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { WebSocket } from "ws";
 
-import { errorReason } from "../../model/error-reason.ts";
-import type { CommandOutput, RunningCommand } from "../../model/interfaces/region.ts";
-import { exitedBeforeInterrupt, podInterruption } from "./interruptions.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { CONTAINER, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
-import { exitReason } from "./start-blockers.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { CommandOutputChunk, RunningOneOffCommand } from "../../model/interfaces/region.ts";
+import { podExitedBeforeInterrupt, podInterruption } from "./interruptions.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { CONTAINER, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
+import { podExitReason } from "./start-blockers.ts";
 
 /**
  * The WebSocket subprotocol for attaching to a pod. The first byte of each message selects a channel. A message on the
@@ -26,30 +26,30 @@ const TERMINATED = 143;
 const ATTACH_ATTEMPTS = 4;
 const ATTACH_PAUSE_MS = 1_000;
 
-export interface CommandPod {
-  readonly namespace: NamespaceCache;
+export interface OneOffCommandPod {
+  readonly namespace: K8sNamespaceCache;
   readonly name: string;
   /**
    * Resolves with the pod once it satisfies `isSo`. Resolves with undefined if the pod has been deleted, or if the command
    * is cancelled before the pod starts.
    */
-  readonly until: (isSo: (pod: ClusterObject) => boolean) => Promise<ClusterObject | undefined>;
+  readonly until: (isSo: (pod: K8sObject) => boolean) => Promise<K8sObject | undefined>;
   /** False once Slipway itself has asked the command to stop. */
   readonly isNeeded: () => boolean;
   readonly dismiss: () => void;
 }
 
-export function startPodCommand(pod: CommandPod): RunningCommand {
+export function startPodCommand(pod: OneOffCommandPod): RunningOneOffCommand {
   const input = new PassThrough();
   const output = new PassThrough({ objectMode: true, highWaterMark: 16 });
   const ignored = new AbortController();
   const say = (text: string): void => {
     if (output.writableEnded) return;
-    output.write({ kind: "stderr", data: Buffer.from(`${text}.\n`) } satisfies CommandOutput);
+    output.write({ kind: "stderr", data: Buffer.from(`${text}.\n`) } satisfies CommandOutputChunk);
   };
   const exited = run(pod, { input, output, say }, ignored.signal)
     .catch((error: unknown) => {
-      say(`The command did not complete: ${errorReason(error)}`);
+      say(`The command did not complete: ${errorSummary(error)}`);
       return NOT_STARTED;
     })
     .finally(() => {
@@ -70,7 +70,7 @@ export function startPodCommand(pod: CommandPod): RunningCommand {
 }
 
 async function run(
-  { namespace, name, until, isNeeded, dismiss }: CommandPod,
+  { namespace, name, until, isNeeded, dismiss }: OneOffCommandPod,
   {
     input,
     output,
@@ -78,7 +78,7 @@ async function run(
   }: { readonly input: PassThrough; readonly output: PassThrough; readonly say: (text: string) => void },
   signal: AbortSignal,
 ): Promise<number> {
-  const endOf = (pod: ClusterObject | undefined) => appContainerStatus(pod)?.state?.terminated;
+  const endOf = (pod: K8sObject | undefined) => appContainerStatus(pod)?.state?.terminated;
   const started = await until((pod) => (appContainerStatus(pod)?.state?.running ?? endOf(pod)) !== undefined);
   if (started === undefined) return TERMINATED;
   const ended = until((pod) => endOf(pod) !== undefined);
@@ -111,19 +111,19 @@ async function run(
     });
     await Promise.all([finished(log), finished(log.pipe(outputs))]);
   } catch (error) {
-    if (!signal.aborted) say(`The command's output may be incomplete: ${errorReason(error)}`);
+    if (!signal.aborted) say(`The command's output may be incomplete: ${errorSummary(error)}`);
   }
   const detach = (socket: WebSocket | Error | undefined) => socket instanceof Error || socket?.terminate();
   const last = await ended.finally(() => void attached.then(detach));
   if (isInputLost) return TERMINATED;
   const end = endOf(last);
   const interruption = last && isNeeded() ? podInterruption(last) : undefined;
-  if (last !== undefined && interruption !== undefined && !exitedBeforeInterrupt(last, interruption)) {
+  if (last !== undefined && interruption !== undefined && !podExitedBeforeInterrupt(last, interruption)) {
     say(`The command was interrupted: ${interruption.reason}`);
     if (end?.exitCode === 0) return TERMINATED;
   }
   if (end?.reason === "OOMKilled" || end?.reason === "StartError")
-    say(`The command failed: ${exitReason(end)}`);
+    say(`The command failed: ${podExitReason(end)}`);
   return end?.reason === "StartError" ? NOT_STARTED : (end?.exitCode ?? TERMINATED);
 }
 
@@ -132,7 +132,7 @@ async function run(
  * the last error if all attempts fail while the command is still running.
  */
 async function attach(
-  namespace: NamespaceCache,
+  namespace: K8sNamespaceCache,
   path: string,
   ended: Promise<unknown>,
 ): Promise<WebSocket | Error | undefined> {
@@ -144,7 +144,7 @@ async function attach(
     } catch (error) {
       // Attaching also fails if the command has just exited. The pod's status reports that a little later.
       if (await Promise.race([exit, sleep(ATTACH_PAUSE_MS, false)])) return undefined;
-      if (attempt === ATTACH_ATTEMPTS) return new Error(errorReason(error));
+      if (attempt === ATTACH_ATTEMPTS) return new Error(errorSummary(error));
     }
   }
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { readPatch } from "../../model/patch/read-patch.ts";
-import { toServiceName } from "../../model/service-discovery.ts";
-import { buildManifests, toWorkload } from "./desired-objects.ts";
+import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
+import { toK8sServiceName } from "../../model/service-discovery.ts";
+import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const DISCOVERY = { namespaces: { eu: "apps" }, links: { "http://127.0.0.1:20001": "shop-api" } };
@@ -15,12 +15,12 @@ const VARIABLES = {
 
 function objects(cluster, worker) {
   const spec = { deployment: "shop-1a", host: "shop", start: "/app", variables: VARIABLES, worker };
-  const program = toWorkload(
+  const program = toK8sWorkload(
     SITE,
     { ...spec, cluster: { place: "shop/production", ...cluster } },
     worker ? "worker" : "web",
   );
-  return buildManifests(SITE, program, { reference: "shop:1" });
+  return buildK8sManifests(SITE, program, { reference: "shop:1" });
 }
 const labelsOf = (all) => all.at(-1).spec.template.metadata.labels;
 
@@ -38,7 +38,7 @@ describe("service discovery", () => {
 
   it("keeps a label of the patch, and does not add that label to other processes", () => {
     const template = { metadata: { labels: { "app.kubernetes.io/name": "store" } } };
-    const patch = readPatch([{ kind: "Deployment", metadata: { name: "web" }, spec: { template } }]);
+    const patch = toStoredK8sPatch([{ kind: "Deployment", metadata: { name: "web" }, spec: { template } }]);
     const [web, worker] = [undefined, "mail"].map((name) =>
       labelsOf(objects({ discovery: DISCOVERY, patch }, name)),
     );
@@ -50,8 +50,8 @@ describe("service discovery", () => {
   });
 
   it("derives a valid Service name from a label that starts with a digit", () => {
-    assert.notEqual(toServiceName("3d"), toServiceName("app-3d"));
-    assert.equal(toServiceName("3d"), "app--3d");
-    assert.match(toServiceName("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
+    assert.notEqual(toK8sServiceName("3d"), toK8sServiceName("app-3d"));
+    assert.equal(toK8sServiceName("3d"), "app--3d");
+    assert.match(toK8sServiceName("3".repeat(63)), /^[a-z][a-z0-9-]{0,62}$/);
   });
 });

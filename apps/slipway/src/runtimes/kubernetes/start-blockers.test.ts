@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { findManualChanges } from "./manual-changes.ts";
-import { exitReason, podBlocker } from "./start-blockers.ts";
-import { WaitTimer } from "./wait-reasons.ts";
+import { findManualK8sChanges } from "./manual-changes.ts";
+import { podExitReason, podStartBlocker } from "./start-blockers.ts";
+import { PodWaitTimer } from "./wait-reasons.ts";
 
 const waiting = (reason, message, uid = "1") => ({
   metadata: { uid },
@@ -12,9 +12,9 @@ const waiting = (reason, message, uid = "1") => ({
 
 describe("a problem reported by a cluster", () => {
   it("is final for a denied pull only after the kubelet has retried it", () => {
-    const waitTimer = new WaitTimer({ rollout: 600_000, health: 5_000 });
+    const waitTimer = new PodWaitTimer({ rollout: 600_000, health: 5_000 });
     const check = (reason, uid) =>
-      waitTimer.check({ ...podBlocker(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
+      waitTimer.check({ ...podStartBlocker(waiting(reason, "401 Unauthorized", uid)), stage: "rollout" }, 0);
     for (const reason of ["ErrImagePull", "ErrImagePull", "ImagePullBackOff", "ImagePullBackOff"])
       assert.equal(check(reason, "1"), undefined);
     assert.equal(check("ErrImagePull", "2"), undefined, "the first attempt of another pod");
@@ -22,17 +22,17 @@ describe("a problem reported by a cluster", () => {
   });
 
   it("is final for a missing image, but not for an unavailable registry", () => {
-    assert.equal(podBlocker(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
+    assert.equal(podStartBlocker(waiting("ErrImagePull", 'pull "r.example/a": not found')).isFinal, true);
     assert.partialDeepStrictEqual(
-      podBlocker(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
+      podStartBlocker(waiting("ImagePullBackOff", 'pull "r.example/a@sha256:401": i/o timeout')),
       { isFinal: false },
     );
     assert.match(
-      podBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
+      podStartBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": connection refused')).reason,
       /--registry$/,
     );
     assert.match(
-      podBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
+      podStartBlocker(waiting("ErrImagePull", 'pull "localhost:7070/a": 401 Unauthorized')).reason,
       /Unauthorized$/,
     );
   });
@@ -40,9 +40,9 @@ describe("a problem reported by a cluster", () => {
   it("includes a suggested fix for a program with file capabilities", () => {
     const message = "exec /usr/local/bin/httpd: operation not permitted\n";
     for (const reason of ["Error", "StartError"])
-      assert.match(exitReason({ exitCode: 1, reason, message }), /setcap -r.*add: \[NET_BIND_SERVICE\]/);
+      assert.match(podExitReason({ exitCode: 1, reason, message }), /setcap -r.*add: \[NET_BIND_SERVICE\]/);
     const other = { exitCode: 1, reason: "Error", message: "chown /data: operation not permitted" };
-    assert.equal(exitReason(other), "its process exited with code 1");
+    assert.equal(podExitReason(other), "its process exited with code 1");
   });
 
   it("names who changed which fields, ignoring controllers", () => {
@@ -65,7 +65,7 @@ describe("a problem reported by a cluster", () => {
     };
     const spec = { containers: [{ name: "app", cpu: "1", env: [{ name: "DEBUG" }] }] };
     const metadata = { name: "shop", managedFields };
-    const [change, removal, ...others] = findManualChanges(
+    const [change, removal, ...others] = findManualK8sChanges(
       { kind: "Deployment", metadata, spec: desired },
       { metadata, spec },
     );
@@ -81,7 +81,7 @@ describe("a problem reported by a cluster", () => {
   });
 
   it("does not count toward any timeout while the cluster is unreachable", () => {
-    const waitTimer = new WaitTimer({ rollout: 10_000, health: 5_000 });
+    const waitTimer = new PodWaitTimer({ rollout: 10_000, health: 5_000 });
     const at = (seconds, stage) => waitTimer.check({ stage, reason: stage }, 1_000 * seconds);
     const verdicts = [
       at(0, "rollout"),

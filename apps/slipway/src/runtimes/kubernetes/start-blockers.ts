@@ -1,17 +1,12 @@
 /** Translates pod statuses into user-facing messages. */
 
-import type { FailureCode } from "../../model/failure-codes.ts";
+import type { DeployFailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
 import { INIT_CONTAINER_ADVICE } from "../../model/patch-resolution/warnings.ts";
-import { objectItems } from "../../model/patch/cluster-patch.ts";
-import { fileCapabilitiesAdvice } from "../local/file-capabilities.ts";
+import { objectsInArray } from "../../model/patch/cluster-patch.ts";
+import { fileCapabilityAdvice } from "../local/file-capabilities.ts";
 import { pendingStartupProbe } from "./probes.ts";
-import {
-  getCondition,
-  appContainerStatus,
-  type ClusterObject,
-  type TerminatedState,
-} from "./resource-kinds.ts";
+import { k8sCondition, appContainerStatus, type K8sObject, type ContainerExit } from "./resource-kinds.ts";
 
 const LINES_MAX = 20;
 const KILLED = 137;
@@ -24,8 +19,8 @@ const TRANSIENT = /timeout|connection re|no such host|\b(429|5\d\d) [A-Z]/;
 const IN_PROGRESS = new Set(["ContainerCreating", "PodInitializing", "CrashLoopBackOff"]);
 
 /** The reason a program is not running. */
-export interface StartBlocker {
-  readonly code: FailureCode;
+export interface PodStartBlocker {
+  readonly code: DeployFailureCode;
   /** A sentence without a final period. */
   readonly reason: string;
   /** True if waiting would not help. */
@@ -33,11 +28,11 @@ export interface StartBlocker {
   readonly isInitializing?: boolean;
   readonly pull?: FailedPull;
   /** The init container or sidecar whose output may explain the obstacle. */
-  readonly culprit?: PodContainer;
+  readonly culprit?: PodContainerRef;
 }
 
-export interface PodContainer {
-  readonly pod: ClusterObject;
+export interface PodContainerRef {
+  readonly pod: K8sObject;
   readonly name: string;
 }
 
@@ -50,12 +45,12 @@ interface FailedPull {
 }
 
 /** Returns the reason the application's container has not started, or undefined once it has. */
-export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
-  const scheduled = getCondition(pod, "PodScheduled");
+export function podStartBlocker(pod: K8sObject): PodStartBlocker | undefined {
+  const scheduled = k8sCondition(pod, "PodScheduled");
   if (scheduled?.status === "False")
     return {
       code: "no_node",
-      reason: `it cannot be scheduled on any node: ${trimMessage(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
+      reason: `it cannot be scheduled on any node: ${normalizeK8sText(scheduled.message?.replace(/\.? (no new claims|preemption:).*/s, ""))}`,
     };
   const { containerStatuses = [], initContainerStatuses = [], phase, message } = pod.status ?? {};
   for (const { name, state, lastState, restartCount } of [...initContainerStatuses, ...containerStatuses]) {
@@ -65,24 +60,24 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
     if (name !== appContainerStatus(pod)?.name && ended !== undefined && ended.exitCode !== 0)
       return {
         code: "region_unhealthy",
-        reason: `in its container "${name}", ${exitReason(ended)}`,
+        reason: `in its container "${name}", ${podExitReason(ended)}`,
         isFinal: restartCount >= 2 || phase === "Failed",
         culprit: { pod, name },
       };
     if (reason !== "" && !IN_PROGRESS.has(reason) && lastState?.terminated === undefined)
       return {
         code: "region_unhealthy",
-        reason: `its container "${name}" cannot be created: ${trimMessage(reported)}`,
+        reason: `its container "${name}" cannot be created: ${normalizeK8sText(reported)}`,
       };
   }
   const own = appContainerStatus(pod);
   if ((own?.state?.running ?? own?.state?.terminated ?? own?.lastState?.terminated) !== undefined)
     return undefined;
   if (phase === "Failed")
-    return { code: "no_node", reason: `its pod failed on its node: ${trimMessage(message)}` };
+    return { code: "no_node", reason: `its pod failed on its node: ${normalizeK8sText(message)}` };
   // Init containers start in order, so the pod is waiting for the last one that is running.
   const init = initContainerStatuses.findLast(({ state }) => state?.running !== undefined);
-  if (init !== undefined && getCondition(pod, "Initialized")?.status !== "True") {
+  if (init !== undefined && k8sCondition(pod, "Initialized")?.status !== "True") {
     const reason = pendingStartupProbe(pod) ?? `its init container "${init.name}" has not finished`;
     return { code: "region_unhealthy", reason, isInitializing: true, culprit: { pod, name: init.name } };
   }
@@ -94,14 +89,14 @@ export function podBlocker(pod: ClusterObject): StartBlocker | undefined {
 }
 
 /** Explains why a release command has not started, with a suggested fix if an init container is the cause. */
-export function releaseWaitReason({ reason, culprit }: StartBlocker): string {
-  const isInit = objectItems(culprit?.pod.spec?.["initContainers"]).some(
+export function releaseCommandWaitText({ reason, culprit }: PodStartBlocker): string {
+  const isInit = objectsInArray(culprit?.pod.spec?.["initContainers"]).some(
     ({ name, restartPolicy }) => name === culprit?.name && restartPolicy !== "Always",
   );
   return isInit ? `${reason}. ${INIT_CONTAINER_ADVICE}` : reason;
 }
 
-function pullBlocker(container: string, reason: string, message: string): StartBlocker {
+function pullBlocker(container: string, reason: string, message: string): PodStartBlocker {
   const [isDenied, isMissing, isPassing] = [
     DENIED.test(message),
     NEVER_PULLED.test(message),
@@ -114,54 +109,54 @@ function pullBlocker(container: string, reason: string, message: string): StartB
       : "";
   return {
     code: "image_pull_failed",
-    reason: `its image cannot be pulled: ${trimMessage(message)}${hint}`,
+    reason: `its image cannot be pulled: ${normalizeK8sText(message)}${hint}`,
     isFinal: isMissing && !isDenied && !isPassing,
     pull: { container, isDenied: isDenied && !isPassing, isBackingOff: reason === "ImagePullBackOff" },
   };
 }
 
 /** Explains why a Deployment has too few pods: a quota or a cluster policy. */
-export function deploymentBlocker(deployment: ClusterObject | undefined): StartBlocker | undefined {
-  const { status, message = "" } = getCondition(deployment, "ReplicaFailure") ?? {};
+export function podCreateBlocker(deployment: K8sObject | undefined): PodStartBlocker | undefined {
+  const { status, message = "" } = k8sCondition(deployment, "ReplicaFailure") ?? {};
   if (status !== "True") return undefined;
   const isFinal = /violates PodSecurity|denied the request|must specify/.test(message);
   return {
     code: "cluster_refused",
-    reason: `the cluster rejected its pods: ${trimMessage(message)}`,
+    reason: `the cluster rejected its pods: ${normalizeK8sText(message)}`,
     isFinal,
   };
 }
 
-export function exitReason({ exitCode, reason, message }: TerminatedState, memoryBytes?: number): string {
+export function podExitReason({ exitCode, reason, message }: ContainerExit, memoryBytes?: number): string {
   // The runtime may fail to detect that the kernel killed a program for lack of memory.
   if (reason === "OOMKilled" || (exitCode === KILLED && reason === "Error" && memoryBytes !== undefined)) {
     const limit = memoryBytes === undefined ? "" : ` of ${Math.round(memoryBytes / 2 ** 20)} MB`;
     return `it was killed${reason === "Error" ? ", most likely" : ""} for exceeding its memory limit${limit}. Raise "memory" in slipway.json`;
   }
-  const advice = exitCode === 0 ? "" : fileCapabilitiesAdvice(message ?? "", "cluster");
+  const advice = exitCode === 0 ? "" : fileCapabilityAdvice(message ?? "", "cluster");
   if (reason === "StartError" || reason === "ContainerCannotRun") {
     const hint = message?.includes('"/bin/sh"')
       ? ". A command with variables, && or | needs a shell in the image"
       : advice;
-    return `its command could not be started: ${trimMessage(message)}${hint}`;
+    return `its command could not be started: ${normalizeK8sText(message)}${hint}`;
   }
   if (reason === "ContainerStatusUnknown") return "its node no longer reports the container's status";
   return `its process exited with code ${exitCode}${advice}`;
 }
 
 /** Returns the most recent exit of the application's container. */
-export function lastAppExit(pod: ClusterObject, memoryBytes?: number): InstanceExit | undefined {
+export function lastAppExit(pod: K8sObject, memoryBytes?: number): InstanceExit | undefined {
   const { state, lastState } = appContainerStatus(pod) ?? {};
   const ended = state?.terminated ?? lastState?.terminated;
   if (ended === undefined) return undefined;
   const log = ended.reason === "StartError" ? "" : (ended.message ?? "").trimEnd();
   return {
     at: Date.parse(ended.finishedAt ?? "") || 0,
-    reason: exitReason(ended, memoryBytes),
+    reason: podExitReason(ended, memoryBytes),
     lastLines: log === "" ? [] : log.split("\n").slice(-LINES_MAX),
   };
 }
 
-export function trimMessage(message: string | undefined): string {
+export function normalizeK8sText(message: string | undefined): string {
   return (message ?? "no reason given").replaceAll(/\s+/g, " ").replace(/[. ]+$/, "");
 }

@@ -6,12 +6,12 @@
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
-import type { CapacityState } from "./capacity.ts";
-import type { ReleaseRecord } from "./release-jobs.ts";
-import type { ClusterObject } from "./resource-kinds.ts";
+import type { PodCountsAndReservations } from "./capacity.ts";
+import type { ReleaseCommandJobRecord } from "./release-jobs.ts";
+import type { K8sObject } from "./resource-kinds.ts";
 
 /** The optional fields are absent in files written by older versions of Slipway. */
-export interface SavedInstance {
+export interface SavedPodInstance {
   readonly index: number;
   readonly isServing: boolean;
   readonly isAnswering?: boolean;
@@ -20,9 +20,9 @@ export interface SavedInstance {
 }
 
 export interface SavedRegionState {
-  readonly pods: readonly ClusterObject[];
+  readonly pods: readonly K8sObject[];
   /** Instance state by pod UID. See `PodInstance`. */
-  readonly instances: Readonly<Record<string, SavedInstance>>;
+  readonly instances: Readonly<Record<string, SavedPodInstance>>;
   /** The timestamp of the last copied log line, by pod UID. */
   readonly logs: Readonly<Record<string, string>>;
   /** Deployments that may have objects in the namespace. */
@@ -30,8 +30,8 @@ export interface SavedRegionState {
   /** Maps the name of each created Job to its deployment. A Job that is deleted while Slipway is down must not be recreated. */
   readonly begun: Readonly<Record<string, string>>;
   /** Release command results by Job name. */
-  readonly releases: Readonly<Record<string, ReleaseRecord>>;
-  readonly capacity: CapacityState;
+  readonly releases: Readonly<Record<string, ReleaseCommandJobRecord>>;
+  readonly capacity: PodCountsAndReservations;
 }
 
 export class RegionStateFile {

@@ -1,21 +1,21 @@
 import { portGuessText } from "../../model/image-ports.ts";
-import { PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
 import { antiAffinityAdvice } from "./anti-affinity.ts";
-import { appPort, type Workload } from "./desired-objects.ts";
-import type { NamespaceCache } from "./namespace-cache.ts";
-import { crashLoopBlocker, instanceStatus, type PodInstance } from "./pod-instances.ts";
+import { appPort, type K8sWorkload } from "./desired-objects.ts";
+import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { crashLoopBlocker, podInstanceStatus, type PodInstance } from "./pod-instances.ts";
 import {
   areContainersReady,
   failingProbe,
   pendingStartupProbe,
-  readinessDelayMs,
+  probeStartupDelayMs,
   readinessPath,
-  startupAllowanceMs,
-  suspectProbes,
+  startupProbeBudgetMs,
+  probesSuspectedOfKill,
 } from "./probes.ts";
-import type { ApplyRejection } from "./reconciler.ts";
-import { getCondition, appContainerStatus, type ClusterObject } from "./resource-kinds.ts";
-import { lastAppExit, podBlocker, deploymentBlocker, type StartBlocker } from "./start-blockers.ts";
+import type { K8sApplyRejection } from "./reconciler.ts";
+import { k8sCondition, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
+import { lastAppExit, podStartBlocker, podCreateBlocker, type PodStartBlocker } from "./start-blockers.ts";
 
 /** The stages of a wait, each mapped to the timeout that applies to it. */
 const STAGES = {
@@ -33,7 +33,7 @@ const STAGES = {
   stable: "rollout",
 } as const;
 
-export interface WaitReason extends StartBlocker {
+export interface PodWaitReason extends PodStartBlocker {
   readonly stage: keyof typeof STAGES;
   /** The pod's UID, if the stage's time is counted per pod. */
   readonly pod?: string | undefined;
@@ -43,19 +43,22 @@ export interface WaitReason extends StartBlocker {
   readonly lastLines?: readonly string[];
 }
 
-export interface HealthGoal {
+export interface WorkloadHealthCriteria {
   readonly pods: number;
   /** How long each pod must have been serving without interruption. */
   readonly minReadyMs: number;
 }
 
-const NO_POD: StartBlocker = { code: "region_unhealthy", reason: "the cluster has not created its pod yet" };
+const NO_POD: PodStartBlocker = {
+  code: "region_unhealthy",
+  reason: "the cluster has not created its pod yet",
+};
 
 /** Returns what is preventing a program's objects from being created or observed, or undefined if nothing is. */
-export function objectsWaitReason(
-  namespace: NamespaceCache,
-  rejection: ApplyRejection | undefined,
-): WaitReason | undefined {
+export function k8sObjectsWaitReason(
+  namespace: K8sNamespaceCache,
+  rejection: K8sApplyRejection | undefined,
+): PodWaitReason | undefined {
   if (!namespace.isCurrent)
     return {
       stage: "cluster",
@@ -66,23 +69,23 @@ export function objectsWaitReason(
 }
 
 /** Returns what the web process or a worker is waiting for, or undefined if it has reached the goal. */
-export function instancesWaitReason(
-  namespace: NamespaceCache,
-  program: Workload,
+export function podsWaitReason(
+  namespace: K8sNamespaceCache,
+  program: K8sWorkload,
   instances: readonly PodInstance[],
-  rejection: ApplyRejection | undefined,
-  { pods, minReadyMs }: HealthGoal,
-): WaitReason | undefined {
-  const late = instances.filter((instance) => instanceStatus(instance) !== "healthy");
+  rejection: K8sApplyRejection | undefined,
+  { pods, minReadyMs }: WorkloadHealthCriteria,
+): PodWaitReason | undefined {
+  const late = instances.filter((instance) => podInstanceStatus(instance) !== "healthy");
   const hasEnough = instances.length - late.length >= pods;
   const stable = instances.filter(({ servingSince = Infinity }) => Date.now() - servingSince >= minReadyMs);
   if (hasEnough && (minReadyMs === 0 || stable.length >= pods) && rejection?.isFinal !== true)
     return undefined;
   const waits = hasEnough
-    ? [stabilityWaitReason(minReadyMs)]
+    ? [minReadyWaitReason(minReadyMs)]
     : late.map((instance) => instanceWaitReason(namespace, instance));
-  const missing = deploymentBlocker(namespace.get("Deployment", program.name)) ?? NO_POD;
-  const wait = objectsWaitReason(namespace, rejection) ??
+  const missing = podCreateBlocker(namespace.get("Deployment", program.name)) ?? NO_POD;
+  const wait = k8sObjectsWaitReason(namespace, rejection) ??
     waits.find(({ isFinal }) => isFinal) ??
     waits.find(({ stage }) => stage === "health") ??
     waits.find(({ stage }) => stage !== "rollout") ??
@@ -92,22 +95,22 @@ export function instancesWaitReason(
   return { ...wait, reason: `${wait.reason}. It needs ${pods} ready pods ${cause}` };
 }
 
-export function stabilityWaitReason(minReadyMs: number): WaitReason {
+export function minReadyWaitReason(minReadyMs: number): PodWaitReason {
   const reason = `its pods have not stayed ready for ${minReadyMs / 1_000} s yet (minReadySeconds)`;
   return { stage: "stable", code: "region_unhealthy", reason, extraMs: minReadyMs };
 }
 
 /** Returns what a pod is waiting for before it can start, or undefined once the application's container has started. */
-function startWaitReason(namespace: NamespaceCache, pod: ClusterObject): WaitReason | undefined {
-  const blocker = podBlocker(pod);
+function startWaitReason(namespace: K8sNamespaceCache, pod: K8sObject): PodWaitReason | undefined {
+  const blocker = podStartBlocker(pod);
   if (blocker === undefined) return undefined;
   if (blocker.isInitializing === true)
-    return { ...blocker, stage: "init", pod: pod.metadata.uid, extraMs: startupAllowanceMs(pod) };
+    return { ...blocker, stage: "init", pod: pod.metadata.uid, extraMs: startupProbeBudgetMs(pod) };
   const advice = blocker.code === "no_node" ? antiAffinityAdvice(pod, namespace) : undefined;
   return {
     ...blocker,
     stage: "rollout",
-    reason: sentences([blocker.reason, advice, suspectProbes(pod)]),
+    reason: sentences([blocker.reason, advice, probesSuspectedOfKill(pod)]),
   };
 }
 
@@ -115,12 +118,12 @@ function startWaitReason(namespace: NamespaceCache, pod: ClusterObject): WaitRea
  * Returns whether the pod's node has stopped responding. In that case, the control plane sets `Ready` to false but leaves
  * `ContainersReady` true. An unmet readiness gate produces the same combination, so this function excludes that case.
  */
-function isOnSilentNode(pod: ClusterObject): boolean {
-  const { status, reason } = getCondition(pod, "Ready") ?? {};
+function isOnSilentNode(pod: K8sObject): boolean {
+  const { status, reason } = k8sCondition(pod, "Ready") ?? {};
   return status === "False" && reason !== "ReadinessGatesNotReady" && areContainersReady(pod);
 }
 
-function instanceWaitReason(namespace: NamespaceCache, instance: PodInstance): WaitReason {
+function instanceWaitReason(namespace: K8sNamespaceCache, instance: PodInstance): PodWaitReason {
   const { pod, program } = instance;
   const start = startWaitReason(namespace, pod);
   if (start !== undefined) return start;
@@ -135,9 +138,9 @@ function instanceWaitReason(namespace: NamespaceCache, instance: PodInstance): W
   const startup = pendingStartupProbe(pod);
   const starts = (appContainerStatus(pod)?.restartCount ?? 0) + 1;
   const findings = ends
-    ? [`it was started ${starts} times, and ${ends.reason}`, suspectProbes(pod)]
+    ? [`it was started ${starts} times, and ${ends.reason}`, probesSuspectedOfKill(pod)]
     : exit
-      ? [exit.reason, failingProbe(pod) ?? suspectProbes(pod)]
+      ? [exit.reason, failingProbe(pod) ?? probesSuspectedOfKill(pod)]
       : startup === undefined
         ? healthFindings(instance)
         : [startup];
@@ -149,8 +152,8 @@ function instanceWaitReason(namespace: NamespaceCache, instance: PodInstance): W
     reason: sentences([...findings, portGuess && isPortSuspect ? portGuessText(portGuess) : undefined]),
     pod: pod.metadata.uid,
     ...(startup === undefined
-      ? { stage: "health", extraMs: readinessDelayMs(pod) }
-      : { stage: "startup", extraMs: startupAllowanceMs(pod) }),
+      ? { stage: "health", extraMs: probeStartupDelayMs(pod) }
+      : { stage: "startup", extraMs: startupProbeBudgetMs(pod) }),
     ...(exit && { lastLines: exit.lastLines }),
   };
 }
@@ -180,11 +183,11 @@ function healthFindings({
     return [
       reason ?? (isAnswering ? "the cluster does not report its pod as ready" : "it has not responded yet"),
     ];
-  const advice = `If it needs more time to start, add a startupProbe to ${PATCH_FILE}`;
+  const advice = `If it needs more time to start, add a startupProbe to ${K8S_PATCH_FILE}`;
   const port = isAnswering
     ? `It passes Slipway's health check on port ${appPort(program.spec)}, so check the probe's port and path`
     : undefined;
-  return [reason, probe, port, startupAllowanceMs(pod) === 0 ? advice : undefined];
+  return [reason, probe, port, startupProbeBudgetMs(pod) === 0 ? advice : undefined];
 }
 
 function sentences(parts: readonly (string | undefined)[]): string {
@@ -195,19 +198,19 @@ function sentences(parts: readonly (string | undefined)[]): string {
 }
 
 /** Returns what a release command or `slipway run` command is waiting for, or undefined if it is running or has exited. */
-export function commandWaitReason(
-  namespace: NamespaceCache,
-  pod: ClusterObject | undefined,
-  rejection: ApplyRejection | undefined,
-): WaitReason | undefined {
-  const wait = objectsWaitReason(namespace, rejection);
+export function commandPodWaitReason(
+  namespace: K8sNamespaceCache,
+  pod: K8sObject | undefined,
+  rejection: K8sApplyRejection | undefined,
+): PodWaitReason | undefined {
+  const wait = k8sObjectsWaitReason(namespace, rejection);
   if (wait !== undefined || pod === undefined) return wait ?? { ...NO_POD, stage: "rollout" };
   if (!isOnSilentNode(pod)) return startWaitReason(namespace, pod);
   return { stage: "rollout", code: "release_failed", reason: "its node is not responding and may be lost" };
 }
 
 /** Tracks the time spent in each stage of a wait. Waiting for the cluster never times out. */
-export class WaitTimer {
+export class PodWaitTimer {
   readonly #limits: { readonly rollout: number; readonly health: number };
   /** The time spent so far, in milliseconds. There is one entry for each stage and one for each combination of stage and pod. */
   readonly #spent = new Map<string, number>();
@@ -225,7 +228,7 @@ export class WaitTimer {
   }
 
   /** Returns the reason to stop waiting, or undefined to keep waiting. */
-  check(wait: WaitReason | undefined, now: number): string | undefined {
+  check(wait: PodWaitReason | undefined, now: number): string | undefined {
     const last = this.#last;
     const spentIn = (key: string): number => this.#spent.get(key) ?? 0;
     if (last !== undefined) for (const key of last.keys) this.#spent.set(key, spentIn(key) + now - last.at);
@@ -248,7 +251,7 @@ export class WaitTimer {
    * waits only one second for a pull secret and then pulls without it. A pod's status does not count attempts, but an error
    * that follows a backoff must come from a retry.
    */
-  #isDeniedAgain({ pull }: WaitReason): boolean {
+  #isDeniedAgain({ pull }: PodWaitReason): boolean {
     if (pull === undefined) return false;
     if (pull.isBackingOff) this.#backedOff.add(pull.container);
     return pull.isDenied && !pull.isBackingOff && this.#backedOff.has(pull.container);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { WaitTimer } from "./wait-reasons.ts";
+import { PodWaitTimer } from "./wait-reasons.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
 const UNREADY = { stage: "health", reason: "the probe fails" };
@@ -19,7 +19,7 @@ function open() {
     waitOf: () => current.wait,
     isEarly: () => current.isEarly,
     minReadyMsOf: () => 40_000,
-    waitTimer: () => new WaitTimer({ rollout: 600_000, health: 60_000 }),
+    waitTimer: () => new PodWaitTimer({ rollout: 600_000, health: 60_000 }),
   });
   return (seconds, wait, isEarly = false) => {
     current = { wait, isEarly };

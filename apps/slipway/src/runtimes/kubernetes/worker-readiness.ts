@@ -4,9 +4,9 @@
  */
 
 import type { WorkerReadiness } from "../../model/interfaces/region.ts";
-import { readinessFields } from "../../model/patch/worker-readiness.ts";
-import type { Workload } from "./desired-objects.ts";
-import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./wait-reasons.ts";
+import { workerReadinessFields } from "../../model/patch/worker-readiness.ts";
+import type { K8sWorkload } from "./desired-objects.ts";
+import { minReadyWaitReason, type PodWaitTimer, type PodWaitReason } from "./wait-reasons.ts";
 
 /**
  * How long to wait for an unreachable cluster, in milliseconds. Other waits for the cluster have no timeout. This one does,
@@ -15,29 +15,29 @@ import { stabilityWaitReason, type WaitTimer, type WaitReason } from "./wait-rea
 const OUTAGE_MS_MAX = 30_000;
 const PENDING: WorkerReadiness = { status: "pending" };
 
-export interface WorkerQueries {
+export interface WorkerReadinessDeps {
   /** Returns undefined while the worker has enough ready pods. */
-  readonly waitOf: (program: Workload) => WaitReason | undefined;
+  readonly waitOf: (program: K8sWorkload) => PodWaitReason | undefined;
   /** Returns whether the previous version's workers are still stopping. That wait is bounded by their grace period. */
-  readonly isEarly: (program: Workload) => boolean;
-  readonly minReadyMsOf: (program: Workload) => number;
-  readonly waitTimer: () => WaitTimer;
+  readonly isEarly: (program: K8sWorkload) => boolean;
+  readonly minReadyMsOf: (program: K8sWorkload) => number;
+  readonly waitTimer: () => PodWaitTimer;
 }
 
 interface Entry {
-  readonly spec: Workload["spec"];
-  readonly waitTimer: WaitTimer;
+  readonly spec: K8sWorkload["spec"];
+  readonly waitTimer: PodWaitTimer;
   readySince: number | undefined;
   state: WorkerReadiness;
 }
 
 /** Tracks the readiness of each worker. The state is in memory only, so the timeouts start over when Slipway restarts. */
 export class WorkerReadinessTracker {
-  readonly #info: WorkerQueries;
+  readonly #info: WorkerReadinessDeps;
   /** Entries by program name. */
   #entries = new Map<string, Entry>();
 
-  constructor(info: WorkerQueries) {
+  constructor(info: WorkerReadinessDeps) {
     this.#info = info;
   }
 
@@ -49,13 +49,14 @@ export class WorkerReadinessTracker {
     );
   }
 
-  follow(programs: readonly Workload[], now: number): void {
+  follow(programs: readonly K8sWorkload[], now: number): void {
     const next = new Map<string, Entry>();
     for (const program of programs) {
       const { name, spec } = program;
       const known = this.#entries.get(name);
       if (spec.worker === undefined) continue;
-      if (known === undefined && readinessFields(spec.cluster?.patch, spec.worker).length === 0) continue;
+      if (known === undefined && workerReadinessFields(spec.cluster?.patch, spec.worker).length === 0)
+        continue;
       const entry = known ?? {
         spec,
         waitTimer: this.#info.waitTimer(),
@@ -68,7 +69,7 @@ export class WorkerReadinessTracker {
     this.#entries = next;
   }
 
-  #evaluate(program: Workload, entry: Entry, now: number): WorkerReadiness {
+  #evaluate(program: K8sWorkload, entry: Entry, now: number): WorkerReadiness {
     const { waitOf, isEarly, minReadyMsOf } = this.#info;
     const blocker = waitOf(program);
     if (blocker?.stage !== "cluster" && isEarly(program))
@@ -76,7 +77,7 @@ export class WorkerReadinessTracker {
     const minReadyMs = minReadyMsOf(program);
     entry.readySince = blocker === undefined ? (entry.readySince ?? now) : undefined;
     if (entry.readySince !== undefined && now - entry.readySince >= minReadyMs) return { status: "ready" };
-    const wait = blocker ?? stabilityWaitReason(minReadyMs);
+    const wait = blocker ?? minReadyWaitReason(minReadyMs);
     const isOverdue =
       entry.waitTimer.check(wait, now) !== undefined ||
       (wait.stage === "cluster" && entry.waitTimer.outageMs > OUTAGE_MS_MAX);

@@ -8,7 +8,7 @@ const EXEC_DENIED = /\bexec\b[^\n]{0,500}: operation not permitted/i;
  * Returns advice to append to an exit reason if the output shows that the kernel refused to execute the program. Otherwise
  * returns an empty string.
  */
-export function fileCapabilitiesAdvice(output: string, location: "cluster" | "container"): string {
+export function fileCapabilityAdvice(output: string, location: "cluster" | "container"): string {
   if (!EXEC_DENIED.test(output)) return "";
   const alternative =
     location === "cluster"

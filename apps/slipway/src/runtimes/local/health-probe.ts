@@ -1,13 +1,13 @@
 import { request } from "node:http";
 import { connect } from "node:tls";
 
-import { isHealthyStatus } from "../../model/healthy-status.ts";
-import type { Address } from "../../model/interfaces/region.ts";
+import { isHealthyHttpStatus } from "../../model/healthy-status.ts";
+import type { HostPort } from "../../model/interfaces/region.ts";
 import { HEADERS_BYTES_MAX } from "../../network/headers-limit.ts";
 import {
   checkGrpcHealth,
   getWithHttp2,
-  type GrpcHealth,
+  type GrpcHealthResponse,
   type Http2Request,
 } from "../../network/http2-probe.ts";
 
@@ -29,7 +29,7 @@ const TLS_ERRORS = new Set(["ECONNRESET", "HPE_INVALID_CONSTANT"]);
 const BODY_CHARACTERS_MAX = 4_096;
 
 export type ProbeResult =
-  | { readonly kind: "healthy"; readonly address: Address }
+  | { readonly kind: "healthy"; readonly address: HostPort }
   /** The instance responds, but not successfully. */
   | { readonly kind: "unhealthy"; readonly reason: string }
   | { readonly kind: "silent"; readonly code: string; readonly reason: string }
@@ -42,7 +42,7 @@ export interface ProbeTarget {
   readonly host: string;
   /** Defaults to /healthz, falling back to the root path if /healthz does not exist. */
   readonly path: string | undefined;
-  readonly protocol?: Address["protocol"];
+  readonly protocol?: HostPort["protocol"];
   /** Set until the instance has been healthy once. The check then also detects a server that requires TLS. */
   readonly isStarting?: boolean;
 }
@@ -61,7 +61,7 @@ export async function probeHealth(
         kind: "unhealthy",
         reason: `it requires TLS on port ${port}. Slipway terminates TLS at the edge proxy, so the application must serve plain HTTP`,
       };
-    if (typeof status === "number" && status >= 200 && isHealthyStatus(status, path)) {
+    if (typeof status === "number" && status >= 200 && isHealthyHttpStatus(status, path)) {
       return { kind: "healthy", address };
     }
     if (typeof status === "number") {
@@ -85,7 +85,7 @@ export async function probeHealth(
  * Returns whether the server requires TLS. Go, nginx, Apache and Tomcat respond to a plaintext request with a 400 that
  * mentions TLS. Other 400 responses are ignored, because they may come from a server that accepts both protocols.
  */
-async function requiresTls(address: Address, hostHeader: string, status: number | string): Promise<boolean> {
+async function requiresTls(address: HostPort, hostHeader: string, status: number | string): Promise<boolean> {
   const isSuspect =
     status === 400
       ? /\b(HTTPS|TLS|SSL)\b/.test(await readBodyPrefix(address, hostHeader))
@@ -93,7 +93,7 @@ async function requiresTls(address: Address, hostHeader: string, status: number 
   return isSuspect && acceptsTls(address);
 }
 
-function readBodyPrefix({ host, port }: Address, hostHeader: string): Promise<string> {
+function readBodyPrefix({ host, port }: HostPort, hostHeader: string): Promise<string> {
   const signal = AbortSignal.timeout(PROBE_TIMEOUT_MS);
   const outgoing = request({
     host,
@@ -115,7 +115,7 @@ function readBodyPrefix({ host, port }: Address, hostHeader: string): Promise<st
 }
 
 /** Attempts a TLS handshake. No data is sent, so the certificate does not matter. A TLS alert also identifies a TLS server. */
-function acceptsTls({ host, port }: Address): Promise<boolean> {
+function acceptsTls({ host, port }: HostPort): Promise<boolean> {
   const socket = connect({ host, port, rejectUnauthorized: false });
   const timer = setTimeout(() => socket.destroy(), PROBE_TIMEOUT_MS);
   return new Promise<boolean>((resolve) => {
@@ -128,12 +128,12 @@ function acceptsTls({ host, port }: Address): Promise<boolean> {
 }
 
 async function sendProbe(
-  address: Address,
+  address: HostPort,
   hostHeader: string,
   path: string | undefined,
 ): Promise<number | string> {
   if (path !== undefined) return get(address, path, hostHeader);
-  const probeGrpc = (): Promise<GrpcHealth | string | undefined> =>
+  const probeGrpc = (): Promise<GrpcHealthResponse | string | undefined> =>
     checkGrpcHealth(toHttp2Request(address, hostHeader)).catch(errorCode);
   let grpc = address.protocol === "h2c" ? await probeGrpc() : undefined;
   if (typeof grpc === "object" && grpc.isKnown) return grpc.status;
@@ -147,7 +147,7 @@ async function sendProbe(
   return grpc?.isKnown === true ? grpc.status : status;
 }
 
-function toHttp2Request(address: Address, hostHeader: string): Http2Request {
+function toHttp2Request(address: HostPort, hostHeader: string): Http2Request {
   return { address, headers: { ":authority": hostHeader }, signal: AbortSignal.timeout(PROBE_TIMEOUT_MS) };
 }
 
@@ -158,7 +158,7 @@ function errorCode({ name, code, message }: NodeJS.ErrnoException): string {
 
 /** Resolves with the status or the error code. With `mapsGrpcTo415`, a gRPC response counts as 415. */
 function get(
-  address: Address,
+  address: HostPort,
   path: string,
   hostHeader: string,
   mapsGrpcTo415 = false,

@@ -1,9 +1,9 @@
 import { readdirSync, readlinkSync } from "node:fs";
 
 import { portGuessText } from "../../model/image-ports.ts";
-import type { Clock } from "../../model/interfaces/clock.ts";
-import type { Address, InstanceSpec } from "../../model/interfaces/region.ts";
-import { findOwnedProcesses, listPids, processGroup, readProcFile } from "../../processes/orphans.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
+import type { HostPort, InstanceSpec } from "../../model/interfaces/region.ts";
+import { findOwnedProcesses, listPids, readProcessGroupId, readProcFile } from "../../processes/orphans.ts";
 import { portsWithLsof } from "../../processes/ps-and-lsof.ts";
 import type { ContainerHealthcheck } from "../containers/container-healthcheck.ts";
 import { probeHealth } from "./health-probe.ts";
@@ -35,12 +35,12 @@ export interface HealthTimings {
 }
 
 interface WatchOptions {
-  readonly clock: Clock;
+  readonly clock: SlipwayClock;
   readonly times: HealthTimings;
   readonly ended: AbortSignal;
 }
 
-export interface WatchedProgram {
+export interface HealthWatchTarget {
   readonly spec: InstanceSpec;
   readonly port: number;
   readonly ownPort: number;
@@ -51,9 +51,9 @@ export interface WatchedProgram {
   readonly healthcheck?: ContainerHealthcheck | undefined;
 }
 
-export interface HealthListener {
+export interface InstanceHealthCallbacks {
   /** Called when the program becomes healthy. A worker has no address. */
-  readonly onHealthy: (address: Address | undefined) => void;
+  readonly onHealthy: (address: HostPort | undefined) => void;
   /** Called with the reason the program is not healthy yet. `isHopeless` is true if waiting will not help. */
   readonly onReason: (reason: string, isHopeless: boolean, isEngineGone?: boolean) => void;
   /** Called with a non-fatal problem of the image's HEALTHCHECK, and with undefined when it is resolved. */
@@ -65,8 +65,8 @@ export interface HealthListener {
  * reason.
  */
 export async function watchHealth(
-  program: WatchedProgram,
-  listener: HealthListener,
+  program: HealthWatchTarget,
+  listener: InstanceHealthCallbacks,
   { clock, times, ended }: WatchOptions,
 ): Promise<string | undefined> {
   const sleep = (ms: number): Promise<void> => clock.sleep(ms, ended).catch(() => undefined);
@@ -88,8 +88,8 @@ export async function watchHealth(
 }
 
 async function untilHealthy(
-  program: WatchedProgram,
-  listener: HealthListener,
+  program: HealthWatchTarget,
+  listener: InstanceHealthCallbacks,
   { clock, times, ended, sleep }: WatchOptions & Pace,
 ): Promise<void> {
   const { onHealthy, onReason } = listener;
@@ -134,7 +134,7 @@ interface Pace {
 
 async function untilPassed(
   healthcheck: ContainerHealthcheck,
-  listener: HealthListener,
+  listener: InstanceHealthCallbacks,
   { ended, sleep }: Pace,
 ): Promise<void> {
   while (!ended.aborted && !healthcheck.hasPassed) {
@@ -156,7 +156,7 @@ async function untilPassed(
 /** Repeats the image's HEALTHCHECK. As in Docker, a container that becomes unhealthy is reported but keeps running. */
 async function repeatHealthcheck(
   healthcheck: ContainerHealthcheck,
-  listener: HealthListener,
+  listener: InstanceHealthCallbacks,
   { ended, sleep }: Pace,
 ): Promise<void> {
   const { intervalMs, retries } = healthcheck.settings;
@@ -173,7 +173,7 @@ async function repeatHealthcheck(
   }
 }
 
-function check({ spec, port }: WatchedProgram, isStarting = false): ReturnType<typeof probeHealth> {
+function check({ spec, port }: HealthWatchTarget, isStarting = false): ReturnType<typeof probeHealth> {
   return probeHealth({ port, host: spec.host, path: spec.health, protocol: spec.protocol, isStarting });
 }
 
@@ -190,7 +190,7 @@ function portProblem(port: number, others: readonly number[]): string {
 async function portsOfGroup(leader: number): Promise<readonly number[]> {
   if (process.platform === "darwin") return portsWithLsof(leader);
   if (process.platform !== "linux") return [];
-  return listeningPorts(listPids().filter((pid) => processGroup(pid) === leader));
+  return listeningPorts(listPids().filter((pid) => readProcessGroupId(pid) === leader));
 }
 
 /** Returns the ports that an instance's container listens on, as seen from inside the container. Finds none on macOS. */

@@ -6,7 +6,7 @@ import { it, type TestContext } from "node:test";
 import { needsLinux, temporaryDirectory } from "@holdfast/testkit";
 
 import { RotatingLog } from "../../processes/rotating-log.ts";
-import { type LogLine, type LogPosition, readLogAfter, readLog } from "./log-reader.ts";
+import { type LogFileLine, type AppLogCursor, readAppLogAfter, readAppLog } from "./log-reader.ts";
 
 const LINE = 10;
 const LIMIT = 20 * LINE;
@@ -22,7 +22,7 @@ function open(t: TestContext) {
 }
 
 const encode = (text: string): Uint8Array => new TextEncoder().encode(text);
-const numbers = (lines: readonly LogLine[]): number[] => lines.map(({ text }) => Number(text));
+const numbers = (lines: readonly LogFileLine[]): number[] => lines.map(({ text }) => Number(text));
 
 it("a log never exceeds its limit, starts with a complete line, and keeps the previous file", (t) => {
   const { path, log, print } = open(t);
@@ -40,7 +40,7 @@ it("a log continues in a new directory after its directory is deleted", (t) => {
   print(0, 30);
   rmSync(join(path, ".."), { recursive: true });
   print(30, 60);
-  assert.deepEqual(numbers(readLog(path, 1).lines), [59]);
+  assert.deepEqual(numbers(readAppLog(path, 1).lines), [59]);
 });
 
 it("a full disk loses lines but causes no error for the program", { skip: needsLinux("/dev/full") }, () => {
@@ -51,12 +51,12 @@ it("a full disk loses lines but causes no error for the program", { skip: needsL
 
 it("paging goes back to the oldest line, including the rotated file", (t) => {
   const { path, print } = open(t);
-  assert.deepEqual(readLog(`${path}.none`, 5), { lines: [], older: undefined, end: undefined });
+  assert.deepEqual(readAppLog(`${path}.none`, 5), { lines: [], older: undefined, end: undefined });
   print(0, 35);
   const seen: number[] = [];
-  let before: LogPosition | undefined = undefined;
+  let before: AppLogCursor | undefined = undefined;
   for (let pages = 0; pages < 10; pages++) {
-    const page = readLog(path, 7, before);
+    const page = readAppLog(path, 7, before);
     seen.unshift(...numbers(page.lines));
     before = page.older;
     if (before === undefined) break;
@@ -70,11 +70,11 @@ it("paging goes back to the oldest line, including the rotated file", (t) => {
 it("following a log yields every line once, even across a rotation", (t) => {
   const { path, log, print } = open(t);
   print(0, 5);
-  let { end } = readLog(path, 2);
-  const seen: LogLine[] = [];
+  let { end } = readAppLog(path, 2);
+  const seen: LogFileLine[] = [];
   const catchUp = (): void => {
     for (let page; page?.hasMore !== false; end = page.end)
-      seen.push(...(page = readLogAfter(path, end)).lines);
+      seen.push(...(page = readAppLogAfter(path, end)).lines);
   };
   log.write(encode("   5"), 5);
   catchUp();
@@ -101,7 +101,7 @@ it("a line has no time if its writer recorded none", (t) => {
   appendFileSync(`${path}.times`, "torn");
   log.write(encode("three"), 9);
   assert.deepEqual(
-    readLog(path, 10).lines.map(({ text, at }) => [text, at]),
+    readAppLog(path, 10).lines.map(({ text, at }) => [text, at]),
     [
       ["älter", undefined],
       ["one", 7],
@@ -116,15 +116,16 @@ it("a position in a deleted file is not applied to a new file with the same inod
   const { path, print } = open(t);
   print(0, 45);
   // A position near the end of the first file, whose inode number the third file has reused.
-  const stale = { file: readLog(path, 0).end.file, offset: 18 * LINE };
-  assert.equal(numbers(readLogAfter(path, stale).lines)[0], 20);
-  assert.deepEqual(readLog(path, 10, stale).lines, []);
+  const stale = { file: readAppLog(path, 0).end.file, offset: 18 * LINE };
+  assert.equal(numbers(readAppLogAfter(path, stale).lines)[0], 20);
+  assert.deepEqual(readAppLog(path, 10, stale).lines, []);
 });
 
 it("following returns a bounded number of short lines in each read", (t) => {
   const { path } = open(t);
   appendFileSync(path, "y\n".repeat(10_000));
   const counts: number[] = [];
-  for (let page; page?.hasMore !== false;) counts.push((page = readLogAfter(path, page?.end)).lines.length);
+  for (let page; page?.hasMore !== false;)
+    counts.push((page = readAppLogAfter(path, page?.end)).lines.length);
   assert.deepEqual(counts, [4_000, 4_000, 2_000]);
 });

@@ -2,51 +2,51 @@
 
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 
-import { readLogTimes, logTimesPath, type LogTime } from "../../processes/log-times.ts";
+import { readAppLogTimes, logTimesPath, type LogOffsetTime } from "../../processes/log-times.ts";
 import { SLIPWAY_LOG_PREFIX } from "../../processes/rotating-log.ts";
 
 const LINE_END = 10;
 /** The maximum number of bytes that a page reads from one file, regardless of line length. */
 const PAGE_BYTES_MAX = 256 * 1024;
 /** The maximum number of lines to decode in one event-loop tick. */
-export const TICK_LINES_MAX = 4_000;
+export const LOG_LINES_PER_TICK_MAX = 4_000;
 
 const utf8 = new TextDecoder();
 
 /** A position between two lines: a file identity, which is stable across rotation, and an offset in that file. */
-export interface LogPosition {
+export interface AppLogCursor {
   readonly file: string;
   readonly offset: number;
 }
 
 /** A line with the time of its first byte. */
-export interface LogLine extends LogTime {
+export interface LogFileLine extends LogOffsetTime {
   readonly text: string;
-  readonly end: LogPosition;
+  readonly end: AppLogCursor;
 }
 
-export interface LogPage {
+export interface LocalAppLogPage {
   /** Oldest first. */
-  readonly lines: readonly LogLine[];
+  readonly lines: readonly LogFileLine[];
   /** The end of the previous page. Undefined if there are no older lines. */
-  readonly older: LogPosition | undefined;
-  /** The end of this page. `readLogAfter` can resume from here. */
-  readonly end: LogPosition | undefined;
+  readonly older: AppLogCursor | undefined;
+  /** The end of this page. `readAppLogAfter` can resume from here. */
+  readonly end: AppLogCursor | undefined;
 }
 
-interface LogFile extends LogPosition {
+interface LogFile extends AppLogCursor {
   readonly descriptor: number;
   /** The descriptor of the file with the times, if there is one. */
   readonly times: number | undefined;
 }
 
 /** Returns the last lines before `before`, or the newest lines if it is omitted. A missing log has no lines. */
-export function readLog(path: string, linesMax: number, before?: LogPosition): LogPage {
+export function readAppLog(path: string, linesMax: number, before?: AppLogCursor): LocalAppLogPage {
   return withFiles(path, (files) => {
     const first = before === undefined ? 0 : indexOfFile(files, before);
-    let lines: readonly LogLine[] = [];
-    let older: LogPosition | undefined = undefined;
-    let end: LogPosition | undefined = undefined;
+    let lines: readonly LogFileLine[] = [];
+    let older: AppLogCursor | undefined = undefined;
+    let end: AppLogCursor | undefined = undefined;
     // If the file that `before` refers to has been deleted by a rotation, there are no older lines.
     for (const [index, log] of files.entries()) {
       if (first === -1 || index < first) continue;
@@ -66,9 +66,9 @@ export function readLog(path: string, linesMax: number, before?: LogPosition): L
 }
 
 /** Newly written lines and the position at which they end. */
-export interface FollowedLines {
-  readonly lines: readonly LogLine[];
-  readonly end: LogPosition | undefined;
+export interface NewLogLines {
+  readonly lines: readonly LogFileLine[];
+  readonly end: AppLogCursor | undefined;
   /** True if the next read can return more lines without waiting. */
   readonly hasMore: boolean;
 }
@@ -77,7 +77,7 @@ export interface FollowedLines {
  * Returns the next complete lines after `position`. Starts at the oldest available line if there is no position or its file
  * is gone.
  */
-export function readLogAfter(path: string, position: LogPosition | undefined): FollowedLines {
+export function readAppLogAfter(path: string, position: AppLogCursor | undefined): NewLogLines {
   return withFiles(path, (files) => linesAfter(files, position));
 }
 
@@ -118,7 +118,7 @@ function readInode(path: string): number | undefined {
  * Returns the index of the file that contains a position, or -1. A new file often reuses the inode number of the file that
  * the rotation deleted. Logs only grow, so a position beyond the end of a file belongs to a deleted file.
  */
-function indexOfFile(files: readonly LogFile[], position: LogPosition): number {
+function indexOfFile(files: readonly LogFile[], position: AppLogCursor): number {
   return files.findIndex(({ file, offset }) => file === position.file && position.offset <= offset);
 }
 
@@ -126,7 +126,7 @@ function linesBefore(
   log: LogFile,
   end: number,
   linesMax: number,
-): { readonly lines: readonly LogLine[]; readonly start: number } {
+): { readonly lines: readonly LogFileLine[]; readonly start: number } {
   if (linesMax === 0) return { lines: [], start: end };
   const from = Math.max(0, end - PAGE_BYTES_MAX);
   const bytes = readBytes(log.descriptor, from, end);
@@ -140,7 +140,7 @@ function linesBefore(
   return { lines: splitLines(log, from + start, bytes.subarray(start)), start: from + start };
 }
 
-function linesAfter(files: readonly LogFile[], position: LogPosition | undefined): FollowedLines {
+function linesAfter(files: readonly LogFile[], position: AppLogCursor | undefined): NewLogLines {
   const found = position === undefined ? -1 : indexOfFile(files, position);
   const index = found === -1 ? files.length - 1 : found;
   const log = files[index];
@@ -152,7 +152,7 @@ function linesAfter(files: readonly LogFile[], position: LogPosition | undefined
   const bytes = readBytes(log.descriptor, from, Math.min(log.offset, from + PAGE_BYTES_MAX));
   // The last line may still be incomplete, unless its file was rotated or it is longer than a page.
   const isWhole = newer !== undefined || bytes.length === PAGE_BYTES_MAX;
-  const length = lengthOfLines(bytes, TICK_LINES_MAX) || (isWhole ? bytes.length : 0);
+  const length = lengthOfLines(bytes, LOG_LINES_PER_TICK_MAX) || (isWhole ? bytes.length : 0);
   const hasMore = isWhole || bytes.includes(LINE_END, length);
   const end = { file: log.file, offset: from + length };
   return { lines: splitLines(log, from, bytes.subarray(0, length)), end, hasMore };
@@ -175,7 +175,7 @@ function readBytes(descriptor: number, from: number, end: number): Uint8Array {
 }
 
 /** Splits bytes that start at the offset `from` of a log. */
-function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): readonly LogLine[] {
+function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): readonly LogFileLine[] {
   if (bytes.length === 0) return [];
   const texts = utf8
     .decode(bytes)
@@ -184,7 +184,7 @@ function splitLines({ file, times }: LogFile, from: number, bytes: Uint8Array): 
   const starts: number[] = [];
   for (let start = 0; starts.length < texts.length; start = bytes.indexOf(LINE_END, start) + 1)
     starts.push(from + start);
-  return readLogTimes(times, starts).map(({ at, order }, index) => ({
+  return readAppLogTimes(times, starts).map(({ at, order }, index) => ({
     at,
     order,
     text: texts[index] ?? "",
@@ -199,7 +199,7 @@ const LINES_READ = 3 * LINES_MAX;
 
 /** Returns the last lines that a program wrote to its log, excluding those of earlier runs. */
 export function readLogTail(log: string): readonly string[] {
-  const lines = readLog(log, LINES_READ)
+  const lines = readAppLog(log, LINES_READ)
     .lines.map(({ text }) => text)
     .filter((line) => !NATIVE_FRAME.test(line));
   const last = lines.findLastIndex((line) => !line.startsWith(SLIPWAY_LOG_PREFIX));

@@ -7,18 +7,18 @@ import { Readable } from "node:stream";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { InstanceSpec, RunningCommand } from "../../model/interfaces/region.ts";
-import { originalCommand } from "../../model/run-plan.ts";
+import type { InstanceSpec, RunningOneOffCommand } from "../../model/interfaces/region.ts";
+import { stripEnvScript } from "../../model/run-plan.ts";
 import { releasePort, reserveFreePort } from "../../network/free-port.ts";
-import { sendJson } from "../../processes/json-lines.ts";
+import { sendJsonLine } from "../../processes/json-lines.ts";
 import { killOrphans } from "../../processes/orphans.ts";
-import { signalGroup } from "../../processes/process-group.ts";
+import { signalProcessGroup } from "../../processes/process-group.ts";
 import { SupervisedProcess, type ProgramExit } from "../supervisor/supervised-process.ts";
 import {
   acquireAppFolder,
   requireContainerEngine,
-  type StartOptions,
-  startProgram,
+  type AppProcessOptions,
+  startAppProcess,
 } from "./start-program.ts";
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
@@ -38,11 +38,11 @@ function guard(graceMs: number): string {
  * Starts a command in a deployment's directory, registered there as `name`. The command is not taken over after Slipway
  * restarts.
  */
-export async function startCommand(
+export async function startOneOffCommand(
   spec: InstanceSpec,
   { name, commandLine }: { readonly name: string; readonly commandLine: string },
-  options: StartOptions,
-): Promise<RunningCommand> {
+  options: AppProcessOptions,
+): Promise<RunningOneOffCommand> {
   if (process.platform === "win32")
     throw new TerminalError(
       'One-off commands are not available on Windows. Set "release" in slipway.json, or run Slipway in WSL.',
@@ -64,10 +64,10 @@ export async function startCommand(
     });
     await once(child, "spawn");
     for (const stream of child.stdio) stream?.on("error", () => undefined); // The command has exited, which `exited` reports.
-    if (location.container !== undefined) sendJson(child.stdio[3] as Socket, location.container);
+    if (location.container !== undefined) sendJsonLine(child.stdio[3] as Socket, location.container);
     const exited = new Promise<number>((resolve) => {
       child.once("exit", (code, signal) => {
-        signalGroup(child.pid, "SIGKILL"); // Kill its remaining children and the guard.
+        signalProcessGroup(child.pid, "SIGKILL"); // Kill its remaining children and the guard.
         killOrphans(options.folders.instanceHome(spec.deployment, name)); // Kill processes that left the group.
         releasePort(port);
         resolve(code ?? SIGNALLED + (signal === null ? 0 : constants.signals[signal]));
@@ -98,7 +98,7 @@ function mergeOutput(child: ChildProcess): Readable {
   return output.once("close", resume);
 }
 
-export interface OneOffOptions extends StartOptions {
+export interface OneOffCommandOptions extends AppProcessOptions {
   /** The command's name in the deployment's directory. */
   readonly name: string;
   readonly log: string;
@@ -109,10 +109,10 @@ export interface OneOffOptions extends StartOptions {
  * after a restart. Before starting, this function waits for any run from an earlier process to exit, so that two migrations
  * never run concurrently.
  */
-export async function runOneOffCommand(
+export async function runLocalOneOffCommand(
   spec: InstanceSpec,
   command: string,
-  options: OneOffOptions,
+  options: OneOffCommandOptions,
   signal: AbortSignal,
 ): Promise<ProgramExit> {
   const { folders, name, log } = options;
@@ -125,7 +125,7 @@ export async function runOneOffCommand(
   try {
     signal.throwIfAborted();
     const program = { name, commandLine: command, port, log, note: {}, needsCode: true };
-    const running = await startProgram(spec, program, { ...options, lingerMs: 0 });
+    const running = await startAppProcess(spec, program, { ...options, lingerMs: 0 });
     const stop = (): void => running.stop(graceMs);
     signal.addEventListener("abort", stop, { once: true });
     if (signal.aborted) stop();
@@ -133,7 +133,7 @@ export async function runOneOffCommand(
     signal.removeEventListener("abort", stop);
     signal.throwIfAborted();
     if (exit === undefined)
-      throw new Error(`${spec.deployment}: the exit code of "${originalCommand(command)}" is unknown.`);
+      throw new Error(`${spec.deployment}: the exit code of "${stripEnvScript(command)}" is unknown.`);
     return exit;
   } finally {
     releasePort(port);

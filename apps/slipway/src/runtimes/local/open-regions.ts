@@ -1,21 +1,21 @@
-import type { Clock } from "../../model/interfaces/clock.ts";
-import type { TreeStore } from "../../model/interfaces/tree-store.ts";
-import { LINGER_MS } from "../../processes/lifeline.ts";
-import type { Containers } from "../containers/containers.ts";
-import { AppFolders } from "../files/app-folders.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
+import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
+import { DETACHED_LINGER_MS } from "../../processes/lifeline.ts";
+import type { ContainerManager } from "../containers/containers.ts";
+import { AppDirManager } from "../files/app-folders.ts";
 import type { HealthTimings } from "./health-watch.ts";
-import { ProcessRegion, StoppingPrograms } from "./process-region.ts";
-import { RestartQueue } from "./restart-queue.ts";
+import { LocalRegion, StoppingProcesses } from "./process-region.ts";
+import { InstanceRestartQueue } from "./restart-queue.ts";
 
 /** The default grace period for stopping an instance, in milliseconds. */
 export const STOP_GRACE_MS = 30_000;
 const CHECK_MS = 10_000;
 const OTHER_PORT_MS = 15_000;
 
-export interface RegionsOptions extends Partial<HealthTimings> {
+export interface LocalRegionsOptions extends Partial<HealthTimings> {
   readonly names: readonly string[];
-  readonly clock: Clock;
-  readonly store: TreeStore;
+  readonly clock: SlipwayClock;
+  readonly store: FileTreeStore;
   readonly dataDirectory: string;
   /** Returns the path of one of a deployment's logs. The log of the first web instance in a region is named after the region. */
   readonly logPath: (name: string, deployment: string) => string;
@@ -23,7 +23,7 @@ export interface RegionsOptions extends Partial<HealthTimings> {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly healthTimeoutMs: number;
   /** Runs the deployments that have an image. */
-  readonly containers?: Containers | undefined;
+  readonly containers?: ContainerManager | undefined;
   /** How long instances keep running without Slipway, in milliseconds. Unlimited by default. */
   readonly lingerMs?: number;
   /** The grace period for stopping an instance, in milliseconds. Defaults to 30 seconds. */
@@ -34,21 +34,21 @@ export interface RegionsOptions extends Partial<HealthTimings> {
  * Opens the regions on this machine and the directories that they share. Nothing starts until `apply` has been called on
  * every region.
  */
-export function openRegions(options: RegionsOptions): {
-  readonly regions: readonly ProcessRegion[];
-  readonly folders: AppFolders;
+export function openLocalRegions(options: LocalRegionsOptions): {
+  readonly regions: readonly LocalRegion[];
+  readonly folders: AppDirManager;
 } {
   const { names, store, dataDirectory, checkMs = CHECK_MS, otherPortMs = OTHER_PORT_MS, ...rest } = options;
-  const folders = new AppFolders({ store, directory: dataDirectory, regions: names });
+  const folders = new AppDirManager({ store, directory: dataDirectory, regions: names });
   const shared = {
     ...rest,
     folders,
     containers: rest.containers,
-    departures: new StoppingPrograms(),
-    restartQueue: new RestartQueue(rest.clock),
-    lingerMs: rest.lingerMs ?? LINGER_MS,
+    departures: new StoppingProcesses(),
+    restartQueue: new InstanceRestartQueue(rest.clock),
+    lingerMs: rest.lingerMs ?? DETACHED_LINGER_MS,
     graceMs: rest.graceMs ?? STOP_GRACE_MS,
     times: { checkMs, otherPortMs },
   };
-  return { regions: names.map((name) => new ProcessRegion(name, shared)), folders };
+  return { regions: names.map((name) => new LocalRegion(name, shared)), folders };
 }

@@ -3,30 +3,35 @@ import { extname } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { errorReason } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-reason.ts";
 import type {
-  Address,
+  HostPort,
   DesiredInstances,
-  ImageVersion,
-  Instance,
+  DeploymentImageSpec,
+  AppInstance,
   InstanceSpec,
   Region,
-  RunningCommand,
-  SetAsideFiles,
-  VersionSpec,
+  RunningOneOffCommand,
+  OrphanedAppFiles,
+  DeploymentFilesSpec,
 } from "../../model/interfaces/region.ts";
-import { originalCommand } from "../../model/run-plan.ts";
+import { stripEnvScript } from "../../model/run-plan.ts";
 import { workerLabel, workerLogName } from "../../model/workers.ts";
-import { isStoreError } from "../../storage/blob-tree-store.ts";
+import { isArtifactStoreError } from "../../storage/blob-tree-store.ts";
 import { diskFullError, isDiskFull } from "../../storage/free-space.ts";
 import { EngineGone } from "../container-engine/container-engine.ts";
 import { VolumeLayout } from "../containers/volume-layout.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { readLogTail } from "./log-reader.ts";
-import { runOneOffCommand, startCommand } from "./one-off-command.ts";
+import { runLocalOneOffCommand, startOneOffCommand } from "./one-off-command.ts";
 import { whenAborted } from "./restart-queue.ts";
 import { requireContainerEngine } from "./start-program.ts";
-import { instanceName, SupervisedInstance, type InstanceOptions, specDigest } from "./supervised-instance.ts";
+import {
+  instanceName,
+  SupervisedInstance,
+  type AppInstanceOptions,
+  appSpecHash,
+} from "./supervised-instance.ts";
 
 /**
  * The number of consecutive exits after which a deployment counts as broken. Restarts continue, because the cause may be
@@ -34,22 +39,22 @@ import { instanceName, SupervisedInstance, type InstanceOptions, specDigest } fr
  */
 const FAILURES_MAX = 3;
 
-export interface ProcessRegionOptions extends Omit<InstanceOptions, "region" | "onChange"> {
+export interface LocalRegionOptions extends Omit<AppInstanceOptions, "region" | "onChange"> {
   readonly logPath: (name: string, deployment: string) => string;
-  readonly departures: StoppingPrograms;
+  readonly departures: StoppingProcesses;
 }
 
 interface Command extends ProgramRef {
-  readonly started: Promise<RunningCommand>;
+  readonly started: Promise<RunningOneOffCommand>;
   /** Never rejects. */
   readonly ended: Promise<unknown>;
 }
 
 /** A region on this machine. Each instance is a process with its own port, or a container if its deployment has an image. */
-export class ProcessRegion implements Region {
+export class LocalRegion implements Region {
   readonly name: string;
   readonly takes: "folders" | undefined;
-  readonly #options: ProcessRegionOptions;
+  readonly #options: LocalRegionOptions;
   /** Instances by deployment and name. */
   readonly #running = new Map<string, SupervisedInstance>();
   /** Commands that this region has not asked to stop. */
@@ -61,7 +66,7 @@ export class ProcessRegion implements Region {
   #generation = -1;
   #isClosed = false;
 
-  constructor(name: string, options: ProcessRegionOptions) {
+  constructor(name: string, options: LocalRegionOptions) {
     this.name = name;
     this.takes = options.containers === undefined ? "folders" : undefined;
     this.#options = options;
@@ -78,7 +83,7 @@ export class ProcessRegion implements Region {
     const desired = new Map(instances.flatMap((spec) => this.#expandSpec(spec)));
     for (const [key, instance] of this.#running) {
       const spec = desired.get(key)?.spec;
-      if (spec !== undefined && specDigest(spec) === specDigest(instance.spec)) continue;
+      if (spec !== undefined && appSpecHash(spec) === appSpecHash(instance.spec)) continue;
       this.#running.delete(key);
       this.#releaseFolder(instance.spec.deployment, instance.name, instance.stop());
     }
@@ -92,7 +97,7 @@ export class ProcessRegion implements Region {
     this.#changed();
   }
 
-  async whenHealthy(deployment: string, signal: AbortSignal): Promise<Address> {
+  async whenHealthy(deployment: string, signal: AbortSignal): Promise<HostPort> {
     const { clock } = this.#options;
     // Start the timeout only when the instance is allowed to start, because it might first have to wait up to 30 seconds for
     // the previous version's workers to stop.
@@ -137,7 +142,7 @@ export class ProcessRegion implements Region {
     await Promise.all(this.#options.departures.of((leaving) => leaving.deployment === deployment));
   }
 
-  list(): readonly Instance[] {
+  list(): readonly AppInstance[] {
     return [...this.#running.values()].map(({ view }) => view);
   }
 
@@ -161,10 +166,10 @@ export class ProcessRegion implements Region {
     this.#releasing.add(deployment);
     try {
       await Promise.race([this.#whenStartable(spec, options.name), whenAborted(signal)]);
-      const { code, reason } = await runOneOffCommand(spec, command, options, signal);
+      const { code, reason } = await runLocalOneOffCommand(spec, command, options, signal);
       if (code === 0) return;
       throw new TerminalError(
-        `The release command "${originalCommand(command)}" of ${deployment} failed: ${reason}.`,
+        `The release command "${stripEnvScript(command)}" of ${deployment} failed: ${reason}.`,
         {
           code: "release_failed",
           status: 422,
@@ -173,19 +178,19 @@ export class ProcessRegion implements Region {
       );
     } catch (error) {
       if (!(error instanceof EngineGone)) throw error;
-      const message = `The release command of ${deployment} was not run: ${errorReason(error)}.`;
+      const message = `The release command of ${deployment} was not run: ${errorSummary(error)}.`;
       throw new TerminalError(message, { code: "containers_unavailable", status: 503 });
     } finally {
       this.#releasing.delete(deployment);
     }
   }
 
-  async startCommand(deployment: string, commandLine: string): Promise<RunningCommand | undefined> {
+  async startCommand(deployment: string, commandLine: string): Promise<RunningOneOffCommand | undefined> {
     const name = `${this.name}.run-${randomBytes(4).toString("hex")}`;
     await this.#webInstances(deployment)[0]?.mayStart;
     const spec = this.#webInstances(deployment)[0]?.spec;
     if (spec === undefined) return undefined;
-    const started = startCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
+    const started = startOneOffCommand(spec, { name, commandLine }, { ...this.#options, region: this.name });
     const ended = started.then(({ exited }) => exited).catch(() => undefined); // The caller receives the error.
     const command = { deployment, name, started, ended };
     this.#commands.add(command);
@@ -197,22 +202,22 @@ export class ProcessRegion implements Region {
     return [...this.#commands].filter((each) => each.deployment === deployment).map(({ ended }) => ended);
   }
 
-  async prepare(version: VersionSpec): Promise<void> {
+  async prepare(version: DeploymentFilesSpec): Promise<void> {
     if (version.image !== undefined) await requireContainerEngine(this.#options).pull(version.image);
     try {
       await this.#options.folders.prepare(version);
     } catch (error) {
-      if (isStoreError(error)) throw error;
+      if (isArtifactStoreError(error)) throw error;
       if (isDiskFull(error))
         throw diskFullError(`The disk ran out of space while unpacking ${version.deployment}.`);
       throw this.#unhealthy(
         version.deployment,
-        `it could not be unpacked: ${errorReason(error).replace(/\.$/, "")}`,
+        `it could not be unpacked: ${errorSummary(error).replace(/\.$/, "")}`,
       );
     }
   }
 
-  imageWarnings(version: ImageVersion): Promise<readonly string[]> {
+  imageWarnings(version: DeploymentImageSpec): Promise<readonly string[]> {
     return requireContainerEngine(this.#options).warningsOf(version);
   }
 
@@ -240,7 +245,7 @@ export class ProcessRegion implements Region {
     return this.#options.folders.filesElsewhere(deployment, environment);
   }
 
-  setAsideFiles(environment: string): readonly SetAsideFiles[] {
+  setAsideFiles(environment: string): readonly OrphanedAppFiles[] {
     return this.#options.folders.environment(environment).setAside();
   }
 
@@ -404,7 +409,7 @@ interface ProgramRef {
  * Tracks the programs on this machine that have been asked to stop and have not exited yet. All regions share it, because
  * they share files.
  */
-export class StoppingPrograms {
+export class StoppingProcesses {
   readonly #ends = new Map<Promise<void>, ProgramRef>();
 
   add(departure: ProgramRef, ended: Promise<void>): void {

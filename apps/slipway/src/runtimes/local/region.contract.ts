@@ -12,7 +12,7 @@ import { it as test, type TestContext } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { InstanceSpec, Region, RunningCommand } from "../../model/interfaces/region.ts";
+import type { InstanceSpec, Region, RunningOneOffCommand } from "../../model/interfaces/region.ts";
 import { get } from "./testing/region-harness.ts";
 
 export interface RegionSubject {
@@ -264,7 +264,7 @@ function commands(open: Open, it: It): void {
   });
 }
 
-async function outputsOf({ output }: RunningCommand) {
+async function outputsOf({ output }: RunningOneOffCommand) {
   const texts = { stdout: "", stderr: "" };
   for await (const { kind, data } of output) texts[kind] += Buffer.from(data).toString();
   return texts;

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { systemClock } from "../../platform/system-clock.ts";
-import { RestartQueue } from "./restart-queue.ts";
+import { slipwaySystemClock } from "../../platform/system-clock.ts";
+import { InstanceRestartQueue } from "./restart-queue.ts";
 
 it("instances of a deployment restart one at a time, and do not wait for other deployments", async () => {
-  const restartQueue = new RestartQueue(systemClock);
+  const restartQueue = new InstanceRestartQueue(slipwaySystemClock);
   const { signal } = new AbortController();
   const order: string[] = [];
   const restart = async (deployment: string, name: string): Promise<void> => {
     const end = await restartQueue.take(deployment, signal);
     order.push(`${name} begins`);
-    await systemClock.sleep(20);
+    await slipwaySystemClock.sleep(20);
     order.push(`${name} is healthy`);
     end();
   };
@@ -24,7 +24,7 @@ it("instances of a deployment restart one at a time, and do not wait for other d
 });
 
 it("an instance that is no longer wanted stops waiting to restart", async () => {
-  const restartQueue = new RestartQueue(systemClock);
+  const restartQueue = new InstanceRestartQueue(slipwaySystemClock);
   const stop = new AbortController();
   const end = await restartQueue.take("shop", stop.signal);
   const waiting = restartQueue.take("shop", stop.signal);

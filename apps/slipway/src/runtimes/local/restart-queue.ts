@@ -1,4 +1,4 @@
-import type { Clock } from "../../model/interfaces/clock.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 
 /** How long other instances wait for a restarted instance to become healthy, in milliseconds. */
 const SLOT_MS_MAX = 5_000;
@@ -7,12 +7,12 @@ const SLOT_MS_MAX = 5_000;
  * Restarts a program's instances one at a time. A shared cause, such as a database outage, often crashes all of them at the
  * same time. If they restarted in lockstep, they would crash in lockstep again.
  */
-export class RestartQueue {
-  readonly #clock: Clock;
+export class InstanceRestartQueue {
+  readonly #clock: SlipwayClock;
   /** For each program, a promise that resolves when the last queued restart has finished. */
   readonly #last = new Map<string, Promise<void>>();
 
-  constructor(clock: Clock) {
+  constructor(clock: SlipwayClock) {
     this.#clock = clock;
   }
 

@@ -3,16 +3,16 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { isWindowsShell } from "../../builders/shell-quoting.ts";
-import { applyStartFile } from "../../builders/start-environment.ts";
+import { applyStartEnvFile } from "../../builders/start-environment.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
-import type { Containers } from "../containers/containers.ts";
-import type { AppFolders } from "../files/app-folders.ts";
+import type { ContainerManager } from "../containers/containers.ts";
+import type { AppDirManager } from "../files/app-folders.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 
-export interface StartOptions {
+export interface AppProcessOptions {
   readonly region: string;
-  readonly folders: AppFolders;
+  readonly folders: AppDirManager;
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** How long an instance keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
@@ -24,10 +24,10 @@ export interface StartOptions {
    */
   readonly healthTimeoutMs: number;
   /** If undefined, deployments with an image cannot run. */
-  readonly containers: Containers | undefined;
+  readonly containers: ContainerManager | undefined;
 }
 
-export interface StartedProgram {
+export interface AppProcessSpec {
   /** The instance's name in the deployment's directory. */
   readonly name: string;
   readonly commandLine: string;
@@ -36,17 +36,17 @@ export interface StartedProgram {
   readonly port: number;
   readonly log: string;
   /**
-   * Data to store with the process. `startProgram` adds the field `ownPort`, the port that the program must listen on. In a
+   * Data to store with the process. `startAppProcess` adds the field `ownPort`, the port that the program must listen on. In a
    * container, `ownPort` can differ from `port`.
    */
   readonly note: object;
 }
 
 /** Starts a command in its deployment's directory, with the variables that every instance gets. */
-export async function startProgram(
+export async function startAppProcess(
   spec: InstanceSpec,
-  { name, commandLine, port, log, note, needsCode = false }: StartedProgram,
-  options: StartOptions,
+  { name, commandLine, port, log, note, needsCode = false }: AppProcessSpec,
+  options: AppProcessOptions,
 ): Promise<SupervisedProcess> {
   const { folders, lingerMs } = options;
   const { ownPort, ...location } = await acquireAppFolder(
@@ -59,7 +59,7 @@ export async function startProgram(
   const command = { commandLine, environment: location.environment };
   return SupervisedProcess.start(home, {
     ...location,
-    ...(isWindowsShell ? applyStartFile(location.directory, command) : command),
+    ...(isWindowsShell ? applyStartEnvFile(location.directory, command) : command),
     log,
     lingerMs,
     graceMs,
@@ -70,10 +70,10 @@ export async function startProgram(
 /** Returns a program's working directory and environment. Also registers the program as a user of the deployment's directory. */
 export async function acquireAppFolder(
   spec: InstanceSpec,
-  program: Pick<StartedProgram, "name" | "commandLine" | "port" | "needsCode"> & {
+  program: Pick<AppProcessSpec, "name" | "commandLine" | "port" | "needsCode"> & {
     readonly hasInput: boolean;
   },
-  options: StartOptions,
+  options: AppProcessOptions,
 ) {
   const { region, folders, environment } = options;
   const { deployment, variables } = spec;
@@ -112,7 +112,9 @@ export async function acquireAppFolder(
 }
 
 /** @throws TerminalError "containers_unavailable" if no container engine is configured. */
-export function requireContainerEngine({ containers }: Pick<StartOptions, "containers">): Containers {
+export function requireContainerEngine({
+  containers,
+}: Pick<AppProcessOptions, "containers">): ContainerManager {
   if (containers !== undefined) return containers;
   throw new TerminalError(
     "Running an image requires a container engine. Start Slipway with --containers docker or --containers podman.",

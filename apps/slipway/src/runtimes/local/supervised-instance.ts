@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 
-import { errorReason } from "../../model/error-reason.ts";
-import type { Clock } from "../../model/interfaces/clock.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import type {
-  Address,
-  Instance,
+  HostPort,
+  AppInstance,
   InstanceExit,
   InstanceSpec,
   InstanceStatus,
@@ -13,12 +13,12 @@ import type {
 } from "../../model/interfaces/region.ts";
 import { releasePort, reserveFreePort, reservePort } from "../../network/free-port.ts";
 import { EngineGone } from "../container-engine/container-engine.ts";
-import { SupervisedProcess, type ProgramExit, readExit } from "../supervisor/supervised-process.ts";
-import { fileCapabilitiesAdvice } from "./file-capabilities.ts";
-import { watchHealth, type WatchedProgram, type HealthTimings } from "./health-watch.ts";
+import { SupervisedProcess, type ProgramExit, readProcessExit } from "../supervisor/supervised-process.ts";
+import { fileCapabilityAdvice } from "./file-capabilities.ts";
+import { watchHealth, type HealthWatchTarget, type HealthTimings } from "./health-watch.ts";
 import { readLogTail } from "./log-reader.ts";
-import { type RestartQueue, whenAborted } from "./restart-queue.ts";
-import { startProgram, type StartOptions } from "./start-program.ts";
+import { type InstanceRestartQueue, whenAborted } from "./restart-queue.ts";
+import { startAppProcess, type AppProcessOptions } from "./start-program.ts";
 
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
@@ -37,15 +37,15 @@ const END_ADVICE = "The process must keep running in the foreground";
 /** The grace period for stopping a hung program, in milliseconds. */
 const HANGING_GRACE_MS = 2_000;
 
-export interface InstanceOptions extends StartOptions {
-  readonly clock: Clock;
-  readonly restartQueue: RestartQueue;
+export interface AppInstanceOptions extends AppProcessOptions {
+  readonly clock: SlipwayClock;
+  readonly restartQueue: InstanceRestartQueue;
   readonly times: HealthTimings;
   /** Called whenever the instance's `Instance` view changes. */
   readonly onChange: () => void;
 }
 
-export interface InstanceSlot {
+export interface InstanceNameSlot {
   readonly index: number;
   readonly log: string;
   /** Resolves when no other program is using the instance's name. */
@@ -56,10 +56,10 @@ export interface InstanceSlot {
 
 /** The state of a running instance that the next Slipway process needs. */
 interface SavedState {
-  /** See `specDigest`. */
+  /** See `appSpecHash`. */
   readonly version: string;
   readonly port: number;
-  /** See `StartedProgram`. */
+  /** See `AppProcessSpec`. */
   readonly ownPort?: number;
   readonly restarts: number;
   readonly lastExit: InstanceExit | undefined;
@@ -78,14 +78,14 @@ export class SupervisedInstance {
   isHopeless = false;
   /** A message about the image's HEALTHCHECK, while that check is failing or cannot run. */
   note: string | undefined = undefined;
-  readonly #slot: InstanceSlot;
-  readonly #options: InstanceOptions;
+  readonly #slot: InstanceNameSlot;
+  readonly #options: AppInstanceOptions;
   readonly #stopping = new AbortController();
   readonly #finished: Promise<void>;
   #isDetached = false;
   #hasTriedTakeOver = false;
   #status: InstanceStatus = "starting";
-  #address: Address | undefined = undefined;
+  #address: HostPort | undefined = undefined;
   #startedAt: number | undefined = undefined;
   #restarts = -1;
   #lastExit: InstanceExit | undefined = undefined;
@@ -98,14 +98,14 @@ export class SupervisedInstance {
   /** True if the current start has exceeded the health timeout. */
   #isLate = false;
 
-  constructor(spec: InstanceSpec, slot: InstanceSlot, options: InstanceOptions) {
+  constructor(spec: InstanceSpec, slot: InstanceNameSlot, options: AppInstanceOptions) {
     this.spec = spec;
     this.#slot = slot;
     this.#options = options;
     this.#finished = this.#supervise();
   }
 
-  get view(): Instance {
+  get view(): AppInstance {
     const { deployment, worker } = this.spec;
     const whose = worker === undefined ? {} : { worker };
     return {
@@ -167,7 +167,7 @@ export class SupervisedInstance {
     // no longer wanted.
     do {
       const healthyMs = await this.#runOnce(releaseSlot).catch((error: unknown) => {
-        const reason = `it could not be started: ${errorReason(error).replace(/\.$/, "")}`;
+        const reason = `it could not be started: ${errorSummary(error).replace(/\.$/, "")}`;
         this.#recordExit(clock.now(), reason, error instanceof EngineGone);
         return 0;
       });
@@ -207,7 +207,7 @@ export class SupervisedInstance {
     };
     this.#isLate = false;
     void later(this.healthTimeoutMs, () => (this.#isLate = healthySince === undefined));
-    const onHealthy = (address: Address | undefined): void => {
+    const onHealthy = (address: HostPort | undefined): void => {
       healthySince = clock.now();
       void later(WELL_MS, () => (this.#crashes = 0));
       this.#setStatus("healthy", address);
@@ -237,7 +237,7 @@ export class SupervisedInstance {
     return healthySince === undefined ? 0 : clock.now() - healthySince;
   }
 
-  #watched({ note, pid }: SupervisedProcess): WatchedProgram {
+  #watched({ note, pid }: SupervisedProcess): HealthWatchTarget {
     const { folders, containers } = this.#options;
     const { port, ownPort = port } = note as SavedState;
     const home = folders.instanceHome(this.spec.deployment, this.name);
@@ -265,14 +265,14 @@ export class SupervisedInstance {
     const program = await SupervisedProcess.takeOver(home);
     this.#hasTriedTakeOver = true;
     if (program === undefined) {
-      const exit = readExit(home);
+      const exit = readProcessExit(home);
       if (exit === undefined || exit.wasAsked) return undefined;
       this.#restore(exit.note as SavedState);
       this.#recordEnd(exit, undefined);
       return undefined;
     }
     const note = program.note as SavedState;
-    if (note.version === specDigest(this.spec)) {
+    if (note.version === appSpecHash(this.spec)) {
       this.#restore(note);
       const { revivals } = program;
       this.#restarts += revivals?.count ?? 0;
@@ -294,14 +294,14 @@ export class SupervisedInstance {
     const port = await reserveFreePort();
     this.#restarts += 1;
     const note: SavedState = {
-      version: specDigest(this.spec),
+      version: appSpecHash(this.spec),
       port,
       restarts: this.#restarts,
       lastExit: this.#lastExit,
     };
     const program = { name: this.name, commandLine: this.spec.start, port, log: this.#slot.log, note };
     try {
-      return await startProgram(this.spec, program, this.#options);
+      return await startAppProcess(this.spec, program, this.#options);
     } catch (error) {
       releasePort(port);
       throw error;
@@ -326,14 +326,14 @@ export class SupervisedInstance {
     const lastLines = readLogTail(this.#slot.log);
     const isTaken = this.spec.worker === undefined && lastLines.some((line) => PORT_TAKEN.test(line));
     const output = [reason, ...lastLines].join("\n");
-    const advice = this.spec.image === undefined ? "" : fileCapabilitiesAdvice(output, "container");
+    const advice = this.spec.image === undefined ? "" : fileCapabilityAdvice(output, "container");
     this.reason = isTaken
       ? `${reason}, because its port is already in use. ${PORT_ADVICE}`
       : `${reason}${advice}`;
     this.#lastExit = { at, reason: this.reason, lastLines };
   }
 
-  #setStatus(status: InstanceStatus, address: Address | undefined): void {
+  #setStatus(status: InstanceStatus, address: HostPort | undefined): void {
     this.#status = status;
     this.#address = address;
     this.#options.onChange();
@@ -345,7 +345,7 @@ export function instanceName(region: string, { worker }: InstanceSpec, index: nu
 }
 
 /** Returns a digest of the settings that affect the running program. */
-export function specDigest({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
+export function appSpecHash({ artifact, image, start, folder, variables, files }: InstanceSpec): string {
   const sorted = Object.entries(variables ?? {}).toSorted(([one], [other]) => (one < other ? -1 : 1));
   const parts = [artifact, start, folder ?? "", files ?? "", sorted, ...(image === undefined ? [] : [image])];
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex");

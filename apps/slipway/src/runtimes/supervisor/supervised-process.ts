@@ -2,30 +2,30 @@ import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 
-import { onJson, sendJson } from "../../processes/json-lines.ts";
-import { reconnectDetached, startDetached } from "../../processes/lifeline.ts";
-import { killOrphans, OWNER_VARIABLE } from "../../processes/orphans.ts";
-import { signalGroup } from "../../processes/process-group.ts";
+import { onJsonLine, sendJsonLine } from "../../processes/json-lines.ts";
+import { reconnectDetachedProcess, startDetachedProcess } from "../../processes/lifeline.ts";
+import { killOrphans, PROCESS_OWNER_ENV_VAR } from "../../processes/orphans.ts";
+import { signalProcessGroup } from "../../processes/process-group.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,
-  ProgramSpec,
-  UnattendedRestarts,
-  SupervisorCommand,
+  SupervisorSpec,
+  SupervisorRestartInfo,
+  AppSupervisorCommand,
 } from "./supervisor-messages.ts";
 import { SUPERVISOR_PATH } from "./supervisor.ts";
 
 export type { ProgramExit };
 
 /** The file in a program's directory that is used to locate its supervisor. */
-export const LIFELINE_FILE = "lifeline";
+export const SUPERVISOR_LOCATOR_FILE = "lifeline";
 
 /** Windows terminates the shell of a killed supervisor, after which the shell's children cannot be identified. */
 const leavesOrphans = process.platform === "win32";
 const ORPHAN_ADVICE = "The old process may still be running. If so, end it in Task Manager";
 
-export interface SupervisedProgram extends Omit<ProgramSpec, "exitFile"> {
+export interface SupervisedProcessOptions extends Omit<SupervisorSpec, "exitFile"> {
   /**
    * How long the program keeps running while no Slipway process is connected, in milliseconds. If the program exits during
    * that time, the supervisor restarts it. A value of 0 disables restarts.
@@ -58,7 +58,7 @@ export class SupervisedProcess {
     this.#started = started;
     let hasExited = false;
     this.exited = new Promise((resolve) => {
-      onJson(holder, (value) => {
+      onJsonLine(holder, (value) => {
         const message = value as SupervisorReport;
         if (message.kind === "running") this.#running = message;
         if (message.kind === "exited") {
@@ -71,7 +71,7 @@ export class SupervisedProcess {
       holder.once("close", () => {
         // If the program has already exited, the directory may now belong to its successor.
         if (!hasExited)
-          resolve(this.#isDetached ? undefined : (readExit(folder) ?? this.#killOrphan(folder)));
+          resolve(this.#isDetached ? undefined : (readProcessExit(folder) ?? this.#killOrphan(folder)));
         begin();
       });
     });
@@ -79,23 +79,23 @@ export class SupervisedProcess {
 
   static async start(
     folder: string,
-    { lingerMs, supervisorEnvironment, ...program }: SupervisedProgram,
+    { lingerMs, supervisorEnvironment, ...program }: SupervisedProcessOptions,
   ): Promise<SupervisedProcess> {
     if (leavesOrphans) warnOfOrphan(folder, program.log);
     const exitFile = exitFilePath(folder);
     rmSync(exitFile, { force: true });
     const errors = openSync(join(folder, "supervisor.log"), "w");
     try {
-      const holder = await startDetached({
+      const holder = await startDetachedProcess({
         module: SUPERVISOR_PATH,
         args: program.container === undefined ? [] : ["container"],
         file: lifelinePath(folder),
         directory: folder,
-        environment: { ...supervisorEnvironment, [OWNER_VARIABLE]: folder },
+        environment: { ...supervisorEnvironment, [PROCESS_OWNER_ENV_VAR]: folder },
         stdio: ["ignore", errors, errors],
         lingerMs,
       });
-      const environment = { ...program.environment, [OWNER_VARIABLE]: folder };
+      const environment = { ...program.environment, [PROCESS_OWNER_ENV_VAR]: folder };
       const run = { ...program, environment, exitFile };
       const supervised = new SupervisedProcess(folder, holder, (idle) => idle.#send({ kind: "run", run }));
       await supervised.#started;
@@ -108,13 +108,13 @@ export class SupervisedProcess {
 
   /**
    * Takes over the program that an earlier Slipway process started in this directory. Returns undefined if the program has
-   * exited, in which case `readExit` may have the details.
+   * exited, in which case `readProcessExit` may have the details.
    */
   static async takeOver(folder: string): Promise<SupervisedProcess | undefined> {
-    const holder = await reconnectDetached(lifelinePath(folder));
+    const holder = await reconnectDetachedProcess(lifelinePath(folder));
     if (holder === undefined) {
       // If the supervisor was killed, the program may still be running.
-      if (readExit(folder) === undefined) killOrphans(folder);
+      if (readProcessExit(folder) === undefined) killOrphans(folder);
       return undefined;
     }
     // If the supervisor is idle, the Slipway process that started it exited before sending the command.
@@ -131,7 +131,7 @@ export class SupervisedProcess {
     return this.#running?.note;
   }
 
-  get revivals(): UnattendedRestarts | undefined {
+  get revivals(): SupervisorRestartInfo | undefined {
     return this.#running?.revivals;
   }
 
@@ -159,13 +159,13 @@ export class SupervisedProcess {
     this.#holder.destroy();
   }
 
-  #send(message: SupervisorCommand): void {
-    sendJson(this.#holder, message);
+  #send(message: AppSupervisorCommand): void {
+    sendJsonLine(this.#holder, message);
   }
 
   /** Kills the program after its supervisor was killed. Without a supervisor, nothing can stop the program or write its log. */
   #killOrphan(folder: string): ProgramExit {
-    signalGroup(this.#running?.pid, "SIGKILL");
+    signalProcessGroup(this.#running?.pid, "SIGKILL");
     killOrphans(folder);
     const reason = `its supervisor process was killed${leavesOrphans ? `. ${ORPHAN_ADVICE}` : ""}`;
     return { code: undefined, reason, at: Date.now(), wasAsked: false, note: this.note };
@@ -173,7 +173,7 @@ export class SupervisedProcess {
 }
 
 /** Returns how the last program in this directory exited, if it exited on its own or on request. */
-export function readExit(folder: string): ProgramExit | undefined {
+export function readProcessExit(folder: string): ProgramExit | undefined {
   try {
     return JSON.parse(readFileSync(exitFilePath(folder), "utf8")) as ProgramExit;
   } catch {
@@ -183,7 +183,7 @@ export function readExit(folder: string): ProgramExit | undefined {
 
 /** Logs a warning if the previous supervisor recorded no exit. This also covers a kill while Slipway was not running. */
 function warnOfOrphan(folder: string, logFile: string): void {
-  if (!existsSync(lifelinePath(folder)) || readExit(folder) !== undefined) return;
+  if (!existsSync(lifelinePath(folder)) || readProcessExit(folder) !== undefined) return;
   const log = new RotatingLog(logFile);
   const cause = "the previous supervisor was killed, or Windows restarted";
   log.note(`${new Date().toISOString()} warning: ${cause}. ${ORPHAN_ADVICE}.`);
@@ -191,7 +191,7 @@ function warnOfOrphan(folder: string, logFile: string): void {
 }
 
 function lifelinePath(folder: string): string {
-  return join(folder, LIFELINE_FILE);
+  return join(folder, SUPERVISOR_LOCATOR_FILE);
 }
 
 function exitFilePath(folder: string): string {

@@ -1,9 +1,9 @@
 /** Messages between Slipway and a supervisor. The supervisor may have been started by an older version of Slipway. */
 
-import type { ExitStatus, ProgramOptions } from "../../processes/process-group.ts";
+import type { ExitStatus, ProcessGroupOptions } from "../../processes/process-group.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
 
-export interface ProgramSpec extends Omit<ProgramOptions, "onOutput"> {
+export interface SupervisorSpec extends Omit<ProcessGroupOptions, "onOutput"> {
   /** A container to run instead of the command line. */
   readonly container?: ContainerSpec;
   readonly log: string;
@@ -25,14 +25,14 @@ export interface ProgramExit extends ExitStatus {
  * The number of times that a supervisor restarted its program while Slipway was down, with the time and reason of the last
  * exit.
  */
-export interface UnattendedRestarts {
+export interface SupervisorRestartInfo {
   readonly count: number;
   readonly at: number;
   readonly reason: string;
 }
 
-export type SupervisorCommand =
-  | { readonly kind: "run"; readonly run: ProgramSpec }
+export type AppSupervisorCommand =
+  | { readonly kind: "run"; readonly run: SupervisorSpec }
   | { readonly kind: "end"; readonly graceMs: number };
 
 export type SupervisorReport =
@@ -41,10 +41,10 @@ export type SupervisorReport =
       readonly kind: "running";
       /** Undefined for a container. */
       readonly pid: number | undefined;
-      /** The `graceMs` of the `ProgramSpec`. Supervisors of older Slipway versions omit it. */
+      /** The `graceMs` of the `SupervisorSpec`. Supervisors of older Slipway versions omit it. */
       readonly graceMs?: number;
       readonly startedAt: number;
       readonly note: unknown;
-      readonly revivals?: UnattendedRestarts | undefined;
+      readonly revivals?: SupervisorRestartInfo | undefined;
     }
   | { readonly kind: "exited"; readonly exit: ProgramExit };

@@ -10,16 +10,16 @@ import { rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { onJson, sendJson } from "../../processes/json-lines.ts";
-import { Lifeline } from "../../processes/lifeline.ts";
+import { onJsonLine, sendJsonLine } from "../../processes/json-lines.ts";
+import { DetachedProcessSocket } from "../../processes/lifeline.ts";
 import { ProcessGroup } from "../../processes/process-group.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
   SupervisorReport,
   ProgramExit,
-  ProgramSpec,
-  UnattendedRestarts,
-  SupervisorCommand,
+  SupervisorSpec,
+  SupervisorRestartInfo,
+  AppSupervisorCommand,
 } from "./supervisor-messages.ts";
 
 /**
@@ -36,7 +36,7 @@ const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;
 
 const holders = new Set<Socket>();
-let lifeline: Lifeline | undefined = undefined;
+let lifeline: DetachedProcessSocket | undefined = undefined;
 let state: SupervisorReport = { kind: "idle" };
 let program: Pick<ProcessGroup, "pid" | "exited" | "end"> | undefined = undefined;
 /** Aborts the delay between two runs of the program. */
@@ -50,7 +50,7 @@ let containers: typeof import("../container-engine/container-program.ts") | unde
 if (process.argv[1] === SUPERVISOR_PATH) {
   if (process.argv.at(-1) === "container")
     containers = await import("../container-engine/container-program.ts");
-  lifeline = await Lifeline.open({
+  lifeline = await DetachedProcessSocket.open({
     words: process.argv.slice(2),
     onHolder: hold,
     onAbandoned: () => end(graceMs),
@@ -62,12 +62,12 @@ if (process.argv[1] === SUPERVISOR_PATH) {
 function hold(holder: Socket): void {
   holders.add(holder);
   holder.once("close", () => holders.delete(holder));
-  onJson(holder, (message) => handleCommand(message as SupervisorCommand));
-  sendJson(holder, state);
+  onJsonLine(holder, (message) => handleCommand(message as AppSupervisorCommand));
+  sendJsonLine(holder, state);
   pause?.abort(); // Slipway now knows about the exit, and restarts the program itself.
 }
 
-function handleCommand(message: SupervisorCommand): void {
+function handleCommand(message: AppSupervisorCommand): void {
   if (message.kind === "end") end(message.graceMs);
   else if (state.kind === "idle" && !isEnding) void supervise(message.run); // `supervise` handles its own errors.
 }
@@ -79,9 +79,9 @@ function end(withinMs: number): void {
   else program?.end(withinMs);
 }
 
-async function supervise(run: ProgramSpec): Promise<void> {
+async function supervise(run: SupervisorSpec): Promise<void> {
   ({ graceMs } = run);
-  let revivals: UnattendedRestarts | undefined;
+  let revivals: SupervisorRestartInfo | undefined;
   for (let count = 1, pauseMs = 0; ; count++) {
     const begin = performance.now();
     const exit = await runOnce(run, revivals);
@@ -97,7 +97,10 @@ async function supervise(run: ProgramSpec): Promise<void> {
   shutDown();
 }
 
-async function runOnce(run: ProgramSpec, revivals: UnattendedRestarts | undefined): Promise<ProgramExit> {
+async function runOnce(
+  run: SupervisorSpec,
+  revivals: SupervisorRestartInfo | undefined,
+): Promise<ProgramExit> {
   const { note, exitFile } = run;
   const log = new RotatingLog(run.log);
   if (revivals !== undefined) {
@@ -107,7 +110,7 @@ async function runOnce(run: ProgramSpec, revivals: UnattendedRestarts | undefine
   program =
     run.container === undefined || containers === undefined
       ? ProcessGroup.start({ ...run, onOutput: (data) => log.write(data, Date.now()) })
-      : new containers.ContainerProgram(run.container, {
+      : new containers.ContainerRun(run.container, {
           onOutput: ({ data }) => log.write(data, Date.now()),
           onNote: (text) => log.note(`${new Date().toISOString()} ${text}`),
         });
@@ -133,7 +136,7 @@ function ignoreErrors(write: () => void): void {
 
 function broadcast(message: SupervisorReport): void {
   state = message;
-  for (const holder of holders) sendJson(holder, message);
+  for (const holder of holders) sendJsonLine(holder, message);
 }
 
 function shutDown(): void {

@@ -1,8 +1,8 @@
 import type { ServerResponse } from "node:http";
 
-import type { Secrets } from "../../model/interfaces/secrets.ts";
-import { includesRole, type Role, type TokenScope } from "../../model/token-scope.ts";
-import type { Tokens, TokenView } from "../../operations/tokens.ts";
+import type { SecretCipher } from "../../model/interfaces/secrets.ts";
+import { includesRole, type TokenRole, type ProjectScope } from "../../model/token-scope.ts";
+import type { AccessTokenOperations, TokenView } from "../../operations/tokens.ts";
 import { ApiError } from "./problem-details.ts";
 
 /** The delay before responding to an invalid token, in milliseconds. The delays of concurrent requests add up. */
@@ -13,9 +13,9 @@ const SESSION_MS = 30 * 86_400_000;
 const COOKIE = "slipway_session";
 const SEALED_FOR = "session";
 
-export interface AccessOptions {
-  readonly tokens: Tokens;
-  readonly secrets: Secrets;
+export interface SlipwayApiAuthOptions {
+  readonly tokens: AccessTokenOperations;
+  readonly secrets: SecretCipher;
   /** True if the API is reachable from outside this machine. */
   readonly needsToken: boolean;
   /** The token for local CLI commands. They read the token from a file that only the file's owner can read. */
@@ -26,31 +26,31 @@ export interface AccessOptions {
   readonly isImagesOnly: boolean;
 }
 
-export interface Principal {
+export interface ApiCaller {
   /** The token's name, or "local". */
   readonly actor: string;
-  readonly role: Role;
+  readonly role: TokenRole;
   readonly tokenId?: string;
-  readonly scope: TokenScope;
+  readonly scope: ProjectScope;
   /** If true, the caller's code must not run outside a container. */
   readonly isImagesOnly: boolean;
 }
 
-const LOCAL: Principal = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
-const ANONYMOUS: Principal = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
+const LOCAL: ApiCaller = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
+const ANONYMOUS: ApiCaller = { actor: "nobody", role: "read", scope: [], isImagesOnly: true };
 
 /** Authenticates and authorizes requests. */
 export class AccessControl {
-  readonly #options: AccessOptions;
+  readonly #options: SlipwayApiAuthOptions;
   #waiting = 0;
   #lock: Promise<void> = Promise.resolve();
 
-  constructor(options: AccessOptions) {
+  constructor(options: SlipwayApiAuthOptions) {
     this.#options = options;
   }
 
   /** Returns the caller of a request. Throws if the caller lacks `role`. */
-  async require({ headers }: Request, port: number, role: Role | "none"): Promise<Principal> {
+  async require({ headers }: Request, port: number, role: TokenRole | "none"): Promise<ApiCaller> {
     if (role === "none") {
       rejectCrossOrigin(headers, this.#options.needsToken ? undefined : port);
       return ANONYMOUS;
@@ -86,7 +86,7 @@ export class AccessControl {
     return cookie("", 0, false);
   }
 
-  async #identify(headers: Headers, port: number): Promise<Principal> {
+  async #identify(headers: Headers, port: number): Promise<ApiCaller> {
     rejectOtherProcess(headers);
     const token = extractToken(headers.get("authorization") ?? "");
     if (token !== undefined) {
@@ -103,12 +103,12 @@ export class AccessControl {
     });
   }
 
-  #toPrincipal({ id, name, role, projects }: TokenView): Principal {
+  #toPrincipal({ id, name, role, projects }: TokenView): ApiCaller {
     const isImagesOnly = projects !== undefined && this.#options.limitsToImages;
     return { actor: name, role, tokenId: id, scope: projects, isImagesOnly };
   }
 
-  async #session(cookies: string): Promise<Principal | undefined> {
+  async #session(cookies: string): Promise<ApiCaller | undefined> {
     const value = cookies
       .split("; ")
       .find((each) => each.startsWith(`${COOKIE}=`))
@@ -203,7 +203,7 @@ function rejectOtherProcess(headers: Headers): void {
 }
 
 /** Closes a token's open connections when the token is removed: event streams, logs, commands, pushes and downloads. */
-export class TokenConnections {
+export class ConnectionsByToken {
   readonly #byToken = new Map<string, Set<ServerResponse>>();
   /**
    * The ids of removed tokens. They are remembered because a token can be removed after a request is authenticated and

@@ -2,18 +2,18 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { FAILURE_KINDS } from "../../model/failure-codes.ts";
+import { DEPLOY_FAILURES } from "../../model/failure-codes.ts";
 import type { AccessControl } from "./access.ts";
-import { allRoutes } from "./api-server.ts";
-import { ROUTE_SCOPES } from "./route-scope.ts";
+import { allSlipwayApiRoutes } from "./api-server.ts";
+import { ROUTE_SCOPE_CHECKS } from "./route-scope.ts";
 import type { ApiBackend } from "./route.ts";
 
 it("docs/slipway/api.md lists the routes and the failure codes", () => {
-  const routes = allRoutes({} as ApiBackend, {} as AccessControl).map(
+  const routes = allSlipwayApiRoutes({} as ApiBackend, {} as AccessControl).map(
     ({ method, path, role, scope, summary }) =>
-      `| \`${method} ${path}\` | ${role} | ${ROUTE_SCOPES[scope]} | ${summary} |`,
+      `| \`${method} ${path}\` | ${role} | ${ROUTE_SCOPE_CHECKS[scope]} | ${summary} |`,
   );
-  const failures = Object.entries(FAILURE_KINDS).map(
+  const failures = Object.entries(DEPLOY_FAILURES).map(
     ([code, { meaning, hint, isRetryable }]) =>
       `| \`${code}\` | ${meaning} | ${hint} | ${isRetryable ? "yes" : "no"} |`,
   );

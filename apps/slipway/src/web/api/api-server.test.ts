@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import type { EventView } from "../../operations/events.ts";
+import type { ProjectEvent } from "../../operations/events.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 const SOURCE = { digest: "sha256:source", files: 1, bytes: 1 };
@@ -94,7 +94,7 @@ describe("the API", () => {
     await using harness = await ApiHarness.open();
     const { client, world } = harness;
     const end = new AbortController();
-    const seen: EventView[] = [];
+    const seen: ProjectEvent[] = [];
     const following = (async () => {
       for await (const event of client.events({ after: 0, signal: end.signal })) seen.push(event);
     })();

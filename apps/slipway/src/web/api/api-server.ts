@@ -4,19 +4,19 @@ import { getRequestListener, type HttpBindings } from "@hono/node-server";
 import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import type { Role, TokenScope } from "../../model/token-scope.ts";
+import type { TokenRole, ProjectScope } from "../../model/token-scope.ts";
 import { listenOnFreePort } from "../../network/listen.ts";
-import { AccessControl, unknownTokenError, TokenConnections, type Principal } from "./access.ts";
-import { deploymentRoutes } from "./deployment-routes.ts";
-import { toLegacyResponse, LEGACY_ROUTES } from "./legacy-routes.ts";
-import { logRoutes } from "./log-routes.ts";
-import { commandRoutes } from "./one-off-command-routes.ts";
+import { AccessControl, unknownTokenError, ConnectionsByToken, type ApiCaller } from "./access.ts";
+import { slipwayDeploymentRoutes } from "./deployment-routes.ts";
+import { toLegacyResponse, SLIPWAY_LEGACY_ROUTES } from "./legacy-routes.ts";
+import { slipwayLogRoutes } from "./log-routes.ts";
+import { oneOffCommandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
 import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts";
-import { readInput } from "./read-input.ts";
-import { requireHostAccess, requireRouteScope } from "./route-scope.ts";
+import { readRouteInput } from "./read-input.ts";
+import { requireHostExec, enforceTokenScope } from "./route-scope.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
-import { eventRoutes, openApiRoute, serverRoutes, monitoringRoutes } from "./server-routes.ts";
+import { projectEventRoutes, openApiRoute, slipwayServerRoutes, monitoringRoutes } from "./server-routes.ts";
 import { domainRoutes, variableRoutes, tokenRoutes } from "./settings-routes.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 
@@ -26,21 +26,21 @@ const LOOPBACK = "127.0.0.1";
 
 type Exchange = Context<{ Bindings: HttpBindings }>;
 
-export interface ApiOptions {
+export interface SlipwayApiOptions {
   readonly product: ApiBackend;
   /** Serves the dashboard for requests that match no API route. Resolves with undefined if there is no such page. */
   readonly page?: (request: Request) => Promise<Response | undefined>;
   /** Handles `git push` requests under /git/. */
-  readonly git?: (request: Request, actor: string, scope: TokenScope) => Promise<Response>;
+  readonly git?: (request: Request, actor: string, scope: ProjectScope) => Promise<Response>;
   /** Handles `docker push` and pull requests under /v2/. */
-  readonly registry?: (request: Request, admit: (role: Role) => Promise<Principal>) => Promise<Response>;
+  readonly registry?: (request: Request, admit: (role: TokenRole) => Promise<ApiCaller>) => Promise<Response>;
   readonly onWarning: (message: string) => void;
   /**
    * The address to listen on. Setting it exposes the API, possibly through a local proxy, so every caller then needs a
    * token. Defaults to loopback, without tokens.
    */
   readonly host?: string;
-  /** See `AccessOptions`. */
+  /** See `SlipwayApiAuthOptions`. */
   readonly localToken?: string;
   /** Controls what a project-scoped token can deploy. Defaults to "all". */
   readonly limitedTokens?: "all" | "images";
@@ -49,14 +49,14 @@ export interface ApiOptions {
 }
 
 /** Serves Slipway's HTTP API, including the legacy routes. */
-export class ApiServer {
+export class SlipwayApiServer {
   readonly #server: Server;
-  readonly #options: ApiOptions;
+  readonly #options: SlipwayApiOptions;
   readonly #access: AccessControl;
-  readonly #open = new TokenConnections();
+  readonly #open = new ConnectionsByToken();
   #port = 0;
 
-  constructor(options: ApiOptions) {
+  constructor(options: SlipwayApiOptions) {
     this.#options = options;
     const { product, host, localToken } = options;
     this.#access = new AccessControl({
@@ -69,7 +69,7 @@ export class ApiServer {
     });
     product.tokens.onRemoval((id) => this.#open.closeAll(id));
     const app = new Hono<{ Bindings: HttpBindings }>();
-    for (const route of allRoutes(product, this.#access)) {
+    for (const route of allSlipwayApiRoutes(product, this.#access)) {
       const path = route.path.replaceAll(/\{(\w+)\}/g, ":$1");
       app.on(route.method, path, (context) => {
         const respond = (): Promise<Response> => this.#respond(route, context);
@@ -77,10 +77,10 @@ export class ApiServer {
         return route.role === "none" ? respond() : this.#withDatabase(context.req.raw, respond);
       });
     }
-    for (const old of LEGACY_ROUTES) {
+    for (const old of SLIPWAY_LEGACY_ROUTES) {
       app.on(old.method, old.path, (context) => {
         const { raw } = context.req;
-        const handle = (principal: Principal): Promise<object> => old.handle(product, principal, raw);
+        const handle = (principal: ApiCaller): Promise<object> => old.handle(product, principal, raw);
         return this.#withDatabase(raw, () => toLegacyResponse(this.#admit(context, old).then(handle)));
       });
     }
@@ -133,14 +133,14 @@ export class ApiServer {
   async #admit(
     { req, env }: Exchange,
     { role, scope }: Pick<ApiRoute, "role" | "scope">,
-  ): Promise<Principal> {
+  ): Promise<ApiCaller> {
     const principal = await this.#access.require(req.raw, this.#port, role);
     const { tokenId } = principal;
     const params: Readonly<Record<string, string>> = req.param();
     // Do not track a request that removes its own token. Its connection must stay open for the response.
     if (tokenId !== undefined && tokenId !== params["token"] && !this.#open.add(tokenId, env.outgoing))
       throw unknownTokenError();
-    await requireRouteScope(this.#options.product, principal, scope, params);
+    await enforceTokenScope(this.#options.product, principal, scope, params);
     return principal;
   }
 
@@ -148,7 +148,7 @@ export class ApiServer {
     const { req } = context;
     const { headers, signal, body } = req.raw;
     const principal = await this.#admit(context, route);
-    const input = await readInput(route, req.raw);
+    const input = await readRouteInput(route, req.raw);
     const result = await route.handle({
       ...input,
       params: req.param(),
@@ -167,7 +167,7 @@ export class ApiServer {
    * Authenticates and authorizes a registry request. Image pulls by regions bypass this method, so they do not need the
    * database.
    */
-  async #admitToRegistry(context: Exchange, role: Role): Promise<Principal> {
+  async #admitToRegistry(context: Exchange, role: TokenRole): Promise<ApiCaller> {
     await this.#options.product.presence.require().catch((error: DatabaseError) => {
       throw new ApiError(503, error.code, error.reason);
     });
@@ -182,7 +182,7 @@ export class ApiServer {
     try {
       await this.#options.product.presence.require();
       const principal = await this.#admit(context, { role: "deploy", scope: "body" });
-      requireHostAccess(principal);
+      requireHostExec(principal);
       return (
         (await this.#options.git?.(context.req.raw, principal.actor, principal.scope)) ??
         new Response(null, { status: 404 })
@@ -218,19 +218,19 @@ export class ApiServer {
   }
 }
 
-export function allRoutes(product: ApiBackend, access: AccessControl): readonly ApiRoute[] {
+export function allSlipwayApiRoutes(product: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   const routes = [
     ...projectRoutes(product),
     ...variableRoutes(product),
     ...domainRoutes(product),
     ...previewRoutes(product),
-    ...commandRoutes(product),
-    ...deploymentRoutes(product),
+    ...oneOffCommandRoutes(product),
+    ...slipwayDeploymentRoutes(product),
     ...uploadRoutes(product),
-    ...logRoutes(product),
+    ...slipwayLogRoutes(product),
     ...trafficRoutes(product),
-    ...eventRoutes(product),
-    ...serverRoutes(product),
+    ...projectEventRoutes(product),
+    ...slipwayServerRoutes(product),
     ...monitoringRoutes(product),
     ...tokenRoutes(product, access),
   ];

@@ -2,36 +2,36 @@
 
 import type { ActivationResult } from "../../database/activate.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
-import type { WithPlan } from "../../model/environment-plan.ts";
+import type { WithEnvPlan } from "../../model/environment-plan.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
 import type { LogSource } from "../../model/log-sources.ts";
-import type { Role } from "../../model/token-scope.ts";
-import type { AuditEntryView } from "../../operations/audit.ts";
-import type { CanaryResult } from "../../operations/canaries.ts";
+import type { TokenRole } from "../../model/token-scope.ts";
+import type { AuditEntryDto } from "../../operations/audit.ts";
+import type { CanaryActionReply } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import type { PlannedDeletion } from "../../operations/deletions.ts";
-import type { RevisionGuard } from "../../operations/dependencies.ts";
+import type { ScheduledProjectDeletion } from "../../operations/deletions.ts";
+import type { IfRevision } from "../../operations/dependencies.ts";
 import type { DomainPrecondition, DomainView } from "../../operations/domains.ts";
-import type { RollbackRequest } from "../../operations/environments.ts";
-import type { EventView } from "../../operations/events.ts";
-import type { LogEntries, LogView } from "../../operations/logs.ts";
-import type { MachineView } from "../../operations/machine-view.ts";
+import type { EnvRollbackRequest } from "../../operations/environments.ts";
+import type { ProjectEvent } from "../../operations/events.ts";
+import type { AppLogPage, AppLogTextPage } from "../../operations/logs.ts";
+import type { SlipwayHostView } from "../../operations/machine-view.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
-import type { NewUpload } from "../../operations/upload-requests.ts";
-import type { VariableChange, VariablePrecondition, VariableView } from "../../operations/variables.ts";
+import type { UploadGrant } from "../../operations/upload-requests.ts";
+import type { EnvVarChangeResult, EnvVarPrecondition, EnvVarView } from "../../operations/variables.ts";
 import type {
-  ActivationView,
+  TrafficSwitchView,
   DeploymentDetail,
   DeploymentView,
   ProjectView,
   DeploymentFilter,
 } from "../../operations/views.ts";
-import { followStream, parseEvents, type FollowStreamOptions } from "./follow-stream.ts";
-import type { CommandEvent } from "./one-off-command-routes.ts";
+import { followSseStream, parseSseStream, type FollowSseOptions } from "./follow-stream.ts";
+import type { OneOffRunEvent } from "./one-off-command-routes.ts";
 import type { ProblemDetails } from "./problem-details.ts";
 
-export interface ClientOptions {
+export interface SlipwayClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
   readonly url?: string;
   readonly token?: string | undefined;
@@ -65,7 +65,7 @@ export class SlipwayError extends Error {
   }
 }
 
-export interface EnvironmentName {
+export interface EnvRef {
   readonly project: string;
   /** Default: "production". */
   readonly environment?: string;
@@ -110,7 +110,7 @@ export type NewDeploymentRequest = ({ readonly directory: string } | UploadedSou
   readonly key?: string;
 };
 
-export interface StatusResponse {
+export interface SlipwayStatusResponse {
   readonly apps: readonly {
     readonly app: string;
     readonly environment: string;
@@ -120,7 +120,7 @@ export interface StatusResponse {
   }[];
 }
 
-type ActionBody = RevisionGuard & { readonly reason?: string };
+type ActionBody = IfRevision & { readonly reason?: string };
 
 interface Request {
   readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
@@ -131,9 +131,9 @@ interface Request {
 }
 
 export class SlipwayClient {
-  readonly #options: ClientOptions;
+  readonly #options: SlipwayClientOptions;
 
-  constructor(options: ClientOptions = {}) {
+  constructor(options: SlipwayClientOptions = {}) {
     this.#options = options;
   }
 
@@ -142,7 +142,7 @@ export class SlipwayClient {
   }
 
   /** Returns the running applications and their URLs, in the legacy format of `GET /status`. */
-  status(): Promise<StatusResponse> {
+  status(): Promise<SlipwayStatusResponse> {
     return this.#call("GET", "/status");
   }
 
@@ -153,13 +153,15 @@ export class SlipwayClient {
   /** Takes a project offline, and deletes it after a delay such as "72h" unless it is restored first. */
   deleteProject(
     name: string,
-    options: RevisionGuard & { readonly after?: string; readonly reason?: string } = {},
+    options: IfRevision & { readonly after?: string; readonly reason?: string } = {},
   ) {
-    return this.#call<PlannedDeletion>("DELETE", path`/v1/projects/${name}`, { query: { ...options } });
+    return this.#call<ScheduledProjectDeletion>("DELETE", path`/v1/projects/${name}`, {
+      query: { ...options },
+    });
   }
 
   /** Stops a non-production environment and deletes all its data. */
-  removePreview(target: Required<EnvironmentName>): Promise<void> {
+  removePreview(target: Required<EnvRef>): Promise<void> {
     return this.#call("DELETE", envPath(target));
   }
 
@@ -177,17 +179,17 @@ export class SlipwayClient {
   }
 
   /** Starts a deployment. Use `events` or `deployment` to track its progress. */
-  deploy({ key, ...body }: NewDeploymentRequest): Promise<WithPlan<DeploymentDetail>> {
+  deploy({ key, ...body }: NewDeploymentRequest): Promise<WithEnvPlan<DeploymentDetail>> {
     return this.#call("POST", "/v1/deployments", { body, key });
   }
 
   /** Creates an upload for a source archive. Send the archive with `upload`. */
-  createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<NewUpload> {
+  createUpload(body: { readonly bytes: number; readonly sha256: string }): Promise<UploadGrant> {
     return this.#call("POST", "/v1/uploads", { body, isRepeatable: true });
   }
 
   /** Uploads a source archive. If the URL points to a bucket, every failure has the code "store_unavailable". */
-  async upload({ url }: Pick<NewUpload, "url">, content: Blob): Promise<void> {
+  async upload({ url }: Pick<UploadGrant, "url">, content: Blob): Promise<void> {
     const { fetch = globalThis.fetch, retry = (send) => send() } = this.#options;
     if (isBucketUploadUrl(url)) return putIntoBucket(fetch, url, content);
     await retry(async () => {
@@ -196,7 +198,7 @@ export class SlipwayClient {
     });
   }
 
-  renewUpload(upload: string): Promise<NewUpload> {
+  renewUpload(upload: string): Promise<UploadGrant> {
     return this.#call("POST", path`/v1/uploads/${upload}/address`);
   }
 
@@ -204,30 +206,34 @@ export class SlipwayClient {
     return this.#call("POST", path`/v1/uploads/${upload}/complete`);
   }
 
-  cancel(deployment: string, body?: RevisionGuard): Promise<void> {
+  cancel(deployment: string, body?: IfRevision): Promise<void> {
     return this.#call("POST", path`/v1/deployments/${deployment}/cancel`, { body });
   }
 
-  promote(deployment: string, body: ActionBody = {}): Promise<WithPlan<ActivationResult>> {
+  promote(deployment: string, body: ActionBody = {}): Promise<WithEnvPlan<ActivationResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/promote`, { body });
   }
 
-  canary(deployment: string, action: CanaryAction, body: ActionBody = {}): Promise<WithPlan<CanaryResult>> {
+  canary(
+    deployment: string,
+    action: CanaryAction,
+    body: ActionBody = {},
+  ): Promise<WithEnvPlan<CanaryActionReply>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/canary/${action}`, { body });
   }
 
   redeploy(
     deployment: string,
-    { key, ...body }: RevisionGuard & Pick<NewDeploymentRequest, "environment" | "skipCanary" | "key"> = {},
-  ): Promise<WithPlan<DeploymentDetail>> {
+    { key, ...body }: IfRevision & Pick<NewDeploymentRequest, "environment" | "skipCanary" | "key"> = {},
+  ): Promise<WithEnvPlan<DeploymentDetail>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/redeploy`, { body, key });
   }
 
-  stopDeployment(deployment: string, body?: RevisionGuard): Promise<void> {
+  stopDeployment(deployment: string, body?: IfRevision): Promise<void> {
     return this.#call("POST", path`/v1/deployments/${deployment}/stop`, { body });
   }
 
-  wakeDeployment(deployment: string, body?: RevisionGuard): Promise<WithPlan<ActivationResult>> {
+  wakeDeployment(deployment: string, body?: IfRevision): Promise<WithEnvPlan<ActivationResult>> {
     return this.#call("POST", path`/v1/deployments/${deployment}/wake`, { body });
   }
 
@@ -236,22 +242,22 @@ export class SlipwayClient {
    * has gone live since then, nothing changes.
    */
   rollBack(
-    target: EnvironmentName,
-    body: Omit<RollbackRequest, "actor"> = {},
-  ): Promise<WithPlan<ActivationResult>> {
+    target: EnvRef,
+    body: Omit<EnvRollbackRequest, "actor"> = {},
+  ): Promise<WithEnvPlan<ActivationResult>> {
     return this.#call("POST", `${envPath(target)}/rollback`, { body });
   }
 
   /** Lists earlier versions, in the order in which repeated rollbacks would reach them. */
-  rollbackTargets(target: EnvironmentName): Promise<readonly DeploymentView[]> {
+  rollbackTargets(target: EnvRef): Promise<readonly DeploymentView[]> {
     return this.#list("deployments", `${envPath(target)}/rollback-targets`);
   }
 
-  stop(target: EnvironmentName, body?: RevisionGuard): Promise<void> {
+  stop(target: EnvRef, body?: IfRevision): Promise<void> {
     return this.#call("POST", `${envPath(target)}/stop`, { body });
   }
 
-  wake(target: EnvironmentName, body?: RevisionGuard): Promise<WithPlan<ActivationResult>> {
+  wake(target: EnvRef, body?: IfRevision): Promise<WithEnvPlan<ActivationResult>> {
     return this.#call("POST", `${envPath(target)}/wake`, { body });
   }
 
@@ -260,14 +266,14 @@ export class SlipwayClient {
    * "ended" event is sent in that case.
    */
   async *run(
-    target: EnvironmentName,
+    target: EnvRef,
     body: { readonly command: readonly string[]; readonly hasInput?: boolean },
     signal?: AbortSignal,
-  ): AsyncGenerator<CommandEvent> {
+  ): AsyncGenerator<OneOffRunEvent> {
     const response = await this.#send("POST", `${envPath(target)}/commands`, { body }, {}, signal);
     if (response.body === null) return;
-    for await (const { data } of parseEvents(response.body))
-      if (data !== undefined) yield JSON.parse(data) as CommandEvent;
+    for await (const { data } of parseSseStream(response.body))
+      if (data !== undefined) yield JSON.parse(data) as OneOffRunEvent;
   }
 
   /**
@@ -286,17 +292,17 @@ export class SlipwayClient {
   }
 
   /** Releases the hold that a rollback placed on the environment, so that deployments created before the rollback can go live. */
-  unpin(target: EnvironmentName, body?: RevisionGuard): Promise<void> {
+  unpin(target: EnvRef, body?: IfRevision): Promise<void> {
     return this.#call("POST", `${envPath(target)}/unpin`, { body });
   }
 
   /** Lists the environment's traffic switches, newest first. */
-  history(target: EnvironmentName): Promise<readonly ActivationView[]> {
+  history(target: EnvRef): Promise<readonly TrafficSwitchView[]> {
     return this.#list("history", `${envPath(target)}/history`);
   }
 
   /** Returns the environment's requests, errors and latency over time. */
-  traffic(target: EnvironmentName, query: TrafficQuery = {}): Promise<TrafficView> {
+  traffic(target: EnvRef, query: TrafficQuery = {}): Promise<TrafficView> {
     return this.#call("GET", `${envPath(target)}/traffic`, { query: { ...query } });
   }
 
@@ -305,55 +311,51 @@ export class SlipwayClient {
     return this.#call("GET", "/v1/traffic", { query: { ...query } });
   }
 
-  variables(target: EnvironmentName): Promise<readonly VariableView[]> {
+  variables(target: EnvRef): Promise<readonly EnvVarView[]> {
     return this.#list("variables", `${envPath(target)}/variables`);
   }
 
   /** Sets a variable for the next deployment. Variables are secret by default, and a secret's value is never shown again. */
   setVariable(
-    target: EnvironmentName,
+    target: EnvRef,
     name: string,
     body: { readonly value: string; readonly isSecret?: boolean },
-    guard: VariablePrecondition = {},
-  ): Promise<VariableChange> {
+    guard: EnvVarPrecondition = {},
+  ): Promise<EnvVarChangeResult> {
     return this.#call("PUT", `${envPath(target)}${path`/variables/${name}`}`, { body, query: { ...guard } });
   }
 
   importVariables(
-    target: EnvironmentName,
+    target: EnvRef,
     body: { readonly file: string; readonly isSecret?: boolean },
-    guard: VariablePrecondition = {},
-  ): Promise<VariableChange> {
+    guard: EnvVarPrecondition = {},
+  ): Promise<EnvVarChangeResult> {
     return this.#call("POST", `${envPath(target)}/variables`, { body, query: { ...guard } });
   }
 
-  removeVariable(
-    target: EnvironmentName,
-    name: string,
-    guard: VariablePrecondition = {},
-  ): Promise<VariableChange> {
+  removeVariable(target: EnvRef, name: string, guard: EnvVarPrecondition = {}): Promise<EnvVarChangeResult> {
     return this.#call("DELETE", `${envPath(target)}${path`/variables/${name}`}`, { query: { ...guard } });
   }
 
-  domains(target: EnvironmentName): Promise<readonly DomainView[]> {
+  domains(target: EnvRef): Promise<readonly DomainView[]> {
     return this.#list("domains", `${envPath(target)}/domains`);
   }
 
-  addDomain(target: EnvironmentName, host: string, guard: DomainPrecondition = {}): Promise<DomainView> {
+  addDomain(target: EnvRef, host: string, guard: DomainPrecondition = {}): Promise<DomainView> {
     return this.#call("PUT", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
-  removeDomain(target: EnvironmentName, host: string, guard: DomainPrecondition = {}): Promise<void> {
+  removeDomain(target: EnvRef, host: string, guard: DomainPrecondition = {}): Promise<void> {
     return this.#call("DELETE", `${envPath(target)}${path`/domains/${host}`}`, { query: { ...guard } });
   }
 
   /** Returns the newest lines of a log, or an earlier page with `before`. */
-  log(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogView> {
+  log(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<AppLogTextPage> {
     return this.#call("GET", path`/v1/deployments/${deployment}/logs`, { query: { ...query } });
   }
 
   /** Like `log`, but with the time and source of each line. */
-  logEntries(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<LogEntries> {
+  logEntries(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<AppLogPage> {
     return this.#call("GET", path`/v1/deployments/${deployment}/logs`, {
       query: { ...query, entries: "true" },
     });
@@ -366,30 +368,30 @@ export class SlipwayClient {
   /** Yields the newest lines of a log and then all new lines, until the signal aborts. */
   async *followLog(
     deployment: string,
-    options: FollowStreamOptions & LogQuery = {},
+    options: FollowSseOptions & LogQuery = {},
   ): AsyncGenerator<readonly string[]> {
     for await (const event of this.#followLog(deployment, options))
-      yield (JSON.parse(event) as Pick<LogView, "lines">).lines;
+      yield (JSON.parse(event) as Pick<AppLogTextPage, "lines">).lines;
   }
 
   /** Like `followLog`, but with the time and source of each line. The first page may be empty, and has the `older` cursor. */
   async *followLogEntries(
     deployment: string,
-    options: FollowStreamOptions & LogQuery = {},
-  ): AsyncGenerator<LogEntries> {
+    options: FollowSseOptions & LogQuery = {},
+  ): AsyncGenerator<AppLogPage> {
     for await (const event of this.#followLog(deployment, options, "true"))
-      yield JSON.parse(event) as LogEntries;
+      yield JSON.parse(event) as AppLogPage;
   }
 
   #followLog(
     deployment: string,
-    { source, lines, search, ...options }: FollowStreamOptions & LogQuery,
+    { source, lines, search, ...options }: FollowSseOptions & LogQuery,
     entries?: "true",
   ): AsyncGenerator<string> {
     const query = { source, lines, search, entries, follow: "true" };
     const open = (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Response> =>
       this.#send("GET", path`/v1/deployments/${deployment}/logs`, { query }, headers, signal);
-    return followStream(open, options);
+    return followSseStream(open, options);
   }
 
   tokens(): Promise<readonly TokenView[]> {
@@ -406,7 +408,11 @@ export class SlipwayClient {
   }
 
   /** Returns the caller's identity. Fails with status 401 if a token is required and missing. */
-  whoAmI(): Promise<{ readonly actor: string; readonly role: Role; readonly projects?: readonly string[] }> {
+  whoAmI(): Promise<{
+    readonly actor: string;
+    readonly role: TokenRole;
+    readonly projects?: readonly string[];
+  }> {
     return this.#call("GET", "/v1/session");
   }
 
@@ -421,7 +427,7 @@ export class SlipwayClient {
   /** Returns the audit log, newest first. */
   audit(
     query: { readonly before?: number; readonly limit?: number } = {},
-  ): Promise<readonly AuditEntryView[]> {
+  ): Promise<readonly AuditEntryDto[]> {
     return this.#list("audit", "/v1/audit", query);
   }
 
@@ -429,15 +435,15 @@ export class SlipwayClient {
    * Yields events in order and without gaps, reconnecting when the connection is lost. Without `after`, yields only future
    * events.
    */
-  async *events(options: FollowStreamOptions & { readonly after?: number } = {}): AsyncGenerator<EventView> {
+  async *events(options: FollowSseOptions & { readonly after?: number } = {}): AsyncGenerator<ProjectEvent> {
     const { after, ...rest } = options;
     const open = (headers: Readonly<Record<string, string>>, signal: AbortSignal): Promise<Response> =>
       this.#send("GET", "/v1/events", { query: { after } }, headers, signal);
-    for await (const event of followStream(open, rest)) yield JSON.parse(event) as EventView;
+    for await (const event of followSseStream(open, rest)) yield JSON.parse(event) as ProjectEvent;
   }
 
   /** Returns the edge proxy's address, the instances in each region, and the remaining capacity. */
-  machine(): Promise<MachineView> {
+  machine(): Promise<SlipwayHostView> {
     return this.#call("GET", "/v1/machine");
   }
 
@@ -502,7 +508,7 @@ export class SlipwayClient {
   }
 }
 
-function envPath({ project, environment = PRODUCTION }: EnvironmentName): string {
+function envPath({ project, environment = PRODUCTION }: EnvRef): string {
   return path`/v1/projects/${project}/environments/${environment}`;
 }
 

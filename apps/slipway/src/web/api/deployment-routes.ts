@@ -1,24 +1,24 @@
 import { z } from "zod";
 
-import { parseSettings, parseRawSettings } from "../../model/app-settings.ts";
+import { parseSlipwayJson, parseRawSlipwayJson } from "../../model/app-settings.ts";
 import { DEPLOYMENT_STATUSES, type DeploymentStatus } from "../../model/deployment-status.ts";
-import type { WithPlan } from "../../model/environment-plan.ts";
+import type { WithEnvPlan } from "../../model/environment-plan.ts";
 import { formatImageName, parseImageName } from "../../model/image-name.ts";
-import { includesRole, type TokenScope } from "../../model/token-scope.ts";
+import { includesRole, type ProjectScope } from "../../model/token-scope.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import { unknownDeployment } from "../../operations/dependencies.ts";
-import type { StartedDeployment, NewDeployment } from "../../operations/deployments.ts";
+import { unknownDeploymentError } from "../../operations/dependencies.ts";
+import type { StartedDeployment, CreateDeployInput } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { ApiError } from "./problem-details.ts";
-import { requireHostAccess, requireUnscoped } from "./route-scope.ts";
+import { requireHostExec, requireUnscopedToken } from "./route-scope.ts";
 import {
   countSchema,
-  ifRevisionBody,
-  ifRevision,
-  limitSchema,
+  revisionRouteOptions,
+  envRevisionField,
+  pageLimitSchema,
   nameSchema,
-  reason,
-  route,
+  reasonSchema,
+  apiRoute,
   type ApiBackend,
   type ApiRequest,
   type ApiRoute,
@@ -73,24 +73,24 @@ const newDeployment = z.union([
 const DIRECTORY_NEEDS_ADMIN =
   "Only an administrator can deploy a directory on the Slipway server. Upload the source, or push it with Git.";
 
-const intent = z.strictObject({ ifRevision, reason });
+const intent = z.strictObject({ ifRevision: envRevisionField, reason: reasonSchema });
 
-export function deploymentRoutes(product: ApiBackend): readonly ApiRoute[] {
+export function slipwayDeploymentRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [...beginRoutes(product), ...actionRoutes(product), ...canaryRoutes(product)];
 }
 
-async function readDetail({ views }: ApiBackend, id: string, scope: TokenScope): Promise<DeploymentDetail> {
+async function readDetail({ views }: ApiBackend, id: string, scope: ProjectScope): Promise<DeploymentDetail> {
   const detail = await views.within(scope).deployment(id);
-  if (detail === undefined) throw unknownDeployment(id);
+  if (detail === undefined) throw unknownDeploymentError(id);
   return detail;
 }
 
 /** Responds as soon as the deployment is recorded. A later failure shows up in its status. */
 async function respondStarted(
   product: ApiBackend,
-  scope: TokenScope,
+  scope: ProjectScope,
   deployment: StartedDeployment,
-): Promise<WithPlan<DeploymentDetail>> {
+): Promise<WithEnvPlan<DeploymentDetail>> {
   if (!deployment.isOld) product.deployments.resume(deployment.id).catch(() => undefined);
   const { plan } = deployment;
   return { ...(await readDetail(product, deployment.id, scope)), ...(plan && { plan }) };
@@ -104,15 +104,15 @@ function imageSource(
   text: string,
   input: Readonly<Record<string, unknown>> = {},
   ownHost: string,
-): Pick<NewDeployment, "name" | "origin" | "source"> {
+): Pick<CreateDeployInput, "name" | "origin" | "source"> {
   const named = parseImageName(text);
-  const settings = parseRawSettings(JSON.stringify(input));
+  const settings = parseRawSlipwayJson(JSON.stringify(input));
   const { registry, repository } = named;
   const plain = (host: string): string => host.replace(/^localhost\b/, "127.0.0.1");
   const isOwn = plain(registry) === plain(ownHost) && !repository.includes("/");
   const image = formatImageName(isOwn ? { ...named, registry: undefined } : named);
   return {
-    name: parseSettings(JSON.stringify(settings)).build.name ?? repository.replace(/.*\//, ""),
+    name: parseSlipwayJson(JSON.stringify(settings)).build.name ?? repository.replace(/.*\//, ""),
     origin: isOwn ? `docker push to ${repository}` : `${registry}/${repository}`,
     source: { kind: "image", image, ...(Object.keys(settings).length === 0 ? {} : { settings }) },
   };
@@ -135,7 +135,7 @@ async function deploy(
     const from = imageSource(image, settings, new URL(origin).host);
     return respondStarted(product, scope, await deployments.create({ ...requested, ...by, ...from }));
   }
-  requireHostAccess(request);
+  requireHostExec(request);
   if ("upload" in body) {
     const { upload, folder, ...requested } = body;
     await uploads.require(upload, request);
@@ -144,14 +144,14 @@ async function deploy(
   }
   // Deploying a local directory could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", DIRECTORY_NEEDS_ADMIN);
-  requireUnscoped(request, "Deploying a directory on the Slipway server can expose any project");
+  requireUnscopedToken(request, "Deploying a directory on the Slipway server can expose any project");
   return respondStarted(product, scope, await product.deploy({ ...body, ...by }));
 }
 
 function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deployments } = product;
   return [
-    route("GET", "/v1/deployments", {
+    apiRoute("GET", "/v1/deployments", {
       summary: "Lists deployments, newest first.",
       role: "read",
       scope: "list",
@@ -162,11 +162,11 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
         before: countSchema
           .exactOptional()
           .describe("Pagination cursor: the `createdAt` of the last deployment on the previous page."),
-        limit: limitSchema.exactOptional(),
+        limit: pageLimitSchema.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ deployments: await views.within(scope).deployments(query) }),
     }),
-    route("POST", "/v1/deployments", {
+    apiRoute("POST", "/v1/deployments", {
       summary: "Deploys an application. Returns immediately. Use `GET /v1/events` to follow the progress.",
       role: "deploy",
       scope: "body",
@@ -174,13 +174,13 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
       status: 202,
       handle: (request) => deploy(product, request),
     }),
-    route("GET", "/v1/deployments/{deployment}", {
+    apiRoute("GET", "/v1/deployments/{deployment}", {
       summary: "Returns a deployment with its steps, instances and available actions.",
       role: "read",
       scope: "deployment",
       handle: ({ params, scope }) => readDetail(product, params.deployment, scope),
     }),
-    route("POST", "/v1/deployments/{deployment}/redeploy", {
+    apiRoute("POST", "/v1/deployments/{deployment}/redeploy", {
       summary: "Redeploys a deployment's source with the current variables.",
       role: "deploy",
       scope: "deployment",
@@ -189,13 +189,13 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
           .exactOptional()
           .describe("Default: the environment of the original deployment."),
         skipCanary,
-        ifRevision,
+        ifRevision: envRevisionField,
       }),
       status: 202,
       handle: async (request) => {
         const { params, body, actor, scope, headers } = request;
         const { source } = await readDetail(product, params.deployment, scope);
-        if (source.kind !== "image") requireHostAccess(request);
+        if (source.kind !== "image") requireHostExec(request);
         const options = { ...body, ...readClientKey(headers), scope };
         return respondStarted(product, scope, await deployments.redeploy(params.deployment, actor, options));
       },
@@ -205,14 +205,14 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
 
 function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("POST", "/v1/deployments/{deployment}/cancel", {
+    apiRoute("POST", "/v1/deployments/{deployment}/cancel", {
       summary: "Cancels an in-flight deployment, or the rollback, promotion or restart that is starting it.",
       role: "deploy",
       scope: "deployment",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: ({ params, body, actor }) => deployments.cancel(params.deployment, actor, body),
     }),
-    route("POST", "/v1/deployments/{deployment}/promote", {
+    apiRoute("POST", "/v1/deployments/{deployment}/promote", {
       summary: "Routes the environment's traffic to a deployment. A stopped deployment is started first.",
       role: "deploy",
       scope: "deployment",
@@ -222,18 +222,18 @@ function actionRoutes({ deployments, environments }: ApiBackend): readonly ApiRo
           environments.promote(params.deployment, { ...body, actor }),
         ),
     }),
-    route("POST", "/v1/deployments/{deployment}/stop", {
+    apiRoute("POST", "/v1/deployments/{deployment}/stop", {
       summary: "Stops a deployment. You can start it again later.",
       role: "deploy",
       scope: "deployment",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: ({ params, body, actor }) => environments.stopDeployment(params.deployment, actor, body),
     }),
-    route("POST", "/v1/deployments/{deployment}/wake", {
+    apiRoute("POST", "/v1/deployments/{deployment}/wake", {
       summary: "Starts a live deployment that is stopped.",
       role: "deploy",
       scope: "deployment",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: ({ params, body, actor }) =>
         environments.withPlanOf(params.deployment, () =>
           environments.wakeDeployment(params.deployment, { ...body, actor }),
@@ -252,7 +252,7 @@ const CANARY_SUMMARIES: Readonly<Record<CanaryAction, string>> = {
 /** Routes that control a canary rollout. The `canary` field of a deployment describes the rollout. */
 function canaryRoutes({ canaries, environments }: ApiBackend): readonly ApiRoute[] {
   return (Object.keys(CANARY_SUMMARIES) as CanaryAction[]).map((action) =>
-    route("POST", `/v1/deployments/{deployment}/canary/${action}`, {
+    apiRoute("POST", `/v1/deployments/{deployment}/canary/${action}`, {
       summary: CANARY_SUMMARIES[action],
       role: "deploy",
       scope: "deployment",

@@ -3,13 +3,13 @@ const HEARTBEAT_MS = 15_000;
 /** A client that reads nothing for this many heartbeats is disconnected. It can reconnect with `Last-Event-ID`. */
 const MISSED_MAX = 2;
 
-export interface StreamedEvent {
+export interface SseResponseEvent {
   /** The id that a client sends to resume after this event. */
   readonly id?: string;
   readonly data: unknown;
 }
 
-export interface StreamOptions {
+export interface SseResponseOptions {
   /** The id that a client sends to resume if it has not received any event. */
   readonly firstId?: string;
 }
@@ -20,9 +20,9 @@ const encoder = new TextEncoder();
  * Returns a server-sent event stream. The next event is pulled only after the client has read the previous one, so a slow
  * client uses no extra memory. The signal passed to `follow` aborts when the client disconnects.
  */
-export function eventStream(
-  follow: (signal: AbortSignal) => AsyncGenerator<StreamedEvent>,
-  { firstId }: StreamOptions = {},
+export function sseResponse(
+  follow: (signal: AbortSignal) => AsyncGenerator<SseResponseEvent>,
+  { firstId }: SseResponseOptions = {},
 ): Response {
   const end = new AbortController();
   const events = follow(end.signal);
@@ -65,6 +65,6 @@ export function eventStream(
 }
 
 /** Formats a server-sent event. Serialized JSON contains no line breaks, so the data always fits on one line. */
-function formatEvent({ id, data }: StreamedEvent): string {
+function formatEvent({ id, data }: SseResponseEvent): string {
   return `${id === undefined ? "" : `id: ${id}\n`}data: ${JSON.stringify(data)}\n\n`;
 }

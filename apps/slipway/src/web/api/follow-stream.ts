@@ -1,6 +1,6 @@
 /** Reads server-sent events with plain `fetch`. The browser's `EventSource` is not used, because it cannot send a token. */
 
-import { pause } from "../../operations/follow-deployment.ts";
+import { abortableDelay } from "../../operations/follow-deployment.ts";
 
 const WAIT_MS = 500;
 const WAIT_MS_MAX = 5_000;
@@ -10,7 +10,7 @@ const WAIT_MS_MAX = 5_000;
  */
 const IDLE_MS_MAX = 40_000;
 
-export interface FollowStreamOptions {
+export interface FollowSseOptions {
   readonly signal?: AbortSignal;
   /** The ID of the event after which the stream starts. */
   readonly lastEventId?: string | undefined;
@@ -21,7 +21,7 @@ export interface FollowStreamOptions {
 }
 
 /** Opens the stream. On a reconnect, `headers` contains "Last-Event-ID". */
-export type OpenStream = (
+export type SseStreamOpener = (
   headers: Readonly<Record<string, string>>,
   signal: AbortSignal,
 ) => Promise<Response>;
@@ -30,14 +30,14 @@ export type OpenStream = (
  * Yields the data of each event. If the connection is lost, reconnects and resumes after the last event. Ends when the
  * server sends an "end" event or the signal aborts.
  */
-export async function* followStream(
-  open: OpenStream,
+export async function* followSseStream(
+  open: SseStreamOpener,
   {
     signal = new AbortController().signal,
     lastEventId,
     patienceMs = Number.POSITIVE_INFINITY,
     onConnection = () => undefined,
-  }: FollowStreamOptions = {},
+  }: FollowSseOptions = {},
 ): AsyncGenerator<string> {
   let lastId = lastEventId;
   let lostAt: number | undefined;
@@ -50,7 +50,7 @@ export async function* followStream(
       const { body } = await open(headers, AbortSignal.any([signal, idle.signal]));
       if (body === null) return;
       onConnection(true);
-      for await (const { id, kind, data } of parseEvents(body)) {
+      for await (const { id, kind, data } of parseSseStream(body)) {
         clearTimeout(timer);
         timer = setTimeout(() => idle.abort(), IDLE_MS_MAX);
         lostAt = undefined;
@@ -70,7 +70,7 @@ export async function* followStream(
       clearTimeout(timer);
     }
     onConnection(false, failure);
-    if (!signal.aborted) await pause(waitMs, signal);
+    if (!signal.aborted) await abortableDelay(waitMs, signal);
   }
 }
 
@@ -80,7 +80,7 @@ interface ParsedEvent {
   readonly data: string | undefined;
 }
 
-export async function* parseEvents(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
+export async function* parseSseStream(body: ReadableStream<Uint8Array>): AsyncGenerator<ParsedEvent> {
   const reader = body.getReader(); // Some browsers cannot iterate over a stream.
   const decoder = new TextDecoder();
   try {

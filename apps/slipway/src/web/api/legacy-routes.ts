@@ -3,20 +3,20 @@
 import { z } from "zod";
 
 import type { ActivationResult } from "../../database/activate.ts";
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
-import { describeFailure } from "../../model/failure-codes.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
+import { describeDeployFailure } from "../../model/failure-codes.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
-import type { Principal } from "./access.ts";
+import type { ApiCaller } from "./access.ts";
 import { ApiError } from "./problem-details.ts";
-import { validateInput, readJson } from "./read-input.ts";
-import { requireHostAccess } from "./route-scope.ts";
+import { validateApiInput, readRouteJsonBody } from "./read-input.ts";
+import { requireHostExec } from "./route-scope.ts";
 import type { ApiBackend } from "./route.ts";
 
 const deployBody = z.object({ directory: z.string().optional() });
 const rollBackBody = z.object({ app: z.string().optional() });
 
-export const LEGACY_ROUTES = [
+export const SLIPWAY_LEGACY_ROUTES = [
   { method: "GET", path: "/status", role: "read", scope: "list", handle: readStatus },
   { method: "POST", path: "/deploy", role: "admin", scope: "server", handle: deploy },
   { method: "POST", path: "/rollback", role: "deploy", scope: "body", handle: rollBack },
@@ -28,12 +28,12 @@ export async function toLegacyResponse(result: Promise<object>): Promise<Respons
   } catch (error) {
     const isDenied = error instanceof RefusedError && error.code === "project_denied";
     const status = error instanceof ApiError ? error.status : isDenied ? 403 : 422;
-    const { message, lines } = describeFailure(error);
+    const { message, lines } = describeDeployFailure(error);
     return json(status, { error: message, ...(lines.length > 0 ? { lastLines: lines } : {}) });
   }
 }
 
-async function readStatus(product: ApiBackend, { scope }: Principal): Promise<object> {
+async function readStatus(product: ApiBackend, { scope }: ApiCaller): Promise<object> {
   const projects = await product.views.within(scope).projects();
   const deployments = await product.views.within(scope).deployments();
   const apps = projects.flatMap((project) =>
@@ -47,9 +47,9 @@ async function readStatus(product: ApiBackend, { scope }: Principal): Promise<ob
 }
 
 /** Responds once the deployment is live or has failed. */
-async function deploy(product: ApiBackend, principal: Principal, request: Request): Promise<object> {
-  requireHostAccess(principal);
-  const { directory } = validateInput(deployBody, await readJson(request));
+async function deploy(product: ApiBackend, principal: ApiCaller, request: Request): Promise<object> {
+  requireHostExec(principal);
+  const { directory } = validateApiInput(deployBody, await readRouteJsonBody(request));
   if (directory === undefined)
     throw new ApiError(400, "invalid", 'A directory is required, for example {"directory": "/path/to/app"}');
   const deployment = await product.deploy({ directory, trigger: "command", actor: principal.actor });
@@ -60,8 +60,8 @@ async function deploy(product: ApiBackend, principal: Principal, request: Reques
   return { ...result, host, app, number, url: product.urlOf(host) };
 }
 
-async function rollBack(product: ApiBackend, { actor, scope }: Principal, request: Request): Promise<object> {
-  const { app } = validateInput(rollBackBody, await readJson(request));
+async function rollBack(product: ApiBackend, { actor, scope }: ApiCaller, request: Request): Promise<object> {
+  const { app } = validateApiInput(rollBackBody, await readRouteJsonBody(request));
   const { environmentId, host } = await product.views.within(scope).place(app);
   const activation = await product.environments.rollBack(environmentId, { actor });
   return { host, url: product.urlOf(host), ...toOutcome(activation) };
@@ -113,7 +113,7 @@ function deploymentStatus(view: DeploymentView, isLive: boolean): object {
 
 function statusLabel({ status, liveAt }: DeploymentView, isLive: boolean): string {
   if (liveAt !== undefined && status !== "stopped") return isLive ? "live" : "replaced";
-  return IN_FLIGHT_STATUSES.includes(status) ? "open" : status;
+  return DEPLOYING_STATUSES.includes(status) ? "open" : status;
 }
 
 function toOutcome({ outcome, from, to, routeVersion: version }: ActivationResult): object {

@@ -1,11 +1,11 @@
 import { z } from "zod";
 
-import { BUILD_LOG } from "../../model/log-sources.ts";
-import { workerLabels, workerLogName } from "../../model/workers.ts";
-import { RefusedError, unknownDeployment } from "../../operations/dependencies.ts";
-import type { LogEntries, LogView } from "../../operations/logs.ts";
-import { eventStream, type StreamedEvent } from "./event-stream.ts";
-import { limitSchema, route, type ApiBackend, type ApiRoute } from "./route.ts";
+import { BUILD_LOG_ID } from "../../model/log-sources.ts";
+import { workerInstanceIds, workerLogName } from "../../model/workers.ts";
+import { RefusedError, unknownDeploymentError } from "../../operations/dependencies.ts";
+import type { AppLogPage, AppLogTextPage } from "../../operations/logs.ts";
+import { sseResponse, type SseResponseEvent } from "./event-stream.ts";
+import { pageLimitSchema, apiRoute, type ApiBackend, type ApiRoute } from "./route.ts";
 
 const LINES = 200;
 const SEARCH_CHARACTERS_MAX = 1_000;
@@ -13,11 +13,11 @@ const SEARCH_CHARACTERS_MAX = 1_000;
 const logQuery = z.strictObject({
   source: z
     .string()
-    .default(BUILD_LOG)
+    .default(BUILD_LOG_ID)
     .describe(
       '"build", a region name ("fra-1" for the second instance in "fra"), "worker.NAME" ("worker.NAME.2" for a worker\'s second instance), or "*" for all instances and workers. Default: "build".',
     ),
-  lines: limitSchema.default(LINES).describe(`Default: ${LINES}.`),
+  lines: pageLimitSchema.default(LINES).describe(`Default: ${LINES}.`),
   before: z
     .string()
     .exactOptional()
@@ -34,9 +34,9 @@ const logQuery = z.strictObject({
   follow: z.enum(["true", "false"]).default("false"),
 });
 
-export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
+export function slipwayLogRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", "/v1/deployments/{deployment}/logs", {
+    apiRoute("GET", "/v1/deployments/{deployment}/logs", {
       summary:
         "Returns or searches the build log or instance logs. With `follow`, streams new lines as server-sent events.",
       role: "read",
@@ -45,9 +45,9 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, headers, signal }) => {
         const { deployment } = params;
         const detail = await views.deployment(deployment);
-        if (detail === undefined) throw unknownDeployment(deployment);
+        if (detail === undefined) throw unknownDeploymentError(deployment);
         const { source, search, lines, before } = query;
-        const labels = workerLabels(detail.workers);
+        const labels = workerInstanceIds(detail.workers);
         const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
         if (
           source.startsWith(workerLogName("")) &&
@@ -68,12 +68,12 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
         if (query.follow === "false") return hasEntries ? first : toLogView(first);
         // With `entries`, an empty first page tells the client that the log is empty so far.
         const known = first.entries.length > 0 || (hasEntries && after === null) ? [first] : [];
-        return eventStream((stop) =>
+        return sseResponse((stop) =>
           streamed(known, logs.follow({ ...selection, signal: stop }, first.end), hasEntries),
         );
       },
     }),
-    route("GET", "/v1/deployments/{deployment}/logs/sources", {
+    apiRoute("GET", "/v1/deployments/{deployment}/logs/sources", {
       summary: "Lists the deployment's logs: the build log, and one log for each instance and worker.",
       role: "read",
       scope: "deployment",
@@ -85,16 +85,16 @@ export function logRoutes({ views, logs }: ApiBackend): readonly ApiRoute[] {
   ];
 }
 
-function toLogView({ entries, ...cursors }: LogEntries): LogView {
+function toLogView({ entries, ...cursors }: AppLogPage): AppLogTextPage {
   return { lines: entries.map(({ text }) => text), ...cursors };
 }
 
 async function* streamed(
-  known: readonly LogEntries[],
-  next: AsyncGenerator<LogEntries>,
+  known: readonly AppLogPage[],
+  next: AsyncGenerator<AppLogPage>,
   hasEntries: boolean,
-): AsyncGenerator<StreamedEvent> {
-  const eventOf = (page: LogEntries): StreamedEvent => ({
+): AsyncGenerator<SseResponseEvent> {
+  const eventOf = (page: AppLogPage): SseResponseEvent => ({
     data: hasEntries ? page : { lines: toLogView(page).lines },
     ...(page.end === undefined ? {} : { id: page.end }),
   });

@@ -1,27 +1,27 @@
 /** The Prometheus metrics. Labels hold only regions and fixed values, so the number of series does not grow with use. */
 
-import type { MachineView } from "../../operations/machine-view.ts";
-import type { ResourceCounts } from "../../operations/resource-counts.ts";
+import type { SlipwayHostView } from "../../operations/machine-view.ts";
+import type { SlipwayRowCounts } from "../../operations/resource-counts.ts";
 import type { TrafficStats } from "../../operations/traffic.ts";
 
-export interface MetricSources {
-  readonly inventory: ResourceCounts;
-  readonly machine: MachineView;
+export interface SlipwayMetricSources {
+  readonly inventory: SlipwayRowCounts;
+  readonly machine: SlipwayHostView;
   readonly traffic: TrafficStats["totals"];
 }
 
-export interface Metric {
+export interface SlipwayMetricSpec {
   /** A name that ends in `_total` is a counter. All others are gauges. */
   readonly name: string;
   readonly help: string;
   readonly label?: string;
   /** Returns the value, or the value for each label value. A series with an undefined value is omitted. */
   readonly read: (
-    sources: MetricSources,
+    sources: SlipwayMetricSources,
   ) => number | undefined | readonly (readonly [label: string, value: number | undefined])[];
 }
 
-export const METRICS: readonly Metric[] = [
+export const SLIPWAY_METRICS: readonly SlipwayMetricSpec[] = [
   { name: "slipway_projects", help: "The number of projects.", read: ({ inventory }) => inventory.projects },
   {
     name: "slipway_environments",
@@ -116,8 +116,8 @@ export const METRICS: readonly Metric[] = [
 ];
 
 /** Renders the Prometheus text format. Label values need no escaping, because region names are DNS labels. */
-export function metricsText(sources: MetricSources): string {
-  return METRICS.map(({ name, help, label, read }) => {
+export function metricsText(sources: SlipwayMetricSources): string {
+  return SLIPWAY_METRICS.map(({ name, help, label, read }) => {
     const result = read(sources);
     const series =
       typeof result === "object"

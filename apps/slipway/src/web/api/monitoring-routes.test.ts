@@ -3,9 +3,9 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { countRequest, emptyCounts } from "../../model/traffic-counts.ts";
+import { addToTrafficCounts, emptyTrafficCounts } from "../../model/traffic-counts.ts";
 import { SlipwayClient } from "./client.ts";
-import { METRICS } from "./metrics.ts";
+import { SLIPWAY_METRICS } from "./metrics.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 const OPTIONS = { host: "127.0.0.1", localToken: "local" };
@@ -35,8 +35,8 @@ it("the metrics need a token, and have the same series for any number of project
   const empty = await scrape();
   await world.deploy();
   await world.deploy({ name: "blog", origin: "/blog" });
-  const sample = { environment: (await world.production()).id, at: 0, ...emptyCounts() };
-  for (const status of [200, 200, 404, 500, 503, 503]) countRequest(sample, status, 1);
+  const sample = { environment: (await world.production()).id, at: 0, ...emptyTrafficCounts() };
+  for (const status of [200, 200, 404, 500, 503, 503]) addToTrafficCounts(sample, status, 1);
   world.machine.edge.samples.push(sample);
   // Reading the traffic collects the samples.
   await fetch(`${url}/v1/traffic`, { headers: { authorization: "Bearer local" } });
@@ -55,7 +55,7 @@ it("the metrics need a token, and have the same series for any number of project
 });
 
 it("docs/slipway/monitoring.md lists the metrics", () => {
-  const rows = METRICS.map(
+  const rows = SLIPWAY_METRICS.map(
     ({ name, label, help }) => `| \`${name}\` | ${label ? `\`${label}\`` : ""} | ${help} |`,
   );
   const table = ["| Metric | Label | Description |", "|---|---|---|", ...rows].join("\n");

@@ -1,15 +1,15 @@
 import { z } from "zod";
 
 import type { StartedCommand, CommandExit } from "../../operations/one-off-commands.ts";
-import { eventStream } from "./event-stream.ts";
-import { requireHostAccess } from "./route-scope.ts";
-import { type ApiBackend, type ApiRoute, ENVIRONMENT_PATH, resolveEnvId, route } from "./route.ts";
+import { sseResponse } from "./event-stream.ts";
+import { requireHostExec } from "./route-scope.ts";
+import { type ApiBackend, type ApiRoute, ENV_API_PATH, resolveEnvId, apiRoute } from "./route.ts";
 
 /** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;
 
 /** The events that a command emits, listed in the order in which they occur. `data` is Base64-encoded. */
-export type CommandEvent =
+export type OneOffRunEvent =
   | { readonly kind: "begun"; readonly id: string; readonly deployment: string }
   | { readonly kind: "stdout" | "stderr"; readonly data: string }
   | ({ readonly kind: "ended" } & CommandExit);
@@ -24,9 +24,9 @@ const command = z
   .describe("A program and its arguments. They are not interpreted by a shell.");
 
 /** Routes for one-off commands, which run alongside the live version. */
-export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRoute[] {
+export function oneOffCommandRoutes({ views, commands }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("POST", `${ENVIRONMENT_PATH}/commands`, {
+    apiRoute("POST", `${ENV_API_PATH}/commands`, {
       summary:
         "Runs a command alongside the live deployment until it exits or the connection closes. Streams server-sent events whose `kind` is " +
         "`begun` (`id`, `deployment`), `stdout` or `stderr` (`data` in Base64), or `ended` (`code`, `isCutOff`).",
@@ -43,20 +43,20 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
         const { params, body, actor, scope, signal } = request;
         const environmentId = await resolveEnvId(views, params, scope);
         const started = await commands.begin(environmentId, body.command, actor, () =>
-          requireHostAccess(request),
+          requireHostExec(request),
         );
         if (signal.aborted) started.abandon();
         else signal.addEventListener("abort", () => started.abandon(), { once: true });
         // The write fails if the command has already exited.
         if (!body.hasInput)
           await commands.write(started.id, actor, new Uint8Array(), true).catch(() => undefined);
-        return eventStream((gone) => {
+        return sseResponse((gone) => {
           gone.addEventListener("abort", () => started.abandon(), { once: true });
           return commandEvents(started);
         });
       },
     }),
-    route("POST", "/v1/commands/{command}/input", {
+    apiRoute("POST", "/v1/commands/{command}/input", {
       summary:
         "Writes to the standard input of a command that you started. If `isTaken` is false in the response, send the same data again.",
       role: "deploy",
@@ -69,7 +69,7 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
         isTaken: await commands.write(params.command, actor, Buffer.from(body.data, "base64"), body.isLast),
       }),
     }),
-    route("DELETE", "/v1/commands/{command}", {
+    apiRoute("DELETE", "/v1/commands/{command}", {
       summary: "Signals a command that you started to stop. Its event stream continues until it exits.",
       role: "deploy",
       scope: "command",
@@ -78,7 +78,7 @@ export function commandRoutes({ views, commands }: ApiBackend): readonly ApiRout
   ];
 }
 
-async function* commandEvents(started: StartedCommand): AsyncGenerator<{ readonly data: CommandEvent }> {
+async function* commandEvents(started: StartedCommand): AsyncGenerator<{ readonly data: OneOffRunEvent }> {
   const { id, deployment, output, ended } = started;
   yield { data: { kind: "begun", id, deployment } };
   for await (const { kind, data } of output)

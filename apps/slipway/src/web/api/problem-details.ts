@@ -2,7 +2,7 @@ import { TerminalError } from "@holdfast/sdk";
 import { HoldfastError, InvocationFailedError } from "@holdfast/server";
 
 import { DatabaseError } from "../../database/database-error.ts";
-import { describeFailure, FAILURE_KINDS, isFailureCode } from "../../model/failure-codes.ts";
+import { describeDeployFailure, DEPLOY_FAILURES, isDeployFailureCode } from "../../model/failure-codes.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 
@@ -66,7 +66,7 @@ const WITHOUT_DATABASE =
   "No changes were made. Applications are still serving traffic, and in-flight deployments resume automatically when the database is available.";
 
 export function toProblemDetails(error: unknown): ProblemDetails {
-  const { message: detail, lines } = describeFailure(error);
+  const { message: detail, lines } = describeDeployFailure(error);
   const { status, code, hint } = classifyError(error);
   return {
     title: TITLES[status] ?? "Internal server error",
@@ -84,12 +84,12 @@ function classifyError(
   if (error instanceof ApiError || error instanceof HoldfastError) return error;
   if (error instanceof DatabaseError) return { status: 503, code: error.code, hint: WITHOUT_DATABASE };
   if (error instanceof StoreUnavailableError)
-    return { status: 503, code: "store_unavailable", hint: FAILURE_KINDS.store_unavailable.hint };
+    return { status: 503, code: "store_unavailable", hint: DEPLOY_FAILURES.store_unavailable.hint };
   if (error instanceof RefusedError) return { status: REJECTION_STATUSES[error.code], code: error.code };
   if (!(error instanceof TerminalError || error instanceof InvocationFailedError))
-    return { status: 500, code: "internal", hint: FAILURE_KINDS.internal.hint };
+    return { status: 500, code: "internal", hint: DEPLOY_FAILURES.internal.hint };
   const { status, code } = error;
-  return isFailureCode(code)
-    ? { status, code, hint: FAILURE_KINDS[code].hint }
+  return isDeployFailureCode(code)
+    ? { status, code, hint: DEPLOY_FAILURES[code].hint }
     : { status, code: String(code) };
 }

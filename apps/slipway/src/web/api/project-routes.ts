@@ -2,14 +2,14 @@ import { z } from "zod";
 
 import {
   durationSchema,
-  ifRevisionBody,
-  ifRevision,
+  revisionRouteOptions,
+  envRevisionField,
   nameSchema,
-  reason,
+  reasonSchema,
   countSchema,
-  ENVIRONMENT_PATH,
+  ENV_API_PATH,
   resolveEnvId,
-  route,
+  apiRoute,
   type ApiBackend,
   type ApiRoute,
 } from "./route.ts";
@@ -27,23 +27,23 @@ const rollBackBody = z.strictObject({
     .describe(
       "The canary that you saw in `plan.canary`, or null if there was none. If it has ended since, the live version stays live.",
     ),
-  ifRevision,
+  ifRevision: envRevisionField,
   to: nameSchema
     .exactOptional()
     .describe("Default: the live deployment during a canary, and the previous one otherwise."),
-  reason,
+  reason: reasonSchema,
 });
 
 export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
   const { views, deletions } = product;
   return [
-    route("GET", "/v1/projects", {
+    apiRoute("GET", "/v1/projects", {
       summary: "Lists projects with their environments and live deployments.",
       role: "read",
       scope: "list",
       handle: async ({ scope }) => ({ projects: await views.within(scope).projects() }),
     }),
-    route("DELETE", "/v1/projects/{project}", {
+    apiRoute("DELETE", "/v1/projects/{project}", {
       summary:
         "Takes a project offline immediately and schedules its deletion. You can restore it until then.",
       role: "admin",
@@ -52,8 +52,8 @@ export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
         after: durationSchema
           .exactOptional()
           .describe('How long the project can be restored. Default: "72h".'),
-        reason,
-        ifRevision: ifRevision.describe(
+        reason: reasonSchema,
+        ifRevision: envRevisionField.describe(
           "The project's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
         ),
       }),
@@ -61,7 +61,7 @@ export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
       handle: ({ params, query: { after, ...rest }, actor }) =>
         deletions.delete(params.project, actor, after === undefined ? rest : { ...rest, afterMs: after }),
     }),
-    route("POST", "/v1/projects/{project}/restore", {
+    apiRoute("POST", "/v1/projects/{project}/restore", {
       summary: "Cancels the deletion of a project and restarts its live deployments.",
       role: "admin",
       scope: "project",
@@ -74,7 +74,7 @@ export function projectRoutes(product: ApiBackend): readonly ApiRoute[] {
 
 function rollbackRoutes({ views, environments }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("POST", `${ENVIRONMENT_PATH}/rollback`, {
+    apiRoute("POST", `${ENV_API_PATH}/rollback`, {
       summary:
         "Routes traffic back to an earlier deployment. During a canary, returns to the live deployment.",
       role: "deploy",
@@ -88,7 +88,7 @@ function rollbackRoutes({ views, environments }: ApiBackend): readonly ApiRoute[
         );
       },
     }),
-    route("GET", `${ENVIRONMENT_PATH}/rollback-targets`, {
+    apiRoute("GET", `${ENV_API_PATH}/rollback-targets`, {
       summary: "Lists up to 50 earlier versions, in the order in which repeated rollbacks would reach them.",
       role: "read",
       scope: "project",
@@ -101,19 +101,19 @@ function rollbackRoutes({ views, environments }: ApiBackend): readonly ApiRoute[
 
 function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("POST", `${ENVIRONMENT_PATH}/stop`, {
+    apiRoute("POST", `${ENV_API_PATH}/stop`, {
       summary: "Stops the live deployment. Requests receive an offline page.",
       role: "deploy",
       scope: "project",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: async ({ params, body, actor, scope }) =>
         environments.stop(await resolveEnvId(views, params, scope), actor, body),
     }),
-    route("POST", `${ENVIRONMENT_PATH}/wake`, {
+    apiRoute("POST", `${ENV_API_PATH}/wake`, {
       summary: "Starts the live deployment if it is stopped.",
       role: "deploy",
       scope: "project",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: async ({ params, body, actor, scope }) => {
         const environmentId = await resolveEnvId(views, params, scope);
         return environments.withPlan(environmentId, () =>
@@ -121,16 +121,16 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
         );
       },
     }),
-    route("POST", `${ENVIRONMENT_PATH}/unpin`, {
+    apiRoute("POST", `${ENV_API_PATH}/unpin`, {
       summary:
         "Releases the hold that a rollback sets, so that deployments created before the rollback can go live.",
       role: "deploy",
       scope: "project",
-      ...ifRevisionBody,
+      ...revisionRouteOptions,
       handle: async ({ params, body, actor, scope }) =>
         environments.unpin(await resolveEnvId(views, params, scope), actor, body),
     }),
-    route("GET", `${ENVIRONMENT_PATH}/history`, {
+    apiRoute("GET", `${ENV_API_PATH}/history`, {
       summary: "Lists the environment's traffic switches, newest first.",
       role: "read",
       scope: "project",
@@ -143,7 +143,7 @@ function environmentRoutes({ views, environments }: ApiBackend): readonly ApiRou
 
 export function previewRoutes({ views, environments }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("DELETE", ENVIRONMENT_PATH, {
+    apiRoute("DELETE", ENV_API_PATH, {
       summary: "Stops a preview environment and deletes all its data.",
       role: "deploy",
       scope: "project",
@@ -173,14 +173,14 @@ function rangeQuery(points: number, pointsMax: number) {
 
 export function trafficRoutes({ views, traffic }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", `${ENVIRONMENT_PATH}/traffic`, {
+    apiRoute("GET", `${ENV_API_PATH}/traffic`, {
       summary: "Returns the environment's requests, errors and latency over time, and its traffic switches.",
       role: "read",
       scope: "project",
       query: rangeQuery(120, 1_000),
       handle: async ({ params, query, scope }) => traffic.of(await resolveEnvId(views, params, scope), query),
     }),
-    route("GET", "/v1/traffic", {
+    apiRoute("GET", "/v1/traffic", {
       summary: "Returns a short series of requests, errors and latency for every environment.",
       role: "read",
       scope: "list",

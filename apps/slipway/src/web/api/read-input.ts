@@ -7,21 +7,21 @@ import type { ApiRoute } from "./route.ts";
 /** The size limit of a JSON body. Variables are the largest bodies in practice. */
 const BODY_BYTES_MAX = 1024 * 1024;
 
-export async function readInput(
+export async function readRouteInput(
   { query, body, bodyField }: Pick<ApiRoute, "query" | "body" | "bodyField">,
   request: Request,
 ): Promise<{ readonly query: unknown; readonly body: unknown }> {
   const input = Object.fromEntries(new URL(request.url).searchParams);
   return {
-    query: query === undefined ? {} : validateInput(query, input),
+    query: query === undefined ? {} : validateApiInput(query, input),
     body:
       body === undefined || body === "bytes"
         ? undefined
-        : validateInput(body, await readJson(request, bodyField)),
+        : validateApiInput(body, await readRouteJsonBody(request, bodyField)),
   };
 }
 
-export function validateInput<Value>(schema: z.ZodType<Value>, value: unknown): Value {
+export function validateApiInput<Value>(schema: z.ZodType<Value>, value: unknown): Value {
   const { success, data, error } = schema.safeParse(value);
   if (success) return data;
   const [issue] = error.issues;
@@ -36,7 +36,7 @@ export function validateInput<Value>(schema: z.ZodType<Value>, value: unknown): 
  * Reads and parses a JSON body. An empty body is treated as an empty object. If `field` is given, so is any body that does
  * not contain that text.
  */
-export async function readJson(request: Request, field = ""): Promise<unknown> {
+export async function readRouteJsonBody(request: Request, field = ""): Promise<unknown> {
   const text = await readText(request, field);
   if (text.trim() === "") return {};
   const exceeded = jsonLimitError(text);

@@ -4,9 +4,9 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 
 import type { AccessControl } from "./access.ts";
-import { allRoutes } from "./api-server.ts";
+import { allSlipwayApiRoutes } from "./api-server.ts";
 import { SlipwayClient } from "./client.ts";
-import { LEGACY_ROUTES } from "./legacy-routes.ts";
+import { SLIPWAY_LEGACY_ROUTES } from "./legacy-routes.ts";
 import type { ApiBackend } from "./route.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
@@ -14,7 +14,7 @@ const ADMIN = "for-commands";
 /** Another project. Its name and deployment ids start with the name of the token's project. */
 const OTHER = "shop-vault";
 const UPLOAD = { bytes: 1, sha256: "0".repeat(64) };
-const ROUTES = [...allRoutes({} as ApiBackend, {} as AccessControl), ...LEGACY_ROUTES];
+const ROUTES = [...allSlipwayApiRoutes({} as ApiBackend, {} as AccessControl), ...SLIPWAY_LEGACY_ROUTES];
 
 /** Creates the projects "shop" and "shop-vault", and an admin token that is limited to "shop" and the nonexistent "blog". */
 async function open(options = {}) {

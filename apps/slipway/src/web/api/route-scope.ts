@@ -1,18 +1,18 @@
 /** Decides whether a project-scoped token can call a route. */
 
-import { hostLabel } from "../../model/host-label.ts";
-import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
-import type { Operations } from "../../operations/operations.ts";
-import type { Principal } from "./access.ts";
+import { toDnsLabel } from "../../model/host-label.ts";
+import { RefusedError, requireProjectAccess } from "../../operations/dependencies.ts";
+import type { SlipwayOperations } from "../../operations/operations.ts";
+import type { ApiCaller } from "./access.ts";
 import { ApiError } from "./problem-details.ts";
 
 /** The kinds of scope check. Every route declares one. The values are descriptions for the API documentation. */
-export const ROUTE_SCOPES = {
-  /** `requireRouteScope` checks the `{project}` parameter. */
+export const ROUTE_SCOPE_CHECKS = {
+  /** `enforceTokenScope` checks the `{project}` parameter. */
   project: "its projects",
-  /** `requireRouteScope` checks the `{deployment}` parameter. */
+  /** `enforceTokenScope` checks the `{deployment}` parameter. */
   deployment: "deployments of its projects",
-  /** `requireRouteScope` checks the `{upload}` parameter. */
+  /** `enforceTokenScope` checks the `{upload}` parameter. */
   upload: "its own uploads",
   /** `OneOffCommands` checks the actor. */
   command: "its own commands",
@@ -22,27 +22,27 @@ export const ROUTE_SCOPES = {
   list: "shows only its projects",
   /** The route neither reads nor changes project data. */
   none: "allowed",
-  /** `requireRouteScope` rejects all project-scoped tokens. */
+  /** `enforceTokenScope` rejects all project-scoped tokens. */
   server: "rejected",
 } as const;
 
-export type RouteScope = keyof typeof ROUTE_SCOPES;
+export type RouteScopeCheck = keyof typeof ROUTE_SCOPE_CHECKS;
 
 /**
  * Enforces a token's scope on a route, before the body is read. A deployment or upload that belongs to another project gets
  * the same response as one that does not exist.
  */
-export async function requireRouteScope(
-  { views, uploads }: Operations,
-  principal: Principal,
-  kind: RouteScope,
+export async function enforceTokenScope(
+  { views, uploads }: SlipwayOperations,
+  principal: ApiCaller,
+  kind: RouteScopeCheck,
   { project = "", deployment = "", upload = "" }: Readonly<Record<string, string>>,
 ): Promise<void> {
   const { scope } = principal;
   if (scope === undefined) return;
   switch (kind) {
     case "project":
-      return requireInScope(scope, hostLabel(project));
+      return requireProjectAccess(scope, toDnsLabel(project));
     case "deployment":
       return views.within(scope).requireDeployment(deployment);
     case "upload":
@@ -53,12 +53,12 @@ export async function requireRouteScope(
     case "none":
       return;
     default:
-      return requireUnscoped(principal, "This request applies to the whole server");
+      return requireUnscopedToken(principal, "This request applies to the whole server");
   }
 }
 
 /** Rejects a project-scoped token. `reason` is the start of the error message, without a final period. */
-export function requireUnscoped({ scope }: Principal, reason: string): void {
+export function requireUnscopedToken({ scope }: ApiCaller, reason: string): void {
   if (scope === undefined) return;
   throw new RefusedError(
     "project_denied",
@@ -67,7 +67,7 @@ export function requireUnscoped({ scope }: Principal, reason: string): void {
 }
 
 /** Rejects a caller that may run only images. Call this before running any of the caller's code outside a container. */
-export function requireHostAccess({ isImagesOnly }: Principal): void {
+export function requireHostExec({ isImagesOnly }: ApiCaller): void {
   if (!isImagesOnly) return;
   throw new ApiError(403, "images_only", "On this server, you can deploy and run only images.", {
     hint: "Build the image elsewhere. Then push it to Slipway, or run: slipway deploy --image NAME",

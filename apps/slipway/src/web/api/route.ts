@@ -1,11 +1,11 @@
 import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
 
-import type { Role } from "../../model/token-scope.ts";
-import type { Operations } from "../../operations/operations.ts";
+import type { TokenRole } from "../../model/token-scope.ts";
+import type { SlipwayOperations } from "../../operations/operations.ts";
 import type { Platform } from "../../platform/platform.ts";
-import type { Principal } from "./access.ts";
-import type { RouteScope } from "./route-scope.ts";
+import type { ApiCaller } from "./access.ts";
+import type { RouteScopeCheck } from "./route-scope.ts";
 
 type NoFields = Readonly<Record<never, never>>;
 
@@ -13,7 +13,7 @@ export type PathParameters<Path extends string> = Path extends `${string}{${infe
   ? { readonly [Key in Name]: string } & PathParameters<Rest>
   : NoFields;
 
-export interface ApiRequest<Parameters, Query, Body> extends Principal {
+export interface ApiRequest<Parameters, Query, Body> extends ApiCaller {
   readonly params: Parameters;
   readonly query: Query;
   readonly body: Body;
@@ -33,9 +33,9 @@ export interface ApiRoute {
   /** One sentence for the documentation. */
   readonly summary: string;
   /** The role that the caller's token needs. "none" means that no token is needed. */
-  readonly role: Role | "none";
+  readonly role: TokenRole | "none";
   /** Controls how the route treats project-scoped tokens. */
-  readonly scope: RouteScope;
+  readonly scope: RouteScopeCheck;
   readonly query?: z.ZodObject;
   /** The body's schema, or "bytes" if the route reads the raw body itself. */
   readonly body?: z.ZodType | "bytes";
@@ -56,7 +56,7 @@ interface RouteDefinition<Path extends string, Query, Body> extends RouteOptions
 }
 
 /** Defines a route, inferring the handler's types from its path and schemas. */
-export function route<const Path extends string, Query = NoFields, Body = undefined>(
+export function apiRoute<const Path extends string, Query = NoFields, Body = undefined>(
   method: ApiRoute["method"],
   path: Path,
   definition: RouteDefinition<Path, Query, Body>,
@@ -64,18 +64,18 @@ export function route<const Path extends string, Query = NoFields, Body = undefi
   return { method, path, ...definition } as ApiRoute;
 }
 
-export const ENVIRONMENT_PATH = "/v1/projects/{project}/environments/{environment}";
+export const ENV_API_PATH = "/v1/projects/{project}/environments/{environment}";
 
 export async function resolveEnvId(
   views: ApiBackend["views"],
-  { project, environment }: PathParameters<typeof ENVIRONMENT_PATH>,
-  scope: Principal["scope"],
+  { project, environment }: PathParameters<typeof ENV_API_PATH>,
+  scope: ApiCaller["scope"],
 ): Promise<string> {
   return (await views.within(scope).place(project, environment)).environmentId;
 }
 
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */
-export type ApiBackend = Operations &
+export type ApiBackend = SlipwayOperations &
   Pick<Platform, "acceptUpload" | "backups" | "urlOf" | "machine" | "deploy" | "traffic">;
 
 const REASON_CHARACTERS_MAX = 1_000;
@@ -83,23 +83,26 @@ const NAME_CHARACTERS_MAX = 191;
 const LIMIT_MAX = 500;
 
 export const nameSchema = z.string().min(1).max(NAME_CHARACTERS_MAX);
-export const reason = z.string().max(REASON_CHARACTERS_MAX).exactOptional();
+export const reasonSchema = z.string().max(REASON_CHARACTERS_MAX).exactOptional();
 
-export const ifRevision = nameSchema
+export const envRevisionField = nameSchema
   .exactOptional()
   .describe(
     "The environment's `revision` from `GET /v1/projects`. If it has changed, the request is rejected with 409.",
   );
 
 /**
- * The route options of an action whose only field is `ifRevision`. Earlier releases ignored the bodies of these actions, so
+ * The route options of an action whose only field is `envRevisionField`. Earlier releases ignored the bodies of these actions, so
  * a client may send anything. A body that names the field must be valid, because ignoring it would drop the condition.
  */
-export const ifRevisionBody = { body: z.object({ ifRevision }), bodyField: "ifRevision" };
+export const revisionRouteOptions = {
+  body: z.object({ ifRevision: envRevisionField }),
+  bodyField: "ifRevision",
+};
 
 /** A non-negative integer in a query parameter. The value is coerced, because query parameters arrive as strings. */
 export const countSchema = z.coerce.number().int().min(0);
-export const limitSchema = z.coerce.number().int().min(1).max(LIMIT_MAX);
+export const pageLimitSchema = z.coerce.number().int().min(1).max(LIMIT_MAX);
 
 /** Parses a duration such as "72h" to milliseconds. */
 export const durationSchema = z.string().transform((text, context) => {

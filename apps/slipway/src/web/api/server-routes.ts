@@ -1,10 +1,10 @@
 import { z } from "zod";
 
-import type { TokenScope } from "../../model/token-scope.ts";
-import { eventStream, type StreamedEvent } from "./event-stream.ts";
+import type { ProjectScope } from "../../model/token-scope.ts";
+import { sseResponse, type SseResponseEvent } from "./event-stream.ts";
 import { metricsText } from "./metrics.ts";
-import { ROUTE_SCOPES } from "./route-scope.ts";
-import { countSchema, limitSchema, route, type ApiBackend, type ApiRoute } from "./route.ts";
+import { ROUTE_SCOPE_CHECKS } from "./route-scope.ts";
+import { countSchema, pageLimitSchema, apiRoute, type ApiBackend, type ApiRoute } from "./route.ts";
 
 const PROBLEM = {
   description: "The request was rejected or failed.",
@@ -26,16 +26,16 @@ const PROBLEM = {
   },
 };
 
-export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
+export function slipwayServerRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", "/v1/machine", {
+    apiRoute("GET", "/v1/machine", {
       summary:
         "Returns the server's public address, the instances in each region, the remaining capacity and the state of scheduled backups.",
       role: "read",
       scope: "list",
       handle: ({ scope }) => product.machine(scope),
     }),
-    route("POST", "/v1/backups", {
+    apiRoute("POST", "/v1/backups", {
       summary: "Creates a backup and returns it as a tar archive. The archive contains all secrets.",
       role: "admin",
       scope: "server",
@@ -49,7 +49,7 @@ export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
         return new Response(contents, { headers });
       },
     }),
-    route("GET", "/v1/audit", {
+    apiRoute("GET", "/v1/audit", {
       summary: "Lists audit log entries, newest first.",
       role: "admin",
       scope: "list",
@@ -57,7 +57,7 @@ export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
         before: countSchema
           .exactOptional()
           .describe("Pagination cursor: the `at` of the last entry on the previous page."),
-        limit: limitSchema.exactOptional(),
+        limit: pageLimitSchema.exactOptional(),
       }),
       handle: async ({ query, scope }) => ({ audit: await product.auditEntries({ ...query, scope }) }),
     }),
@@ -66,7 +66,7 @@ export function serverRoutes(product: ApiBackend): readonly ApiRoute[] {
 
 /** Returns the route that serves the OpenAPI document for all routes, including itself. */
 export function openApiRoute(others: readonly ApiRoute[]): ApiRoute {
-  const own: ApiRoute = route("GET", "/v1/openapi.json", {
+  const own: ApiRoute = apiRoute("GET", "/v1/openapi.json", {
     summary: "Returns the OpenAPI document for this API.",
     role: "read",
     scope: "none",
@@ -76,7 +76,7 @@ export function openApiRoute(others: readonly ApiRoute[]): ApiRoute {
 }
 
 /** The route for the live event stream. */
-export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute[] {
+export function projectEventRoutes({ events, presence }: ApiBackend): readonly ApiRoute[] {
   /**
    * Yields events until the database becomes unavailable. The client then reconnects and receives an error that explains the
    * outage.
@@ -84,8 +84,8 @@ export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute
   async function* follow(
     after: number,
     signal: AbortSignal,
-    scope: TokenScope,
-  ): AsyncGenerator<StreamedEvent> {
+    scope: ProjectScope,
+  ): AsyncGenerator<SseResponseEvent> {
     const all = events.follow(after, signal, scope);
     for (;;) {
       const next = await presence.ifAvailable(all.next());
@@ -95,7 +95,7 @@ export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute
     void all.return(undefined); // Not awaited, because closing the generator may block on the database.
   }
   return [
-    route("GET", "/v1/events", {
+    apiRoute("GET", "/v1/events", {
       summary: "Streams all changes as server-sent events. Send `Last-Event-ID` to resume a stream.",
       role: "read",
       scope: "list",
@@ -107,7 +107,7 @@ export function eventRoutes({ events, presence }: ApiBackend): readonly ApiRoute
       handle: async ({ query, headers, scope }) => {
         const known = Number.parseInt(headers.get("last-event-id") ?? "", 10);
         const after = Number.isNaN(known) ? (query.after ?? (await events.latest())) : known;
-        return eventStream((signal) => follow(after, signal, scope), { firstId: String(after) });
+        return sseResponse((signal) => follow(after, signal, scope), { firstId: String(after) });
       },
     }),
   ];
@@ -121,13 +121,13 @@ const HEADERS = { "Content-Type": "text/plain; charset=utf-8", "Cache-Control": 
  */
 export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", "/healthz", {
+    apiRoute("GET", "/healthz", {
       summary: "Responds with 200 while Slipway is running.",
       role: "none",
       scope: "none",
       handle: () => Promise.resolve(new Response("ok\n", { headers: HEADERS })),
     }),
-    route("GET", "/readyz", {
+    apiRoute("GET", "/readyz", {
       summary:
         "Responds with 200 if Slipway accepts commands, and with 503 while its database is unavailable.",
       role: "none",
@@ -142,7 +142,7 @@ export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
             : new Response("ok\n", { headers: HEADERS }),
         ),
     }),
-    route("GET", "/metrics", {
+    apiRoute("GET", "/metrics", {
       summary: "Returns metrics in the Prometheus text format.",
       role: "read",
       scope: "server",
@@ -181,7 +181,7 @@ function toOperation({ method, path, summary, role, scope, query, body, status =
   return {
     operationId: `${method.toLowerCase()}${path.replaceAll(/\W+(\w)?/g, (_, first = "") => String(first).toUpperCase())}`,
     summary,
-    description: `Requires the "${role}" role. Access for a token that is limited to projects: ${ROUTE_SCOPES[scope]}.`,
+    description: `Requires the "${role}" role. Access for a token that is limited to projects: ${ROUTE_SCOPE_CHECKS[scope]}.`,
     security: [{}, { token: [] }],
     parameters: [...inPath, ...(query === undefined ? [] : queryParameters(query))],
     ...(body === undefined ? {} : { requestBody: { content } }),

@@ -1,12 +1,12 @@
 import { z } from "zod";
 
-import { ROLES } from "../../model/token-scope.ts";
+import { TOKEN_ROLES } from "../../model/token-scope.ts";
 import type { AccessControl } from "./access.ts";
 import {
   countSchema,
-  ENVIRONMENT_PATH,
+  ENV_API_PATH,
   resolveEnvId,
-  route,
+  apiRoute,
   nameSchema,
   type ApiBackend,
   type ApiRoute,
@@ -34,13 +34,13 @@ const domainGuard = z.object({
 
 export function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", `${ENVIRONMENT_PATH}/variables`, {
+    apiRoute("GET", `${ENV_API_PATH}/variables`, {
       summary: "Lists the environment's variables. Secret values are omitted.",
       role: "read",
       scope: "project",
       handle: async ({ params, scope }) => ({ variables: await variables.list({ ...params, scope }) }),
     }),
-    route("POST", `${ENVIRONMENT_PATH}/variables`, {
+    apiRoute("POST", `${ENV_API_PATH}/variables`, {
       summary: "Imports the variables of a `.env` file. They apply from the next deployment.",
       role: "deploy",
       scope: "project",
@@ -49,7 +49,7 @@ export function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, body: { file, ...options }, actor }) =>
         variables.import(params, file, { ...options, ...query, actor }),
     }),
-    route("PUT", `${ENVIRONMENT_PATH}/variables/{variable}`, {
+    apiRoute("PUT", `${ENV_API_PATH}/variables/{variable}`, {
       summary: "Sets a variable for future deployments. Creates the project and environment if needed.",
       role: "deploy",
       scope: "project",
@@ -58,7 +58,7 @@ export function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
       handle: async ({ params, query, body, actor }) =>
         variables.set(params, [{ name: params.variable, ...body }], actor, query),
     }),
-    route("DELETE", `${ENVIRONMENT_PATH}/variables/{variable}`, {
+    apiRoute("DELETE", `${ENV_API_PATH}/variables/{variable}`, {
       summary: "Removes a variable from future deployments.",
       role: "deploy",
       scope: "project",
@@ -71,7 +71,7 @@ export function variableRoutes({ variables }: ApiBackend): readonly ApiRoute[] {
 
 export function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[] {
   return [
-    route("GET", `${ENVIRONMENT_PATH}/domains`, {
+    apiRoute("GET", `${ENV_API_PATH}/domains`, {
       summary: "Lists the environment's custom domains and their certificates.",
       role: "read",
       scope: "project",
@@ -79,7 +79,7 @@ export function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[
         domains: await domains.list(await resolveEnvId(views, params, scope)),
       }),
     }),
-    route("PUT", `${ENVIRONMENT_PATH}/domains/{host}`, {
+    apiRoute("PUT", `${ENV_API_PATH}/domains/{host}`, {
       summary: "Adds a custom domain. Repeat the request to order a missing certificate immediately.",
       role: "deploy",
       scope: "project",
@@ -87,7 +87,7 @@ export function domainRoutes({ views, domains }: ApiBackend): readonly ApiRoute[
       handle: async ({ params, query, actor, scope }) =>
         domains.add(await resolveEnvId(views, params, scope), params.host, actor, scope, query),
     }),
-    route("DELETE", `${ENVIRONMENT_PATH}/domains/{host}`, {
+    apiRoute("DELETE", `${ENV_API_PATH}/domains/{host}`, {
       summary: "Removes a custom domain.",
       role: "deploy",
       scope: "project",
@@ -102,7 +102,7 @@ const PROJECTS_MAX = 100;
 
 const newToken = z.strictObject({
   name: nameSchema,
-  role: z.enum(ROLES),
+  role: z.enum(TOKEN_ROLES),
   projects: z
     .array(nameSchema)
     .min(1)
@@ -115,13 +115,13 @@ const newToken = z.strictObject({
 
 export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): readonly ApiRoute[] {
   return [
-    route("GET", "/v1/tokens", {
+    apiRoute("GET", "/v1/tokens", {
       summary: "Lists the tokens with their roles, their projects and the time of their last use.",
       role: "admin",
       scope: "server",
       handle: async () => ({ tokens: await tokens.list() }),
     }),
-    route("POST", "/v1/tokens", {
+    apiRoute("POST", "/v1/tokens", {
       summary: "Creates a token. The token is returned only once.",
       role: "admin",
       scope: "server",
@@ -129,19 +129,19 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
       body: newToken,
       handle: ({ body, actor }) => tokens.create(body.name, body.role, actor, body.projects),
     }),
-    route("DELETE", "/v1/tokens/{token}", {
+    apiRoute("DELETE", "/v1/tokens/{token}", {
       summary: "Removes a token by its id, and closes its open requests.",
       role: "admin",
       scope: "server",
       handle: ({ params, actor }) => tokens.remove(params.token, actor),
     }),
-    route("GET", "/v1/session", {
+    apiRoute("GET", "/v1/session", {
       summary: "Returns the caller's name and role, and its `projects` if it is limited.",
       role: "read",
       scope: "none",
       handle: ({ actor, role, scope }) => Promise.resolve({ actor, role, ...(scope && { projects: scope }) }),
     }),
-    route("POST", "/v1/session", {
+    apiRoute("POST", "/v1/session", {
       summary: "Signs a browser in with a token and sets a session cookie.",
       role: "none",
       scope: "none",
@@ -152,7 +152,7 @@ export function tokenRoutes({ tokens }: ApiBackend, access: AccessControl): read
         return withCookie(await access.signIn(body.token, isSecure));
       },
     }),
-    route("DELETE", "/v1/session", {
+    apiRoute("DELETE", "/v1/session", {
       summary: "Signs the browser out.",
       role: "none",
       scope: "none",

@@ -7,7 +7,7 @@ import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program, S3Server } from "../../../test-servers/s3-server.ts";
-import { Tokens } from "../../operations/tokens.ts";
+import { AccessTokenOperations } from "../../operations/tokens.ts";
 import { ApiHarness } from "./testing/api-harness.ts";
 
 /** Creates a deployment whose source has arrived without a notification. */
@@ -28,7 +28,7 @@ async function waiting({ world }, upload) {
 }
 
 async function tokenOf({ world }) {
-  return (await new Tokens(world.core).create("store", "read", "ada")).token;
+  return (await new AccessTokenOperations(world.core).create("store", "read", "ada")).token;
 }
 
 it(

@@ -1,8 +1,8 @@
 import { z } from "zod";
 
 import { ApiError } from "./problem-details.ts";
-import { requireHostAccess } from "./route-scope.ts";
-import { type ApiBackend, type ApiRoute, route } from "./route.ts";
+import { requireHostExec } from "./route-scope.ts";
+import { type ApiBackend, type ApiRoute, apiRoute } from "./route.ts";
 
 const newUpload = z.strictObject({
   bytes: z.int().min(1).describe("The size of the source archive in bytes."),
@@ -31,18 +31,18 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
   // The response does not wait for the source to be fetched. If fetching fails, the workflow polls for the source itself.
   const checkUpload = (upload: string): void => void uploads.arrived(upload).catch(() => undefined);
   return [
-    route("POST", "/v1/uploads", {
+    apiRoute("POST", "/v1/uploads", {
       summary: "Creates an upload for a source archive. The response contains the upload URL.",
       role: "deploy",
       scope: "none",
       body: newUpload,
       status: 201,
       handle: (request) => {
-        requireHostAccess(request);
+        requireHostExec(request);
         return uploads.create(request.body, request.origin, request);
       },
     }),
-    route("PUT", "/v1/uploads/{upload}", {
+    apiRoute("PUT", "/v1/uploads/{upload}", {
       summary: "Receives a source archive at its upload URL.",
       role: "none",
       scope: "none",
@@ -54,13 +54,13 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
         await uploads.arrived(params.upload);
       },
     }),
-    route("POST", "/v1/uploads/{upload}/address", {
+    apiRoute("POST", "/v1/uploads/{upload}/address", {
       summary: "Returns a new upload URL. Use it if the bucket no longer accepts the original URL.",
       role: "deploy",
       scope: "upload",
       handle: ({ params, origin }) => uploads.renew(params.upload, origin),
     }),
-    route("POST", "/v1/uploads/{upload}/complete", {
+    apiRoute("POST", "/v1/uploads/{upload}/complete", {
       summary: "Reports that an upload to a bucket is complete, so that Slipway checks for it immediately.",
       role: "deploy",
       scope: "upload",
@@ -69,7 +69,7 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
         checkUpload(params.upload);
       },
     }),
-    route("POST", "/v1/store/events", {
+    apiRoute("POST", "/v1/store/events", {
       summary:
         "Receives bucket event notifications. Slipway checks the bucket for the uploads that they name, and ignores all other fields.",
       role: "read",

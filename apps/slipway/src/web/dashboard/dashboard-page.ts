@@ -1,7 +1,7 @@
 import { readFile } from "node:fs/promises";
 import { gunzipSync } from "node:zlib";
 
-import { DASHBOARD_FILE } from "../../platform/installation.ts";
+import { DASHBOARD_BUNDLE_FILE } from "../../platform/installation.ts";
 import { ignoreMissingFile } from "../../secrets/private-files.ts";
 
 const NOT_BUILT =
@@ -11,11 +11,11 @@ const NOT_BUILT =
 type BuiltPage = { readonly policy: string; readonly gzip: string };
 
 /** Responds to `GET /` with the dashboard, which loads its data from the API. Returns undefined for other requests. */
-export async function dashboardPage(request: Request): Promise<Response | undefined> {
+export async function serveDashboardPage(request: Request): Promise<Response | undefined> {
   const { method, headers, url } = request;
   const isRequested = ["GET", "HEAD"].includes(method) && new URL(url).pathname === "/";
   if (!isRequested) return undefined;
-  const built = await readFile(DASHBOARD_FILE, "utf8").catch(ignoreMissingFile);
+  const built = await readFile(DASHBOARD_BUNDLE_FILE, "utf8").catch(ignoreMissingFile);
   if (built === undefined)
     return new Response(NOT_BUILT, { status: 404, headers: { "Content-Type": "text/plain; charset=utf-8" } });
   const page = JSON.parse(built) as BuiltPage;

@@ -1,17 +1,17 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 
-import { errorReason } from "../../model/error-reason.ts";
-import { hostLabel } from "../../model/host-label.ts";
-import { outOfScopeMessage, type TokenScope } from "../../model/token-scope.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { toDnsLabel } from "../../model/host-label.ts";
+import { outOfScopeMessage, type ProjectScope } from "../../model/token-scope.ts";
 import { PackError } from "../../sources/git-repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";
-import { encodeSideBand, SideBand, FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
+import { encodeGitSideBand, GitSideBand, GIT_FLUSH_PACKET, encodeGitPacket } from "./pkt-line.ts";
 import {
-  readPushRequest,
-  writeRefs,
-  encodePushReport,
-  type PushRequest,
+  readGitPushRequest,
+  encodeGitRefAdvertisement,
+  encodeGitPushReport,
+  type GitReceivePackRequest,
   type GitRef,
 } from "./push-protocol.ts";
 
@@ -27,13 +27,13 @@ export interface GitPushHandler {
    *
    * @throws PackError if the objects cannot be accepted.
    */
-  accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>>;
+  accept(pushed: ReceivedGitPush): Promise<ReadonlyMap<string, string>>;
 }
 
-export interface ReceivedPush extends PushRequest {
+export interface ReceivedGitPush extends GitReceivePackRequest {
   readonly project: string;
   readonly actor: string;
-  readonly scope: TokenScope;
+  readonly scope: ProjectScope;
   /** Sends a progress message to the pushing client. */
   readonly say: (text: string) => void;
 }
@@ -55,7 +55,7 @@ export class GitServer {
   }
 
   /** Handles requests under /git/. The caller must have authenticated the request. */
-  async answer(request: Request, actor: string, scope: TokenScope): Promise<Response> {
+  async answer(request: Request, actor: string, scope: ProjectScope): Promise<Response> {
     if (isFromPage(request))
       return new Response("This endpoint does not accept requests from web pages.\n", { status: 403 });
     const { pathname, searchParams } = new URL(request.url);
@@ -71,11 +71,11 @@ export class GitServer {
       );
     }
     if (request.method === "POST" && action === SERVICE && isName(project)) {
-      let requested: PushRequest;
+      let requested: GitReceivePackRequest;
       try {
-        requested = await readPushRequest(readBody(request));
+        requested = await readGitPushRequest(readBody(request));
       } catch (error) {
-        return new Response(`${errorReason(error)}\n`, { status: 400 });
+        return new Response(`${errorSummary(error)}\n`, { status: 400 });
       }
       return send(`application/x-${SERVICE}-result`, this.#receive({ ...requested, project, actor, scope }));
     }
@@ -83,22 +83,22 @@ export class GitServer {
   }
 
   async #advertiseRefs(project: string, service: string): Promise<Uint8Array> {
-    const start = [encodePacket(`# service=${service}\n`), FLUSH_PACKET];
+    const start = [encodeGitPacket(`# service=${service}\n`), GIT_FLUSH_PACKET];
     // Report errors in an ERR packet, because Git shows ERR packets to the user and hides other error responses.
-    const reject = (reason: string): Buffer => Buffer.concat([...start, encodePacket(`ERR ${reason}\n`)]);
+    const reject = (reason: string): Buffer => Buffer.concat([...start, encodeGitPacket(`ERR ${reason}\n`)]);
     if (service !== SERVICE)
       return reject("Slipway supports only git push. Clone or fetch from your original repository.");
     if (!isName(project))
-      return reject(`"${project}" is not a valid project name. Use "${hostLabel(project)}".`);
+      return reject(`"${project}" is not a valid project name. Use "${toDnsLabel(project)}".`);
     try {
-      return Buffer.concat([...start, writeRefs(await this.#options.target.refs(project))]);
+      return Buffer.concat([...start, encodeGitRefAdvertisement(await this.#options.target.refs(project))]);
     } catch (error) {
       if (error instanceof NoGitError) return reject(error.message);
       throw error;
     }
   }
 
-  #receive(requested: Omit<ReceivedPush, "say">): ReadableStream<Uint8Array> {
+  #receive(requested: Omit<ReceivedGitPush, "say">): ReadableStream<Uint8Array> {
     const { readable, writable } = new TransformStream<Uint8Array, Uint8Array>();
     const writer = writable.getWriter();
     // The client may disconnect. The push is deployed anyway.
@@ -106,28 +106,28 @@ export class GitServer {
     // A client without side-band support receives only the report.
     const hasBands = requested.capabilities.includes("side-band-64k");
     const say = (text: string): void => {
-      if (hasBands) write(encodeSideBand(SideBand.progress, text));
+      if (hasBands) write(encodeGitSideBand(GitSideBand.progress, text));
     };
     const keepAlive = setInterval(() => say(""), KEEP_ALIVE_MS);
     void this.#report({ ...requested, say }).then((report) => {
       clearInterval(keepAlive);
       if (requested.capabilities.includes("report-status"))
-        write(hasBands ? encodeSideBand(SideBand.result, report) : report);
-      if (hasBands) write(FLUSH_PACKET);
+        write(hasBands ? encodeGitSideBand(GitSideBand.result, report) : report);
+      if (hasBands) write(GIT_FLUSH_PACKET);
       return writer.close().catch(() => undefined);
     });
     return readable;
   }
 
   /** Processes a push and returns the status report. Never rejects. */
-  async #report(pushed: ReceivedPush): Promise<Buffer> {
+  async #report(pushed: ReceivedGitPush): Promise<Buffer> {
     const { project, updates } = pushed;
     const rejectAll = (unpack: string, reason: string): Buffer =>
-      encodePushReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
+      encodeGitPushReport(unpack, updates, new Map(updates.map(({ name }) => [name, reason])));
     try {
       // Before a large push, Git sends an empty one to check its authorization.
       const rejections = updates.length === 0 ? new Map() : await this.#options.target.accept(pushed);
-      return encodePushReport("ok", updates, rejections);
+      return encodeGitPushReport("ok", updates, rejections);
     } catch (error) {
       if (error instanceof PackError) return rejectAll(error.message, "the pushed objects were rejected");
       this.#options.onWarning(`A push to ${project} failed: ${String(error)}`);
@@ -155,7 +155,7 @@ function isFromPage({ method, headers }: Request): boolean {
 
 /** Returns true for a valid project name, which is also safe as a directory name. */
 function isName(project: string): boolean {
-  return hostLabel(project) === project;
+  return toDnsLabel(project) === project;
 }
 
 function send(type: string, body: Uint8Array | ReadableStream<Uint8Array>): Response {

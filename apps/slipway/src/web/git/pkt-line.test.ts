@@ -2,22 +2,27 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { it } from "node:test";
 
-import { encodeSideBand, FLUSH_PACKET, encodePacket, readUntilFlush } from "./pkt-line.ts";
+import {
+  encodeGitSideBand,
+  GIT_FLUSH_PACKET,
+  encodeGitPacket,
+  readGitPacketsUntilFlush,
+} from "./pkt-line.ts";
 
 async function read(bytes: Buffer, pieceBytes: number) {
   const chunks = Array.from({ length: Math.ceil(bytes.length / pieceBytes) }, (_, index) =>
     bytes.subarray(index * pieceBytes, (index + 1) * pieceBytes),
   );
-  const { lines, rest } = await readUntilFlush(Readable.from(chunks));
+  const { lines, rest } = await readGitPacketsUntilFlush(Readable.from(chunks));
   return { lines, rest: Buffer.concat(await Readable.from(rest).toArray()).toString() };
 }
 
 it("reads packets and the bytes after them, however the input is chunked", async () => {
   const bytes = Buffer.concat([
-    encodePacket("one\n"),
-    encodePacket(""),
-    encodePacket("é"),
-    FLUSH_PACKET,
+    encodeGitPacket("one\n"),
+    encodeGitPacket(""),
+    encodeGitPacket("é"),
+    GIT_FLUSH_PACKET,
     Buffer.from("PACK0000"),
   ]);
   for (const pieceBytes of [1, 3, 100])
@@ -28,7 +33,10 @@ it("reads packets and the bytes after them, however the input is chunked", async
 });
 
 it("splits long content into several packets", async () => {
-  const { lines } = await read(Buffer.concat([encodeSideBand(2, "x".repeat(100_000)), FLUSH_PACKET]), 70_000);
+  const { lines } = await read(
+    Buffer.concat([encodeGitSideBand(2, "x".repeat(100_000)), GIT_FLUSH_PACKET]),
+    70_000,
+  );
   assert.deepEqual(
     lines.map((text) => text[0]),
     ["\u0002", "\u0002"],

@@ -9,12 +9,12 @@ const CHUNK_BYTES = 65_519 - HEAD_BYTES;
 /** The maximum total size of the packets in one section. It is enough for a push of 100,000 tags. */
 const PART_BYTES_MAX = 16 * 1024 * 1024;
 
-export const FLUSH_PACKET: Uint8Array = Buffer.from("0000");
+export const GIT_FLUSH_PACKET: Uint8Array = Buffer.from("0000");
 
 /** Side-band channels. The first byte of each packet selects the channel. */
-export const SideBand = { result: 1, progress: 2 } as const;
+export const GitSideBand = { result: 1, progress: 2 } as const;
 
-export function encodePacket(content: string | Uint8Array): Buffer {
+export function encodeGitPacket(content: string | Uint8Array): Buffer {
   const bytes = Buffer.from(content);
   return Buffer.concat([
     Buffer.from((bytes.length + HEAD_BYTES).toString(16).padStart(HEAD_BYTES, "0")),
@@ -23,18 +23,18 @@ export function encodePacket(content: string | Uint8Array): Buffer {
 }
 
 /** Splits content of any length into packets for one band. */
-export function encodeSideBand(band: number, content: string | Uint8Array): Buffer {
+export function encodeGitSideBand(band: number, content: string | Uint8Array): Buffer {
   const bytes = Buffer.from(content);
   const chunks: Buffer[] = [];
   for (let start = 0; start < Math.max(1, bytes.length); start += CHUNK_BYTES)
     chunks.push(
-      encodePacket(Buffer.concat([Buffer.from([band]), bytes.subarray(start, start + CHUNK_BYTES)])),
+      encodeGitPacket(Buffer.concat([Buffer.from([band]), bytes.subarray(start, start + CHUNK_BYTES)])),
     );
   return Buffer.concat(chunks);
 }
 
 /** Reads packets up to the first "0000". Returns them as lines, along with the remaining bytes. */
-export async function readUntilFlush(
+export async function readGitPacketsUntilFlush(
   stream: AsyncIterable<Uint8Array>,
 ): Promise<{ readonly lines: readonly string[]; readonly rest: AsyncIterable<Uint8Array> }> {
   const chunks = stream[Symbol.asyncIterator]();

@@ -8,15 +8,15 @@ import { promisify } from "node:util";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { Deployments } from "../../operations/deployments.ts";
-import { Variables } from "../../operations/variables.ts";
-import { NULL_OBJECT_ID, GitRepositories } from "../../sources/git-repositories.ts";
+import { DeploymentOperations } from "../../operations/deployments.ts";
+import { EnvVarOperations } from "../../operations/variables.ts";
+import { GIT_NULL_OBJECT_ID, GitRepositories } from "../../sources/git-repositories.ts";
 import { TestSlipway } from "../../testing/test-slipway.ts";
-import { ApiServer } from "../api/api-server.ts";
+import { SlipwayApiServer } from "../api/api-server.ts";
 import { createBackend } from "../api/testing/api-harness.ts";
 import { GitServer } from "./git-server.ts";
-import { FLUSH_PACKET, encodePacket } from "./pkt-line.ts";
-import { PushDeployments } from "./push-deployments.ts";
+import { GIT_FLUSH_PACKET, encodeGitPacket } from "./pkt-line.ts";
+import { GitPushDeployer } from "./push-deployments.ts";
 
 const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no git: apt-get install git";
 const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBAL: "/dev/null" };
@@ -33,7 +33,7 @@ async function openHarness() {
     if (pages.get(id).startsWith("bad")) throw new Error("a bad page");
     return { digest: `sha256:${id}`, files: 1, bytes: 1 };
   };
-  const deployments = new Deployments({ ...world.core, uploads: { find } });
+  const deployments = new DeploymentOperations({ ...world.core, uploads: { find } });
   const onWarning = assert.fail;
   const { views, environments, logs, urlOf } = product;
   const parts = {
@@ -46,8 +46,12 @@ async function openHarness() {
     signal: closing.signal,
     onWarning,
   };
-  const server = new GitServer({ target: new PushDeployments(parts), onWarning });
-  const api = new ApiServer({ product, onWarning, git: (request, actor) => server.answer(request, actor) });
+  const server = new GitServer({ target: new GitPushDeployer(parts), onWarning });
+  const api = new SlipwayApiServer({
+    product,
+    onWarning,
+    git: (request, actor) => server.answer(request, actor),
+  });
   const url = `${await api.listen(0)}/git/shop`;
   const ticking = (async () => {
     for (; !closing.signal.aborted; await pause(20)) await world.advance("100ms");
@@ -85,8 +89,8 @@ async function openHarness() {
     /** Pushes as a client without side-band support. Resolves with the response. */
     async send(from, to, pack) {
       const body = Buffer.concat([
-        encodePacket(`${from} ${to} refs/heads/main\0 report-status`),
-        FLUSH_PACKET,
+        encodeGitPacket(`${from} ${to} refs/heads/main\0 report-status`),
+        GIT_FLUSH_PACKET,
         pack,
       ]);
       const headers = { "content-type": "application/x-git-receive-pack-request" };
@@ -155,7 +159,7 @@ describe("git push", { skip, concurrency: true }, () => {
     await using harness = await openHarness();
     await harness.commit("one");
     for (const ref of ["main:x-y", "main:x/y"]) await harness.push(ref);
-    const variables = new Variables(harness.world.core);
+    const variables = new EnvVarOperations(harness.world.core);
     const owner = (environment) => ({ project: "shop", environment });
     await variables.set(owner("x/y"), [{ name: "A", value: "1", isSecret: false }], "Ada");
     assert.equal((await variables.list(owner("x/y"))).length, 1);
@@ -179,18 +183,18 @@ describe("git push", { skip, concurrency: true }, () => {
     const [one, two] = [await harness.commit("one"), await harness.commit("two")];
     const pack = harness.pack(`${two}\n`, "--revs");
     assert.match(
-      await harness.send(NULL_OBJECT_ID, two, pack.subarray(0, -30)),
+      await harness.send(GIT_NULL_OBJECT_ID, two, pack.subarray(0, -30)),
       /unpack git index-pack failed.*\n.*ng /,
     );
     assert.match(
-      await harness.send(NULL_OBJECT_ID, two, harness.pack(`${two}\n`)),
+      await harness.send(GIT_NULL_OBJECT_ID, two, harness.pack(`${two}\n`)),
       /ng .* some of its objects are missing/,
     );
     assert.equal(
-      await harness.send(NULL_OBJECT_ID, two, pack),
+      await harness.send(GIT_NULL_OBJECT_ID, two, pack),
       "000eunpack ok\n0017ok refs/heads/main\n0000",
     );
-    assert.match(await harness.send(NULL_OBJECT_ID, one, pack), /ng .* another push has updated/);
+    assert.match(await harness.send(GIT_NULL_OBJECT_ID, one, pack), /ng .* another push has updated/);
     assert.deepEqual(await harness.live(), { main: "two" });
   });
 });

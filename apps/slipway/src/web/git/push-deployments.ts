@@ -1,34 +1,34 @@
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
-import type { WithPlan } from "../../model/environment-plan.ts";
-import { errorReason } from "../../model/error-reason.ts";
-import { BUILD_LOG } from "../../model/log-sources.ts";
-import { MAIN_BRANCH, type Branch, type PushDeployment } from "../../operations/branches.ts";
+import type { WithEnvPlan } from "../../model/environment-plan.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { BUILD_LOG_ID } from "../../model/log-sources.ts";
+import { MAIN_BRANCH, type DeployedBranch, type GitPushDeployment } from "../../operations/branches.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
-import type { Deployments } from "../../operations/deployments.ts";
-import type { Environments } from "../../operations/environments.ts";
-import { followDeployment, pause } from "../../operations/follow-deployment.ts";
-import type { Logs } from "../../operations/logs.ts";
-import type { DeploymentDetail, DeploymentView, Views } from "../../operations/views.ts";
-import { NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/git-repositories.ts";
+import type { DeploymentOperations } from "../../operations/deployments.ts";
+import type { EnvOperations } from "../../operations/environments.ts";
+import { followDeployment, abortableDelay } from "../../operations/follow-deployment.ts";
+import type { DeploymentLogReader } from "../../operations/logs.ts";
+import type { DeploymentDetail, DeploymentView, SlipwayViewReader } from "../../operations/views.ts";
+import { GIT_NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/git-repositories.ts";
 import { deployImpactLines } from "../../text/plan-report.ts";
-import { printable, createStyle } from "../../text/printable.ts";
-import { ProgressView } from "../../text/progress-view.ts";
-import { deploymentTitle, outcomeReport } from "../../text/report.ts";
-import type { ReceivedPush, GitPushHandler } from "./git-server.ts";
-import { HAVE_REF, type GitRef } from "./push-protocol.ts";
+import { escapeForTerminal, ansiColors } from "../../text/printable.ts";
+import { CliProgress } from "../../text/progress-view.ts";
+import { deploymentTitle, deployReport } from "../../text/report.ts";
+import type { ReceivedGitPush, GitPushHandler } from "./git-server.ts";
+import { GIT_HAVE_REF, type GitRef } from "./push-protocol.ts";
 
 /** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
 const POLL_MS = 50;
 
-export interface PushDeps {
-  readonly views: Views;
-  readonly deployments: Deployments;
-  readonly environments: Environments;
+export interface GitPushDeployerDeps {
+  readonly views: SlipwayViewReader;
+  readonly deployments: DeploymentOperations;
+  readonly environments: EnvOperations;
   readonly repositories: GitRepositories;
-  readonly logs: Logs;
+  readonly logs: DeploymentLogReader;
   readonly urlOf: (host: string) => string;
   /** Aborts when Slipway stops. */
   readonly signal: AbortSignal;
@@ -47,12 +47,12 @@ type Begin = () => Promise<() => Promise<Rejection>>;
  * One transaction then records the deployment and moves the branch. A crash before that transaction leaves only unused
  * objects. If the crash happens after the transaction, Slipway resumes the deployment at its next start.
  */
-export class PushDeployments implements GitPushHandler {
-  readonly #deps: PushDeps;
+export class GitPushDeployer implements GitPushHandler {
+  readonly #deps: GitPushDeployerDeps;
   /** The most recently queued operation for each project. */
   readonly #locks = new Map<string, Promise<unknown>>();
 
-  constructor(deps: PushDeps) {
+  constructor(deps: GitPushDeployerDeps) {
     this.#deps = deps;
   }
 
@@ -65,17 +65,17 @@ export class PushDeployments implements GitPushHandler {
       const [at, sent] = [advertisedCommit(tip, whole), advertisedCommit(latest, whole)];
       return [
         [HEADS + name, at],
-        ...(sent === at || sent === NULL_OBJECT_ID ? [] : [[HAVE_REF, sent] as const]),
+        ...(sent === at || sent === GIT_NULL_OBJECT_ID ? [] : [[GIT_HAVE_REF, sent] as const]),
       ];
     });
     return [...displayed, ...refs];
   }
 
-  async accept(pushed: ReceivedPush): Promise<ReadonlyMap<string, string>> {
+  async accept(pushed: ReceivedGitPush): Promise<ReadonlyMap<string, string>> {
     const { repositories, onWarning } = this.#deps;
     const { project, updates, pack } = pushed;
     await this.#withLock(project, () => repositories.open(project));
-    if (updates.some(({ to }) => to !== NULL_OBJECT_ID)) await repositories.receive(project, pack);
+    if (updates.some(({ to }) => to !== GIT_NULL_OBJECT_ID)) await repositories.receive(project, pack);
     const rejections = new Map<string, string>();
     const ends = await this.#withLock(project, () => this.#beginAll(pushed, rejections));
     await Promise.all([
@@ -83,7 +83,9 @@ export class PushDeployments implements GitPushHandler {
         const rejection = await end();
         if (rejection !== undefined) rejections.set(name, rejection);
       }),
-      repositories.compact(project).catch((error: unknown) => onWarning(`${project}: ${errorReason(error)}`)),
+      repositories
+        .compact(project)
+        .catch((error: unknown) => onWarning(`${project}: ${errorSummary(error)}`)),
     ]);
     return rejections;
   }
@@ -97,7 +99,7 @@ export class PushDeployments implements GitPushHandler {
     });
   }
 
-  async #beginAll(pushed: ReceivedPush, rejections: Map<string, string>) {
+  async #beginAll(pushed: ReceivedGitPush, rejections: Map<string, string>) {
     const { project, updates, capabilities } = pushed;
     const branches = await this.#deps.views.branches(project);
     const { whole } = await this.#deps.repositories.contents(project);
@@ -108,7 +110,7 @@ export class PushDeployments implements GitPushHandler {
       const name = update.name.slice(HEADS.length);
       const checked = !update.name.startsWith(HEADS)
         ? this.#checkOther(pushed, update)
-        : update.to === NULL_OBJECT_ID
+        : update.to === GIT_NULL_OBJECT_ID
           ? this.#checkDeletion(pushed, name, branches.get(name))
           : await this.#checkCommit(pushed, update, branches.get(name)?.tip, whole);
       if (typeof checked === "string") rejections.set(update.name, checked);
@@ -121,16 +123,16 @@ export class PushDeployments implements GitPushHandler {
         if (isOff) rejections.set(name, "another ref in this atomic push was rejected");
         else ends.set(name, await begin());
       } catch (error) {
-        rejections.set(name, errorReason(error));
+        rejections.set(name, errorSummary(error));
       }
     }
     return ends;
   }
 
   async #checkCommit(
-    pushed: ReceivedPush,
+    pushed: ReceivedGitPush,
     { name, from, to }: RefUpdate,
-    tip: PushDeployment | undefined,
+    tip: GitPushDeployment | undefined,
     complete: ReadonlySet<string>,
   ): Promise<string | Begin> {
     const { project, actor, scope, isShallow } = pushed;
@@ -139,7 +141,7 @@ export class PushDeployments implements GitPushHandler {
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
     // The client checked its commit against `from`, but another push may have moved the branch since then.
     const at = advertisedCommit(tip, complete);
-    const isKnown = at === NULL_OBJECT_ID || at === from || at === admitted.commit;
+    const isKnown = at === GIT_NULL_OBJECT_ID || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
       return "another push has updated this branch";
     if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, pushed));
@@ -165,7 +167,7 @@ export class PushDeployments implements GitPushHandler {
     };
   }
 
-  #checkDeletion(pushed: ReceivedPush, name: string, branch: Branch | undefined): string | Begin {
+  #checkDeletion(pushed: ReceivedGitPush, name: string, branch: DeployedBranch | undefined): string | Begin {
     const { project, say } = pushed;
     if (branch?.environment === PRODUCTION && name === MAIN_BRANCH)
       return `cannot delete the production branch. To stop production, run: slipway stop ${project}`;
@@ -178,12 +180,12 @@ export class PushDeployments implements GitPushHandler {
     };
   }
 
-  #checkOther({ project, isShallow, say }: ReceivedPush, update: RefUpdate): Begin {
+  #checkOther({ project, isShallow, say }: ReceivedGitPush, update: RefUpdate): Begin {
     return async () => {
       // A ref requires the full history, which a shallow push lacks.
-      const isRetained = !isShallow || update.to === NULL_OBJECT_ID;
+      const isRetained = !isShallow || update.to === GIT_NULL_OBJECT_ID;
       if (isRetained) await this.#deps.repositories.store(project, update);
-      if (update.to !== NULL_OBJECT_ID)
+      if (update.to !== GIT_NULL_OBJECT_ID)
         say(`${update.name} was ${isRetained ? "stored" : "skipped"}. Only branches are deployed.\n`);
       return accepted;
     };
@@ -193,18 +195,18 @@ export class PushDeployments implements GitPushHandler {
    * Removes a branch's preview. The engine completes the removal even after a crash. The first transaction of the removal
    * deletes the branch and stops routing traffic.
    */
-  async #remove({ project, actor, say }: ReceivedPush, { environmentId, environment }: Branch) {
+  async #remove({ project, actor, say }: ReceivedGitPush, { environmentId, environment }: DeployedBranch) {
     const { deployments, environments, views, signal } = this.#deps;
     const { host } = await views.place(project, environment);
     // Cancel in-flight deployments first. The removal would otherwise wait for them.
-    for (const { id } of await views.deployments({ environmentId, status: IN_FLIGHT_STATUSES })) {
+    for (const { id } of await views.deployments({ environmentId, status: DEPLOYING_STATUSES })) {
       await deployments.cancel(id, actor).catch((error: unknown) => {
         if (!(error instanceof RefusedError)) throw error;
       });
     }
     const removal = await environments.removePreview(environmentId, actor);
     return async (): Promise<Rejection> => {
-      while (!signal.aborted && !(await removal.hasEnded())) await pause(POLL_MS, signal);
+      while (!signal.aborted && !(await removal.hasEnded())) await abortableDelay(POLL_MS, signal);
       say(
         `The preview ${host} ${signal.aborted ? "will be removed when Slipway restarts" : "was removed"}.\n`,
       );
@@ -213,14 +215,18 @@ export class PushDeployments implements GitPushHandler {
   }
 
   async #show(
-    started: WithPlan<Pick<DeploymentView, "id" | "number" | "source">>,
-    { say, scope }: ReceivedPush,
+    started: WithEnvPlan<Pick<DeploymentView, "id" | "number" | "source">>,
+    { say, scope }: ReceivedGitPush,
   ) {
     const { signal, urlOf } = this.#deps;
     const views = this.#deps.views.within(scope);
-    const style = createStyle(false);
-    const screen = { isTerminal: false, columns: COLUMNS, write: (text: string) => say(printable(text)) };
-    const view = new ProgressView({ screen, style, now: () => Date.now() });
+    const style = ansiColors(false);
+    const screen = {
+      isTerminal: false,
+      columns: COLUMNS,
+      write: (text: string) => say(escapeForTerminal(text)),
+    };
+    const view = new CliProgress({ screen, style, now: () => Date.now() });
     view.print(deploymentTitle(started, "deploying", style));
     for (const line of deployImpactLines(started.plan)) view.print(line);
     const stopOutput = new AbortController();
@@ -239,18 +245,18 @@ export class PushDeployments implements GitPushHandler {
     const { host } = await views.place(ended.project, ended.environment).catch(() => ({ host: "" }));
     const words = { program: "slipway", flags: "" };
     view.print(
-      `\n${outcomeReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
+      `\n${deployReport(ended, { words, url: urlOf(host), logs: undefined, above: view.recentOutput }, style)}\n`,
     );
     if (ended.status === "cancelled") return "the deployment was cancelled";
     return ended.status === "failed" ? "the deployment failed" : undefined;
   }
 
   /** Streams the build log. Builds can take minutes, and a silent push would appear to hang. */
-  async #showBuild(deployment: string, view: ProgressView, signal: AbortSignal): Promise<void> {
+  async #showBuild(deployment: string, view: CliProgress, signal: AbortSignal): Promise<void> {
     const { logs } = this.#deps;
     try {
-      const after = logs.endOf(deployment, BUILD_LOG);
-      for await (const { entries } of logs.follow({ deployment, source: BUILD_LOG, signal }, after))
+      const after = logs.endOf(deployment, BUILD_LOG_ID);
+      for await (const { entries } of logs.follow({ deployment, source: BUILD_LOG_ID, signal }, after))
         for (const { text } of entries) view.printOutput(text);
     } catch {
       // Keep showing the steps even if the log cannot be read.
@@ -265,9 +271,9 @@ export class PushDeployments implements GitPushHandler {
  * pushes. Second, without `--force`, a client could push only descendants of the commit, and a later shallow clone cannot
  * verify that ancestry. A ref with the null object ID accepts any commit and can still be deleted.
  */
-function advertisedCommit(push: PushDeployment | undefined, complete: ReadonlySet<string>): string {
-  const { commit = NULL_OBJECT_ID, isShallow = false } = push?.source ?? {};
-  return !isShallow && complete.has(commit) ? commit : NULL_OBJECT_ID;
+function advertisedCommit(push: GitPushDeployment | undefined, complete: ReadonlySet<string>): string {
+  const { commit = GIT_NULL_OBJECT_ID, isShallow = false } = push?.source ?? {};
+  return !isShallow && complete.has(commit) ? commit : GIT_NULL_OBJECT_ID;
 }
 
 function accepted(): Promise<Rejection> {

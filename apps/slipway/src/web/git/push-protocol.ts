@@ -1,7 +1,7 @@
 /** The three messages of a push: the server's ref advertisement, the client's update request, and the status report. */
 
-import { NULL_OBJECT_ID, type RefUpdate } from "../../sources/git-repositories.ts";
-import { FLUSH_PACKET, encodePacket, readUntilFlush } from "./pkt-line.ts";
+import { GIT_NULL_OBJECT_ID, type RefUpdate } from "../../sources/git-repositories.ts";
+import { GIT_FLUSH_PACKET, encodeGitPacket, readGitPacketsUntilFlush } from "./pkt-line.ts";
 
 const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
 /** Git always has this object, even in an empty repository. */
@@ -9,11 +9,11 @@ const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
 
 /** The pseudo-ref name that advertises a commit which the server already has, so that the client does not send it. */
-export const HAVE_REF = ".have";
+export const GIT_HAVE_REF = ".have";
 
 export type GitRef = readonly [name: string, object: string];
 
-export interface PushRequest {
+export interface GitReceivePackRequest {
   readonly updates: readonly RefUpdate[];
   readonly isShallow: boolean;
   readonly capabilities: readonly string[];
@@ -21,20 +21,20 @@ export interface PushRequest {
   readonly pack: AsyncIterable<Uint8Array>;
 }
 
-export function writeRefs(refs: readonly GitRef[]): Buffer {
-  const real = refs.filter(([, object]) => object !== NULL_OBJECT_ID);
-  const empty = refs.filter(([, object]) => object === NULL_OBJECT_ID);
+export function encodeGitRefAdvertisement(refs: readonly GitRef[]): Buffer {
+  const real = refs.filter(([, object]) => object !== GIT_NULL_OBJECT_ID);
+  const empty = refs.filter(([, object]) => object === GIT_NULL_OBJECT_ID);
   // Some clients take zeros in the first line to mean that there are no refs at all.
   if (real.length === 0)
-    real.push(empty.length === 0 ? ["capabilities^{}", NULL_OBJECT_ID] : [HAVE_REF, EMPTY_TREE]);
+    real.push(empty.length === 0 ? ["capabilities^{}", GIT_NULL_OBJECT_ID] : [GIT_HAVE_REF, EMPTY_TREE]);
   const lines = [...real, ...empty].map(
     ([name, object], index) => `${object} ${name}${index === 0 ? `\0${CAPABILITIES}` : ""}\n`,
   );
-  return Buffer.concat([...lines.map((line) => encodePacket(line)), FLUSH_PACKET]);
+  return Buffer.concat([...lines.map((line) => encodeGitPacket(line)), GIT_FLUSH_PACKET]);
 }
 
-export async function readPushRequest(body: AsyncIterable<Uint8Array>): Promise<PushRequest> {
-  const { lines, rest: pack } = await readUntilFlush(body);
+export async function readGitPushRequest(body: AsyncIterable<Uint8Array>): Promise<GitReceivePackRequest> {
+  const { lines, rest: pack } = await readGitPacketsUntilFlush(body);
   const commands = lines.filter((line) => !line.startsWith("shallow ")).map((line) => line.split("\0"));
   const updates = commands.map(([command = ""]) => {
     const [, from, to, name] = UPDATE.exec(command) ?? [];
@@ -50,7 +50,7 @@ export async function readPushRequest(body: AsyncIterable<Uint8Array>): Promise<
  * Encodes the status report. `unpack` is "ok", or the reason the objects were rejected. `rejections` contains the reason for
  * each rejected ref.
  */
-export function encodePushReport(
+export function encodeGitPushReport(
   unpack: string,
   updates: readonly RefUpdate[],
   rejections: ReadonlyMap<string, string>,
@@ -59,6 +59,8 @@ export function encodePushReport(
     const rejection = rejections.get(name);
     return rejection === undefined ? `ok ${name}` : `ng ${name} ${rejection}`;
   });
-  const all = [`unpack ${unpack}`, ...lines].map((line) => encodePacket(`${line.replaceAll("\n", " ")}\n`));
-  return Buffer.concat([...all, FLUSH_PACKET]);
+  const all = [`unpack ${unpack}`, ...lines].map((line) =>
+    encodeGitPacket(`${line.replaceAll("\n", " ")}\n`),
+  );
+  return Buffer.concat([...all, GIT_FLUSH_PACKET]);
 }

@@ -10,14 +10,18 @@ const MB = 1024 * 1024;
 /** Free space is checked each time this many bytes have been written. */
 const SPACE_CHECK_BYTES = 32 * MB;
 
-export interface UploadLimits {
+export interface BlobUploadLimits {
   readonly blobBytes: number;
   readonly atOnce: number;
   /** An upload is discarded after it has been idle for this long. */
   readonly idleMs: number;
 }
 
-export const UPLOAD_LIMITS: UploadLimits = { blobBytes: 5 * 1024 * MB, atOnce: 200, idleMs: 600_000 };
+export const REGISTRY_UPLOAD_LIMITS: BlobUploadLimits = {
+  blobBytes: 5 * 1024 * MB,
+  atOnce: 200,
+  idleMs: 600_000,
+};
 
 type Content = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
@@ -35,13 +39,13 @@ interface Upload {
  * Tracks in-progress blob uploads. They are temporary files in the work directory, so a crash discards them and the client
  * resends them.
  */
-export class BlobUploads {
+export class RegistryBlobUploads {
   readonly #imageStore: ImageStore;
   readonly #directory: string;
-  readonly #limits: UploadLimits;
+  readonly #limits: BlobUploadLimits;
   readonly #uploads = new Map<string, Upload>();
 
-  constructor(imageStore: ImageStore, directory: string, limits: UploadLimits) {
+  constructor(imageStore: ImageStore, directory: string, limits: BlobUploadLimits) {
     this.#imageStore = imageStore;
     this.#directory = directory;
     this.#limits = limits;

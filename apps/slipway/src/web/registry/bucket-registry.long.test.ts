@@ -5,13 +5,13 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
 import { sha256Digest } from "../../images/manifests.ts";
-import { BucketBlobs } from "../../storage/bucket-blobs.ts";
-import { FolderBlobs } from "../../storage/folder-blobs.ts";
+import { BucketBlobStore } from "../../storage/bucket-blobs.ts";
+import { FolderBlobStore } from "../../storage/folder-blobs.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, pushImage } from "../../testing/synthetic-images.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
-import { RegistryServer } from "./registry-server.ts";
+import { ImageRegistryServer } from "./registry-server.ts";
 
 describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING }, () => {
   const bucket = new BucketHarness();
@@ -21,10 +21,13 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
       registry: (request, admit) => server.answer(request, admit),
     });
     const { machine, deployments } = harness.world;
-    const blobs = new BucketBlobs(bucket.place(), await FolderBlobs.open(new TemporaryDirectory().path));
+    const blobs = new BucketBlobStore(
+      bucket.place(),
+      await FolderBlobStore.open(new TemporaryDirectory().path),
+    );
     const { images } = await openImages({ database: machine.database, blobs });
     Object.assign(machine.images, { canRun: true, adopt: (...input) => images.adopt(...input) });
-    const server = new RegistryServer({ images, deployments, limits: {}, onWarning: () => undefined });
+    const server = new ImageRegistryServer({ images, deployments, limits: {}, onWarning: () => undefined });
     const image = makeImage({ content: "one" });
     assert.equal((await pushImage(`${harness.url}/v2/shop`, "latest", image)).status, 201);
     assert.equal(bucket.server.objectsIn("slipway").length, image.blobs.length + 1);

@@ -4,14 +4,14 @@ import { describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { sha256Digest } from "../../images/manifests.ts";
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { parseImageName } from "../../model/image-name.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/synthetic-images.ts";
 import { SlipwayClient } from "../api/client.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
 import { GitServer } from "../git/git-server.ts";
-import { RegistryServer } from "./registry-server.ts";
+import { ImageRegistryServer } from "./registry-server.ts";
 
 const ADMIN = "for-commands";
 const [mine, secret] = [makeImage({ content: "mine" }), makeImage({ content: "secret" })];
@@ -40,11 +40,11 @@ async function open() {
     adopt: (...input) => images.adopt(...input),
     requireAccess: (...input) => images.requireAccess(...input),
   });
-  const server = new RegistryServer({ images, deployments: world.deployments, onWarning: assert.fail });
+  const server = new ImageRegistryServer({ images, deployments: world.deployments, onWarning: assert.fail });
   const settle = () =>
     until(async () => {
       await world.advance("1s");
-      return (await world.views.deployments({ status: IN_FLIGHT_STATUSES })).length === 0;
+      return (await world.views.deployments({ status: DEPLOYING_STATUSES })).length === 0;
     }, "the end of all deployments");
   const admin = new SlipwayClient({ url, token: ADMIN });
   const { token } = await admin.createToken({ name: "team", role: "deploy", projects: ["shop", "blog"] });

@@ -4,17 +4,17 @@ import { describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { DbStepRecorder } from "../../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../../database/step-recorder.ts";
 import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
 import { sha256Digest } from "../../images/manifests.ts";
-import { IN_FLIGHT_STATUSES } from "../../model/deployment-status.ts";
+import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { StoreUnavailableError } from "../../model/interfaces/blobs.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, makeIndex, pushImage } from "../../testing/synthetic-images.ts";
-import { waitingReason } from "../../text/wait-reasons.ts";
+import { deploymentWaitText } from "../../text/wait-reasons.ts";
 import { ApiHarness } from "../api/testing/api-harness.ts";
-import { RegistryServer } from "./registry-server.ts";
+import { ImageRegistryServer } from "./registry-server.ts";
 
 const HOUR_MS = 3_600_000;
 const [one, two] = [makeImage({ content: "one" }), makeImage({ content: "two" })];
@@ -30,7 +30,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
   const parts = await openImages({ database: world.machine.database, now: () => time.now, canRun });
   const { images } = parts;
   Object.assign(world.machine.images, { canRun, adopt: (...input) => images.adopt(...input) });
-  const server = new RegistryServer({
+  const server = new ImageRegistryServer({
     images,
     deployments: world.deployments,
     limits,
@@ -41,7 +41,7 @@ async function open({ limits = {}, api = {}, canRun = true, previewTags = ["*"] 
   const settle = () =>
     until(async () => {
       await world.advance("1s");
-      return (await world.views.deployments({ status: IN_FLIGHT_STATUSES })).length === 0;
+      return (await world.views.deployments({ status: DEPLOYING_STATUSES })).length === 0;
     }, "the end of all deployments");
   const shop = `${harness.url}/v2/shop`;
   return {
@@ -88,7 +88,7 @@ describe("a push", () => {
       assert.equal(world.machine.regions[1].releases.at(-1), `${id}: /app migrate`);
     };
     const note = async () => (await own.live()).steps.find(({ name }) => name === "image").note;
-    Object.assign(world.machine, { recorder: new DbStepRecorder(world.machine) });
+    Object.assign(world.machine, { recorder: new SlipwayDbStepRecorder(world.machine) });
     await deploy({ settings });
     await own.push("latest", two);
     await assertInherited();
@@ -372,7 +372,7 @@ describe("a deployment of a named image", () => {
     await own.world.advance("10m");
     const steps = [{ name: "image", status: "failed", note: "r.example answers 503." }];
     assert.equal(
-      waitingReason({ ...(await own.world.views.deployment(patient)), steps }, 0),
+      deploymentWaitText({ ...(await own.world.views.deployment(patient)), steps }, 0),
       "waiting for the image: r.example answers 503",
     );
     images.adopt = adopt;

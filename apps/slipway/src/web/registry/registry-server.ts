@@ -2,37 +2,37 @@ import { ReadableStream as NodeStream } from "node:stream/web";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { ImageService } from "../../images/image-service.ts";
-import { inspectImage } from "../../images/inspect-image.ts";
-import { parseManifest, readOciDocument, type ImageManifest } from "../../images/manifests.ts";
-import { errorReason } from "../../model/error-reason.ts";
-import { hostLabel } from "../../model/host-label.ts";
-import { DIGEST_PATTERN, LATEST_TAG, TAG_PATTERN } from "../../model/image-name.ts";
+import type { ImageResolver } from "../../images/image-service.ts";
+import { deriveImageConfig } from "../../images/inspect-image.ts";
+import { parseOciManifest, readOciDocument, type ImageManifest } from "../../images/manifests.ts";
+import { errorSummary } from "../../model/error-reason.ts";
+import { toDnsLabel } from "../../model/host-label.ts";
+import { DIGEST_PATTERN, LATEST_TAG, IMAGE_TAG_PATTERN } from "../../model/image-name.ts";
 import { StoreUnavailableError, type BlobRange } from "../../model/interfaces/blobs.ts";
 import { jsonLimitError } from "../../model/json-errors.ts";
-import { ALL_TAGS, matchesTag } from "../../model/preview-tags.ts";
-import { isInScope, type TokenScope } from "../../model/token-scope.ts";
-import { RefusedError, requireInScope } from "../../operations/dependencies.ts";
-import { requireContainers, type Deployments } from "../../operations/deployments.ts";
+import { MATCH_ALL_GIT_TAGS, matchesImageTagPatterns } from "../../model/preview-tags.ts";
+import { isInTokenScope, type ProjectScope } from "../../model/token-scope.ts";
+import { RefusedError, requireProjectAccess } from "../../operations/dependencies.ts";
+import { requireContainerSupport, type DeploymentOperations } from "../../operations/deployments.ts";
 import { isDiskFull } from "../../storage/free-space.ts";
-import { extractToken, type Principal } from "../api/access.ts";
+import { extractToken, type ApiCaller } from "../api/access.ts";
 import { ApiError } from "../api/problem-details.ts";
-import { BlobUploads, UPLOAD_LIMITS, type UploadLimits } from "./blob-uploads.ts";
+import { RegistryBlobUploads, REGISTRY_UPLOAD_LIMITS, type BlobUploadLimits } from "./blob-uploads.ts";
 import { digestMismatch, RegistryError } from "./registry-error.ts";
 
 const PATH = /^\/v2\/(.+)\/(manifests|blobs\/uploads|blobs|tags)\/([^/]*)$/;
 
-export interface RegistryOptions {
-  readonly images: ImageService;
-  readonly deployments: Deployments;
+export interface RegistryServerOptions {
+  readonly images: ImageResolver;
+  readonly deployments: DeploymentOperations;
   readonly onWarning: (message: string) => void;
-  readonly limits?: Partial<UploadLimits>;
+  readonly limits?: Partial<BlobUploadLimits>;
   /** Patterns for the tags that start previews. Defaults to all tags. */
   readonly previewTags?: readonly string[];
 }
 
 /** Throws `ApiError` unless the caller has the role. */
-export type Authorize = (role: "read" | "deploy") => Promise<Principal>;
+export type RegistryAuthorizer = (role: "read" | "deploy") => Promise<ApiCaller>;
 
 interface ParsedRequest {
   readonly request: Request;
@@ -41,7 +41,7 @@ interface ParsedRequest {
   /** The last path segment: a digest, a tag or an upload id. */
   readonly item: string;
   readonly actor: string;
-  readonly scope: TokenScope;
+  readonly scope: ProjectScope;
 }
 
 const REGION = { actor: "region", scope: undefined };
@@ -54,18 +54,21 @@ const REGION = { actor: "region", scope: undefined };
  * the tag. A crash before that transaction leaves only unused blobs. If the crash happens after the transaction, Slipway
  * resumes the deployment at its next start, and a repeated push finds that deployment.
  */
-export class RegistryServer {
-  readonly #options: RegistryOptions;
-  readonly #uploads: BlobUploads;
+export class ImageRegistryServer {
+  readonly #options: RegistryServerOptions;
+  readonly #uploads: RegistryBlobUploads;
 
-  constructor(options: RegistryOptions) {
+  constructor(options: RegistryServerOptions) {
     this.#options = options;
     const { imageStore, workDirectory } = options.images;
-    this.#uploads = new BlobUploads(imageStore, workDirectory, { ...UPLOAD_LIMITS, ...options.limits });
+    this.#uploads = new RegistryBlobUploads(imageStore, workDirectory, {
+      ...REGISTRY_UPLOAD_LIMITS,
+      ...options.limits,
+    });
   }
 
   /** Handles requests under /v2/. Never rejects. */
-  async answer(request: Request, admit: Authorize): Promise<Response> {
+  async answer(request: Request, admit: RegistryAuthorizer): Promise<Response> {
     try {
       const isReading = request.method === "GET" || request.method === "HEAD";
       const isRegion =
@@ -78,7 +81,7 @@ export class RegistryServer {
     }
   }
 
-  async #route(request: Request, { actor, scope }: Pick<Principal, "actor" | "scope">): Promise<Response> {
+  async #route(request: Request, { actor, scope }: Pick<ApiCaller, "actor" | "scope">): Promise<Response> {
     const { pathname, searchParams: query } = new URL(request.url);
     const method = request.method === "HEAD" ? "GET" : request.method;
     if (method === "GET" && /^\/v2\/?$/.test(pathname)) return json(200, {});
@@ -86,16 +89,16 @@ export class RegistryServer {
     if (kind === undefined)
       throw new RegistryError(404, "UNSUPPORTED", `The registry does not support the path ${pathname}.`);
     // A HEAD response cannot carry a message. After a 404, the client starts its upload and gets the real error then.
-    if (request.method === "HEAD" && !isInScope(scope, project))
+    if (request.method === "HEAD" && !isInTokenScope(scope, project))
       throw new RegistryError(404, "NAME_UNKNOWN", `Repository ${project} does not exist.`);
-    if (hostLabel(project) !== project)
+    if (toDnsLabel(project) !== project)
       throw new RegistryError(
         request.method === "HEAD" ? 404 : 400,
         "NAME_INVALID",
-        `"${project}" is not a valid project name. Use "${hostLabel(project)}".`,
+        `"${project}" is not a valid project name. Use "${toDnsLabel(project)}".`,
       );
-    requireInScope(scope, project);
-    if (method !== "GET") requireContainers(this.#options.images);
+    requireProjectAccess(scope, project);
+    if (method !== "GET") requireContainerSupport(this.#options.images);
     const call = { request, query, project, item, actor, scope };
     if (kind === "blobs/uploads")
       return item === "" && method === "POST" ? this.#begin(call) : this.#continueUpload(call);
@@ -160,7 +163,7 @@ export class RegistryServer {
     const { imageStore, access } = this.#options.images;
     const bytes = await readOciDocument(request.body ?? []);
     if (bytes === undefined) throw new RegistryError(413, "SIZE_INVALID", "A manifest must not exceed 4 MB.");
-    const manifest = parseManifest(bytes);
+    const manifest = parseOciManifest(bytes);
     if (manifest === undefined)
       throw new RegistryError(
         400,
@@ -168,7 +171,7 @@ export class RegistryServer {
         jsonLimitError(Buffer.from(bytes).toString()) ??
           "The body is not an OCI or Docker (1.10 or later) manifest or index.",
       );
-    const isTag = TAG_PATTERN.test(item);
+    const isTag = IMAGE_TAG_PATTERN.test(item);
     if (!isTag && checkedDigest(item) !== manifest.digest) throw digestMismatch(item, manifest.digest);
     const lacking = (await access.hiddenPart(scope, manifest)) ?? (await imageStore.lacking(manifest));
     if (lacking !== undefined)
@@ -184,11 +187,11 @@ export class RegistryServer {
   }
 
   async #deploy({ project, item: tag, actor, scope }: ParsedRequest, manifest: ImageManifest): Promise<void> {
-    const { images, deployments, previewTags = ALL_TAGS } = this.#options;
-    if (tag !== LATEST_TAG && !matchesTag(previewTags, tag))
+    const { images, deployments, previewTags = MATCH_ALL_GIT_TAGS } = this.#options;
+    if (tag !== LATEST_TAG && !matchesImageTagPatterns(previewTags, tag))
       return deployments.storeTag(project, tag, manifest.digest, scope);
     // Reject an image that cannot run during the push, because the client is not notified of later failures.
-    await inspectImage(images.imageStore, manifest, { image: `${project}:${tag}` });
+    await deriveImageConfig(images.imageStore, manifest, { image: `${project}:${tag}` });
     await deployments.create({
       name: project,
       project,
@@ -203,7 +206,7 @@ export class RegistryServer {
 
   async #manifest({ request, project, item, scope }: ParsedRequest): Promise<Response> {
     const { images } = this.#options;
-    const isHidden = TAG_PATTERN.test(item)
+    const isHidden = IMAGE_TAG_PATTERN.test(item)
       ? isBeforePush(request)
       : !(await images.access.canRead(scope, item));
     const manifest = isHidden ? undefined : await images.findManifest(project, item);
@@ -246,7 +249,7 @@ export class RegistryServer {
 
   #toError(error: unknown, request: Request): RegistryError {
     if (error instanceof RegistryError) return error;
-    const message = errorReason(error);
+    const message = errorSummary(error);
     if (error instanceof ApiError && error.status === 401) {
       const advice = `${message} Run docker login with any user name and a token as the password.`;
       return new RegistryError(401, "UNAUTHORIZED", advice, { "WWW-Authenticate": 'Basic realm="Slipway"' });

@@ -1,6 +1,6 @@
 import {
-  compareRuns,
-  stepDifferenceText,
+  compareInvocationSteps,
+  comparedStepDiffText,
   formatDuration,
   escapeLine,
   type ComparedStepOutcome,
@@ -8,15 +8,15 @@ import {
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
-import { statusCell } from "../../invocations/summary-table.ts";
-import { previewText } from "../../output/print-value.ts";
-import type { Cell } from "../../output/table.ts";
+import { connectFlags, defineCommand, type CliCommand } from "../../command.ts";
+import { INVOCATION_ARGUMENT_HELP, resolveInvocationArgument } from "../../invocations/selection.ts";
+import { invocationStatusCell } from "../../invocations/summary-table.ts";
+import { formatValuePreview } from "../../output/print-value.ts";
+import type { CliCell } from "../../output/table.ts";
 
-export const compare: Command = defineCommand({
+export const compare: CliCommand = defineCommand({
   args: [
-    { name: "invocation", help: INVOCATION_HELP },
+    { name: "invocation", help: INVOCATION_ARGUMENT_HELP },
     {
       name: "other",
       help: "the invocation to compare with; default: the one that it was restarted from",
@@ -25,7 +25,7 @@ export const compare: Command = defineCommand({
   ],
   options: {
     all: { type: "boolean", help: "also show identical steps" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     {
@@ -40,7 +40,7 @@ export const compare: Command = defineCommand({
   async run({ args: [id = "", provided], options, out, client }) {
     const { invocations } = client.admin;
     const read = async (one: string): Promise<InvocationDetail> =>
-      invocations.withJournal(await invocations.get(await resolveInvocationId(one, { client, out })));
+      invocations.withJournal(await invocations.get(await resolveInvocationArgument(one, { client, out })));
     const named = await read(id);
     const before = provided ?? named.restartedFrom;
     if (before === undefined)
@@ -50,7 +50,7 @@ export const compare: Command = defineCommand({
     const other = await read(before);
     // The older run comes first.
     const [first, second] = provided === undefined ? [other, named] : [named, other];
-    const steps = compareRuns(first, second);
+    const steps = compareInvocationSteps(first, second);
     const visible = options.all ? steps : steps.filter(({ differences }) => differences.length > 0);
     out.result({ first: first.id, second: second.id, steps }, () => {
       for (const [title, run] of [
@@ -59,7 +59,7 @@ export const compare: Command = defineCommand({
       ] as const)
         out.fields([
           [title, `${run.id}  ${escapeLine(run.target)}`],
-          ["Status", statusCell(run)],
+          ["Status", invocationStatusCell(run)],
         ]);
       out.print();
       if (visible.length === 0)
@@ -69,18 +69,18 @@ export const compare: Command = defineCommand({
           ["STEP", ({ type, name }) => `${type} ${name}`.trimEnd(), "shrinks"],
           ["FIRST", ({ sides }) => toCell(sides[0]), "shrinks"],
           ["SECOND", ({ sides }) => toCell(sides[1]), "shrinks"],
-          ["DIFFERENCE", stepDifferenceText],
+          ["DIFFERENCE", comparedStepDiffText],
         ]);
       }
     });
   },
 });
 
-function toCell(side: ComparedStepOutcome | undefined): Cell {
+function toCell(side: ComparedStepOutcome | undefined): CliCell {
   if (side === undefined) return "–";
   const { isOpen, failure, value = side.entry.value, tookMs } = side;
   if (isOpen) return { text: "no result", style: "yellow" };
   const took = tookMs === undefined ? "" : `${formatDuration(tookMs)}  `;
   if (failure !== undefined) return { text: took + failure.message, style: "red" };
-  return took + (value === undefined ? "" : previewText(value));
+  return took + (value === undefined ? "" : formatValuePreview(value));
 }

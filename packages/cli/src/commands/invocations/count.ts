@@ -1,23 +1,26 @@
 import {
-  TAG_GROUP_PREFIX,
-  COUNT_GROUP_FIELDS,
+  GROUP_BY_TAG_PREFIX,
+  COUNT_GROUP_BY_FIELDS,
   type CountedBy,
-  type InvocationCount,
+  type InvocationGroupCount,
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
-import { filterOptions } from "../../invocations/filter-options.ts";
-import { CALL_ADDRESS_HELP, selectInvocations } from "../../invocations/selection.ts";
-import { showOrWatch, watchOption } from "../../shared/watch.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
+import { callFilterFlags } from "../../invocations/filter-options.ts";
+import { CALL_SELECTOR_HELP, readCallSelection } from "../../invocations/selection.ts";
+import { printOnceOrWatch, watchOption } from "../../shared/watch.ts";
 
-export const count: Command = defineCommand({
-  args: [{ name: "address", help: CALL_ADDRESS_HELP, optional: true }],
+export const count: CliCommand = defineCommand({
+  args: [{ name: "address", help: CALL_SELECTOR_HELP, optional: true }],
   options: {
-    by: stringOption("GROUP", `${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}NAME; default status`),
-    ...filterOptions,
+    by: stringFlag(
+      "GROUP",
+      `${COUNT_GROUP_BY_FIELDS.join(", ")}, or ${GROUP_BY_TAG_PREFIX}NAME; default status`,
+    ),
+    ...callFilterFlags,
     ...watchOption,
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast invocations count", help: "count the invocations in each status" },
@@ -40,18 +43,18 @@ export const count: Command = defineCommand({
   ],
   async run({ args, options, out, client }) {
     const by = parseGrouping(options.by ?? "status");
-    const selection = await selectInvocations(args, options, { client, now: out.now });
+    const selection = await readCallSelection(args, options, { client, now: out.now });
     if (selection.kind === "ids")
       throw usageError("Invocations cannot be counted by ID", {
-        hint: `Specify ${CALL_ADDRESS_HELP.slice(CALL_ADDRESS_HELP.indexOf("service"))}.`,
+        hint: `Specify ${CALL_SELECTOR_HELP.slice(CALL_SELECTOR_HELP.indexOf("service"))}.`,
       });
-    await showOrWatch(options.watch, { client, out }, async () => {
+    await printOnceOrWatch(options.watch, { client, out }, async () => {
       const counts = await client.admin.invocations.count(by, selection.filter);
       out.result(counts, () => {
         const rows = counts.items.map((item) => [groupName(item), String(item.count)]);
         if (rows.length > 0)
           out.table(
-            [{ title: by.replace(TAG_GROUP_PREFIX, "").toUpperCase(), shrinks: true }, { title: "COUNT" }],
+            [{ title: by.replace(GROUP_BY_TAG_PREFIX, "").toUpperCase(), shrinks: true }, { title: "COUNT" }],
             rows,
           );
         const { total, distinct } = counts;
@@ -65,16 +68,16 @@ export const count: Command = defineCommand({
 });
 
 function parseGrouping(text: string): CountedBy {
-  if (text.startsWith(TAG_GROUP_PREFIX)) return text as CountedBy;
-  const by = COUNT_GROUP_FIELDS.find((each) => each === text);
+  if (text.startsWith(GROUP_BY_TAG_PREFIX)) return text as CountedBy;
+  const by = COUNT_GROUP_BY_FIELDS.find((each) => each === text);
   if (by !== undefined) return by;
   throw usageError(`Invocations cannot be counted by "${text}"`, {
-    meant: { word: text, candidates: COUNT_GROUP_FIELDS },
-    hint: `Use one of ${COUNT_GROUP_FIELDS.join(", ")}, or ${TAG_GROUP_PREFIX}${text} to count by tag.`,
+    meant: { word: text, candidates: COUNT_GROUP_BY_FIELDS },
+    hint: `Use one of ${COUNT_GROUP_BY_FIELDS.join(", ")}, or ${GROUP_BY_TAG_PREFIX}${text} to count by tag.`,
   });
 }
 
-function groupName({ status, service, handler, deployment, reason, value }: InvocationCount): string {
+function groupName({ status, service, handler, deployment, reason, value }: InvocationGroupCount): string {
   if (handler !== undefined) return `${service}/${handler}`;
   return status ?? service ?? deployment ?? reason ?? value ?? "(none)";
 }

@@ -8,28 +8,28 @@ import {
   formatStepOutcome,
   escapeLine,
   formatTags,
-  TIME_SPENT_LABELS,
-  BREAKDOWN_ENTRIES_MAX,
-  timeSpent,
+  TIME_BREAKDOWN_LABELS,
+  TIME_BREAKDOWN_ENTRIES_MAX,
+  callTimeSpent,
   type AuditEntry,
   type FailureInfo,
   type InvocationDetail,
-  type InvocationEvent,
+  type InvocationEventInfo,
   type InvokedBy,
   type JournalEntryInfo,
-  type WaitInfo,
+  type CallWaitInfo,
 } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
-import { INVOCATION_HELP, resolveInvocationId } from "../../invocations/selection.ts";
-import { statusCell } from "../../invocations/summary-table.ts";
-import { fullTime, relativeTime, formatRetentionEnd } from "../../output/format-time.ts";
-import type { Output } from "../../output/output.ts";
-import { previewText } from "../../output/print-value.ts";
-import type { Cell } from "../../output/table.ts";
-import { showBlockers, showSlotHolders } from "../../shared/blocker-view.ts";
-import { showOrWatch, watchOption } from "../../shared/watch.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
+import { INVOCATION_ARGUMENT_HELP, resolveInvocationArgument } from "../../invocations/selection.ts";
+import { invocationStatusCell } from "../../invocations/summary-table.ts";
+import { formatTimeWithRelative, relativeTime, formatRetentionEnd } from "../../output/format-time.ts";
+import type { CliOutput } from "../../output/output.ts";
+import { formatValuePreview } from "../../output/print-value.ts";
+import type { CliCell } from "../../output/table.ts";
+import { printBlockingChain, showSlotHolders } from "../../shared/blocker-view.ts";
+import { printOnceOrWatch, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;
 /** The largest journal that is read in full just to compute the time breakdown. */
@@ -39,13 +39,13 @@ const EVENTS_SHOWN = 20;
 /** The maximum number of waits that the `reason` text mentions. */
 const NAMED_IN_REASON = 2;
 
-export const describe: Command = defineCommand({
-  args: [{ name: "invocation", help: INVOCATION_HELP }],
+export const describe: CliCommand = defineCommand({
+  args: [{ name: "invocation", help: INVOCATION_ARGUMENT_HELP }],
   options: {
     "full-journal": { type: "boolean", help: "show every entry of a long journal" },
-    entry: stringOption("N", "print only the full value or failure of this journal entry"),
+    entry: stringFlag("N", "print only the full value or failure of this journal entry"),
     ...watchOption,
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast invocations describe inv_1bcDe", help: "show the status and journal of an invocation" },
@@ -54,7 +54,7 @@ export const describe: Command = defineCommand({
   ],
   async run({ args: [provided = ""], options, out, client }) {
     const { invocations } = client.admin;
-    const invocation = await resolveInvocationId(provided, { client, out });
+    const invocation = await resolveInvocationArgument(provided, { client, out });
     if (options.entry !== undefined) {
       if (!/^\d+$/.test(options.entry))
         throw usageError("--entry must be a journal entry number (0 or greater)");
@@ -62,12 +62,12 @@ export const describe: Command = defineCommand({
       return;
     }
     const isFull = options["full-journal"];
-    await showOrWatch(options.watch, { client, out, invocation }, async () => {
+    await printOnceOrWatch(options.watch, { client, out, invocation }, async () => {
       const started = await invocations.get(invocation);
       const isTimed = !out.isJson && started.journalBytes <= TIMED_BYTES_MAX;
       const detail = await invocations.withJournal(
         started,
-        isFull ? Number.POSITIVE_INFINITY : isTimed ? BREAKDOWN_ENTRIES_MAX : 0,
+        isFull ? Number.POSITIVE_INFINITY : isTimed ? TIME_BREAKDOWN_ENTRIES_MAX : 0,
       );
       const [entries, audit] = out.isJson
         ? [[], []]
@@ -77,7 +77,7 @@ export const describe: Command = defineCommand({
           ]);
       out.result(detail, () => {
         show(detail, audit, out);
-        if (detail.blockedBy !== undefined) showBlockers(detail.blockedBy, out);
+        if (detail.blockedBy !== undefined) printBlockingChain(detail.blockedBy, out);
         if (detail.slotHolders !== undefined) showSlotHolders(detail.slotHolders, out);
         showJournal(detail, entries, out);
         showSteps(detail, entries, out);
@@ -113,7 +113,7 @@ async function fetchAudit({ admin }: Client, id: string): Promise<readonly Audit
 }
 
 /** Prints a payload as text, or in base64 if it is not valid UTF-8. */
-function printPayload(bytes: Uint8Array, out: Output): void {
+function printPayload(bytes: Uint8Array, out: CliOutput): void {
   const isText = isUtf8(bytes);
   const text = Buffer.from(bytes).toString(isText ? "utf8" : "base64");
   if (!isText) out.note("The value is binary and is printed as base64.");
@@ -126,25 +126,25 @@ function auditText({ action, target, detail, name, from, at, reason }: AuditEntr
   return escapeLine(`${name ?? from ?? "the server"} ${what}, ${relativeTime(at, now)}${why}`);
 }
 
-function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Output): void {
+function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: CliOutput): void {
   const { now } = out;
   const { attempt, retryCount } = detail;
   const retries = retryCount > 0 ? `, ${retryCount} failed since the last progress` : "";
   out.print(`${out.paint("bold", detail.id)}  ${escapeLine(detail.target)}`);
   out.print();
   out.fields([
-    ["Status", statusCell(detail)],
+    ["Status", invocationStatusCell(detail)],
     ["Reason", detail.reason === undefined ? undefined : escapeLine(detail.reason.text)],
     ["Cause", detail.blockedBy === undefined ? undefined : escapeLine(detail.blockedBy.text)],
-    ["Created", `${fullTime(detail.createdAt, now)} by ${callerText(detail.invokedBy)}`],
-    ["Scheduled", fullTime(detail.scheduledAt, now)],
-    ["Started", fullTime(detail.startedAt, now)],
-    ["Deadline", fullTime(detail.deadline, now)],
-    ["Completed", fullTime(detail.completedAt, now)],
+    ["Created", `${formatTimeWithRelative(detail.createdAt, now)} by ${callerText(detail.invokedBy)}`],
+    ["Scheduled", formatTimeWithRelative(detail.scheduledAt, now)],
+    ["Started", formatTimeWithRelative(detail.startedAt, now)],
+    ["Deadline", formatTimeWithRelative(detail.deadline, now)],
+    ["Completed", formatTimeWithRelative(detail.completedAt, now)],
     ["Time", timeText(detail, now)],
     ["Retained until", formatRetentionEnd(detail.retentionUntil, now)],
     ["Attempt", attempt > 0 ? `${attempt}${retries}` : undefined],
-    ["Next retry", fullTime(detail.nextRetryAt, now)],
+    ["Next retry", formatTimeWithRelative(detail.nextRetryAt, now)],
     ["Deployment", detail.deployment],
     ...formatTags(detail.tags).map((tag) => ["Tag", escapeLine(tag)] as const),
     ["Scope", detail.scope],
@@ -178,9 +178,9 @@ function show(detail: InvocationDetail, audit: readonly AuditEntry[], out: Outpu
  */
 function timeText(detail: InvocationDetail, now: number): string | undefined {
   if (detail.breaks === undefined || !detail.journalKept) return undefined;
-  const { totalMs, parts } = timeSpent(detail, detail.journal, now);
+  const { totalMs, parts } = callTimeSpent(detail, detail.journal, now);
   if (parts.length === 0) return undefined;
-  const named = parts.map(({ kind, ms }) => `${TIME_SPENT_LABELS[kind]} ${formatDuration(ms, 2)}`);
+  const named = parts.map(({ kind, ms }) => `${TIME_BREAKDOWN_LABELS[kind]} ${formatDuration(ms, 2)}`);
   return `${formatDuration(totalMs, 2)}: ${named.join(", ")}`;
 }
 
@@ -210,11 +210,11 @@ function callerText(invokedBy: InvokedBy | undefined): string {
  * Returns everything that the invocation is waiting for, or an empty list if the `reason` text already mentions all of it.
  * Older servers send no `reason`.
  */
-function listWaits({ reason, waitingFor = [] }: InvocationDetail): readonly WaitInfo[] {
+function listWaits({ reason, waitingFor = [] }: InvocationDetail): readonly CallWaitInfo[] {
   return reason === undefined || waitingFor.length > NAMED_IN_REASON ? waitingFor : [];
 }
 
-function waitText(wait: WaitInfo, now: number): string {
+function waitText(wait: CallWaitInfo, now: number): string {
   const until = relativeTime(wait.until, now);
   const since = relativeTime(wait.since, now);
   return `${wait.detail}, since ${since ?? "its start"}${until === undefined ? "" : `, ends ${until}`}`;
@@ -224,7 +224,7 @@ function failureCell(
   failure: FailureInfo | undefined,
   detail: InvocationDetail,
   now?: number,
-): Cell | undefined {
+): CliCell | undefined {
   if (failure === undefined) return undefined;
   const { message, errorCode, code, hint, at, relatedEntry = findFailureOrigin(failure, detail) } = failure;
   const when = now === undefined ? undefined : relativeTime(at, now);
@@ -263,7 +263,7 @@ function positionText(
 function showJournal(
   { journalKept, journalEntries, status }: InvocationDetail,
   entries: readonly JournalEntryInfo[],
-  out: Output,
+  out: CliOutput,
 ): void {
   if (!journalKept) {
     out.print();
@@ -288,14 +288,14 @@ function showJournal(
   );
 }
 
-function journalRow(entry: JournalEntryInfo, hasEnded: boolean, now: number): readonly Cell[] {
+function journalRow(entry: JournalEntryInfo, hasEnded: boolean, now: number): readonly CliCell[] {
   const { index, commandIndex, type, name, detail, at } = entry;
   const what = detail ?? name ?? "";
   const number = commandIndex === undefined ? "" : String(commandIndex);
   return [String(index), number, type, what, relativeTime(at, now) ?? "", resultCell(entry, hasEnded)];
 }
 
-function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
+function resultCell(entry: JournalEntryInfo, hasEnded: boolean): CliCell {
   const { failure, value, completed, completedBy, stepFailures, lastStepFailure } = entry;
   if (failure !== undefined) return { text: failure.message, style: "red" };
   if (completed === false) {
@@ -307,7 +307,7 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
       ? { text: `no result${failures}`, style: "dim" }
       : { text: `pending${failures}`, style: "yellow" };
   }
-  if (value !== undefined) return previewText(value);
+  if (value !== undefined) return formatValuePreview(value);
   return completedBy === undefined ? "" : `see ${completedBy}`;
 }
 
@@ -315,7 +315,7 @@ function resultCell(entry: JournalEntryInfo, hasEnded: boolean): Cell {
 function showSteps(
   { id, restartedAs }: InvocationDetail,
   entries: readonly JournalEntryInfo[],
-  out: Output,
+  out: CliOutput,
 ): void {
   const hasOutcomes = entries.some(({ outcome }) => outcome !== undefined);
   const steps = entries.filter((entry) => (formatExecutionCount(entry) ?? entry.outcome) !== undefined);
@@ -334,7 +334,7 @@ function showSteps(
   out.print(`\nTo record an unknown outcome as no-effect, done or undone: ${command}`);
 }
 
-function showEvents(events: readonly InvocationEvent[], out: Output): void {
+function showEvents(events: readonly InvocationEventInfo[], out: CliOutput): void {
   if (events.length === 0) return;
   out.heading("Events");
   const visible = events.slice(-EVENTS_SHOWN);

@@ -1,22 +1,16 @@
-import { toSingleLine, tagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
+import { toSingleLine, pickTagColumns, type FailureGroupInfo, type FailureReport } from "@holdfast/protocol";
 
-import {
-  type Command,
-  connectionOptions,
-  defineCommand,
-  stringOption,
-  definedFields,
-} from "../../command.ts";
-import { filterOptions, readInstant } from "../../invocations/filter-options.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag, definedFields } from "../../command.ts";
+import { callFilterFlags, parseTimeFlag } from "../../invocations/filter-options.ts";
 import { relativeTime } from "../../output/format-time.ts";
-import type { ItemColumn, Output } from "../../output/output.ts";
-import { readTags } from "../../shared/tags.ts";
-import { showOrWatch, watchOption } from "../../shared/watch.ts";
+import type { CliListColumn, CliOutput } from "../../output/output.ts";
+import { parseTagArguments } from "../../shared/tags.ts";
+import { printOnceOrWatch, watchOption } from "../../shared/watch.ts";
 
 const DAY = "24h";
 const VALUES_SHOWN = 3;
 
-export const failures: Command = defineCommand({
+export const failures: CliCommand = defineCommand({
   description:
     "Includes invocations that failed permanently, are being retried, or are paused. Failures are grouped by handler, step " +
     "and message, ignoring IDs, numbers, addresses and quoted values. INTRODUCED BY is the deployment in which the failure first appeared. " +
@@ -24,13 +18,13 @@ export const failures: Command = defineCommand({
     "Each tag column shows the number of affected values and the most frequent ones.",
   args: [{ name: "address", help: "service, or service/handler", optional: true }],
   options: {
-    after: stringOption(
+    after: stringFlag(
       "TIME",
       `only failures after this time, or newer than a duration such as 2h; default ${DAY}`,
     ),
-    tag: filterOptions.tag,
+    tag: callFilterFlags.tag,
     ...watchOption,
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast invocations failures", help: "show failures from the last 24 hours" },
@@ -42,24 +36,24 @@ export const failures: Command = defineCommand({
   ],
   async run({ args, options, out, client }) {
     const [service, handler] = args[0]?.split("/") ?? [];
-    await showOrWatch(options.watch, { client, out }, async () => {
+    await printOnceOrWatch(options.watch, { client, out }, async () => {
       const report = await client.admin.invocations.failures({
         ...definedFields({ service, handler }),
-        ...(options.tag.length === 0 ? {} : { tags: readTags(options.tag, "--tag customer=ada") }),
-        after: new Date(readInstant(options.after ?? DAY, "--after", out.now)),
+        ...(options.tag.length === 0 ? {} : { tags: parseTagArguments(options.tag, "--tag customer=ada") }),
+        after: new Date(parseTimeFlag(options.after ?? DAY, "--after", out.now)),
       });
       out.result(report, () => show(report, out));
     });
   },
 });
 
-function show({ items, completeSince, isOld }: FailureReport, out: Output): void {
-  const columns: ReadonlyArray<ItemColumn<FailureGroupInfo>> = [
+function show({ items, completeSince, isOld }: FailureReport, out: CliOutput): void {
+  const columns: ReadonlyArray<CliListColumn<FailureGroupInfo>> = [
     ["COUNT", ({ count }) => count, "right"],
     ["IN FLIGHT", ({ open }) => open, "right"],
     ["LOCATION", locationText, "shrinks"],
     ["MESSAGE", ({ message }) => toSingleLine(message), "shrinks"],
-    ...tagColumns(items).map((name): ItemColumn<FailureGroupInfo> => [
+    ...pickTagColumns(items).map((name): CliListColumn<FailureGroupInfo> => [
       name.toUpperCase(),
       (group) => valuesText(group, name),
       "shrinks",

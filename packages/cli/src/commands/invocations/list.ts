@@ -8,28 +8,28 @@ import {
   type SortDirection,
 } from "@holdfast/protocol";
 
-import { type Command, connectionOptions, defineCommand, stringOption } from "../../command.ts";
-import { filterOptions } from "../../invocations/filter-options.ts";
+import { type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
+import { callFilterFlags } from "../../invocations/filter-options.ts";
 import {
-  CALL_ADDRESS_HELP,
-  selectInvocations,
+  CALL_SELECTOR_HELP,
+  readCallSelection,
   type InvocationSelection,
 } from "../../invocations/selection.ts";
-import { printInvocations, type InvocationColumn } from "../../invocations/summary-table.ts";
-import { readChoice, readCount } from "../../shared/option-parsers.ts";
+import { printInvocations, type ExtraInvocationColumn } from "../../invocations/summary-table.ts";
+import { parseChoice, readCount } from "../../shared/option-parsers.ts";
 import { PAGE_MAX, pagedItems } from "../../shared/paged-output.ts";
 
 const LIMIT_DEFAULT = 50;
 
-export const list: Command = defineCommand({
-  args: [{ name: "address", help: CALL_ADDRESS_HELP, optional: true, many: true }],
+export const list: CliCommand = defineCommand({
+  args: [{ name: "address", help: CALL_SELECTOR_HELP, optional: true, many: true }],
   options: {
-    ...filterOptions,
-    sort: stringOption("COLUMN", `${INVOCATION_SORTS.join(", ")}; default created`),
-    order: stringOption("ORDER", "asc or desc; default: desc for times and durations, asc for text"),
+    ...callFilterFlags,
+    sort: stringFlag("COLUMN", `${INVOCATION_SORTS.join(", ")}; default created`),
+    order: stringFlag("ORDER", "asc or desc; default: desc for times and durations, asc for text"),
     limit: { type: "string", short: "n", value: "N", help: `show at most N; default ${LIMIT_DEFAULT}` },
     all: { type: "boolean", short: "a", help: "show all matching invocations" },
-    ...connectionOptions,
+    ...connectFlags,
   },
   examples: [
     { line: "holdfast invocations list", help: "list the most recent invocations" },
@@ -53,13 +53,13 @@ export const list: Command = defineCommand({
     },
   ],
   async run({ args, options, out, client }) {
-    const selection = await selectInvocations(args, options, { client, now: out.now });
+    const selection = await readCallSelection(args, options, { client, now: out.now });
     const limit = options.all ? Number.POSITIVE_INFINITY : readCount(options.limit, "--limit", LIMIT_DEFAULT);
     const { sort, order } = options;
     // Send the sort options only if the user specified them, because older servers reject them.
     const sorting = {
-      ...(sort === undefined ? {} : { sort: readChoice(INVOCATION_SORTS, sort, "--sort") }),
-      ...(order === undefined ? {} : { order: readChoice(SORT_DIRECTIONS, order, "--order") }),
+      ...(sort === undefined ? {} : { sort: parseChoice(INVOCATION_SORTS, sort, "--sort") }),
+      ...(order === undefined ? {} : { order: parseChoice(SORT_DIRECTIONS, order, "--order") }),
     };
     const extras = extraColumns(selection, sorting.sort);
     const rows: InvocationSummary[] = [];
@@ -88,7 +88,7 @@ type ListView = { readonly sort?: InvocationSort; readonly order?: SortDirection
 function extraColumns(
   selection: InvocationSelection,
   sort: InvocationSort | undefined,
-): readonly InvocationColumn[] {
+): readonly ExtraInvocationColumn[] {
   const { longerThan, shorterThan } = selection.kind === "filter" ? selection.filter : {};
   return [
     ...(sort === "duration" || (longerThan ?? shorterThan) !== undefined ? (["duration"] as const) : []),

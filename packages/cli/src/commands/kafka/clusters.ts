@@ -4,8 +4,8 @@ import { resolve } from "node:path";
 import { describeError, type KafkaClusterInfo } from "@holdfast/protocol";
 
 import { usageError } from "../../cli-error.ts";
-import { mutationOptions, connectionOptions, defineCommand, type Command } from "../../command.ts";
-import { readProperties } from "./properties.ts";
+import { mutationFlags, connectFlags, defineCommand, type CliCommand } from "../../command.ts";
+import { parseKafkaProperties } from "./properties.ts";
 
 const NAME = { name: "name", help: "cluster name" } as const;
 
@@ -16,13 +16,13 @@ async function readLines(path: string): Promise<string[]> {
   return text.split("\n").filter((line) => !/^\s*(#|$)/.test(line));
 }
 
-function saveCommand(verb: "create" | "update", description: string): Command {
+function saveCommand(verb: "create" | "update", description: string): CliCommand {
   return defineCommand({
     description,
     args: [NAME, { name: "properties", help: "client properties as NAME=VALUE", optional: true, many: true }],
     options: {
       file: { type: "string", short: "f", value: "FILE", help: "read properties from a file, one per line" },
-      ...mutationOptions,
+      ...mutationFlags,
     },
     examples: [
       {
@@ -35,7 +35,7 @@ function saveCommand(verb: "create" | "update", description: string): Command {
       const lines =
         options.file === undefined ? [] : await readLines(resolve(environment.directory, options.file));
       const { kafkaClusters } = admin;
-      const cluster = await kafkaClusters[verb](name, readProperties([...lines, ...pairs]));
+      const cluster = await kafkaClusters[verb](name, parseKafkaProperties([...lines, ...pairs]));
       out.result(cluster, () => {
         out.print(`${name} ${verb}d`);
         out.warnings(cluster.info.map(({ message }) => message));
@@ -44,11 +44,11 @@ function saveCommand(verb: "create" | "update", description: string): Command {
   });
 }
 
-export const create: Command = saveCommand(
+export const create: CliCommand = saveCommand(
   "create",
   "The server does not connect until a subscription uses the cluster.",
 );
-export const update: Command = saveCommand(
+export const update: CliCommand = saveCommand(
   "update",
   "Replaces all properties. The value *** keeps the stored value.",
 );
@@ -59,8 +59,8 @@ function propertiesText({ properties }: KafkaClusterInfo): string {
     .join(" ");
 }
 
-export const list: Command = defineCommand({
-  options: connectionOptions,
+export const list: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [{ line: "holdfast kafka-clusters list", help: "list the clusters without their credentials" }],
   async run({ out, admin }) {
     const items = await admin.kafkaClusters.list();
@@ -76,11 +76,11 @@ export const list: Command = defineCommand({
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   args: [NAME],
   options: {
     force: { type: "boolean", help: "delete the cluster even if subscriptions use it" },
-    ...mutationOptions,
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast kafka-clusters delete main", help: "delete a cluster that is no longer used" },

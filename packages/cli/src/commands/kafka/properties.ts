@@ -3,7 +3,7 @@ import type { KafkaProperties } from "@holdfast/protocol";
 import { usageError } from "../../cli-error.ts";
 
 /** Parses NAME=VALUE pairs. The error does not quote the text, because it may be a credential. */
-export function readProperties(pairs: readonly string[]): KafkaProperties {
+export function parseKafkaProperties(pairs: readonly string[]): KafkaProperties {
   return Object.fromEntries(
     pairs.map((pair, index) => {
       const at = pair.indexOf("=");

@@ -1,17 +1,11 @@
 import type { SubscriptionDetail, SubscriptionInfo } from "@holdfast/protocol";
 
-import {
-  mutationOptions,
-  type Command,
-  connectionOptions,
-  defineCommand,
-  stringOption,
-} from "../../command.ts";
+import { mutationFlags, type CliCommand, connectFlags, defineCommand, stringFlag } from "../../command.ts";
 import { relativeTime } from "../../output/format-time.ts";
-import type { ItemColumn, Output } from "../../output/output.ts";
-import { readProperties } from "./properties.ts";
+import type { CliListColumn, CliOutput } from "../../output/output.ts";
+import { parseKafkaProperties } from "./properties.ts";
 
-const COLUMNS: ReadonlyArray<ItemColumn<SubscriptionInfo>> = [
+const COLUMNS: ReadonlyArray<CliListColumn<SubscriptionInfo>> = [
   ["ID", ({ id }) => id],
   ["SOURCE", ({ source }) => source.replace("kafka://", "")],
   ["SINK", ({ sink }) => sink.replace("service://", "")],
@@ -26,14 +20,14 @@ function withScheme(scheme: string, address: string): string {
   return address.includes("://") ? address : `${scheme}://${address}`;
 }
 
-export const create: Command = defineCommand({
+export const create: CliCommand = defineCommand({
   description: "Repeating the command with the same arguments changes nothing.",
   args: [
     { name: "source", help: "CLUSTER/TOPIC" },
     { name: "sink", help: "SERVICE/HANDLER" },
     { name: "options", help: "options as NAME=VALUE", optional: true, many: true },
   ],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [
     {
       line: "holdfast subscriptions create main/orders cart/add auto.offset.reset=earliest",
@@ -44,7 +38,7 @@ export const create: Command = defineCommand({
     const created = await admin.subscriptions.create({
       source: withScheme("kafka", source),
       sink: withScheme("service", sink),
-      options: readProperties(pairs),
+      options: parseKafkaProperties(pairs),
     });
     out.result(created, () => {
       out.print(`${created.id} sends ${created.source} to ${created.sink}`);
@@ -62,8 +56,8 @@ export const create: Command = defineCommand({
   },
 });
 
-export const list: Command = defineCommand({
-  options: connectionOptions,
+export const list: CliCommand = defineCommand({
+  options: connectFlags,
   examples: [
     { line: "holdfast subscriptions list", help: "show the lag and last error of each subscription" },
   ],
@@ -74,9 +68,9 @@ export const list: Command = defineCommand({
   },
 });
 
-export const describe: Command = defineCommand({
+export const describe: CliCommand = defineCommand({
   args: [ID],
-  options: connectionOptions,
+  options: connectFlags,
   examples: [
     { line: "holdfast subscriptions describe sub_1…", help: "show the group and the failed records" },
   ],
@@ -86,7 +80,7 @@ export const describe: Command = defineCommand({
   },
 });
 
-function show(detail: SubscriptionDetail, out: Output): void {
+function show(detail: SubscriptionDetail, out: CliOutput): void {
   const { id, source, sink, status, options, lastError } = detail;
   out.print(`${id} sends ${source} to ${sink} (${status})`);
   out.print(`Group: ${detail.groupId}`);
@@ -123,13 +117,13 @@ function show(detail: SubscriptionDetail, out: Output): void {
   out.warnings(detail.warnings);
 }
 
-export const update: Command = defineCommand({
+export const update: CliCommand = defineCommand({
   description:
     "The subscription keeps its position, so no record is skipped or repeated. Invocations that have started keep their handler.",
   args: [ID, { name: "options", help: "options to set, as NAME=VALUE", optional: true, many: true }],
   options: {
-    sink: stringOption("SERVICE/HANDLER", "send all further records to this handler"),
-    ...mutationOptions,
+    sink: stringFlag("SERVICE/HANDLER", "send all further records to this handler"),
+    ...mutationFlags,
   },
   examples: [
     { line: "holdfast subscriptions update sub_1… --sink basket/add", help: "follow a renamed service" },
@@ -137,7 +131,7 @@ export const update: Command = defineCommand({
   async run({ args: [id = "", ...pairs], options, out, admin }) {
     const updated = await admin.subscriptions.update(id, {
       ...(options.sink === undefined ? {} : { sink: withScheme("service", options.sink) }),
-      ...(pairs.length === 0 ? {} : { options: readProperties(pairs) }),
+      ...(pairs.length === 0 ? {} : { options: parseKafkaProperties(pairs) }),
     });
     out.result(updated, () => {
       out.print(`${updated.id} sends ${updated.source} to ${updated.sink}`);
@@ -146,11 +140,11 @@ export const update: Command = defineCommand({
   },
 });
 
-const remove: Command = defineCommand({
+const remove: CliCommand = defineCommand({
   description:
     "Prints the subscription's consumer group. To continue at the same position, pass exactly that group as group.id to the new subscription. Invocations that have started keep running.",
   args: [ID],
-  options: mutationOptions,
+  options: mutationFlags,
   examples: [{ line: "holdfast subscriptions delete sub_1…", help: "stop reading the topic" }],
   async run({ args: [id = ""], out, admin }) {
     const deleted = await admin.subscriptions.delete(id);

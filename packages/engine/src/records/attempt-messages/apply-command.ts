@@ -1,86 +1,86 @@
 /** Dispatches each command to its own function. */
-import { isInheritedEffect, MessageType, type Message } from "@holdfast/protocol";
+import { isInheritedAsApplied, MessageType, type ProtocolMessage } from "@holdfast/protocol";
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { attachInvocation, getInvocationOutput } from "./attach.ts";
-import { callHandler, sendToHandler, takePreassignedId } from "./call.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
-import { emitEventCommand, awaitEvent } from "./event.ts";
-import { appendList, readList } from "./list.ts";
-import { completePromise, getPromise, peekPromiseCommand } from "./promise.ts";
+import { applyAttachCommand, applyGetOutputCommand } from "./attach.ts";
+import { applyCall, applySend, takePreassignedId } from "./call.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
+import { applyEmitCommand, applyAwaitEvent } from "./event.ts";
+import { applyAppendList, applyReadList } from "./list.ts";
+import { applyCompletePromiseCommand, applyGetPromise, applyPeekPromiseCommand } from "./promise.ts";
 import { applyReschedule } from "./reschedule.ts";
-import { completeAwakeable, sendSignalCommand } from "./signal.ts";
+import { applyCompleteAwakeableCommand, applySendSignal } from "./signal.ts";
 import {
   clearAllState,
-  clearState,
-  getLazyState,
-  getLazyStateKeys,
-  readEagerState,
-  setState,
+  applyClearState,
+  applyGetLazyState,
+  applyGetLazyStateKeysCommand,
+  applyGetEagerStateCommand,
+  applySetState,
 } from "./state.ts";
-import { applyRun, applySleep, applyOutput } from "./steps.ts";
-import { stopCalls } from "./stop-calls.ts";
-import { writeStream } from "./stream.ts";
+import { applyRun, applySleep, applyOutputCommand } from "./steps.ts";
+import { applyCancelCallsCommand } from "./stop-calls.ts";
+import { applyWriteStream } from "./stream.ts";
 
 /**
- * Applies a command. Each command's function calls `recordCommand` after validating the command and before appending any other
+ * Applies a command. Each command's function calls `appendCommandToJournal` after validating the command and before appending any other
  * entry. A command's entry therefore always precedes its completion, and a rejected command adds nothing to the journal.
  */
-export function applyCommand(attempt: CommandContext, message: Message): Rejection | undefined {
-  if (isInheritedEffect(message)) return recordKept(attempt, message);
+export function applyCommand(attempt: CommandContext, message: ProtocolMessage): Rejection | undefined {
+  if (isInheritedAsApplied(message)) return recordKept(attempt, message);
   switch (message.type) {
     case MessageType.Output:
-      return applyOutput(attempt, message);
+      return applyOutputCommand(attempt, message);
     case MessageType.Run:
       return applyRun(attempt, message);
     case MessageType.Sleep:
       return applySleep(attempt, message);
     case MessageType.SetState:
-      return setState(attempt, message);
+      return applySetState(attempt, message);
     case MessageType.ClearState:
-      return clearState(attempt, message);
+      return applyClearState(attempt, message);
     case MessageType.ClearAllState:
       return clearAllState(attempt);
     case MessageType.GetLazyState:
-      return getLazyState(attempt, message);
+      return applyGetLazyState(attempt, message);
     case MessageType.GetLazyStateKeys:
-      return getLazyStateKeys(attempt, message);
+      return applyGetLazyStateKeysCommand(attempt, message);
     case MessageType.GetEagerState:
     case MessageType.GetEagerStateKeys:
-      return readEagerState(attempt);
+      return applyGetEagerStateCommand(attempt);
     case MessageType.Call:
-      return callHandler(attempt, message);
+      return applyCall(attempt, message);
     case MessageType.OneWayCall:
-      return sendToHandler(attempt, message);
+      return applySend(attempt, message);
     case MessageType.GetPromise:
-      return getPromise(attempt, message);
+      return applyGetPromise(attempt, message);
     case MessageType.PeekPromise:
-      return peekPromiseCommand(attempt, message);
+      return applyPeekPromiseCommand(attempt, message);
     case MessageType.CompletePromise:
-      return completePromise(attempt, message);
+      return applyCompletePromiseCommand(attempt, message);
     case MessageType.SendSignal:
-      return sendSignalCommand(attempt, message);
+      return applySendSignal(attempt, message);
     case MessageType.CompleteAwakeable:
-      return completeAwakeable(attempt, message);
+      return applyCompleteAwakeableCommand(attempt, message);
     case MessageType.AttachInvocation:
-      return attachInvocation(attempt, message);
+      return applyAttachCommand(attempt, message);
     case MessageType.GetInvocationOutput:
-      return getInvocationOutput(attempt, message);
+      return applyGetOutputCommand(attempt, message);
     case MessageType.Reschedule:
       return applyReschedule(attempt, message);
     case MessageType.WriteStream:
-      return writeStream(attempt, message);
+      return applyWriteStream(attempt, message);
     case MessageType.AppendList:
-      return appendList(attempt, message);
+      return applyAppendList(attempt, message);
     case MessageType.ReadList:
-      return readList(attempt, message);
+      return applyReadList(attempt, message);
     case MessageType.EmitEvent:
-      return emitEventCommand(attempt, message);
+      return applyEmitCommand(attempt, message);
     case MessageType.RequestEvent:
-      return awaitEvent(attempt, message);
+      return applyAwaitEvent(attempt, message);
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return stopCalls(attempt, message);
+      return applyCancelCallsCommand(attempt, message);
     default:
       return {
         code: "protocol-violation",
@@ -89,8 +89,8 @@ export function applyCommand(attempt: CommandContext, message: Message): Rejecti
   }
 }
 
-function recordKept(attempt: CommandContext, { type }: Message): undefined {
+function recordKept(attempt: CommandContext, { type }: ProtocolMessage): undefined {
   // The proposer has provided an entry for every event.
   if (type === MessageType.EmitEvent) takePreassignedId(attempt);
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
 }

@@ -3,29 +3,29 @@ import type {
   AttachInvocationCommand,
   Failure,
   GetInvocationOutputCommand,
-  InvocationTarget,
+  AttachTarget,
   Result,
 } from "@holdfast/protocol";
 
 import { callRoutingKey } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
-import { addWaiter } from "../../rules/calls/waiters.ts";
+import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { codedFailure } from "../../rules/core/rejections.ts";
+import { failureOfCode } from "../../rules/core/rejections.ts";
 import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import { takePreassignedId } from "./call.ts";
-import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
-import { sendRemoteRequest } from "./remote-call.ts";
-import { openOperation, rejectReusedId } from "./steps.ts";
+import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { sendPartitionRequest } from "./remote-call.ts";
+import { addOpenOperation, rejectReusedOpId } from "./steps.ts";
 
-const NOT_FOUND: Failure = codedFailure(404, "invocation-not-found", "not found");
+const NOT_FOUND: Failure = failureOfCode(404, "invocation-not-found", "not found");
 
 /**
  * Resolves the target's id. Workflow runs are looked up here, because the proposer cannot know about a run that an earlier
  * command in the same record starts.
  */
-function resolveTargetId(attempt: CommandContext, target: InvocationTarget): string {
+function resolveTargetId(attempt: CommandContext, target: AttachTarget): string {
   const { tables } = attempt.context;
   const proposed = takePreassignedId(attempt);
   if (target.kind !== "workflow" || !tables.hasBehavior("attachToCurrentRun")) return proposed;
@@ -47,52 +47,52 @@ function forward(
       ? partitions.remoteOwnerOf(id)
       : partitions.remoteOwnerAt(callRoutingKey(partitions.placement, workflow));
   if (to !== undefined)
-    sendRemoteRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow });
+    sendPartitionRequest(attempt, to, { kind, completionId }, { kind: "lookup", id, workflow });
   return to !== undefined;
 }
 
 /** Returns the outcome of an invocation, a void result if it is in flight, or a failure if it does not exist. */
-export function invocationOutput(row: Readonly<Invocation> | undefined): Result {
+export function invocationOutputResult(row: Readonly<Invocation> | undefined): Result {
   return row === undefined ? { kind: "failure", failure: NOT_FOUND } : (row.result ?? { kind: "void" });
 }
 
-export function attachInvocation(
+export function applyAttachCommand(
   attempt: CommandContext,
   command: AttachInvocationCommand,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const { completionId } = command;
-  const rejection = rejectReusedId(row, completionId);
+  const rejection = rejectReusedOpId(row, completionId);
   if (rejection !== undefined) return rejection;
   const id = resolveTargetId(attempt, command.target);
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   if (forward(attempt, "attach", command, id)) return undefined;
   const target = context.tables.invocations.get(id);
   if (target === undefined || target.result !== undefined) {
-    completeCommandNow(attempt, command, invocationOutput(target));
+    completeCommandNow(attempt, command, invocationOutputResult(target));
     return undefined;
   }
   const failure = findDeadlock(context, row, target, { kind: "attach", completionId, isCreated: false });
   if (failure !== undefined) {
     completeCommandNow(attempt, command, { kind: "failure", failure });
   } else {
-    openOperation(row, completionId, { kind: "attach", detail: id, since: context.at, timer: "" });
-    addWaiter(context.tables, id, { id: row.id, completionId, kind: "attach" });
+    addOpenOperation(row, completionId, { kind: "attach", detail: id, since: context.at, timer: "" });
+    addCallWaiter(context.tables, id, { id: row.id, completionId, kind: "attach" });
   }
   return undefined;
 }
 
-export function getInvocationOutput(
+export function applyGetOutputCommand(
   attempt: CommandContext,
   command: GetInvocationOutputCommand,
 ): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectReusedId(row, command.completionId);
+  const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
   const id = resolveTargetId(attempt, command.target);
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   if (forward(attempt, "output", command, id)) return undefined;
-  const result = invocationOutput(context.tables.invocations.get(id));
+  const result = invocationOutputResult(context.tables.invocations.get(id));
   completeCommandNow(attempt, command, result);
   return undefined;
 }

@@ -10,36 +10,36 @@ import {
   ErrorBehavior,
   type ErrorMessage,
   getCompletionId,
-  INCOMPATIBLE_CODE,
-  JOURNAL_MISMATCH,
-  type Message,
+  INCOMPATIBLE_ERROR_CODE,
+  JOURNAL_MISMATCH_CODE,
+  type ProtocolMessage,
   MessageType,
   messageTypeName,
   type ProposeSchemaNoteMessage,
-  PROTOCOL_VIOLATION,
+  PROTOCOL_VIOLATION_CODE,
   ProtocolError,
   type ProtocolErrorReason,
   type Result,
-  SCHEMA_SIGNAL,
+  SCHEMA_SIGNAL_INDEX,
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
 import type { ApplyOutcome } from "../../effect.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../log-record.ts";
-import type { AwaitingSet, Invocation, JournalEntry } from "../../rows.ts";
-import { pendingStop } from "../../rules/calls/pending-stops.ts";
+import type { AwaitedIds, Invocation, JournalEntry } from "../../rows.ts";
+import { pendingCancel } from "../../rules/calls/pending-stops.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { rejectStaleAttempt } from "../../rules/core/rejections.ts";
-import { storeHandlerTags } from "../../rules/core/tags.ts";
-import { timeAfter } from "../../rules/core/timers.ts";
+import { storeComputedTags } from "../../rules/core/tags.ts";
+import { recordTimePlus } from "../../rules/core/timers.ts";
 import { needlessSuspensionText } from "../../rules/core/versioned-error-texts.ts";
 import { recordBreakerResponse } from "../../rules/deployments/circuit-breaker.ts";
-import { uncountReleaseStall, countReleaseStall } from "../../rules/deployments/release-outcomes.ts";
+import { uncountStalledOnRelease, countStalledOnRelease } from "../../rules/deployments/release-outcomes.ts";
 import {
-  cleanupJournalLimits,
+  journalLimitsDuringCleanup,
   exceedsJournalLimits,
   journalLimits,
-  journalTooLong,
+  journalFullError,
   mayJournalBeFull,
   pendingStepNames,
   withJournalMargin,
@@ -47,22 +47,22 @@ import {
 import {
   appendNotification,
   hasAwaitedNotification,
-  hasNewEntries,
-  recordRunResult,
-  recordSignal,
+  hasJournalGrown,
+  recordStepResult,
+  markSignalInRow,
 } from "../../rules/journal/journal.ts";
 import {
   failAttempt,
   resetFailureCounts,
-  resumeLater,
+  scheduleBackoffResume,
   suspendInvocation,
 } from "../../rules/lifecycle/attempt-end.ts";
 import { completeInvocation } from "../../rules/lifecycle/completion.ts";
-import { failInvalidEvents } from "../../rules/lifecycle/invalid-events.ts";
-import { killEarly } from "../../rules/lifecycle/kill-tree.ts";
-import { isInvalidKey } from "../../rules/lifecycle/submit.ts";
+import { failInvalidBatchedEvents } from "../../rules/lifecycle/invalid-events.ts";
+import { killAheadOfPropagation } from "../../rules/lifecycle/kill-tree.ts";
+import { isInvalidKeyRejection } from "../../rules/lifecycle/submit.ts";
 import { closeStepOutput } from "../../rules/streams/streams.ts";
-import { hasBehavior } from "../../versions.ts";
+import { isBehaviorOn } from "../../versions.ts";
 import { applyCommand } from "./apply-command.ts";
 import type { CommandContext } from "./command-context.ts";
 import { writeStepOutput } from "./stream.ts";
@@ -81,8 +81,8 @@ export function applyAttemptMessages(context: ApplyContext, record: AttemptMessa
     return rejectStaleAttempt(record.id, record.attempt);
   }
   // A descendant of a killed invocation must not record anything, even if no slice has reached it yet.
-  if (pendingStop(context.tables, known) === "kill") {
-    killEarly(context, known);
+  if (pendingCancel(context.tables, known) === "kill") {
+    killAheadOfPropagation(context, known);
     return OK;
   }
   const row = context.tables.invocations.edit(record.id);
@@ -116,7 +116,7 @@ function applyMessages(context: ApplyContext, row: Invocation, record: AttemptMe
     if (row.status !== "running" || row.attempt !== record.attempt) return;
   }
   if (attempt.hasOverfilled && pendingStepNames(row).length === 0)
-    rejectMessage(context, row, journalTooLong(context.tables.settings, row));
+    rejectMessage(context, row, journalFullError(context.tables.settings, row));
 }
 
 function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection | undefined {
@@ -129,7 +129,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
     case MessageType.ProposeSchemaNote:
       return recordSchemaNote(context, row, message);
     case MessageType.SetTags:
-      storeHandlerTags(context.tables, row, message.tags);
+      storeComputedTags(context.tables, row, message.tags);
       return undefined;
     case MessageType.StepOutput:
       return writeStepOutput(attempt, message);
@@ -141,12 +141,12 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
       if (operation === undefined) return undefined;
       if (operation.kind !== "run") return rejectUnknownStep(message.completionId, operation.kind);
       closeStepOutput(context, row, "withdrawn", message.completionId);
-      countReleaseStall(context, row);
+      countStalledOnRelease(context, row);
       row.open.set(message.completionId, {
         ...operation,
         failures: message.failures,
         lastFailure: message.failure.message,
-        nextTryAt: timeAfter(context, message.nextDelayMs),
+        nextTryAt: recordTimePlus(context, message.nextDelayMs),
       });
       row.modifiedAt = context.at;
       return undefined;
@@ -156,7 +156,7 @@ function applyMessage(attempt: RecordContext, sent: SessionMessage): Rejection |
         attempt.hasOverfilled ||
         (exceedsJournalLimits(context.tables.settings, row) && pendingStepNames(row).length > 0)
       )
-        return journalTooLong(context.tables.settings, row);
+        return journalFullError(context.tables.settings, row);
       return suspendOn(context, row, message);
     case MessageType.Error:
       if (hasFailedInvalidEvents(attempt, message)) return undefined;
@@ -187,11 +187,11 @@ function hasFailedInvalidEvents(
   { invalidEvents }: ErrorMessage,
 ): boolean {
   if (invalidEvents === undefined) return false;
-  return failInvalidEvents(context, row, invalidEvents, JSON.parse(ids[nextId] ?? "[]") as string[]);
+  return failInvalidBatchedEvents(context, row, invalidEvents, JSON.parse(ids[nextId] ?? "[]") as string[]);
 }
 
 /** Omits the message type, so that the row in memory equals the row read back from a checkpoint. */
-function toAwaitingSet({ completions, signals, namedSignals }: SuspensionMessage): AwaitingSet {
+function toAwaitingSet({ completions, signals, namedSignals }: SuspensionMessage): AwaitedIds {
   return { completions, signals, namedSignals };
 }
 
@@ -199,7 +199,7 @@ function toAwaitingSet({ completions, signals, namedSignals }: SuspensionMessage
  * Decodes a message. The proposer has already decoded the message once, so decoding should not fail. If it does fail, every
  * replay rejects the message in the same way.
  */
-function decode({ type, body }: SessionMessage): Message | Rejection {
+function decode({ type, body }: SessionMessage): ProtocolMessage | Rejection {
   try {
     return decodeMessage(type, body);
   } catch (error) {
@@ -228,7 +228,7 @@ function suspendOn(
     // rejection that a replay would produce.
     return unreadable(MessageType.Suspension, "field-missing");
   }
-  if (hasAwaitedNotification(row, awaiting) && !hasNewEntries(context.tables, row)) {
+  if (hasAwaitedNotification(row, awaiting) && !hasJournalGrown(context.tables, row)) {
     // The next attempt would start with the same journal and suspend in the same way, in an endless busy loop.
     return { code: "protocol-violation", message: needlessSuspensionText(context.tables.settings) };
   }
@@ -238,14 +238,14 @@ function suspendOn(
     row.status === "suspended" &&
     context.tables.hasBehavior("provisionalSuspensionTimer")
   )
-    resumeLater(context, row, message.isBlocked === true);
+    scheduleBackoffResume(context, row, message.isBlocked === true);
   return undefined;
 }
 
 function applyCommandMessage(
   attempt: RecordContext,
   sent: SessionMessage,
-  message: Message,
+  message: ProtocolMessage,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const tooLong = rejectLongJournal(attempt, sent.body, message);
@@ -280,9 +280,9 @@ function proposeRunResult(
   if (operation?.kind !== "run") return rejectUnknownStep(completionId, operation?.kind);
   attempt.hasOverfilled ||= exceedsJournalLimits(context.tables.settings, row);
   closeStepOutput(context, row, result.kind === "failure" ? "withdrawn" : "recorded", completionId);
-  recordRunResult(context, row, completionId, result, attempt.hasOverfilled);
+  recordStepResult(context, row, completionId, result, attempt.hasOverfilled);
   resetFailureCounts(row);
-  uncountReleaseStall(context, row);
+  uncountStalledOnRelease(context, row);
   return undefined;
 }
 
@@ -312,16 +312,16 @@ function runResult(context: ApplyContext, row: Invocation, completionId: number)
 function rejectLongJournal(
   { context, row, messages }: RecordContext,
   { length }: Uint8Array,
-  command: Message,
+  command: ProtocolMessage,
 ): Rejection | undefined {
   const { settings } = context.tables;
   if (command.type === MessageType.Output || !mayJournalBeFull(settings, row, length)) return undefined;
   const limits = journalLimits(settings, row, command);
   const hasSteps = pendingStepNames(row).length > 0 || messages.some(({ type }) => type === MessageType.Run);
   const { entries, bytes } =
-    hasSteps && hasBehavior(settings, "journalMargin") ? withJournalMargin(limits) : limits;
+    hasSteps && isBehaviorOn(settings, "journalMargin") ? withJournalMargin(limits) : limits;
   if (row.journalLength < entries && row.journalBytes + length <= bytes) return undefined;
-  return journalTooLong(settings, row, length);
+  return journalFullError(settings, row, length);
 }
 
 /** Rejections that a retry cannot resolve, because the same code would be rejected again. */
@@ -349,7 +349,7 @@ function rejectMessage(context: ApplyContext, row: Invocation, rejection: Reject
     relatedCommandIndex: row.commandCount,
     relatedCommandName: "",
     behavior:
-      PERMANENT_REJECTIONS.has(rejection.code) || isInvalidKey(context, rejection)
+      PERMANENT_REJECTIONS.has(rejection.code) || isInvalidKeyRejection(context, rejection)
         ? ErrorBehavior.Pause
         : ErrorBehavior.Retry,
     retryDelayMs: -1,
@@ -359,9 +359,9 @@ function rejectMessage(context: ApplyContext, row: Invocation, rejection: Reject
 
 /** Maps the numeric code of an SDK's error to a code of the error catalogue and an HTTP status. */
 function classifyFailure({ tables }: ApplyContext, code: number): { code: string; status: number } {
-  if (code === JOURNAL_MISMATCH) return { code: "journal-mismatch", status: code };
-  if (code === PROTOCOL_VIOLATION) return { code: "protocol-violation", status: code };
-  if (code === INCOMPATIBLE_CODE && tables.hasBehavior("incompatibleCodeFailure"))
+  if (code === JOURNAL_MISMATCH_CODE) return { code: "journal-mismatch", status: code };
+  if (code === PROTOCOL_VIOLATION_CODE) return { code: "protocol-violation", status: code };
+  if (code === INCOMPATIBLE_ERROR_CODE && tables.hasBehavior("incompatibleCodeFailure"))
     return { code: "incompatible-code", status: 500 };
   return { code: "handler-error", status: code >= 400 && code <= 599 ? code : 500 };
 }
@@ -377,10 +377,10 @@ function recordSchemaNote(
   { note, result }: ProposeSchemaNoteMessage,
 ): Rejection | undefined {
   const { settings } = context.tables;
-  const { entries, bytes } = withJournalMargin(cleanupJournalLimits(settings));
-  if (row.journalLength >= entries || row.journalBytes >= bytes) return journalTooLong(settings, row);
-  const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL, note, result } as const;
-  recordSignal(row, signal);
+  const { entries, bytes } = withJournalMargin(journalLimitsDuringCleanup(settings));
+  if (row.journalLength >= entries || row.journalBytes >= bytes) return journalFullError(settings, row);
+  const signal = { type: MessageType.Signal, index: SCHEMA_SIGNAL_INDEX, note, result } as const;
+  markSignalInRow(row, signal);
   appendNotification(context, row, signal, "handler");
   return undefined;
 }

@@ -13,40 +13,40 @@ import { must } from "../../assert.ts";
 import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
 import { colocateId } from "../../partition-placement.ts";
-import type { InvokeMessage } from "../../partition-rows.ts";
+import type { RemoteInvoke } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
 import { findCallConflict, restartAncestors } from "../../rules/calls/call-conflicts.ts";
-import { getCallOwnership, setCallOwnership } from "../../rules/calls/call-ownership.ts";
+import { getCallCancelMode, setCallOwnershipMode } from "../../rules/calls/call-ownership.ts";
 import { calleeQueueOptions, setCallDeadline } from "../../rules/calls/deadlines.ts";
-import { addWaiter } from "../../rules/calls/waiters.ts";
+import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { cachedDigest, cacheDigest } from "../../rules/core/input-digest.ts";
-import { codedFailure } from "../../rules/core/rejections.ts";
+import { cachedInputDigest, setInputDigest } from "../../rules/core/input-digest.ts";
+import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
-import { withCancelKey } from "../../rules/events/cancel-on-keys.ts";
-import { precedesCancel } from "../../rules/journal/cancel-signal.ts";
+import { withCancelOnKey } from "../../rules/events/cancel-on-keys.ts";
+import { wasIssuedBeforeCancel } from "../../rules/journal/cancel-signal.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
-import { cancelCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
+import { cancelOpenCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
 import { completeInvocation } from "../../rules/lifecycle/completion.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import {
-  isInvalidKey,
+  isInvalidKeyRejection,
   isRejection,
   resolveTarget,
   submitInvocation,
-  type Submission,
-  type SubmitResult,
+  type NewInvocation,
+  type SubmitInvocationResult,
 } from "../../rules/lifecycle/submit.ts";
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
 import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
-import { KEY_LENGTH_MAX } from "../../settings.ts";
-import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
-import { calleeExtras, joinRemoteCallee, sendRemoteRequest } from "./remote-call.ts";
-import { openOperation, rejectReusedId, rejectReusedIds } from "./steps.ts";
+import { CALL_KEY_LENGTH_MAX } from "../../settings.ts";
+import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { inheritedExtras, joinCrossPartitionCallee, sendPartitionRequest } from "./remote-call.ts";
+import { addOpenOperation, rejectReusedOpId, rejectReusedCompletionIds } from "./steps.ts";
 import { rejectDuringCalleeWait } from "./stop-calls.ts";
 
-const CALLEE_REMOVED: Failure = codedFailure(
+const CALLEE_REMOVED: Failure = failureOfCode(
   404,
   "invocation-not-found",
   "The restart kept this call, but its callee is no longer retained",
@@ -63,13 +63,13 @@ function completeInheritedCall(
   completeCalleeId(attempt, command, id);
   if (command.type === MessageType.OneWayCall) return;
   const { completionId } = command;
-  if (stored === undefined && joinRemoteCallee(context, row, completionId, id)) return;
+  if (stored === undefined && joinCrossPartitionCallee(context, row, completionId, id)) return;
   const callee = stored === undefined ? context.tables.invocations.get(id) : undefined;
   const result = callee === undefined ? toResult(stored ?? { failure: CALLEE_REMOVED }) : callee.result;
   if (result !== undefined)
     return completeCommand(context, row, MessageType.CallCompletion, completionId, result);
-  openOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
-  addWaiter(context.tables, id, { id: row.id, completionId, kind: "call" });
+  addOpenOperation(row, completionId, { kind: "call", detail: id, since: context.at, timer: "" });
+  addCallWaiter(context.tables, id, { id: row.id, completionId, kind: "call" });
 }
 
 function completeCalleeId(
@@ -103,9 +103,9 @@ export function takePreassignedId(attempt: CommandContext): string {
  * belongs to another partition, to which the message has yet to be sent.
  */
 type CallResult =
-  | SubmitResult
+  | SubmitInvocationResult
   | { readonly kind: "inherited"; readonly row: Readonly<Invocation> }
-  | { readonly kind: "remote"; readonly to: number; readonly message: Omit<InvokeMessage, "requester"> };
+  | { readonly kind: "remote"; readonly to: number; readonly message: Omit<RemoteInvoke, "requester"> };
 
 /** Creates the callee invocation, or finds the existing one. If the call is rejected, the caller's row is not modified. */
 function submitCallee(
@@ -120,7 +120,7 @@ function submitCallee(
   if (callee.idempotencyKey === "")
     return { code: "idempotency-key-invalid", message: "The idempotency key is empty" };
   const length = Math.max(callee.key.length, callee.idempotencyKey?.length ?? 0);
-  if (length > KEY_LENGTH_MAX && context.tables.hasBehavior("callKeyValidation"))
+  if (length > CALL_KEY_LENGTH_MAX && context.tables.hasBehavior("callKeyValidation"))
     return { code: "limit-exceeded", message: keyTooLongText(context.tables.settings, length) };
   const earlier = findInheritedCall(row, callee);
   const joined = earlier?.callee === undefined ? undefined : context.tables.invocations.get(earlier.callee);
@@ -132,20 +132,20 @@ function submitCallee(
   if (earlier?.callee !== undefined && context.tables.partitions.remoteOwnerOf(earlier.callee) !== undefined)
     id = colocateId(context.tables.partitions.placement, id, earlier.callee);
   const input = encodeMessage({ type: MessageType.Input, headers: callee.headers, value: callee.parameter });
-  const digest = cachedDigest(callee.parameter);
-  if (digest !== undefined) cacheDigest(input, digest);
+  const digest = cachedInputDigest(callee.parameter);
+  if (digest !== undefined) setInputDigest(input, digest);
   const isCompared = callee.idempotencyKey !== undefined && context.tables.hasBehavior("jsonInputHash");
   const queueing = calleeQueueOptions(callee);
   const isNamedSend = callee.idempotencyKey !== undefined && callee.type === MessageType.OneWayCall;
   const isJoinableSend = isNamedSend || (callee.type === MessageType.OneWayCall && target.kind === "run");
-  const extras = withCancelKey(
+  const extras = withCancelOnKey(
     context.tables,
     target,
     row,
     callee,
-    calleeExtras(context.tables, row, queueing && { queueing }),
+    inheritedExtras(context.tables, row, queueing && { queueing }),
   );
-  const submission: Submission = {
+  const submission: NewInvocation = {
     id,
     target,
     input,
@@ -167,7 +167,7 @@ function submitCallee(
     context.newCall = {
       caller: row.id,
       callee: id,
-      isCleanup: getCallOwnership(context.tables, callee) === "cleanup",
+      isCleanup: getCallCancelMode(context.tables, callee) === "cleanup",
     };
   const submitted =
     to === undefined
@@ -182,7 +182,7 @@ function submitCallee(
 function prepareRemote(
   { context: { tables }, row }: CommandContext,
   to: number,
-  { input: bytes, ...submission }: Submission,
+  { input: bytes, ...submission }: NewInvocation,
   joins: string | undefined,
 ): CallResult {
   const rejection = rejectFullOutbox(tables, to);
@@ -206,21 +206,21 @@ function repeatsKeptCall(attempt: CommandContext, command: CallCommand | OneWayC
   if (call?.isKept !== true) return false;
   const unusedId = takePreassignedId(attempt);
   consumeInherited(attempt.row, call);
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   completeInheritedCall(attempt, command, call.callee ?? unusedId, call.result);
   return true;
 }
 
-export function callHandler(attempt: CommandContext, command: CallCommand): Rejection | undefined {
+export function applyCall(attempt: CommandContext, command: CallCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const reused = rejectReusedIds(row, command) ?? rejectDuringCalleeWait(row);
+  const reused = rejectReusedCompletionIds(row, command) ?? rejectDuringCalleeWait(row);
   if (reused !== undefined) return reused;
-  const mode = getCallOwnership(context.tables, command);
-  const isCancelled = mode !== "cleanup" && precedesCancel(row, command);
+  const mode = getCallCancelMode(context.tables, command);
+  const isCancelled = mode !== "cleanup" && wasIssuedBeforeCancel(row, command);
   if (repeatsKeptCall(attempt, command)) {
-    setCallOwnership(row, command.completionId, mode);
+    setCallOwnershipMode(row, command.completionId, mode);
     setCallDeadline(context, row, command);
-    if (isCancelled) cancelCall(context, row, command.completionId, "caller");
+    if (isCancelled) cancelOpenCall(context, row, command.completionId, "caller");
     return undefined;
   }
   // A callee that is cancelled below must not start, and must not supersede or replace the calls of other callers.
@@ -228,15 +228,15 @@ export function callHandler(attempt: CommandContext, command: CallCommand): Reje
     ? submitCallee(attempt, withoutQueueing(command), context.at + 1)
     : submitCallee(attempt, command, 0);
   if ("code" in submitted)
-    return isInvalidKey(context, submitted) ? failCall(attempt, command, submitted) : submitted;
-  recordCommand(attempt);
+    return isInvalidKeyRejection(context, submitted) ? failCall(attempt, command, submitted) : submitted;
+  appendCommandToJournal(attempt);
   if (submitted.kind === "refused") return submitted.rejection;
   if (submitted.kind === "remote") {
     const { invocationIdCompletionId: completionId, completionId: resultId } = command;
     const hasRule = mode === undefined ? undefined : (true as const);
     const message = isCancelled ? { ...submitted.message, isCancelled, hasRule } : submitted.message;
-    sendRemoteRequest(attempt, submitted.to, { kind: "call", completionId, resultId }, message);
-    setCallOwnership(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
+    sendPartitionRequest(attempt, submitted.to, { kind: "call", completionId, resultId }, message);
+    setCallOwnershipMode(row, resultId, isCancelled && hasRule ? "cancelled" : mode);
     setCallDeadline(context, row, command);
     return undefined;
   }
@@ -248,10 +248,10 @@ export function callHandler(attempt: CommandContext, command: CallCommand): Reje
     return undefined;
   }
   waitForCallee(attempt, command.completionId, child);
-  setCallOwnership(row, command.completionId, mode);
+  setCallOwnershipMode(row, command.completionId, mode);
   setCallDeadline(context, row, command);
   if (submitted.kind === "created") breakDeadlock(attempt, submitted.row, command.completionId);
-  if (isCancelled && mode !== undefined) cancelCall(context, row, command.completionId, "caller");
+  if (isCancelled && mode !== undefined) cancelOpenCall(context, row, command.completionId, "caller");
   else if (isCancelled) cancelCallTree(context, child.id, "");
   return undefined;
 }
@@ -266,10 +266,10 @@ function withoutQueueing({ queueing: _queueing, ...command }: CallCommand): Call
  */
 function failCall(attempt: CommandContext, command: CallCommand, { code, message }: Rejection): undefined {
   const { ids, nextId } = attempt;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const id = must(ids[nextId - 1], "the call has taken an id");
   completeCalleeId(attempt, command, id);
-  const failure: Failure = codedFailure(400, code, message);
+  const failure: Failure = failureOfCode(400, code, message);
   completeCommandNow(attempt, command, { kind: "failure", failure });
   return undefined;
 }
@@ -284,8 +284,8 @@ export function waitForCallee(
     completeCommand(context, row, MessageType.CallCompletion, completionId, callee.result);
     return;
   }
-  openOperation(row, completionId, { kind: "call", detail: callee.id, since: context.at, timer: "" });
-  addWaiter(context.tables, callee.id, { id: row.id, completionId, kind: "call" });
+  addOpenOperation(row, completionId, { kind: "call", detail: callee.id, since: context.at, timer: "" });
+  addCallWaiter(context.tables, callee.id, { id: row.id, completionId, kind: "call" });
 }
 
 /** Returns the reason why an existing invocation cannot be called, if any. For example, an invocation cannot wait for itself. */
@@ -313,17 +313,17 @@ function breakDeadlock(attempt: CommandContext, child: Invocation, completionId:
   if (failure !== undefined) completeInvocation(attempt.context, child, { kind: "failure", failure });
 }
 
-export function sendToHandler(attempt: CommandContext, command: OneWayCallCommand): Rejection | undefined {
-  const reused = rejectReusedId(attempt.row, command.invocationIdCompletionId);
+export function applySend(attempt: CommandContext, command: OneWayCallCommand): Rejection | undefined {
+  const reused = rejectReusedOpId(attempt.row, command.invocationIdCompletionId);
   if (reused !== undefined) return reused;
   if (repeatsKeptCall(attempt, command)) return undefined;
   const submitted = submitCallee(attempt, command, command.invokeAt);
   if ("code" in submitted) return submitted;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   if (submitted.kind === "refused") return submitted.rejection;
   const completionId = command.invocationIdCompletionId;
   if (submitted.kind === "remote") {
-    sendRemoteRequest(attempt, submitted.to, { kind: "send", completionId }, submitted.message);
+    sendPartitionRequest(attempt, submitted.to, { kind: "send", completionId }, submitted.message);
     return undefined;
   }
   completeCalleeId(attempt, command, submitted.row.id);

@@ -4,8 +4,8 @@ import { type Command, getCompletionType, type NotificationResult } from "@holdf
 import { must } from "../../assert.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
-import { uncountReleaseStall } from "../../rules/deployments/release-outcomes.ts";
-import { appendEntry, completeCommand } from "../../rules/journal/journal.ts";
+import { uncountStalledOnRelease } from "../../rules/deployments/release-outcomes.ts";
+import { addToJournal, completeCommand } from "../../rules/journal/journal.ts";
 import { resetFailureCounts } from "../../rules/lifecycle/attempt-end.ts";
 
 export type CommandContext = {
@@ -19,13 +19,13 @@ export type CommandContext = {
 };
 
 /** Appends the current command to the journal. */
-export function recordCommand({ context, row, entry }: CommandContext): void {
+export function appendCommandToJournal({ context, row, entry }: CommandContext): void {
   if (entry === undefined) return;
-  appendEntry(row, entry);
+  addToJournal(row, entry);
   row.commandCount += 1;
   resetFailureCounts(row);
   row.failuresSinceCommand = 0;
-  uncountReleaseStall(context, row);
+  uncountStalledOnRelease(context, row);
   // Empty if the handler is no longer served by any deployment.
   if (entry.deployment !== "") row.recordedOn = entry.deployment;
 }

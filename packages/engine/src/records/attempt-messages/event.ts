@@ -1,35 +1,35 @@
 /** The commands that send events and wait for them. */
 import {
   eventValidationError,
-  flowControlProblem,
+  scopeLimitKeyProblem,
   type EmitEventCommand,
-  type RequestEventCommand,
+  type WaitForEventCommand,
 } from "@holdfast/protocol";
 
-import type { EventRecipient, TopicName } from "../../event-rows.ts";
-import { COORDINATOR } from "../../partition-placement.ts";
+import type { EventRecipient, EventTopicId } from "../../event-rows.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { toSenderCancelInfo } from "../../rules/events/cancel-on-keys.ts";
+import { inheritableCancelOn } from "../../rules/events/cancel-on-keys.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
-import { requestEvent } from "../../rules/journal/event-waits.ts";
+import { waitForNextEvent } from "../../rules/journal/event-waits.ts";
 import { advanceCancelClock } from "../../rules/partitions/cancel-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
-import { acceptEvent, planEvent } from "../emit-event.ts";
+import { acceptEvent, planEventDelivery } from "../emit-event.ts";
 import { takePreassignedId } from "./call.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
-import { rejectReusedId } from "./steps.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
+import { rejectReusedOpId } from "./steps.ts";
 
 /** The proposer provides the recipients as JSON, in the place of an invocation id. */
-export function emitEventCommand(attempt: CommandContext, command: EmitEventCommand): Rejection | undefined {
+export function applyEmitCommand(attempt: CommandContext, command: EmitEventCommand): Rejection | undefined {
   const recipients = JSON.parse(takePreassignedId(attempt)) as EventRecipient[];
   const event = { ...commandTopic(command), id: command.id || undefined, value: command.value };
-  const plan = planEvent(attempt.context, event, recipients, attempt.row.id);
+  const plan = planEventDelivery(attempt.context, event, recipients, attempt.row.id);
   if ("code" in plan) return plan;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   if (plan.isDuplicate) return undefined;
   const { tables } = attempt.context;
   const { placement, isCoordinator } = tables.partitions;
-  const predecessor = toSenderCancelInfo(attempt.row, command);
+  const predecessor = inheritableCancelOn(attempt.row, command);
   const clock = tables.events.log.cancelClock;
   const starts = plan.starts.map((start) => ({
     ...start,
@@ -42,7 +42,7 @@ export function emitEventCommand(attempt: CommandContext, command: EmitEventComm
     const ordered = handlersCancelledBy(tables, event.name) && {
       origin: [placement.partition, tables.takeNumber()] as const,
     };
-    sendToPartition(attempt.context, COORDINATOR, {
+    sendToPartition(attempt.context, COORDINATOR_ID, {
       kind: "emit",
       event: { ...fields, ...ordered },
       starts,
@@ -53,20 +53,23 @@ export function emitEventCommand(attempt: CommandContext, command: EmitEventComm
   return undefined;
 }
 
-export function awaitEvent(attempt: CommandContext, command: RequestEventCommand): Rejection | undefined {
+export function applyAwaitEvent(
+  attempt: CommandContext,
+  command: WaitForEventCommand,
+): Rejection | undefined {
   const { context, row } = attempt;
   const topic = commandTopic(command);
   const problem =
     eventValidationError(topic) ??
-    flowControlProblem(topic.scope === undefined ? {} : { scope: topic.scope });
+    scopeLimitKeyProblem(topic.scope === undefined ? {} : { scope: topic.scope });
   if (problem !== undefined) return { code: "protocol-violation", message: problem };
-  const rejection = rejectReusedId(row, command.completionId);
+  const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
-  requestEvent(context, row, topic, command);
+  appendCommandToJournal(attempt);
+  waitForNextEvent(context, row, topic, command);
   return undefined;
 }
 
-function commandTopic({ event, key, scope }: EmitEventCommand | RequestEventCommand): TopicName {
+function commandTopic({ event, key, scope }: EmitEventCommand | WaitForEventCommand): EventTopicId {
   return { name: event, key, scope: scope || undefined };
 }

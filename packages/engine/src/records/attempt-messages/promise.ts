@@ -8,20 +8,20 @@ import {
 } from "@holdfast/protocol";
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { codedFailure } from "../../rules/core/rejections.ts";
+import { failureOfCode } from "../../rules/core/rejections.ts";
 import { notWorkflowText } from "../../rules/core/versioned-error-texts.ts";
 import { maySettlePromiseLate } from "../../rules/deployments/restate-compatibility.ts";
 import {
-  awaitPromise,
-  peekPromise,
-  settlePromise,
-  type PromiseName,
-  type SettleResult,
+  readOrWatchPromise,
+  peekDurablePromise,
+  settleDurablePromise,
+  type DurablePromiseId,
+  type SettlePromiseResult,
 } from "../../rules/journal/durable-promises.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { removeReplaceableRun } from "../../rules/lifecycle/submit.ts";
-import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
-import { openOperation, rejectReusedId } from "./steps.ts";
+import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { addOpenOperation, rejectReusedOpId } from "./steps.ts";
 
 function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
   const { context, row } = attempt;
@@ -35,52 +35,52 @@ function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
   };
 }
 
-function toPromiseName({ row: { target } }: CommandContext, name: string): PromiseName {
+function toPromiseName({ row: { target } }: CommandContext, name: string): DurablePromiseId {
   return { ...target, name };
 }
 
-export function getPromise(attempt: CommandContext, command: GetPromiseCommand): Rejection | undefined {
-  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+export function applyGetPromise(attempt: CommandContext, command: GetPromiseCommand): Rejection | undefined {
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedOpId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
-  waitForPromise(attempt, command);
+  appendCommandToJournal(attempt);
+  completeCommandOnPromise(attempt, command);
   return undefined;
 }
 
 /** Completes the command with the promise's outcome, either immediately or when the promise is settled. */
-export function waitForPromise(
+export function completeCommandOnPromise(
   attempt: CommandContext,
   { key, completionId }: Pick<GetPromiseCommand, "key" | "completionId">,
 ): void {
   const { context, row } = attempt;
-  const present = awaitPromise(context, toPromiseName(attempt, key), { id: row.id, completionId });
+  const present = readOrWatchPromise(context, toPromiseName(attempt, key), { id: row.id, completionId });
   if (present !== undefined)
     completeCommand(context, row, MessageType.GetPromiseCompletion, completionId, present);
-  else openOperation(row, completionId, { kind: "promise", detail: key, since: context.at, timer: "" });
+  else addOpenOperation(row, completionId, { kind: "promise", detail: key, since: context.at, timer: "" });
 }
 
-export function peekPromiseCommand(
+export function applyPeekPromiseCommand(
   attempt: CommandContext,
   command: PeekPromiseCommand,
 ): Rejection | undefined {
-  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedOpId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
-  const present = peekPromise(attempt.context.tables, toPromiseName(attempt, command.key));
+  appendCommandToJournal(attempt);
+  const present = peekDurablePromise(attempt.context.tables, toPromiseName(attempt, command.key));
   completeCommandNow(attempt, command, present ?? { kind: "void" });
   return undefined;
 }
 
-export function completePromise(
+export function applyCompletePromiseCommand(
   attempt: CommandContext,
   command: CompletePromiseCommand,
 ): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedId(attempt.row, command.completionId);
+  const rejection = rejectOutsideWorkflow(attempt) ?? rejectReusedOpId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   removeReplaceableRun(context, row.target);
-  const settled = settlePromise(
+  const settled = settleDurablePromise(
     context,
     toPromiseName(attempt, command.key),
     command.result,
@@ -90,12 +90,12 @@ export function completePromise(
   return undefined;
 }
 
-function settlementResult(settled: SettleResult, name: string): Result {
+function settlementResult(settled: SettlePromiseResult, name: string): Result {
   if (settled.kind === "settled") return { kind: "void" };
   const code = settled.kind === "closed" ? "workflow-completed" : "promise-already-completed";
   const message =
     settled.kind === "closed"
       ? `The workflow has completed: promise "${name}" is closed`
       : `Promise "${name}" was already completed`;
-  return { kind: "failure", failure: codedFailure(409, code, message) };
+  return { kind: "failure", failure: failureOfCode(409, code, message) };
 }

@@ -7,23 +7,23 @@ import { type CompletionType, MessageType } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type {
-  InvokeMessage,
+  RemoteInvoke,
   RemoteLookupMessage,
-  ReplyMessage,
-  RemoteRequester,
+  PartitionReplyMessage,
+  RemoteReplyTarget,
 } from "../../partition-rows.ts";
 import type { Invocation, InvocationExtras } from "../../rows.ts";
-import { removeOperation } from "../../rules/calls/deadlines.ts";
+import { removeOpenOperation } from "../../rules/calls/deadlines.ts";
 import type { ApplyContext } from "../../rules/core/apply-context.ts";
 import { appendNotification, completeCommand } from "../../rules/journal/journal.ts";
-import { recordLateReply } from "../../rules/journal/late-replies.ts";
+import { recordLateRemoteReply } from "../../rules/journal/late-replies.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
-import { forwardRemoteStops, forwardTask } from "../../rules/partitions/remote-tasks.ts";
+import { forwardRemoteCancelsAndKills, sendTaskToOwner } from "../../rules/partitions/remote-tasks.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { CommandContext } from "./command-context.ts";
-import { openOperation } from "./steps.ts";
+import { addOpenOperation } from "./steps.ts";
 
-const RESULT_TYPES: Readonly<Record<Exclude<RemoteRequester["kind"], "send">, CompletionType>> = {
+const RESULT_TYPES: Readonly<Record<Exclude<RemoteReplyTarget["kind"], "send">, CompletionType>> = {
   call: MessageType.CallCompletion,
   join: MessageType.CallCompletion,
   attach: MessageType.AttachInvocationCompletion,
@@ -31,20 +31,20 @@ const RESULT_TYPES: Readonly<Record<Exclude<RemoteRequester["kind"], "send">, Co
   reschedule: MessageType.RescheduleCompletion,
 };
 
-export type RemoteRequest = Omit<InvokeMessage, "requester"> | Omit<RemoteLookupMessage, "requester">;
+export type CrossPartitionRequest = Omit<RemoteInvoke, "requester"> | Omit<RemoteLookupMessage, "requester">;
 
-export function sendRemoteRequest(
+export function sendPartitionRequest(
   { context, row }: Pick<CommandContext, "context" | "row">,
   to: number,
-  command: Omit<RemoteRequester, "id" | "request">,
-  message: RemoteRequest,
+  command: Omit<RemoteReplyTarget, "id" | "request">,
+  message: CrossPartitionRequest,
 ): void {
   const request = String(context.tables.takeNumber());
   const operation = { detail: message.id, since: context.at, timer: request };
-  openOperation(row, command.completionId, { kind: "remote", ...operation });
+  addOpenOperation(row, command.completionId, { kind: "remote", ...operation });
   // The call is open from now on, so that a stop reaches the callee. The stop follows the request through the same outbox.
-  if (command.resultId !== undefined) openOperation(row, command.resultId, { kind: "call", ...operation });
-  forwardRemoteStops(context, message.id);
+  if (command.resultId !== undefined) addOpenOperation(row, command.resultId, { kind: "call", ...operation });
+  forwardRemoteCancelsAndKills(context, message.id);
   const { service, key, handler } = row.target;
   const extras =
     message.kind === "invoke" ? { extras: { ...message.extras, caller: { service, key, handler } } } : {};
@@ -52,7 +52,7 @@ export function sendRemoteRequest(
 }
 
 /** Makes a restart wait for the callee of a kept call. Returns false if the callee belongs to this partition. */
-export function joinRemoteCallee(
+export function joinCrossPartitionCallee(
   context: ApplyContext,
   row: Invocation,
   completionId: number,
@@ -61,18 +61,18 @@ export function joinRemoteCallee(
   const to = context.tables.partitions.remoteOwnerOf(id);
   if (to === undefined) return false;
   const command = { kind: "join", completionId, resultId: completionId } as const;
-  sendRemoteRequest({ context, row }, to, command, { kind: "lookup", id });
+  sendPartitionRequest({ context, row }, to, command, { kind: "lookup", id });
   return true;
 }
 
-export function applyRemoteReply(
+export function applyPartitionReply(
   context: ApplyContext,
-  { requester, id, alias, result }: ReplyMessage,
+  { requester, id, alias, result }: PartitionReplyMessage,
 ): void {
   // A pending stop names the alias, so a removal of the waiter that names the ID would not know that it must wait.
-  if (alias !== undefined) forwardRemoteStops(context, alias);
+  if (alias !== undefined) forwardRemoteCancelsAndKills(context, alias);
   const { kind, completionId, resultId = completionId } = requester;
-  if (kind !== "join") recordLateReply(context, requester, id);
+  if (kind !== "join") recordLateRemoteReply(context, requester, id);
   if (isWaiting(context, requester, completionId) && (kind === "call" || kind === "send")) {
     const row = takeOperation(context, requester.id, completionId);
     const type = MessageType.CallInvocationIdCompletion;
@@ -85,13 +85,13 @@ export function applyRemoteReply(
     const row = takeOperation(context, requester.id, resultId);
     completeCommand(context, row, RESULT_TYPES[kind], resultId, result);
   } else if (result === undefined)
-    forwardTask(context, { kind: "leave", subject: id, source: requester.id, number: resultId }, {});
+    sendTaskToOwner(context, { kind: "leave", subject: id, source: requester.id, number: resultId }, {});
 }
 
 /** Returns false if the requester has completed in the meantime. */
 function isWaiting(
   { tables }: ApplyContext,
-  { id, request }: RemoteRequester,
+  { id, request }: RemoteReplyTarget,
   completionId: number,
 ): boolean {
   return tables.invocations.get(id)?.open.get(completionId)?.timer === request;
@@ -99,12 +99,12 @@ function isWaiting(
 
 function takeOperation(context: ApplyContext, id: string, completionId: number): Invocation {
   const row = context.tables.invocations.edit(id);
-  removeOperation(context, row, completionId);
+  removeOpenOperation(context, row, completionId);
   return row;
 }
 
 /** Turns an operation into one that waits for the invocation `id`. */
-function confirm(row: Invocation, completionId: number, kind: RemoteRequester["kind"], id: string): void {
+function confirm(row: Invocation, completionId: number, kind: RemoteReplyTarget["kind"], id: string): void {
   const operation = must(row.open.get(completionId), "operation of a reply");
   row.open.set(completionId, {
     ...operation,
@@ -120,7 +120,7 @@ function confirm(row: Invocation, completionId: number, kind: RemoteRequester["k
 const RESTARTS_MAX = 100;
 
 /** Every callee gets these extras if there are several partitions, so that no call has to follow the chain of its callers. */
-export function calleeExtras(
+export function inheritedExtras(
   tables: Tables,
   caller: Readonly<Invocation>,
   extras: InvocationExtras | undefined,

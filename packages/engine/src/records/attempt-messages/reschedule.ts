@@ -2,28 +2,29 @@
 import type { RescheduleCommand, Result } from "@holdfast/protocol";
 
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
-import { codedFailure } from "../../rules/core/rejections.ts";
+import { failureOfCode } from "../../rules/core/rejections.ts";
 import { rescheduleInvocation } from "../reschedule.ts";
-import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
-import { sendRemoteRequest } from "./remote-call.ts";
-import { rejectReusedId } from "./steps.ts";
+import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { sendPartitionRequest } from "./remote-call.ts";
+import { rejectReusedOpId } from "./steps.ts";
 
 export function applyReschedule(attempt: CommandContext, command: RescheduleCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectReusedId(row, command.completionId);
+  const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const { target: id, completionId, invokeAt: startAt } = command;
   const to = context.tables.partitions.remoteOwnerOf(id);
-  if (to === undefined) completeCommandNow(attempt, command, rescheduleResult(context, id, startAt));
-  else sendRemoteRequest(attempt, to, { kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
+  if (to === undefined) completeCommandNow(attempt, command, runRescheduleCommand(context, id, startAt));
+  else
+    sendPartitionRequest(attempt, to, { kind: "reschedule", completionId }, { kind: "lookup", id, startAt });
   return undefined;
 }
 
-export function rescheduleResult(context: ApplyContext, id: string, startAt: number): Result {
+export function runRescheduleCommand(context: ApplyContext, id: string, startAt: number): Result {
   const outcome = rescheduleInvocation(context, id, startAt);
   if (outcome.ok) return { kind: "void" };
   // Return 404 for an unknown invocation, as attach does. Any other error means that the request came too late.
   const code = outcome.code === "invocation-not-found" ? 404 : 409;
-  return { kind: "failure", failure: codedFailure(code, outcome.code, outcome.message) };
+  return { kind: "failure", failure: failureOfCode(code, outcome.code, outcome.message) };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { encodeMessage, MessageType, type Message } from "@holdfast/protocol";
+import { encodeMessage, MessageType, type ProtocolMessage } from "@holdfast/protocol";
 
 import type { RecordBody } from "../../log-record.ts";
 import { StateMachine } from "../../state-machine.ts";
@@ -42,7 +42,7 @@ function partition(): (body: RecordBody) => void {
   return Object.assign(apply, { tables: world.tables });
 }
 
-function message(sent: Message): { type: number; body: Uint8Array; message: Message } {
+function message(sent: ProtocolMessage): { type: number; body: Uint8Array; message: ProtocolMessage } {
   return { type: sent.type, body: encodeMessage(sent), message: sent };
 }
 

@@ -1,25 +1,25 @@
 /** The commands that send signals to other invocations, and settle their awakeables. */
 import {
-  CANCEL_SIGNAL,
-  FIRST_AWAKEABLE_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
+  FIRST_AWAKEABLE_INDEX,
   parseAwakeableId,
   type CompleteAwakeableCommand,
   type SendSignalCommand,
 } from "@holdfast/protocol";
 
-import type { SignalMessage } from "../../partition-rows.ts";
+import type { RemoteSignal } from "../../partition-rows.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { sdkCancelsCallees } from "../../rules/deployments/restate-compatibility.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { sendSignal } from "../signal.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
 /** Sends a signal. If the target is unknown or has completed, the signal is dropped and the sender is unaffected. */
-export function sendSignalCommand(attempt: CommandContext, command: SendSignalCommand): undefined {
+export function applySendSignal(attempt: CommandContext, command: SendSignalCommand): undefined {
   const { context, row } = attempt;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const mayRepeatCancel =
-    command.index === CANCEL_SIGNAL &&
+    command.index === CANCEL_SIGNAL_INDEX &&
     row.cancelledInAttempt > 0 &&
     (!sdkCancelsCallees(context, row) || context.tables.hasBehavior("uninterruptedCleanup"));
   const { target: id, index, signalName: name, result } = command;
@@ -35,13 +35,13 @@ export function sendSignalCommand(attempt: CommandContext, command: SendSignalCo
   return undefined;
 }
 
-function signal(context: ApplyContext, message: SignalMessage): void {
+function signal(context: ApplyContext, message: RemoteSignal): void {
   const to = context.tables.partitions.remoteOwnerOf(message.id);
-  if (to === undefined) applySignalMessage(context, message);
+  if (to === undefined) applyRemoteSignalMessage(context, message);
   else sendToPartition(context, to, message);
 }
 
-export function applySignalMessage(context: ApplyContext, message: SignalMessage): void {
+export function applyRemoteSignalMessage(context: ApplyContext, message: RemoteSignal): void {
   const { id, index, name, result, sender } = message;
   if (!wasForwarded(context, message)) sendSignal(context, { id, index, name }, result, sender);
 }
@@ -49,25 +49,25 @@ export function applySignalMessage(context: ApplyContext, message: SignalMessage
 /**
  * True if the callee has already been cancelled together with the caller. A second cancel would interrupt its cleanup.
  */
-function wasForwarded({ tables }: ApplyContext, { id, sender, mayRepeatCancel }: SignalMessage): boolean {
+function wasForwarded({ tables }: ApplyContext, { id, sender, mayRepeatCancel }: RemoteSignal): boolean {
   const callee = mayRepeatCancel === true ? tables.invocations.get(id) : undefined;
   if (callee === undefined || callee.source.kind === "ingress") return false;
   return callee.source.id === sender && callee.cancelledInAttempt > 0;
 }
 
-export function completeAwakeable(
+export function applyCompleteAwakeableCommand(
   attempt: CommandContext,
   command: CompleteAwakeableCommand,
 ): Rejection | undefined {
   const { context, row } = attempt;
   const awakeable = parseAwakeableId(command.awakeableId);
-  if (awakeable === undefined || awakeable.signalIndex < FIRST_AWAKEABLE_SIGNAL) {
+  if (awakeable === undefined || awakeable.signalIndex < FIRST_AWAKEABLE_INDEX) {
     return {
       code: "awakeable-id-invalid",
       message: `Not an awakeable id: ${command.awakeableId.slice(0, 100)}`,
     };
   }
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const { invocationId: id, signalIndex: index } = awakeable;
   signal(context, { kind: "signal", id, index, result: command.result, sender: row.id });
   return undefined;

@@ -9,14 +9,14 @@ import type {
 import type { Invocation } from "../../rows.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { editObject } from "../../rules/dispatch/object-locks.ts";
-import { dropInheritedValue, visibleState } from "../../rules/restarts/inherited-state.ts";
+import { dropInheritedValue, stateSeenByHandler } from "../../rules/restarts/inherited-state.ts";
 import { clearLists } from "../../rules/streams/state-lists.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
-import { toObjectKey } from "../../tables/tables.ts";
-import { type CommandContext, completeCommandNow, recordCommand } from "./command-context.ts";
-import { rejectReusedId } from "./steps.ts";
+import { toObjectRowKey } from "../../tables/tables.ts";
+import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { rejectReusedOpId } from "./steps.ts";
 
-export function checkStateRead(row: Invocation): Rejection | undefined {
+export function rejectStatelessRead(row: Invocation): Rejection | undefined {
   if (row.target.kind !== "plain") return undefined;
   return {
     code: "state-not-allowed",
@@ -24,7 +24,7 @@ export function checkStateRead(row: Invocation): Rejection | undefined {
   };
 }
 
-export function checkStateWrite(row: Invocation): Rejection | undefined {
+export function requireStateWriter(row: Invocation): Rejection | undefined {
   if (row.target.kind === "exclusive" || row.target.kind === "run") return undefined;
   const { service, handler } = row.target;
   return {
@@ -33,10 +33,10 @@ export function checkStateWrite(row: Invocation): Rejection | undefined {
   };
 }
 
-export function setState(attempt: CommandContext, command: SetStateCommand): Rejection | undefined {
+export function applySetState(attempt: CommandContext, command: SetStateCommand): Rejection | undefined {
   const { context, row } = attempt;
   const { stateValueBytesMax, stateBytesMax } = context.tables.settings;
-  const rejection = checkStateWrite(row);
+  const rejection = requireStateWriter(row);
   if (rejection !== undefined) return rejection;
   if (command.value.length > stateValueBytesMax) {
     return {
@@ -53,7 +53,7 @@ export function setState(attempt: CommandContext, command: SetStateCommand): Rej
       message: `State of ${row.target.service}/${row.target.key} would have ${object.stateBytes + grownBy} bytes; the limit stateBytesMax is ${stateBytesMax}`,
     };
   }
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
   object.state.set(command.key, command.value);
   object.stateBytes += grownBy;
@@ -61,11 +61,11 @@ export function setState(attempt: CommandContext, command: SetStateCommand): Rej
   return undefined;
 }
 
-export function clearState(attempt: CommandContext, command: ClearStateCommand): Rejection | undefined {
+export function applyClearState(attempt: CommandContext, command: ClearStateCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = checkStateWrite(row);
+  const rejection = requireStateWriter(row);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   dropInheritedValue(row, command.key);
   const object = editObject(context.tables, row.target);
   if (clearLists(context, object, command.key)) object.stateVersion += 1;
@@ -79,9 +79,9 @@ export function clearState(attempt: CommandContext, command: ClearStateCommand):
 
 export function clearAllState(attempt: CommandContext): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = checkStateWrite(row);
+  const rejection = requireStateWriter(row);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   dropInheritedValue(row);
   const object = editObject(context.tables, row.target);
   if (!clearLists(context, object) && object.state.size === 0) return undefined;
@@ -92,25 +92,28 @@ export function clearAllState(attempt: CommandContext): Rejection | undefined {
 }
 
 function readState({ context, row }: CommandContext): ReadonlyMap<string, Uint8Array> | undefined {
-  return visibleState(row, context.tables.objects.get(toObjectKey(row.target))?.state);
+  return stateSeenByHandler(row, context.tables.objects.get(toObjectRowKey(row.target))?.state);
 }
 
-export function getLazyState(attempt: CommandContext, command: GetLazyStateCommand): Rejection | undefined {
-  const rejection = checkStateRead(attempt.row) ?? rejectReusedId(attempt.row, command.completionId);
+export function applyGetLazyState(
+  attempt: CommandContext,
+  command: GetLazyStateCommand,
+): Rejection | undefined {
+  const rejection = rejectStatelessRead(attempt.row) ?? rejectReusedOpId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const value = readState(attempt)?.get(command.key);
   completeCommandNow(attempt, command, value === undefined ? { kind: "void" } : { kind: "value", value });
   return undefined;
 }
 
-export function getLazyStateKeys(
+export function applyGetLazyStateKeysCommand(
   attempt: CommandContext,
   command: GetLazyStateKeysCommand,
 ): Rejection | undefined {
-  const rejection = checkStateRead(attempt.row) ?? rejectReusedId(attempt.row, command.completionId);
+  const rejection = rejectStatelessRead(attempt.row) ?? rejectReusedOpId(attempt.row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const keys = [...(readState(attempt)?.keys() ?? [])].sort(compareCodeUnits);
   completeCommandNow(attempt, command, { kind: "state-keys", keys });
   return undefined;
@@ -120,9 +123,9 @@ export function getLazyStateKeys(
  * Records an eager read, which the SDK served from the state in the Start message. The command's entry already contains the
  * result, so no completion is needed.
  */
-export function readEagerState(attempt: CommandContext): Rejection | undefined {
-  const rejection = checkStateRead(attempt.row);
+export function applyGetEagerStateCommand(attempt: CommandContext): Rejection | undefined {
+  const rejection = rejectStatelessRead(attempt.row);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   return undefined;
 }

@@ -1,17 +1,17 @@
 /** The commands for outputs, steps and sleeps. */
 import { isUndoStep, type OutputCommand, type RunCommand, type SleepCommand } from "@holdfast/protocol";
 
-import type { Invocation, OpenOperation } from "../../rows.ts";
+import type { Invocation, OpenCommand } from "../../rows.ts";
 import { setExtras, type Rejection } from "../../rules/core/apply-context.ts";
 import { setTimer } from "../../rules/core/timers.ts";
 import { isNamedUndoStep } from "../../rules/journal/journal-limits.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
 /** Registers a command as an open operation that is waiting for its completion. */
-export function openOperation(
+export function addOpenOperation(
   row: Invocation,
   completionId: number,
-  operation: Pick<OpenOperation, "kind" | "detail" | "since" | "timer">,
+  operation: Pick<OpenCommand, "kind" | "detail" | "since" | "timer">,
 ): void {
   row.open.set(completionId, { ...operation, failures: 0, lastFailure: "", nextTryAt: 0 });
 }
@@ -20,13 +20,13 @@ export function openOperation(
  * Rejects a completion id that is in use. This detects only the ids of open operations, which is sufficient because the SDK
  * never reuses an id.
  */
-export function rejectReusedId(row: Invocation, completionId: number): Rejection | undefined {
+export function rejectReusedOpId(row: Invocation, completionId: number): Rejection | undefined {
   if (completionId > 0 && !row.open.has(completionId)) return undefined;
   return { code: "protocol-violation", message: `Completion id ${completionId} is not free` };
 }
 
-/** Like `rejectReusedId`, for the two ids of a call. */
-export function rejectReusedIds(
+/** Like `rejectReusedOpId`, for the two ids of a call. */
+export function rejectReusedCompletionIds(
   row: Invocation,
   ids: { readonly invocationIdCompletionId: number; readonly completionId: number },
 ): Rejection | undefined {
@@ -34,24 +34,24 @@ export function rejectReusedIds(
   if (invocationIdCompletionId === completionId) {
     return { code: "protocol-violation", message: `Completion id ${completionId} was given twice` };
   }
-  return rejectReusedId(row, invocationIdCompletionId) ?? rejectReusedId(row, completionId);
+  return rejectReusedOpId(row, invocationIdCompletionId) ?? rejectReusedOpId(row, completionId);
 }
 
-export function applyOutput(attempt: CommandContext, command: OutputCommand): undefined {
-  recordCommand(attempt);
+export function applyOutputCommand(attempt: CommandContext, command: OutputCommand): undefined {
+  appendCommandToJournal(attempt);
   attempt.row.output = command.result;
   return undefined;
 }
 
 export function applyRun(attempt: CommandContext, command: RunCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectReusedId(row, command.completionId);
+  const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const isUndo = isUndoStep(command);
   if (isUndo !== isNamedUndoStep(row, command.name ?? ""))
     setExtras(row, { hasOrdinaryUndoName: isUndo ? undefined : true });
-  openOperation(row, command.completionId, {
+  addOpenOperation(row, command.completionId, {
     kind: "run",
     detail: command.name ?? "",
     since: context.at,
@@ -62,11 +62,11 @@ export function applyRun(attempt: CommandContext, command: RunCommand): Rejectio
 
 export function applySleep(attempt: CommandContext, command: SleepCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectReusedId(row, command.completionId);
+  const rejection = rejectReusedOpId(row, command.completionId);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const timer = setTimer(context, command.wakeUpAt, "sleep", row.id, command.completionId);
-  openOperation(row, command.completionId, {
+  addOpenOperation(row, command.completionId, {
     kind: "sleep",
     detail: command.name ?? "",
     since: context.at,

@@ -1,35 +1,35 @@
 /** The commands with which a handler cancels its pending calls. */
-import { MessageType, type CancelCallsCommand, type EndCallsCommand } from "@holdfast/protocol";
+import { MessageType, type CancelCallsCommand, type CancelAllCallsCommand } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
-import { isPendingCall, pendingCalls } from "../../rules/calls/call-ownership.ts";
+import { isPendingCall, pendingCallCompletionIds } from "../../rules/calls/call-ownership.ts";
 import { isWaitingForCallees } from "../../rules/calls/callee-wait-state.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { beginCalleeWait, cancelCalls } from "../../rules/lifecycle/callee-wait.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
-import { openOperation, rejectReusedId } from "./steps.ts";
+import { beginCalleeWait, cancelPendingCallees } from "../../rules/lifecycle/callee-wait.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
+import { addOpenOperation, rejectReusedOpId } from "./steps.ts";
 
-export function stopCalls(
+export function applyCancelCallsCommand(
   attempt: CommandContext,
-  command: CancelCallsCommand | EndCallsCommand,
+  command: CancelCallsCommand | CancelAllCallsCommand,
 ): Rejection | undefined {
   if (command.type === MessageType.EndCalls) return endCalls(attempt, command);
   const { context, row } = attempt;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   const calls =
     command.call === 0
-      ? pendingCalls(context.tables, row).filter((id) => row.open.get(id)?.mode !== "cleanup")
+      ? pendingCallCompletionIds(context.tables, row).filter((id) => row.open.get(id)?.mode !== "cleanup")
       : [command.call].filter((id) => isPendingCall(context.tables, row, id));
-  cancelCalls(context, row, calls);
+  cancelPendingCallees(context, row, calls);
   return undefined;
 }
 
-function endCalls(attempt: CommandContext, { completionId }: EndCallsCommand): Rejection | undefined {
+function endCalls(attempt: CommandContext, { completionId }: CancelAllCallsCommand): Rejection | undefined {
   const { context, row } = attempt;
-  const rejection = rejectReusedId(row, completionId) ?? rejectDuringCalleeWait(row);
+  const rejection = rejectReusedOpId(row, completionId) ?? rejectDuringCalleeWait(row);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
-  openOperation(row, completionId, { kind: "end-calls", detail: "", since: context.at, timer: "" });
+  appendCommandToJournal(attempt);
+  addOpenOperation(row, completionId, { kind: "end-calls", detail: "", since: context.at, timer: "" });
   beginCalleeWait(context, row, { completionId });
   return undefined;
 }

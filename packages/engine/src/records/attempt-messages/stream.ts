@@ -3,13 +3,16 @@ import type { StepOutputMessage, WriteStreamCommand } from "@holdfast/protocol";
 
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { checkStreamWrite, writeStreamItems } from "../../rules/streams/streams.ts";
-import { type CommandContext, recordCommand } from "./command-context.ts";
+import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 
-export function writeStream(attempt: CommandContext, command: WriteStreamCommand): Rejection | undefined {
+export function applyWriteStream(
+  attempt: CommandContext,
+  command: WriteStreamCommand,
+): Rejection | undefined {
   const { context, row } = attempt;
   const rejection = checkStreamWrite(context, row, command);
   if (rejection !== undefined) return rejection;
-  recordCommand(attempt);
+  appendCommandToJournal(attempt);
   writeStreamItems(context, row, command, 0);
   return undefined;
 }

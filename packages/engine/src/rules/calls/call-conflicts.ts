@@ -5,7 +5,7 @@ import { matchesJsonHash } from "../../json-hash.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { cachedDigest } from "../core/input-digest.ts";
+import { cachedInputDigest } from "../core/input-digest.ts";
 import { hasStrictIdempotency } from "../deployments/restate-compatibility.ts";
 
 /**
@@ -25,7 +25,7 @@ export function findCallConflict(
       : { code: 409, message: `The workflow ${target.service}/${target.key} was already started` };
   }
   if (
-    matchesJsonHash(callee.inputHash, input, cachedDigest(input)?.acceptedHashes) ||
+    matchesJsonHash(callee.inputHash, input, cachedInputDigest(input)?.acceptedHashes) ||
     !hasStrictIdempotency(context, target)
   )
     return undefined;

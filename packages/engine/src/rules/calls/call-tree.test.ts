@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { CANCEL_SIGNAL } from "@holdfast/protocol";
+import { CANCEL_SIGNAL_INDEX } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
-import { previewRestart } from "../../records/restart.ts";
+import { dryRunRestartRecord } from "../../records/restart.ts";
 import type { Invocation } from "../../rows.ts";
 import { CANCEL_CLEANUP_MS } from "../../settings.ts";
 import { taskRows } from "../../testing/dump-tables.ts";
 import { object, RESTATE, service, workflow } from "../../testing/manifest-builders.ts";
 import { World, type WorldOptions } from "../../testing/test-world.ts";
 import { isCancelSignal } from "../journal/cancel-signal.ts";
-import { ANCESTORS_MAX } from "./pending-stops.ts";
+import { CALL_ANCESTORS_MAX } from "./pending-stops.ts";
 
 const SERVICES = [service("job", ["run"]), object("lock", ["take"]), workflow("flow", [])];
 const STOPS = ["cancel", "kill"] as const;
@@ -165,7 +165,7 @@ test("a killed invocation cannot be restarted until the kill has reached all its
   } as const;
   w.must({ kind: "kill", id: root });
   for (; !leaves.every((id) => isStopped(w, id)); w.fireDue())
-    assert.equal(previewRestart(w.tables, restart).ok, false);
+    assert.equal(dryRunRestartRecord(w.tables, restart).ok, false);
   w.finishSlices();
   w.must(restart);
 });
@@ -198,7 +198,7 @@ test("a repeated cancellation does not read the journal", (t) => {
   const { completionId } = w.attempt(id).call("job/run");
   w.advance(1);
   w.must({ kind: "cancel", id });
-  w.attempt(id).suspend([completionId], { signals: [CANCEL_SIGNAL] });
+  w.attempt(id).suspend([completionId], { signals: [CANCEL_SIGNAL_INDEX] });
   w.advance(CANCEL_CLEANUP_MS);
   const readers = [t.mock.method(w.tables, "journal"), t.mock.method(w.tables, "journalFromEnd")];
   w.must({ kind: "cancel", id });
@@ -217,7 +217,7 @@ test("a call that frees an idempotency key during a kill does not kill the sende
   const root = w.invoke("job/run");
   // The last invocation is too deep for its record to be discarded.
   const chain = [root];
-  while (chain.length < ANCESTORS_MAX + 5) chain.push(...fanOut(w, chain.at(-1) ?? "", 1));
+  while (chain.length < CALL_ANCESTORS_MAX + 5) chain.push(...fanOut(w, chain.at(-1) ?? "", 1));
   const leaf = w.attempt(chain.at(-1) ?? "");
   const queued = [take(chain[10] ?? "", "ancestor"), take(leaf.id, "own")];
   fanOut(w, root, 100);

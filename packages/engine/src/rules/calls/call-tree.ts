@@ -39,7 +39,7 @@ export function visitCallTree(
  *
  * `childrenOf` may stop after `limit` children. It returns `undefined` if an invocation alone is too large.
  */
-export function fitsRecordBudget(
+export function treeFitsBudget(
   context: ApplyContext,
   root: string,
   childrenOf: (row: Readonly<Invocation>, limit: number) => readonly string[] | undefined,

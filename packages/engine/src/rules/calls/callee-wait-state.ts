@@ -1,8 +1,8 @@
 /** Maintains the counter and the timer of a failed invocation that is waiting for its callees. See `callee-wait.ts`. */
 import { must } from "../../assert.ts";
-import type { CalleeWait, Invocation } from "../../rows.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
+import type { WaitForCalleesState, Invocation } from "../../rows.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 
 /** The bounds of the time between two searches across partitions, which is half of the time waited so far. */
 const PROBE_MS_MIN = 1_000;
@@ -14,18 +14,18 @@ export function isWaitingForCallees({ extras }: Readonly<Invocation>): boolean {
 
 export function suspendForCallees(context: ApplyContext, row: Invocation): void {
   row.awaiting = { completions: [], signals: [], namedSignals: [] };
-  if (row.status !== "suspended") enterStatus(context, row, "suspended");
+  if (row.status !== "suspended") setCallStatus(context, row, "suspended");
 }
 
 /** Counts the result of a call. Returns true if the invocation was waiting only for that call. */
-export function countEndedCall(row: Invocation): boolean {
+export function countAwaitedCalleeEnd(row: Invocation): boolean {
   const calls = row.extras?.ending?.calls ?? 0;
   if (calls > 1) updateCalleeWait(row, { calls: calls - 1 });
   return calls === 1;
 }
 
 /** Returns the completion id of the `EndCalls` command that must now complete, if any. */
-export function closeCalleeWait(context: ApplyContext, row: Invocation): number | undefined {
+export function clearCalleeWaitState(context: ApplyContext, row: Invocation): number | undefined {
   const { completionId, failure, timer } = getCalleeWait(row);
   if (timer !== "") clearTimer(context, timer);
   // A timer records the failure, because this record may be in the middle of a command that refers to the invocation.
@@ -45,7 +45,7 @@ export function scheduleDeadlockProbe(context: ApplyContext, row: Invocation): v
   });
 }
 
-/** Call this when an invocation with a `CalleeWait` completes. */
+/** Call this when an invocation with a `WaitForCalleesState` completes. */
 export function clearCalleeWait(context: ApplyContext, row: Invocation): void {
   const { timer } = getCalleeWait(row);
   if (timer !== "") clearTimer(context, timer);
@@ -53,13 +53,13 @@ export function clearCalleeWait(context: ApplyContext, row: Invocation): void {
 }
 
 function setCalleeWaitTimer(context: ApplyContext, { id }: Invocation, delayMs: number): string {
-  return setTimer(context, timeAfter(context, delayMs), "ending", id);
+  return setTimer(context, recordTimePlus(context, delayMs), "ending", id);
 }
 
-export function getCalleeWait(row: Invocation): CalleeWait {
+export function getCalleeWait(row: Invocation): WaitForCalleesState {
   return must(row.extras?.ending, "ending");
 }
 
-export function updateCalleeWait(row: Invocation, changes: Partial<CalleeWait>): void {
+export function updateCalleeWait(row: Invocation, changes: Partial<WaitForCalleesState>): void {
   setExtras(row, { ending: { ...getCalleeWait(row), ...changes } });
 }

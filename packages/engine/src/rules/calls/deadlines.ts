@@ -12,16 +12,16 @@ import {
 } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
-import { timerDue } from "../../tables/tables.ts";
+import { timerDueAt } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
-import { resolveQueueing } from "../limits/limit-rules.ts";
+import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
+import { resolveQueueOptions } from "../limits/limit-rules.ts";
 
 /** Sets the invocation's deadline, unless it has an earlier one. */
 export function setDeadline(context: ApplyContext, row: Invocation, timeoutMs: number | undefined): void {
   if (timeoutMs === undefined) return;
-  const due = timeAfter(context, timeoutMs);
-  if (row.extras?.deadline !== undefined && timerDue(row.extras.deadline) <= due) return;
+  const due = recordTimePlus(context, timeoutMs);
+  if (row.extras?.deadline !== undefined && timerDueAt(row.extras.deadline) <= due) return;
   clearDeadline(context, row);
   setExtras(row, { deadline: setTimer(context, due, "deadline", row.id) });
 }
@@ -39,8 +39,8 @@ export function setCallDeadline(context: ApplyContext, row: Invocation, command:
   const operation = row.open.get(completionId);
   if (operation === undefined) return;
   const kind = context.tables.service(command.service)?.handlers.get(command.handler)?.kind ?? "plain";
-  const debounceMs = resolveQueueing(context.tables, { ...command, kind }, queueing)?.debounceMs ?? 0;
-  const due = timeAfter(context, debounceMs + queueing.timeoutMs);
+  const debounceMs = resolveQueueOptions(context.tables, { ...command, kind }, queueing)?.debounceMs ?? 0;
+  const due = recordTimePlus(context, debounceMs + queueing.timeoutMs);
   row.open.set(completionId, {
     ...operation,
     deadline: setTimer(context, due, "deadline", row.id, completionId),
@@ -48,7 +48,7 @@ export function setCallDeadline(context: ApplyContext, row: Invocation, command:
 }
 
 /** Removes an open operation together with its deadline. */
-export function removeOperation(context: ApplyContext, row: Invocation, completionId: number): void {
+export function removeOpenOperation(context: ApplyContext, row: Invocation, completionId: number): void {
   const deadline = row.open.get(completionId)?.deadline;
   if (deadline !== undefined) clearTimer(context, deadline);
   row.open.delete(completionId);
@@ -64,7 +64,7 @@ export function calleeQueueOptions({
 }
 
 /** Adds the reason to the cancellation of a Restate SDK handler, which does not receive it. */
-export function withTimeoutReason(row: Readonly<Invocation>, result: Result): Result {
+export function addCancelReasonToResult(row: Readonly<Invocation>, result: Result): Result {
   if (result.kind !== "failure" || row.extras?.isPastDeadline !== true || row.restateVersion === 0)
     return result;
   const { code, message, metadata = [] } = result.failure;

@@ -9,16 +9,16 @@ import type { Invocation, Waiter } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
-import { backOffUntil, timeAfter } from "../core/timers.ts";
+import { backOffUntil, recordTimePlus } from "../core/timers.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
-import { survivesCancel, propagateCancel } from "./call-ownership.ts";
+import { isPendingCancelOnSweep } from "../events/cancel-on-keys.ts";
+import { calleeEscapesCancel, propagateCancel } from "./call-ownership.ts";
 import { listCallees, toKillTasks } from "./call-tree.ts";
-import { calleeKillTasks, isCreatedBy, journalTaskSubject } from "./restate-kill.ts";
-import { currentWaiters } from "./waiters.ts";
+import { calleeKillTasks, isCreatedByCall, readJournalTaskKey } from "./restate-kill.ts";
+import { activeCallWaiters } from "./waiters.ts";
 
-/** The maximum number of ancestors that `pendingStop` reads. */
-export const ANCESTORS_MAX = 32;
+/** The maximum number of ancestors that `pendingCancel` reads. */
+export const CALL_ANCESTORS_MAX = 32;
 /** The delay after which a postponed attempt is considered again, in milliseconds. */
 const POSTPONED_MS = 1_000;
 
@@ -27,11 +27,12 @@ type Stop = "cancel" | "kill";
 type Ancestor = { readonly row: Readonly<Invocation>; readonly passesCancel: boolean };
 
 /** Returns the task that will stop the invocation itself. A kill takes precedence. */
-export function directStopTask(tables: Tables, row: Readonly<Invocation>): Task | undefined {
+export function pendingStopTask(tables: Tables, row: Readonly<Invocation>): Task | undefined {
   let stop: Task | undefined;
   for (const { task } of tables.tasks.of(row.id)) {
-    if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedBy(row, task.source))) return task;
-    if (task.kind === "cancel" && (task.number === 0 || !survivesCancel(tables, row, task))) stop = task;
+    if (task.kind === "kill" || (task.kind === "kill-created" && isCreatedByCall(row, task.source)))
+      return task;
+    if (task.kind === "cancel" && (task.number === 0 || !calleeEscapesCancel(tables, row, task))) stop = task;
   }
   return stop;
 }
@@ -40,7 +41,7 @@ export function directStopTask(tables: Tables, row: Readonly<Invocation>): Task 
  * Returns the stop that will reach an in-flight invocation, or "unknown" if it has too many ancestors to tell. `newCall` is
  * the call that is creating `start`, and which is not among its waiters yet.
  */
-export function pendingStop(
+export function pendingCancel(
   tables: Tables,
   start: Readonly<Invocation>,
   newCall?: ApplyContext["newCall"],
@@ -51,7 +52,7 @@ export function pendingStop(
   const ancestors: Ancestor[] = [{ row: start, passesCancel: start.cancelledInAttempt === 0 }];
   const add = (id: string, passesCancel: boolean): void => {
     if (seen.has(id)) return;
-    if (seen.size > ANCESTORS_MAX) {
+    if (seen.size > CALL_ANCESTORS_MAX) {
       stop ??= "unknown";
       return;
     }
@@ -61,17 +62,17 @@ export function pendingStop(
   };
   if (newCall !== undefined) add(newCall.caller, !newCall.isCleanup);
   for (const { row, passesCancel } of ancestors) {
-    const direct = directStopTask(tables, row)?.kind;
+    const direct = pendingStopTask(tables, row)?.kind;
     if (direct === "kill" || direct === "kill-created") return "kill";
     if (direct === "cancel" && passesCancel) stop = direct;
-    if (passesCancel && awaitsCancelSweep(tables, row)) stop = "cancel";
+    if (passesCancel && isPendingCancelOnSweep(tables, row)) stop = "cancel";
     // Only the oldest waiters are considered. The caller that created an invocation is the first.
-    for (const waiter of currentWaiters(tables, row).slice(0, ANCESTORS_MAX))
+    for (const waiter of activeCallWaiters(tables, row).slice(0, CALL_ANCESTORS_MAX))
       if (waiter.kind === "call") add(waiter.id, passesCancel && carriesCancel(tables, row, waiter));
     const creator = seen.has(row.source.id) ? undefined : restateCreator(tables, row);
     if (creator === undefined) continue;
     if (creator.status !== "completed") add(creator.id, false);
-    else if (tables.tasks.of(journalTaskSubject(creator.id)).length > 0) return "kill";
+    else if (tables.tasks.of(readJournalTaskKey(creator.id)).length > 0) return "kill";
   }
   return stop;
 }
@@ -81,7 +82,7 @@ function carriesCancel(tables: Tables, callee: Readonly<Invocation>, { id, compl
   const mode = tables.invocations.get(id)?.open.get(completionId)?.mode;
   return (
     mode === undefined ||
-    (mode !== "cleanup" && !survivesCancel(tables, callee, { source: id, number: completionId }))
+    (mode !== "cleanup" && !calleeEscapesCancel(tables, callee, { source: id, number: completionId }))
   );
 }
 
@@ -104,21 +105,21 @@ function restateCreator(
  * Postpones the attempt of an invocation that is about to be stopped, and returns true if it did. The invocation keeps its
  * lock and its slots, because releasing them would pass them along the whole queue in one record.
  */
-export function postponeForStop(context: ApplyContext, row: Invocation): boolean {
+export function deferAttemptIfStopPending(context: ApplyContext, row: Invocation): boolean {
   const { tables, newCall } = context;
-  const stop = pendingStop(tables, row, newCall?.callee === row.id ? newCall : undefined);
+  const stop = pendingCancel(tables, row, newCall?.callee === row.id ? newCall : undefined);
   // If the answer is unknown, postpone only a call that was queued or delayed, so that unrelated deep recursion continues.
   if (stop === undefined || (stop === "unknown" && (row.attempt > 0 || row.createdAt === context.at)))
     return false;
-  backOffUntil(context, row, timeAfter(context, POSTPONED_MS));
+  backOffUntil(context, row, recordTimePlus(context, POSTPONED_MS));
   return true;
 }
 
 /** Passes a pending stop to the callees of an invocation that is completing before the stop has reached it. */
-export function forwardPendingStop(context: ApplyContext, row: Invocation): void {
+export function forwardPendingCancelOrKill(context: ApplyContext, row: Invocation): void {
   const { tables } = context;
   if (row.open.size === 0 && !usesRestateSdk(row)) return;
-  const stop = pendingStop(tables, row);
+  const stop = pendingCancel(tables, row);
   if (stop === "kill") deferTasks(context, killPropagationTasks(tables, row), { stopped: row.id });
   else if (stop === "cancel" && forwardsCancel(row))
     deferTasks(context, propagateCancel(tables, row), { stopped: row.id });

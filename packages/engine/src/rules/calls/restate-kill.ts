@@ -11,19 +11,19 @@ import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks } from "../core/deferred-tasks.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { releaseLists } from "../streams/state-lists.ts";
+import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { toKillTasks } from "./call-tree.ts";
 
 /** The number of entries that one `read-journal` task covers. Stored tasks depend on this value. */
 const READ_ENTRIES = 1_000;
 
 /** The subject of `read-journal` tasks. It is not the invocation's id, because the tasks must survive its completion. */
-export function journalTaskSubject(id: string): string {
+export function readJournalTaskKey(id: string): string {
   return `journal/${id}`;
 }
 
 /** Returns false if `creator` only joined the invocation through an idempotency key. */
-export function isCreatedBy(row: Readonly<Invocation> | undefined, creator: string): boolean {
+export function isCreatedByCall(row: Readonly<Invocation> | undefined, creator: string): boolean {
   return row?.source.kind === "invocation" && row.source.id === creator;
 }
 
@@ -63,12 +63,12 @@ export function calleeKillTasks(tables: Tables, row: Readonly<Invocation>): Task
   if (!needsKillJournalScan(row))
     return toKillTasks("kill-created", row.id, journaledCallees(tables, row)).concat(tasks);
   for (let number = 0; number < row.journalLength; number += READ_ENTRIES)
-    tasks.push({ kind: "read-journal", subject: journalTaskSubject(row.id), source: row.id, number });
+    tasks.push({ kind: "read-journal", subject: readJournalTaskKey(row.id), source: row.id, number });
   return tasks;
 }
 
 /** Runs a `read-journal` task, and returns the tasks that replace it. */
-export function runReadJournalTask(tables: Tables, { source, number }: Task): Task[] {
+export function runKillJournalScanTask(tables: Tables, { source, number }: Task): Task[] {
   const row = must(tables.invocations.get(source), "killed invocation");
   const to = Math.min(number + READ_ENTRIES, row.journalLength);
   return toKillTasks("kill-created", source, journaledCallees(tables, row, number, to));
@@ -76,18 +76,18 @@ export function runReadJournalTask(tables: Tables, { source, number }: Task): Ta
 
 /** Removes a journal. If a kill still needs parts of the journal, reads them first. */
 export function removeJournal(context: ApplyContext, id: string): void {
-  finishJournalRead(context, id);
-  releaseLists(context, id);
+  finishKillJournalScan(context, id);
+  dropInvocationListRefs(context, id);
   context.tables.removeJournal(id);
   const row = context.tables.invocations.edit(id);
   if (row.extras !== undefined)
     setExtras(row, { outcomes: undefined, restartableUntil: undefined, isUnhandledFailure: undefined });
 }
 
-export function finishJournalRead(context: ApplyContext, id: string): void {
+export function finishKillJournalScan(context: ApplyContext, id: string): void {
   const { tables } = context;
   if (!tables.tasks.isPropagating(id)) return;
-  const unread = tables.tasks.withdrawAll(journalTaskSubject(id)).toReversed();
-  const tasks = unread.flatMap(({ task }) => runReadJournalTask(tables, task));
+  const unread = tables.tasks.withdrawAll(readJournalTaskKey(id)).toReversed();
+  const tasks = unread.flatMap(({ task }) => runKillJournalScanTask(tables, task));
   deferTasks(context, tasks, { stopped: id });
 }

@@ -7,11 +7,11 @@ import { must } from "../../assert.ts";
 import type { WaitSearchNode, WaitSearch } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { DEADLOCK_SEARCH_MAX } from "../../settings.ts";
-import { inboxKey, toObjectKey, type Tables } from "../../tables/tables.ts";
+import { inboxKey, toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { isOpenWaiter } from "./call-ownership.ts";
-import { awaitedInvocations, currentWaiters } from "./waiters.ts";
+import { isWaiterStillOpen } from "./call-ownership.ts";
+import { awaitedInvocations, activeCallWaiters } from "./waiters.ts";
 
 /** The number of units that a search can use in each direction without charging the record's budget. */
 const FREE_UNITS = 16;
@@ -57,7 +57,7 @@ export function searchWaitsForward(
   allowance: Allowance,
 ): WaitSearchResult {
   return advanceWaitSearch(tables, newWaitSearch(from.id, to, mustPassOurs), allowance, (row) =>
-    row.open.size > allowance.budget ? undefined : waitTargets(tables, row),
+    row.open.size > allowance.budget ? undefined : blockerIds(tables, row),
   );
 }
 
@@ -68,7 +68,7 @@ function searchBackward(
   passesLocks = true,
 ): WaitSearchResult {
   // Search for the holder instead of a queued invocation, so that the queue is not read.
-  const [goal] = needsLock(from) ? waitTargets(tables, from) : [from.id];
+  const [goal] = needsLock(from) ? blockerIds(tables, from) : [from.id];
   if (goal === undefined) return "none";
   const result = advanceWaitSearch(tables, newWaitSearch(to, goal, mustPassOurs), allowance, (row) =>
     row.target.kind === "exclusive" && !passesLocks ? undefined : blockedBy(tables, row, allowance),
@@ -135,7 +135,9 @@ export function isWaitChainIntact(tables: Tables, chain: readonly string[]): boo
     if (row === undefined || next === undefined) return row !== undefined;
     // The first waiter usually proves the wait, so the calls of a large fan-out need not be listed.
     const first = needsLock(row) ? undefined : tables.invocations.get(next)?.waiters[0];
-    return (first !== undefined && isOpenWaiter(row, first, next)) || waitTargets(tables, row).includes(next);
+    return (
+      (first !== undefined && isWaiterStillOpen(row, first, next)) || blockerIds(tables, row).includes(next)
+    );
   });
 }
 
@@ -151,9 +153,9 @@ export function usesHoldfastSdk(row: Readonly<Invocation> | undefined): boolean 
  * Returns the invocations that `row` is waiting for: the holder of the lock that it needs, or the invocations that it called
  * or attached to.
  */
-export function waitTargets(tables: Tables, row: Readonly<Invocation>): string[] {
+export function blockerIds(tables: Tables, row: Readonly<Invocation>): string[] {
   if (!needsLock(row)) return awaitedInvocations(tables, row, row.extras?.ending === undefined);
-  const holder = tables.objects.get(toObjectKey(row.target))?.holder;
+  const holder = tables.objects.get(toObjectRowKey(row.target))?.holder;
   return holder === undefined ? [] : [holder];
 }
 
@@ -163,8 +165,8 @@ export function waitTargets(tables: Tables, row: Readonly<Invocation>): string[]
  */
 function blockedBy(tables: Tables, row: Readonly<Invocation>, allowance: Allowance): string[] | undefined {
   if (row.waiters.length > allowance.budget) return undefined;
-  const ids = currentWaiters(tables, row).map(({ id }) => id);
-  const key = toObjectKey(row.target);
+  const ids = activeCallWaiters(tables, row).map(({ id }) => id);
+  const key = toObjectRowKey(row.target);
   const object = row.target.kind === "exclusive" ? tables.objects.get(key) : undefined;
   if (object?.holder !== row.id) return ids;
   const positions = object.inboxLength === 0 ? 0 : object.inboxTail - object.inboxHead;

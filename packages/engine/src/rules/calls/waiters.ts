@@ -1,14 +1,14 @@
 /**
  * Maintains the waiter lists of invocations and promises. A waiter and its open operation normally exist together. Between
  * slices, a waiter can outlive its operation until a `leave` task has run, and an operation can outlive its waiter until the
- * result has been delivered. `currentWaiters` and `awaitedInvocations` exclude both, because their ids may have been reused.
+ * result has been delivered. `activeCallWaiters` and `awaitedInvocations` exclude both, because their ids may have been reused.
  */
 
 import type { DeadlockCandidate, Task } from "../../deferred-task-rows.ts";
 import type { Invocation, Waiter } from "../../rows.ts";
-import { toObjectKey, type Tables } from "../../tables/tables.ts";
+import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setExtras } from "../core/apply-context.ts";
-import { undeliveredResults } from "../core/deferred-tasks.ts";
+import { undeliveredResultIds } from "../core/deferred-tasks.ts";
 
 type AnyWaiter = Pick<Waiter, "id" | "completionId">;
 /** The first `length` entries of a list, by invocation id. */
@@ -19,17 +19,17 @@ const INDEXED_MIN = 64;
 /** A cache. It stays valid because other modules only append to the lists. */
 const indexes = new WeakMap<AnyWaiter[], WaiterIndex>();
 
-export function addWaiter(tables: Tables, target: string, waiter: Waiter): void {
+export function addCallWaiter(tables: Tables, target: string, waiter: Waiter): void {
   const row = tables.invocations.edit(target);
   row.waiters.push(waiter);
   if (row.status !== "scheduled" || row.target.kind !== "exclusive") return;
   if (row.extras?.isAwaitedDelay === true || !tables.hasBehavior("countAwaitedDelays")) return;
   setExtras(row, { isAwaitedDelay: true });
-  tables.deadlocks.countAwaitedDelay(toObjectKey(row.target), 1);
+  tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), 1);
 }
 
 /** Removes the oldest entry for an operation. */
-export function removeWaiter(waiters: AnyWaiter[], id: string, completionId: number): void {
+export function removeCallWaiter(waiters: AnyWaiter[], id: string, completionId: number): void {
   const index = waiters.length >= INDEXED_MIN || indexes.has(waiters) ? waiterIndex(waiters) : undefined;
   const candidates = index === undefined ? waiters : (index.byId.get(id) ?? []);
   const at = candidates.findIndex((each) => each.completionId === completionId && each.id === id);
@@ -43,7 +43,7 @@ export function removeWaiter(waiters: AnyWaiter[], id: string, completionId: num
 /** Removes all entries of an invocation, given their completion ids. */
 export function removeWaitersOf(waiters: AnyWaiter[], id: string, completionIds: readonly number[]): void {
   if (completionIds.length < INDEXED_MIN) {
-    for (const completionId of completionIds) removeWaiter(waiters, id, completionId);
+    for (const completionId of completionIds) removeCallWaiter(waiters, id, completionId);
     return;
   }
   for (const waiter of takeWaiters(waiters)) if (waiter.id !== id) waiters.push(waiter);
@@ -70,11 +70,14 @@ export function takeWaiters<Entry extends AnyWaiter>(waiters: Entry[]): Entry[] 
 /** Runs a `leave` task. */
 export function runWaiterRemoval(tables: Tables, { subject, source, number }: Task): void {
   if (tables.inFlight(subject) === undefined) return;
-  removeWaiter(tables.invocations.edit(subject).waiters, source, number);
+  removeCallWaiter(tables.invocations.edit(subject).waiters, source, number);
 }
 
 /** Returns the operations that are still waiting for an invocation. */
-export function currentWaiters({ tasks }: Tables, { id, waiters }: Readonly<Invocation>): readonly Waiter[] {
+export function activeCallWaiters(
+  { tasks }: Tables,
+  { id, waiters }: Readonly<Invocation>,
+): readonly Waiter[] {
   const pending = tasks.of(id);
   if (!pending.some(({ task }) => task.kind === "leave")) return waiters;
   const leaving = new Map<string, number>();
@@ -91,12 +94,12 @@ export function currentWaiters({ tasks }: Tables, { id, waiters }: Readonly<Invo
 }
 
 /** Returns true if the target of a wait belongs to this partition, and has yet to send its result to the caller. */
-export function hasWaiter(
+export function isAwaitedHere(
   tables: Tables,
   wait: Pick<DeadlockCandidate, "caller" | "completionId" | "target">,
 ): boolean {
   const target = tables.invocations.get(wait.target);
-  const waiters = target === undefined ? [] : currentWaiters(tables, target);
+  const waiters = target === undefined ? [] : activeCallWaiters(tables, target);
   return waiters.some(({ id, completionId }) => id === wait.caller && completionId === wait.completionId);
 }
 
@@ -107,7 +110,7 @@ export function awaitedInvocations(
   withAttached: boolean,
   limit: number = Number.POSITIVE_INFINITY,
 ): string[] {
-  const settled = undeliveredResults(tasks, row.id);
+  const settled = undeliveredResultIds(tasks, row.id);
   const ids: string[] = [];
   for (const [completionId, { kind, detail }] of row.open) {
     if (ids.length >= limit) break;

@@ -1,15 +1,15 @@
 import type { Effect } from "../../effect.ts";
-import type { NewEvent } from "../../event-rows.ts";
+import type { EventInput } from "../../event-rows.ts";
 import type { IdlePeriod, Invocation, InvocationStatus, InvocationExtras } from "../../rows.ts";
 import { IDLE_PERIODS_MAX } from "../../settings.ts";
-import { toObjectKey, type Tables } from "../../tables/tables.ts";
+import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 /** The context that is passed to every function of the state machine. */
 
 /**
  * Observes invocations in order to count events. The tables do not depend on the watcher, so a replay without one gives the
  * same result. A watcher must not modify or retain the rows.
  */
-export interface ApplyObserver {
+export interface StateMachineObserver {
   /** Called for a new invocation. Its status is "queued" until it enters another one in the same record. */
   created(row: Readonly<Invocation>): void;
   /** Called before the status changes. An invocation that is completing already has its result. */
@@ -19,14 +19,14 @@ export interface ApplyObserver {
   /** Called when a completed invocation is removed. */
   removed(row: Readonly<Invocation>): void;
   /** Called when the coordinator accepts an event. */
-  eventAccepted?(event: NewEvent): void;
+  eventAccepted?(event: EventInput): void;
   /** Called when a new wait for `target` may have closed a cycle through other partitions. */
   awaited?(target: Readonly<Invocation>): void;
 }
 
 export type ApplyContext = {
   readonly tables: Tables;
-  readonly watcher: ApplyObserver | undefined;
+  readonly watcher: StateMachineObserver | undefined;
   /** Time of the record being applied. */
   at: number;
   /** Effects of the record being applied, in order. */
@@ -42,7 +42,7 @@ export type ApplyContext = {
 };
 
 /** Changes the status of an invocation. All changes go through here, so that the watcher's counts are exact. */
-export function enterStatus(context: ApplyContext, row: Invocation, status: InvocationStatus): void {
+export function setCallStatus(context: ApplyContext, row: Invocation, status: InvocationStatus): void {
   context.watcher?.entering(row, status);
   if (row.startedAt !== 0) recordIdlePeriod(row, status, context.at);
   if ((row.status === "running") !== (status === "running") && context.tables.hasBehavior("backlog")) {
@@ -52,7 +52,7 @@ export function enterStatus(context: ApplyContext, row: Invocation, status: Invo
   row.status = status;
   if (row.extras?.isAwaitedDelay !== true) return;
   setExtras(row, { isAwaitedDelay: undefined });
-  context.tables.deadlocks.countAwaitedDelay(toObjectKey(row.target), -1);
+  context.tables.deadlocks.countAwaitedDelay(toObjectRowKey(row.target), -1);
 }
 
 /** Updates some of an invocation's extras. `undefined` removes a field. The object is copied, because a record may share it. */

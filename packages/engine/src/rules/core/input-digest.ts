@@ -3,11 +3,11 @@
  * input, so the proposer of a large input does it in another thread and caches the result here. The cache is never stored.
  * Without it, as in a replay, the state machine computes the same values itself.
  */
-import { toLegacyEncoding, type JsonPath } from "@holdfast/protocol";
+import { toUntypedValueBytes, type JsonPath } from "@holdfast/protocol";
 
 import { hashBytes } from "../../hash.ts";
 import { hashJson } from "../../json-hash.ts";
-import { extractJsonValue } from "./json-path.ts";
+import { extractTagValueAtPath } from "./json-path.ts";
 
 export type InputDigestOptions = {
   readonly hasIdempotencyKey: boolean;
@@ -31,33 +31,33 @@ export function digestInput(
   { hasIdempotencyKey, tagPaths }: InputDigestOptions,
 ): InputDigest {
   const bytesHash = hashBytes(value);
-  const picked = new Map(tagPaths.map((path) => [JSON.stringify(path), extractJsonValue(value, path)]));
+  const picked = new Map(tagPaths.map((path) => [JSON.stringify(path), extractTagValueAtPath(value, path)]));
   if (!hasIdempotencyKey) return { bytesHash, picked };
   const jsonHash = hashJson(value);
   return {
     bytesHash,
     picked,
     jsonHash,
-    acceptedHashes: [jsonHash, bytesHash, hashBytes(toLegacyEncoding(value))],
+    acceptedHashes: [jsonHash, bytesHash, hashBytes(toUntypedValueBytes(value))],
   };
 }
 
 /** `owner` is an encoded Input command, or the `parameter` of a handler's call. */
-export function cacheDigest(owner: Uint8Array, digest: InputDigest): void {
+export function setInputDigest(owner: Uint8Array, digest: InputDigest): void {
   digests.set(owner, digest);
 }
 
-export function cachedDigest(owner: Uint8Array): InputDigest | undefined {
+export function cachedInputDigest(owner: Uint8Array): InputDigest | undefined {
   return digests.get(owner);
 }
 
-/** Like `extractJsonValue`. The digest lacks the path if the handler's tags have changed since the digest was computed. */
+/** Like `extractTagValueAtPath`. The digest lacks the path if the handler's tags have changed since the digest was computed. */
 export function extractCachedJsonValue(
   value: Uint8Array,
   path: JsonPath,
   digest: InputDigest | undefined,
 ): string | undefined {
-  if (digest === undefined) return extractJsonValue(value, path);
+  if (digest === undefined) return extractTagValueAtPath(value, path);
   const key = JSON.stringify(path);
-  return digest.picked.has(key) ? digest.picked.get(key) : extractJsonValue(value, path);
+  return digest.picked.has(key) ? digest.picked.get(key) : extractTagValueAtPath(value, path);
 }

@@ -1,11 +1,11 @@
 /** Events of an invocation that are not in its journal. They are kept for operators. */
 
-import type { Invocation, InvocationEvent } from "../../rows.ts";
+import type { Invocation, CallHistoryEvent } from "../../rows.ts";
 import { INVOCATION_EVENTS_MAX } from "../../settings.ts";
 import type { ApplyContext } from "./apply-context.ts";
 
 /** Adds an event. A repeat of the last event increments its count, so that older events are not evicted. */
-export function addInvocationEvent(row: Invocation, event: InvocationEvent): void {
+export function addInvocationEvent(row: Invocation, event: CallHistoryEvent): void {
   const last = row.events.at(-1);
   if (last !== undefined && isSame(last, event)) {
     row.events[row.events.length - 1] = { ...event, count: last.count + 1 };
@@ -24,7 +24,7 @@ export function recordInvocationEvent(...args: Parameters<typeof newInvocationEv
  * Returns true if one event repeats the other. Failures of different commands are different events, even if they have the
  * same message, because operators need to know which command failed.
  */
-function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
+function isSame(one: CallHistoryEvent, other: CallHistoryEvent): boolean {
   return (
     one.kind === other.kind &&
     one.code === other.code &&
@@ -37,10 +37,10 @@ function isSame(one: InvocationEvent, other: InvocationEvent): boolean {
 export function newInvocationEvent(
   context: ApplyContext,
   row: Invocation,
-  kind: InvocationEvent["kind"],
+  kind: CallHistoryEvent["kind"],
   code: string,
   message: string,
-): InvocationEvent {
+): CallHistoryEvent {
   return {
     kind,
     at: context.at,

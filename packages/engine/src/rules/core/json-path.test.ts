@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { formatJsonPath, formatTagFilter, parseJsonPath, parseTagFilter } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { extractJsonValue } from "./json-path.ts";
+import { extractTagValueAtPath } from "./json-path.ts";
 
-const pick = (text, path) => extractJsonValue(new TextEncoder().encode(text), parseJsonPath(path));
+const pick = (text, path) => extractTagValueAtPath(new TextEncoder().encode(text), parseJsonPath(path));
 
 /** Yields every path in a value, together with the value at that path. */
 function* placesIn(value, path = []) {

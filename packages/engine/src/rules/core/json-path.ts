@@ -3,7 +3,7 @@
  * ids that other languages produce. Any bytes are accepted: invalid JSON yields either no value or a value from its valid
  * prefix.
  */
-import { isTagValue, TAG_LENGTH_MAX, type JsonPath } from "@holdfast/protocol";
+import { isTagValue, TAG_VALUE_LENGTH_MAX, type JsonPath } from "@holdfast/protocol";
 
 const [SPACE, QUOTE, COMMA, COLON, BACKSLASH] = [0x20, 0x22, 0x2c, 0x3a, 0x5c];
 const [OPEN_ARRAY, CLOSE_ARRAY, OPEN_OBJECT, CLOSE_OBJECT] = [0x5b, 0x5d, 0x7b, 0x7d];
@@ -20,7 +20,7 @@ const utf8 = new TextDecoder();
  * Returns the string, number or boolean at the path as a tag value. Returns undefined for other types, and for values that
  * are empty or too long.
  */
-export function extractJsonValue(bytes: Uint8Array, path: JsonPath): string | undefined {
+export function extractTagValueAtPath(bytes: Uint8Array, path: JsonPath): string | undefined {
   let at = skipSpaces(bytes, 0);
   for (const part of path) {
     at = bytes[at] === OPEN_ARRAY ? findItem(bytes, at, part) : findField(bytes, at, part);
@@ -29,7 +29,7 @@ export function extractJsonValue(bytes: Uint8Array, path: JsonPath): string | un
   if (bytes[at] === OPEN_OBJECT) at = Math.max(...WRAPPERS.map((name) => findField(bytes, at, name)));
   if (at === NOWHERE || bytes[at] === OPEN_OBJECT || bytes[at] === OPEN_ARRAY) return undefined;
   const end = endOfValue(bytes, at);
-  if (end - at > TAG_LENGTH_MAX * ESCAPE_BYTES + 2) return undefined;
+  if (end - at > TAG_VALUE_LENGTH_MAX * ESCAPE_BYTES + 2) return undefined;
   const text = utf8.decode(bytes.subarray(at, end));
   const value = bytes[at] === QUOTE ? unquoted(text) : NUMBER_OR_FLAG.test(text) ? text : undefined;
   return value !== undefined && isTagValue(value) ? value : undefined;

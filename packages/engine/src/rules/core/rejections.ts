@@ -4,18 +4,18 @@ import type { Failure } from "@holdfast/protocol";
 import type { ApplyOutcome } from "../../effect.ts";
 import type { Invocation } from "../../rows.ts";
 
-export const UNCHANGED: ApplyOutcome = { ok: true, detail: { unchanged: true } };
+export const NO_OP_RESULT: ApplyOutcome = { ok: true, detail: { unchanged: true } };
 
 export function rejectRecord(code: string, message: string): ApplyOutcome & { readonly ok: false } {
   return { ok: false, code, message };
 }
 
 /** Returns a failure with an HTTP status and a code of the error catalog. */
-export function codedFailure(status: number, code: string, message: string): Failure {
+export function failureOfCode(status: number, code: string, message: string): Failure {
   return { code: status, message, metadata: [["holdfast.code", code]] };
 }
 
-export function rejectNotFound(id: string): ApplyOutcome {
+export function rejectNoSuchCall(id: string): ApplyOutcome {
   return rejectRecord("invocation-not-found", `There is no invocation ${id}`);
 }
 

@@ -18,7 +18,7 @@ import {
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras } from "./apply-context.ts";
-import { cachedDigest, extractCachedJsonValue } from "./input-digest.ts";
+import { cachedInputDigest, extractCachedJsonValue } from "./input-digest.ts";
 
 type Tag = readonly [name: string, value: string];
 
@@ -31,14 +31,18 @@ export function extractTags(tables: Tables, row: Invocation, input: Uint8Array, 
   if (sources === undefined && kept === undefined) return;
   const value = inputValue(input);
   const picked = [...(sources?.paths ?? [])].flatMap(([name, path]): Tag[] => {
-    const found = extractCachedJsonValue(value, path, cachedDigest(input));
+    const found = extractCachedJsonValue(value, path, cachedInputDigest(input));
     return found === undefined ? [] : [[name, found]];
   });
   setTags(row, [...Object.entries(kept ?? {}), ...picked]);
 }
 
 /** Adds the current tags to an attempt's Start message, except those that operators defined. */
-export function addTagsToStart(tables: Tables, start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function addTagsToStartMessage(
+  tables: Tables,
+  start: StartMessage,
+  row: Readonly<Invocation>,
+): StartMessage {
   if (row.extras?.tags !== undefined || tables.tagSources(row.target) !== undefined)
     start.tags = Object.fromEntries(tagsSetBy(tables, row, "handler"));
   return start;
@@ -48,7 +52,7 @@ export function addTagsToStart(tables: Tables, start: StartMessage, row: Readonl
  * Stores the tags that the handler's tag function returned. Tags that violate a limit are dropped, so tags never fail an
  * attempt.
  */
-export function storeHandlerTags(tables: Tables, row: Invocation, tags: Tags): void {
+export function storeComputedTags(tables: Tables, row: Invocation, tags: Tags): void {
   const valid = Object.entries(tags).filter(
     ([name, value]) => TAG_NAME_PATTERN.test(name) && isTagValue(value),
   );

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { endedByRequest } from "./termination-reason.ts";
+import { wasTerminated } from "./termination-reason.ts";
 
-const failed = (failure) => endedByRequest({ result: { kind: "failure", failure }, cancelledInAttempt: 0 });
+const failed = (failure) => wasTerminated({ result: { kind: "failure", failure }, cancelledInAttempt: 0 });
 
 test("a displaced call is recognized by its error code, whatever its message", () => {
   for (const code of ["superseded", "dropped"])

@@ -2,7 +2,7 @@
 import {
   type CancelReason,
   type Failure,
-  INPUT_REJECTED,
+  INPUT_INVALID_CODE,
   readCancelReason,
   type Result,
 } from "@holdfast/protocol";
@@ -25,15 +25,15 @@ type Ended = Readonly<Pick<Invocation, "result" | "cancelledInAttempt" | "extras
 
 /** Returns true if the invocation failed, and did not end by request or because it lost a race. */
 export function hasFailedPermanently(row: Ended): boolean {
-  return row.result?.kind === "failure" && !endedByRequest(row) && terminationReason(row) !== "race";
+  return row.result?.kind === "failure" && !wasTerminated(row) && invocationCancelReason(row) !== "race";
 }
 
-export function terminationReason({ result, extras }: Ended): CancelReason | undefined {
+export function invocationCancelReason({ result, extras }: Ended): CancelReason | undefined {
   return result?.kind === "failure" ? (readCancelReason(result.failure) ?? extras?.cancelReason) : undefined;
 }
 
 /** Returns true if the invocation or its callee was cancelled, killed, or displaced by a debounce or a singleton. */
-export function endedByRequest(row: Ended): boolean {
+export function wasTerminated(row: Ended): boolean {
   const { result, cancelledInAttempt } = row;
   if (result?.kind !== "failure" || hasTimedOut(row)) return false;
   const { code, message } = result.failure;
@@ -41,21 +41,21 @@ export function endedByRequest(row: Ended): boolean {
   if (reason !== undefined) return reason === "request" || reason === "caller" || reason === "callee";
   // A handler may wrap the cancellation in an error of its own, which has no known code.
   if (cancelledInAttempt > 0 && (code === CONFLICT || /cancel/i.test(message))) return true;
-  return code === CONFLICT && (wasDisplaced(result.failure) || PROTOCOL_MESSAGE.test(message));
+  return code === CONFLICT && (wasSupersededInGroup(result.failure) || PROTOCOL_MESSAGE.test(message));
 }
 
 /**
  * Returns true if a debounce or a singleton displaced the call. The engine's own failures have only a code in their
  * metadata, whereas a user's error with the same code also has a name.
  */
-export function wasDisplaced({ metadata = [] }: Failure): boolean {
+export function wasSupersededInGroup({ metadata = [] }: Failure): boolean {
   const [key, code = ""] = metadata[0] ?? [];
   return metadata.length === 1 && key === "holdfast.code" && DISPLACED.has(code);
 }
 
 /** Returns true if the invocation failed because of its own deadline or that of a callee. */
 export function hasTimedOut(row: Ended): boolean {
-  const reason = terminationReason(row);
+  const reason = invocationCancelReason(row);
   return reason === "timeout" || reason === "callee-timeout";
 }
 
@@ -71,5 +71,7 @@ export function isInputRejection(result: Result | undefined, isRestate: boolean)
   if (result?.kind !== "failure") return false;
   const { code, message, metadata = [] } = result.failure;
   if (isRestate) return RESTATE_TEXT.test(message);
-  return code === 400 && metadata.some(([key, value]) => key === "holdfast.code" && value === INPUT_REJECTED);
+  return (
+    code === 400 && metadata.some(([key, value]) => key === "holdfast.code" && value === INPUT_INVALID_CODE)
+  );
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { timerDue, timerKey } from "../../tables/tables.ts";
+import { timerDueAt, timerKey } from "../../tables/tables.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
 
@@ -24,7 +24,7 @@ test("a timer that is reported early is rearmed and fires when it is due", () =>
   // Simulate a clock that was set back between detecting the due timer and proposing the record.
   w.now += 999;
   const { effects } = w.apply({ kind: "timers-fired", keys: [key] });
-  assert.deepEqual(effects, [{ kind: "set-timer", key, due: timerDue(key) }]);
+  assert.deepEqual(effects, [{ kind: "set-timer", key, due: timerDueAt(key) }]);
   assert.equal(status(w, id), "suspended");
   w.advance(1);
   assert.equal(status(w, id), "running");
@@ -55,7 +55,7 @@ test("timers sort by due time, then by the order they were set in", () => {
       const b = timerKey(dueB, seqB);
       const expected = dueA - dueB || seqA - seqB;
       assert.equal(Math.sign(expected), a < b ? -1 : a > b ? 1 : 0);
-      assert.equal(timerDue(a), dueA);
+      assert.equal(timerDueAt(a), dueA);
     }),
   );
 });
@@ -66,7 +66,7 @@ test("a sleep with a past deadline ends immediately, and a huge one is clamped t
   const a = w.attempt(id);
   a.sleep(-w.now);
   a.sleep(2 ** 53 - 1 - w.now);
-  const dues = [...w.tables.timers.all()].map(([key]) => timerDue(key));
+  const dues = [...w.tables.timers.all()].map(([key]) => timerDueAt(key));
   assert.deepEqual(dues, [0, 2 ** 53 - 1]);
   w.advance(0);
   assert.deepEqual([...(w.tables.invocations.get(id)?.open.keys() ?? [])], [2]);

@@ -1,9 +1,9 @@
 /** Timers: rows that lead to a `timers-fired` record when they are due. */
-import { DAY, parseStoredDuration } from "@holdfast/protocol";
+import { DAY, parseLegacyDuration } from "@holdfast/protocol";
 
 import type { Invocation, TimerRow } from "../../rows.ts";
 import { timerKey } from "../../tables/tables.ts";
-import { type ApplyContext, enterStatus, setExtras } from "./apply-context.ts";
+import { type ApplyContext, setCallStatus, setExtras } from "./apply-context.ts";
 
 /** The latest possible due time, in epoch milliseconds. It is the largest value that sorts correctly in a timer key. */
 export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
@@ -14,9 +14,9 @@ export const TIMER_DUE_MAX = Number.MAX_SAFE_INTEGER;
  * Earlier releases logged the settings of embedded engines without validation, so during a replay a retention can be absent
  * or a string such as "7d". Those releases computed NaN, which never became due, so no later record depends on the result.
  */
-export function timeAfter(context: ApplyContext, ms: number): number {
+export function recordTimePlus(context: ApplyContext, ms: number): number {
   const time = Math.min(Math.ceil(context.at + ms), TIMER_DUE_MAX);
-  return Number.isNaN(time) ? timeAfter(context, parseStoredDuration(String(ms)) ?? DAY) : time;
+  return Number.isNaN(time) ? recordTimePlus(context, parseLegacyDuration(String(ms)) ?? DAY) : time;
 }
 
 /** Sets a timer and returns its key. */
@@ -46,13 +46,13 @@ export function clearRowTimer(context: ApplyContext, row: { timer: string }): vo
 }
 
 export function backOffUntil(context: ApplyContext, row: Invocation, due: number): void {
-  enterStatus(context, row, "backing-off");
+  setCallStatus(context, row, "backing-off");
   row.nextRetryAt = due;
   row.timer = setTimer(context, due, "retry", row.id);
 }
 
 /** Removes the timer that would expire an invocation that has not started. */
-export function clearStartDeadline(context: ApplyContext, row: Invocation): void {
+export function clearQueueExpiryTimer(context: ApplyContext, row: Invocation): void {
   if (row.extras?.expiry === undefined) return;
   clearTimer(context, row.extras.expiry);
   setExtras(row, { expiry: undefined });
@@ -62,7 +62,7 @@ export function clearStartDeadline(context: ApplyContext, row: Invocation): void
  * Sets a bucket's rate timer. A bucket has at most one timer, so its key needs no sequence number. The "#" prevents one key
  * from being a prefix of another.
  */
-export function setBucketTimer(context: ApplyContext, due: number, bucket: string): string {
+export function setRateLimitTimer(context: ApplyContext, due: number, bucket: string): string {
   const key = `${timerKey(due, 0)}-${bucket}#`;
   context.tables.timers.insert(key, { kind: "rate", id: bucket, completionId: 0 });
   context.effects.push({ kind: "set-timer", key, due });

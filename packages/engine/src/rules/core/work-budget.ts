@@ -7,21 +7,21 @@
  * durable, so other records are applied between any two slices.
  */
 
-import { SLICE_TIMER_KINDS, type SliceTimerKind, type TimerRow } from "../../rows.ts";
+import { CONTINUATION_TIMER_KINDS, type WorkSliceTimerKind, type TimerRow } from "../../rows.ts";
 import type { ApplySettings } from "../../settings.ts";
-import { hasBehavior } from "../../versions.ts";
+import { isBehaviorOn } from "../../versions.ts";
 import type { ApplyContext } from "./apply-context.ts";
 import { setTimer } from "./timers.ts";
 
 /** Returns the budget of one record. Earlier editions finish every operation in the record that starts it. */
-export function budgetPerRecord(settings: ApplySettings): number {
-  return hasBehavior(settings, "slicedOperations")
+export function workBudgetPerRecord(settings: ApplySettings): number {
+  return isBehaviorOn(settings, "slicedOperations")
     ? Math.max(1, settings.sliceSize)
     : Number.POSITIVE_INFINITY;
 }
 
 /** Takes one unit from the record's budget. Returns false if the budget is exhausted. */
-export function spendBudget(context: ApplyContext): boolean {
+export function spendWorkBudget(context: ApplyContext): boolean {
   if (context.budget <= 0) return false;
   context.budget -= 1;
   return true;
@@ -30,15 +30,15 @@ export function spendBudget(context: ApplyContext): boolean {
 /** Copying this many bytes costs one unit. */
 const UNIT_BYTES = 64 * 1024;
 
-export function spendCopyBudget(context: ApplyContext, value: Uint8Array): void {
+export function chargeCopyCost(context: ApplyContext, value: Uint8Array): void {
   context.budget -= Math.floor(value.length / UNIT_BYTES);
 }
 
 /** Schedules the next slice of an operation, and returns the key of its timer. The slice gets at least one unit. */
-export function scheduleSlice(context: ApplyContext, kind: SliceTimerKind, id: string): string {
+export function scheduleWorkSlice(context: ApplyContext, kind: WorkSliceTimerKind, id: string): string {
   return setTimer(context, context.at, kind, id);
 }
 
-export function isSliceTimer(kind: TimerRow["kind"]): kind is SliceTimerKind {
-  return SLICE_TIMER_KINDS.some((each) => each === kind);
+export function isContinuationTimer(kind: TimerRow["kind"]): kind is WorkSliceTimerKind {
+  return CONTINUATION_TIMER_KINDS.some((each) => each === kind);
 }

@@ -11,7 +11,7 @@ import type { CircuitBreaker, DeploymentThrottle } from "../../dispatch-backlog-
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
+import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 
 /** The error code of an attempt that did not reach its handler. */
 export const DEPLOYMENT_UNAVAILABLE = "deployment-unavailable";
@@ -19,8 +19,8 @@ export const DEPLOYMENT_UNAVAILABLE = "deployment-unavailable";
  * Replaces `DEPLOYMENT_UNAVAILABLE` in an `attempt-lost` record if the deployment is reachable but rejected the attempt. It
  * appears only in the log.
  */
-export const DEPLOYMENT_BUSY = "deployment-busy";
-/** Like `DEPLOYMENT_BUSY`, but the deployment may have started the handler before it closed the session. */
+export const DEPLOYMENT_BUSY_CODE = "deployment-busy";
+/** Like `DEPLOYMENT_BUSY_CODE`, but the deployment may have started the handler before it closed the session. */
 export const SESSION_CLOSED = "session-closed";
 
 /** The interval doubles up to the maximum while the deployment accepts nothing. Stored logs depend on these values. */
@@ -130,7 +130,7 @@ function startInterval(
   id: string,
   intervalMs: number,
 ): Pick<DeploymentThrottle, "timer" | "intervalMs"> {
-  const timer = setTimer(context, timeAfter(context, intervalMs), "probe", id);
+  const timer = setTimer(context, recordTimePlus(context, intervalMs), "probe", id);
   return { timer, intervalMs };
 }
 

@@ -8,7 +8,7 @@ import { rejectRecord } from "../core/rejections.ts";
 import { checkRestateVersion } from "./restate-compatibility.ts";
 
 /** Returns the reason why the invocation cannot continue on this deployment, or `undefined` if it can. */
-export function checkCanContinueOn(
+export function checkCanRunOnDeployment(
   tables: Tables,
   deployment: string,
   { target, restateVersion }: Pick<Invocation, "target" | "restateVersion">,

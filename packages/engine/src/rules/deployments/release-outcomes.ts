@@ -5,17 +5,17 @@
 
 import type { HandlerOutcomeCounts } from "../../release-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { RELEASE_SAMPLE_SUCCESSES, RELEASE_HANDLERS_MAX } from "../../settings.ts";
+import { RELEASE_BASELINE_SUCCESSES, RELEASE_HANDLERS_MAX } from "../../settings.ts";
 import { releaseHistoryKey } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { endedByRequest } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/termination-reason.ts";
 import { deployedRelease } from "./releases.ts";
 
 /**
  * Counts the invocation as stalled. Call this when the handler or one of its steps has had a retryable error. An invocation
  * counts once per release until it recovers.
  */
-export function countReleaseStall(context: ApplyContext, row: Invocation): void {
+export function countStalledOnRelease(context: ApplyContext, row: Invocation): void {
   const found = editOutcomes(context, row);
   if (found === undefined || row.extras?.stalledOn === found.release || row.cancelledInAttempt > 0) return;
   setExtras(row, { stalledOn: found.release });
@@ -27,7 +27,7 @@ export function countReleaseStall(context: ApplyContext, row: Invocation): void 
  * Removes the invocation from the stalled count. Call this when it has made progress. Progress on another release, or after
  * a cancellation, does not lower the count.
  */
-export function uncountReleaseStall(context: ApplyContext, row: Invocation): void {
+export function uncountStalledOnRelease(context: ApplyContext, row: Invocation): void {
   const stalledOn = row.extras?.stalledOn;
   if (stalledOn === undefined) return;
   setExtras(row, { stalledOn: undefined });
@@ -46,13 +46,13 @@ export function countReleaseSuspension(context: ApplyContext, row: Invocation): 
 export function countReleaseOutcome(context: ApplyContext, row: Invocation): void {
   if (row.extras?.isOutdated === true) return;
   const isFailure = row.result?.kind === "failure";
-  if (!isFailure) uncountReleaseStall(context, row);
+  if (!isFailure) uncountStalledOnRelease(context, row);
   if (row.extras?.stalledOn !== undefined) {
     // The invocation was killed or ran out of attempts, so it stays counted as stalled.
     setExtras(row, { stalledOn: undefined });
     return;
   }
-  const outcomes = endedByRequest(row) ? undefined : editOutcomes(context, row)?.outcomes;
+  const outcomes = wasTerminated(row) ? undefined : editOutcomes(context, row)?.outcomes;
   if (outcomes === undefined) return;
   if (isFailure) {
     outcomes.failed += 1;
@@ -62,7 +62,7 @@ export function countReleaseOutcome(context: ApplyContext, row: Invocation): voi
   outcomes.succeeded += 1;
   outcomes.streak = 0;
   const { succeeded, failed, stalled } = outcomes;
-  if (succeeded <= RELEASE_SAMPLE_SUCCESSES) outcomes.opening = { succeeded, failed, stalled };
+  if (succeeded <= RELEASE_BASELINE_SUCCESSES) outcomes.opening = { succeeded, failed, stalled };
 }
 
 function extendStreak({ at }: ApplyContext, outcomes: HandlerOutcomeCounts): void {

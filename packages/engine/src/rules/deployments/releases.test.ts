@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { ServiceManifest } from "@holdfast/protocol";
 
 import type { RecordBody } from "../../log-record.ts";
-import { defaultApplySettings, RELEASE_CHANGES_MAX, RELEASES_MAX } from "../../settings.ts";
+import { defaultApplySettings, RELEASE_SWITCHES_MAX, RELEASES_PER_SERVICE_MAX } from "../../settings.ts";
 import { releaseRows } from "../../testing/dump-tables.ts";
 import { endpoint, service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
@@ -114,13 +114,13 @@ test("a rollback affects only the services that it names", () => {
 
 test("the history is bounded, and a number is never used twice", () => {
   const w = new World();
-  const total = RELEASES_MAX + 10;
+  const total = RELEASES_PER_SERVICE_MAX + 10;
   for (let index = 0; index < total; index++) register(w, index % 2 === 0 ? "a" : "b", { force: true });
-  for (let index = 0; index < RELEASE_CHANGES_MAX; index++) activate(w, index % 2 === 0 ? "a" : "b");
+  for (let index = 0; index < RELEASE_SWITCHES_MAX; index++) activate(w, index % 2 === 0 ? "a" : "b");
   const { releases } = history(w);
   assert.deepEqual(
     [releases.length, releases.at(-1)?.number, changes(w).length],
-    [RELEASES_MAX, total, RELEASE_CHANGES_MAX],
+    [RELEASES_PER_SERVICE_MAX, total, RELEASE_SWITCHES_MAX],
   );
 });
 

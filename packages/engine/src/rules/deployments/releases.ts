@@ -2,20 +2,20 @@
  * Keeps the release history of each service. An entry is written by the record that changes the deployments, so the history and the
  * routing of calls agree after any crash.
  */
-import type { EndpointManifest, ReleaseCause } from "@holdfast/protocol";
+import type { EndpointManifest, ReleaseSwitchCause } from "@holdfast/protocol";
 
 import type { ReleaseHistoryRow, StoredRelease } from "../../release-rows.ts";
 import type { DeploymentRow } from "../../rows.ts";
-import { RELEASE_CHANGES_MAX, RELEASES_MAX } from "../../settings.ts";
+import { RELEASE_SWITCHES_MAX, RELEASES_PER_SERVICE_MAX } from "../../settings.ts";
 import { releaseHistoryKey, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
 type Deployment = Readonly<DeploymentRow>;
 
-export type DeploymentChange = {
+export type ReleaseRoutingChange = {
   readonly before: Deployment | undefined;
   readonly after: Deployment | undefined;
-  readonly cause: ReleaseCause;
+  readonly cause: ReleaseSwitchCause;
   readonly label?: string | undefined;
   readonly checksCalls?: true | undefined;
   /** True if the request declares that the code was replaced, even if its manifest and name are unchanged. */
@@ -35,7 +35,7 @@ export function deployedRelease(
 }
 
 /** Omits the `ctx.since` names that older SDKs found in the source text. */
-export function withoutSinceNames(manifest: EndpointManifest): EndpointManifest {
+export function stripCtxSinceNames(manifest: EndpointManifest): EndpointManifest {
   const services = manifest.services.map((service) => ({
     ...service,
     handlers: service.handlers.map(({ since: _since, ...handler }) => handler),
@@ -55,14 +55,14 @@ export function hasSameServices(a: EndpointManifest, b: EndpointManifest, withSi
         handlers: service.handlers.map((handler) => ({ ...handler, certain: undefined })),
       })),
     );
-  return withSinceNames ? text(a) === text(b) : text(withoutSinceNames(a)) === text(withoutSinceNames(b));
+  return withSinceNames ? text(a) === text(b) : text(stripCtxSinceNames(a)) === text(stripCtxSinceNames(b));
 }
 
 /**
  * Returns true if the reported release name shows that the endpoint is serving a different release. Returns false if no name
  * was reported.
  */
-export function reportsOtherRelease(
+export function isReportedReleaseDifferent(
   release: StoredRelease,
   registered: EndpointManifest,
   reported: string | undefined,
@@ -75,7 +75,7 @@ export function reportsOtherRelease(
 }
 
 /** Updates the release histories after a deployment change. Call this after `tables.refreshServices()`. */
-export function recordReleases(context: ApplyContext, change: DeploymentChange): void {
+export function recordReleases(context: ApplyContext, change: ReleaseRoutingChange): void {
   const { tables } = context;
   if (!tables.hasBehavior("releaseHistory")) return;
   const { before, after, label, checksCalls, isReplaced = false } = change;
@@ -98,7 +98,7 @@ export function recordReleases(context: ApplyContext, change: DeploymentChange):
       const reported = after.manifest.release;
       const isRenamed =
         known !== undefined &&
-        (reportsOtherRelease(known, (before ?? after).manifest, reported) ||
+        (isReportedReleaseDifferent(known, (before ?? after).manifest, reported) ||
           (label !== undefined && label !== (known.label ?? known.reported)));
       if (isOtherCode || isRenamed) {
         const names = { ...(label !== undefined && { label }), ...(reported !== undefined && { reported }) };
@@ -136,7 +136,7 @@ export function reconstructReleases({ tables }: ApplyContext): void {
       .toSorted(
         (a, b) => (a.revisions[service] ?? 0) - (b.revisions[service] ?? 0) || (a.id < b.id ? -1 : 1),
       );
-    for (const { id, createdAt } of serving.slice(-RELEASES_MAX)) {
+    for (const { id, createdAt } of serving.slice(-RELEASES_PER_SERVICE_MAX)) {
       const { number } = addRelease(history, {
         deployment: id,
         registeredAt: createdAt,
@@ -168,10 +168,10 @@ function addRelease(
  */
 function trim(history: ReleaseHistoryRow): void {
   const current = history.changes.at(-1)?.release;
-  while (history.releases.length > RELEASES_MAX) {
+  while (history.releases.length > RELEASES_PER_SERVICE_MAX) {
     const oldest = history.releases.findIndex(({ number }) => number !== current);
     const [dropped] = history.releases.splice(oldest, 1);
     history.changes = history.changes.filter(({ release }) => release !== dropped?.number);
   }
-  if (history.changes.length > RELEASE_CHANGES_MAX) history.changes.shift();
+  if (history.changes.length > RELEASE_SWITCHES_MAX) history.changes.shift();
 }

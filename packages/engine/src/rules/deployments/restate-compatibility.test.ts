@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { RestateEndpoint } from "@holdfast/protocol";
+import type { RestateProtocolSupport } from "@holdfast/protocol";
 
 import type { ApplySettings } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
@@ -9,18 +9,18 @@ import { World } from "../../testing/test-world.ts";
 
 const SERVICES = [service("mail", ["send"])];
 
-function speaking(minProtocolVersion: number, maxProtocolVersion: number): RestateEndpoint {
+function speaking(minProtocolVersion: number, maxProtocolVersion: number): RestateProtocolSupport {
   return { minProtocolVersion, maxProtocolVersion, mode: "bidirectional", http: "2" };
 }
 
 /** Creates a world in which a Restate SDK serves `mail` at http://one. */
-function world(restate: RestateEndpoint, settings: Partial<ApplySettings> = {}): World {
+function world(restate: RestateProtocolSupport, settings: Partial<ApplySettings> = {}): World {
   const w = new World({ settings });
   w.register(SERVICES, { id: "dp1", url: "http://one", restate });
   return w;
 }
 
-function reRegister(w: World, restate: RestateEndpoint | undefined): void {
+function reRegister(w: World, restate: RestateProtocolSupport | undefined): void {
   const speaks = restate === undefined ? {} : { restate };
   const outcome = w.register(SERVICES, { url: "http://one", force: true, breaking: true, ...speaks });
   assert.ok(outcome.ok);
@@ -41,7 +41,7 @@ function code(w: World, body: Parameters<World["apply"]>[0]): string {
 }
 
 test("the first attempt uses the newest version that both sides support", () => {
-  const cases: ReadonlyArray<readonly [RestateEndpoint, number | undefined, number]> = [
+  const cases: ReadonlyArray<readonly [RestateProtocolSupport, number | undefined, number]> = [
     [speaking(5, 7), 6, 6],
     [speaking(5, 7), 7, 7],
     [speaking(5, 6), 7, 6],

@@ -61,7 +61,7 @@ export function checkRestateVersion(
  * Returns the reason why an invocation with this version cannot be restarted after a prefix of its journal, or `undefined`
  * if it can.
  */
-export function rejectUnseededRestart(id: string, restateVersion: number): ApplyOutcome | undefined {
+export function rejectOldRestateRestart(id: string, restateVersion: number): ApplyOutcome | undefined {
   if (restateVersion === 0 || restateVersion >= RESTATE_VERSION_SEEDED) return undefined;
   return rejectRecord(
     "restart-unsupported",

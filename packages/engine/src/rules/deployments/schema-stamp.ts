@@ -9,7 +9,7 @@ import { IN_PROCESS_SCHEME, type JournalEntry, type HandlerTarget } from "../../
 import type { Tables } from "../../tables/tables.ts";
 
 /** Returns the stamp of the code that a new invocation would run on, or "" if the handler has no schemas. */
-export function newestSchemaStamp(tables: Tables, target: HandlerTarget): string {
+export function newestSchemaVersionStamp(tables: Tables, target: HandlerTarget): string {
   const service = tables.service(target.service);
   const fingerprints = service?.handlers.get(target.handler)?.certain?.fingerprints;
   return schemaStamp(tables, service?.deployment, target, fingerprints);
@@ -19,7 +19,11 @@ export function newestSchemaStamp(tables: Tables, target: HandlerTarget): string
  * Adds the schema information that the SDK needs to an attempt's Start message. The last argument is the journal's input
  * entry.
  */
-export function addSchemaInfo(tables: Tables, start: StartMessage, { cause: stamp }: JournalEntry): void {
+export function addSchemaToStartMessage(
+  tables: Tables,
+  start: StartMessage,
+  { cause: stamp }: JournalEntry,
+): void {
   if (!tables.hasBehavior("schemaStamps")) return;
   start.takesSchemaNotes = true;
   const fingerprints = tables.deployments
@@ -32,8 +36,8 @@ export function addSchemaInfo(tables: Tables, start: StartMessage, { cause: stam
   if (stamp !== schemaStamp(tables, start.deployment, start, fingerprints)) start.isCodeReplaced = true;
 }
 
-/** Returns the fields that `addSchemaInfo` adds when the code was replaced. */
-export function replacedCodeSchemaInfo(tables: Tables, stamp: string): Partial<StartMessage> {
+/** Returns the fields that `addSchemaToStartMessage` adds when the code was replaced. */
+export function replacedCodeStartFields(tables: Tables, stamp: string): Partial<StartMessage> {
   if (!tables.hasBehavior("schemaStamps")) return {};
   const [input = "", promises = ""] = stamp.split(" ");
   return { takesSchemaNotes: true, acceptedBy: { input, promises }, isCodeReplaced: true };

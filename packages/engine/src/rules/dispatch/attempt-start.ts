@@ -9,24 +9,24 @@ import {
 
 import { deriveRandomSeed } from "../../hash.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
-import { toObjectKey, type Tables } from "../../tables/tables.ts";
+import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setDeadline } from "../calls/deadlines.ts";
-import { postponeForStop } from "../calls/pending-stops.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
-import { addTagsToStart } from "../core/tags.ts";
-import { clearStartDeadline } from "../core/timers.ts";
+import { deferAttemptIfStopPending } from "../calls/pending-stops.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
+import { addTagsToStartMessage } from "../core/tags.ts";
+import { clearQueueExpiryTimer } from "../core/timers.ts";
 import { countBreakerAttempt } from "../deployments/circuit-breaker.ts";
 import { selectRestateVersion } from "../deployments/restate-compatibility.ts";
-import { replacedCodeSchemaInfo } from "../deployments/schema-stamp.ts";
-import { visibleState } from "../restarts/inherited-state.ts";
-import { addRestartIdentity } from "../restarts/restart-identity.ts";
-import { addInterruptions } from "./interrupted-attempts.ts";
+import { replacedCodeStartFields } from "../deployments/schema-stamp.ts";
+import { stateSeenByHandler } from "../restarts/inherited-state.ts";
+import { addStepKeysToStartMessage } from "../restarts/restart-identity.ts";
+import { withLostAttempts } from "./interrupted-attempts.ts";
 
 /** Starts an attempt of an invocation that already holds its lock and its slots. */
-export function runAttempt(context: ApplyContext, row: Invocation): void {
-  clearStartDeadline(context, row);
-  if (postponeForStop(context, row)) return;
-  enterStatus(context, row, "running");
+export function startAdmittedAttempt(context: ApplyContext, row: Invocation): void {
+  clearQueueExpiryTimer(context, row);
+  if (deferAttemptIfStopPending(context, row)) return;
+  setCallStatus(context, row, "running");
   row.attempt += 1;
   if (row.startedAt === 0) row.startedAt = context.at;
   if (row.deployment === undefined)
@@ -36,13 +36,13 @@ export function runAttempt(context: ApplyContext, row: Invocation): void {
     setDeadline(context, row, context.tables.invocationSettings(row).manifest?.timeoutMs);
   countBreakerAttempt(context.tables, row.deployment ?? "");
   row.restateVersion = selectRestateVersion(context, row);
-  const start = addRestartIdentity(addInterruptions(startMessage(context, row), row), row);
+  const start = addStepKeysToStartMessage(withLostAttempts(startMessage(context, row), row), row);
   context.effects.push({
     kind: "start-attempt",
     id: row.id,
     attempt: row.attempt,
     deployment: row.deployment,
-    start: addTagsToStart(context.tables, start, row),
+    start: addTagsToStartMessage(context.tables, start, row),
   });
 }
 
@@ -67,12 +67,12 @@ export function replayCheckStartMessage(
   journal: readonly JournalEntry[],
   at: number,
 ): StartMessage {
-  const start = addRestartIdentity(startMessage({ tables, at }, row), row);
-  if (row.attempt > 0) addAttemptProgress(start, row, journal);
+  const start = addStepKeysToStartMessage(startMessage({ tables, at }, row), row);
+  if (row.attempt > 0) addProgressToStartMessage(start, row, journal);
   const { awaiting } = row;
   return {
     ...start,
-    ...replacedCodeSchemaInfo(tables, journal[0]?.cause ?? ""),
+    ...replacedCodeStartFields(tables, journal[0]?.cause ?? ""),
     ...(row.status === "suspended" && awaiting !== undefined ? { awaitedBefore: awaiting } : {}),
     ...(usesStrictCancellation(journal) && { isStrict: true }),
     isTrial: true,
@@ -93,7 +93,9 @@ function startMessage(context: Pick<ApplyContext, "tables" | "at">, row: Readonl
   }
   const keyed = row.target.kind !== "plain";
   const isEager = keyed && !settings.lazyState;
-  const state = isEager ? visibleState(row, tables.objects.get(toObjectKey(row.target))?.state) : undefined;
+  const state = isEager
+    ? stateSeenByHandler(row, tables.objects.get(toObjectRowKey(row.target))?.state)
+    : undefined;
   return {
     type: MessageType.Start,
     invocationId: row.id,
@@ -128,7 +130,7 @@ const FROM_OUTSIDE: ReadonlySet<number> = new Set([
 ]);
 
 /** Sets `passedEntries` and `givenEntries`. `journal` holds the entries that the attempt starts with. */
-export function addAttemptProgress(
+export function addProgressToStartMessage(
   start: Pick<StartMessage, "passedEntries" | "givenEntries">,
   { breaks }: Pick<Invocation, "breaks">,
   journal: readonly JournalEntry[],

@@ -10,7 +10,7 @@ import { service } from "../../testing/manifest-builders.ts";
 import { playHistory } from "../../testing/random-history.ts";
 import { ratesHistory } from "../../testing/rates-history.ts";
 import { World, type WorldWatcher, type InvokeOptions } from "../../testing/test-world.ts";
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE } from "../deployments/circuit-breaker.ts";
+import { DEPLOYMENT_BUSY_CODE, DEPLOYMENT_UNAVAILABLE } from "../deployments/circuit-breaker.ts";
 import { findPauseRules } from "../limits/limit-buckets.ts";
 import { countCapacityWaiters } from "./backlog.ts";
 
@@ -305,7 +305,7 @@ describe("a deployment that rejects some attempts", () => {
   it("gets a new attempt for each one that ends while it is full", () => {
     const site = new Site();
     const ids = site.send(20);
-    for (const id of ids.slice(3)) site.lose(id, { code: DEPLOYMENT_BUSY });
+    for (const id of ids.slice(3)) site.lose(id, { code: DEPLOYMENT_BUSY_CODE });
     assert.equal(site.tables.invocations.get(ids[3] ?? "")?.lastFailure?.code, DEPLOYMENT_UNAVAILABLE);
     assert.deepEqual(
       Array.from({ length: 7 }, () => site.finish().length),
@@ -331,7 +331,7 @@ const outages: HistoryTheme = {
   step(world, draws) {
     ratesHistory.step(world, draws);
     if (draws.below(6) !== 0) return;
-    const code = draws.oneOf([DEPLOYMENT_UNAVAILABLE, DEPLOYMENT_BUSY]);
+    const code = draws.oneOf([DEPLOYMENT_UNAVAILABLE, DEPLOYMENT_BUSY_CODE]);
     for (const id of runningIn(world.tables)) world.lose(id, { code });
     world.advance(draws.oneOf([0, 0, 100, 2_000]));
   },

@@ -13,15 +13,15 @@ import { must } from "../../assert.ts";
 import type { BacklogPosition, BacklogQueue } from "../../dispatch-backlog-rows.ts";
 import { hashText } from "../../hash.ts";
 import type { Invocation } from "../../rows.ts";
-import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
-import { bucketInboxName, inboxKey, timerDue, type Tables } from "../../tables/tables.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
+import { bucketInboxName, inboxKey, timerDueAt, type Tables } from "../../tables/tables.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { newInvocationEvent } from "../core/invocation-events.ts";
-import { clearStartDeadline } from "../core/timers.ts";
+import { clearQueueExpiryTimer } from "../core/timers.ts";
 import { DEPLOYMENT_UNAVAILABLE, deploymentThrottle } from "../deployments/circuit-breaker.ts";
-import { emptyQueueRange, reserveStart, heldSlotBuckets } from "../limits/limit-buckets.ts";
+import { emptyQueueRange, reserveRateSlot, heldSlotBuckets } from "../limits/limit-buckets.ts";
 import { pinInvocation } from "./attempt-start.ts";
-import { replacementDeployment } from "./undelivered-attempts.ts";
+import { currentDeploymentIfUnpinned } from "./undelivered-attempts.ts";
 
 /**
  * The scopes of a handler share this many queues, so that one tenant's backlog delays few other tenants while the number of
@@ -37,7 +37,7 @@ export function isInBacklog({ extras }: Readonly<Invocation>): boolean {
  * Returns the number of further invocations that can be running. One slice more than `attemptsMax` is allowed. Those
  * attempts wait in the invoker, which can then replace an attempt without waiting for the log.
  */
-export function freeCapacity({ settings, backlog }: Tables): number {
+export function freeAttemptCapacity({ settings, backlog }: Tables): number {
   return settings.attemptsMax + settings.sliceSize - backlog.running;
 }
 
@@ -57,7 +57,7 @@ export function nextRetryTime(tables: Tables, row: Readonly<Invocation>): number
     row.status === "backing-off" && isInBacklog(row)
       ? deploymentThrottle(tables, row.deployment ?? "")
       : undefined;
-  return throttle === undefined ? row.nextRetryAt : timerDue(throttle.timer);
+  return throttle === undefined ? row.nextRetryAt : timerDueAt(throttle.timer);
 }
 
 function targetDeployment(tables: Tables, { deployment, target }: Readonly<Invocation>): string | undefined {
@@ -68,7 +68,7 @@ function targetDeployment(tables: Tables, { deployment, target }: Readonly<Invoc
 export function mustJoinBacklog({ tables, dequeued }: ApplyContext, row: Readonly<Invocation>): boolean {
   if (!tables.hasBehavior("backlog")) return false;
   const { queues, breakers } = tables.backlog;
-  const free = freeCapacity(tables);
+  const free = freeAttemptCapacity(tables);
   if (queues.length === 0 && breakers.length === 0) return free <= 0;
   const deployment = targetDeployment(tables, row) ?? "";
   const throttle = deploymentThrottle(tables, deployment);
@@ -95,7 +95,7 @@ export function idAtBacklogPosition(tables: Tables, position: BacklogPosition): 
 export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected = false): void {
   const { tables } = context;
   // `expireAfter` limits only the wait for locks and limits. An outage must not drop calls that were admitted.
-  clearStartDeadline(context, row);
+  clearQueueExpiryTimer(context, row);
   const isNew = row.deployment === undefined;
   if (isNew) pinInvocation(context, row, targetDeployment(tables, row));
   const queue = editQueueFor(tables, row, isNew);
@@ -105,7 +105,7 @@ export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected 
   tables.inbox.insert(backlogKey(position), { id: row.id }, true);
   setExtras(row, { backlog: position });
   const throttle = deploymentThrottle(tables, queue.deployment);
-  enterStatus(context, row, wasRejected || throttle?.isDown === true ? "backing-off" : "ready");
+  setCallStatus(context, row, wasRejected || throttle?.isDown === true ? "backing-off" : "ready");
   if (throttle?.isDown === true)
     row.lastFailure ??= newInvocationEvent(
       context,
@@ -114,7 +114,7 @@ export function joinBacklog(context: ApplyContext, row: Invocation, wasRejected 
       DEPLOYMENT_UNAVAILABLE,
       throttle.message,
     );
-  reserveStart(context, heldSlotBuckets(row), 1);
+  reserveRateSlot(context, heldSlotBuckets(row), 1);
   context.backlogged += 1;
 }
 
@@ -123,7 +123,7 @@ function editQueueFor(tables: Tables, row: Readonly<Invocation>, isNew: boolean)
   const { deployment = "", hasSlot: hasSlots } = row;
   const { service, handler, scope } = row.target;
   const shard = scope === undefined ? 0 : 1 + (hashText(scope) % SCOPE_SHARDS);
-  const isUnreached = !isNew && replacementDeployment(tables, row) !== undefined;
+  const isUnreached = !isNew && currentDeploymentIfUnpinned(tables, row) !== undefined;
   let id = 0;
   for (const queue of queues) {
     const isOfHandler =
@@ -159,7 +159,7 @@ export function leaveBacklog(context: ApplyContext, row: Invocation): void {
   queue.length -= 1;
   if (queue.length === 0) queues.splice(index, 1);
   else if (queue.head === position[1])
-    queue.head = nextOccupiedSeq(tables, backlogInbox(queue.id), queue.head + 1, queue.tail);
+    queue.head = nextUsedInboxSeq(tables, backlogInbox(queue.id), queue.head + 1, queue.tail);
   if (queue.isNew) pinInvocation(context, row, undefined);
-  reserveStart(context, heldSlotBuckets(row), -1);
+  reserveRateSlot(context, heldSlotBuckets(row), -1);
 }

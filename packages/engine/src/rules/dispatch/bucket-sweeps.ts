@@ -5,11 +5,11 @@
  * ensures that invocations stop waiting for rules that no longer apply.
  */
 import { must } from "../../assert.ts";
-import type { Invocation, BucketSweep } from "../../rows.ts";
-import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
+import type { Invocation, BucketSweepProgress } from "../../rows.ts";
+import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
 import { bucketInboxName, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
+import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import {
   scheduleBucketDrain,
   hasOutdatedClaim,
@@ -24,12 +24,12 @@ import {
   takeSlots,
 } from "../limits/limit-buckets.ts";
 import {
-  compareByAge,
+  compareByQueueTime,
   CLAIMS_QUEUE,
-  queuedId,
+  idAtQueuePos,
   bucketQueues,
-  queuePosition,
-  type QueuePosition,
+  queuePositionOf,
+  type LimitQueuePosition,
 } from "../limits/limit-queues.ts";
 import { findHandlerBucket, isHandlerBucket } from "../limits/limit-rules.ts";
 import { scheduleRateTimer } from "../limits/rate-limits.ts";
@@ -39,8 +39,8 @@ import { requeueForNewRules, startQueuedCalls } from "./fair-scheduling.ts";
 export function continueBucketDrain(context: ApplyContext, bucket: string): void {
   const row = context.tables.buckets.edit(bucket);
   const { uncounted = [] } = row;
-  while (uncounted.length > 0 && spendBudget(context))
-    reassignSlot(context.tables, must(uncounted.pop(), "an uncounted id"));
+  while (uncounted.length > 0 && spendWorkBudget(context))
+    moveSlotToNewBucket(context.tables, must(uncounted.pop(), "an uncounted id"));
   row.isDraining = undefined;
   if (uncounted.length > 0) {
     scheduleBucketDrain(context, bucket);
@@ -52,7 +52,7 @@ export function continueBucketDrain(context: ApplyContext, bucket: string): void
 }
 
 /** Moves a running attempt's slot to its handler's current bucket. */
-export function reassignSlot(tables: Tables, id: string): void {
+export function moveSlotToNewBucket(tables: Tables, id: string): void {
   const known = tables.invocations.get(id);
   if (known?.status !== "running") return;
   const handlerBucket = findHandlerBucket(tables, known.target);
@@ -83,7 +83,7 @@ export function continueBucketSweep(context: ApplyContext, top: string): void {
     sweep.bucket = next;
     sweep.next = {};
   }
-  scheduleSlice(context, "limit-sweep", top);
+  scheduleWorkSlice(context, "limit-sweep", top);
 }
 
 /** Returns up to `limit` descendants of `top` that follow `bucket` in key order. "0" is the character after "/". */
@@ -93,10 +93,10 @@ function bucketsAfter(tables: Tables, top: string, bucket: string, limit: number
 }
 
 /** Applies the current rules to the sweep's bucket. Returns false if the budget is exhausted first. */
-function visit(context: ApplyContext, top: string, sweep: BucketSweep): boolean {
+function visit(context: ApplyContext, top: string, sweep: BucketSweepProgress): boolean {
   const { tables } = context;
   const { bucket } = sweep;
-  while (spendBudget(context)) {
+  while (spendWorkBudget(context)) {
     const claimant = findOutdatedClaim(tables, bucket);
     const row = claimant ?? (sweep.moves ? takeUnvisited(tables, sweep) : undefined);
     if (row === undefined) {
@@ -121,21 +121,29 @@ function findOutdatedClaim(tables: Tables, bucket: string): Readonly<Invocation>
 }
 
 /** Returns the oldest invocation in the sweep's bucket that the sweep has not visited, and advances past it. */
-function takeUnvisited(tables: Tables, { bucket, next }: BucketSweep): Readonly<Invocation> | undefined {
+function takeUnvisited(
+  tables: Tables,
+  { bucket, next }: BucketSweepProgress,
+): Readonly<Invocation> | undefined {
   const row = tables.buckets.get(bucket);
   const candidates = (row === undefined ? [] : bucketQueues(row)).flatMap(([line, { head, tail }]) => {
     if (line === CLAIMS_QUEUE) return [];
-    const seq = nextOccupiedSeq(tables, bucketInboxName(bucket, line), Math.max(head, next[line] ?? 0), tail);
+    const seq = nextUsedInboxSeq(
+      tables,
+      bucketInboxName(bucket, line),
+      Math.max(head, next[line] ?? 0),
+      tail,
+    );
     return seq === tail ? [] : [queuedInvocation(tables, { bucket, line, seq })];
   });
-  const [oldest] = candidates.sort(compareByAge);
-  if (oldest !== undefined) next[queuePosition(oldest).line] = oldest.inboxSeq + 1;
+  const [oldest] = candidates.sort(compareByQueueTime);
+  if (oldest !== undefined) next[queuePositionOf(oldest).line] = oldest.inboxSeq + 1;
   return oldest;
 }
 
-function queuedInvocation(tables: Tables, position: QueuePosition): Readonly<Invocation> {
+function queuedInvocation(tables: Tables, position: LimitQueuePosition): Readonly<Invocation> {
   return must(
-    tables.invocations.get(queuedId(tables, position) ?? ""),
+    tables.invocations.get(idAtQueuePos(tables, position) ?? ""),
     `a queued invocation in ${position.bucket}`,
   );
 }

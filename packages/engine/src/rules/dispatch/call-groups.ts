@@ -5,7 +5,7 @@
 import type { CallGroupRow, Invocation } from "../../rows.ts";
 import { CALL_GROUP_PREFIX, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { startOrQueue } from "./object-locks.ts";
+import { startOrQueueForLock } from "./object-locks.ts";
 
 /** Returns the row key of the invocation's group, or undefined if it has no group. */
 export function callGroupKey({ target, extras }: Pick<Invocation, "target" | "extras">): string | undefined {
@@ -38,5 +38,6 @@ export function leaveCallGroup(context: ApplyContext, row: Invocation): void {
   const wasActive = group.active === row.id;
   if (wasActive) [group.active, group.next] = [group.next, ""];
   dropEmptyCallGroup(context.tables, key, group);
-  if (wasActive && group.active !== "") startOrQueue(context, context.tables.invocations.edit(group.active));
+  if (wasActive && group.active !== "")
+    startOrQueueForLock(context, context.tables.invocations.edit(group.active));
 }

@@ -2,25 +2,28 @@
 import type { Queueing } from "@holdfast/protocol";
 
 import { callRoutingKey, type RoutableCall } from "../../partition-placement.ts";
-import type { CallExtras, HandlerTarget } from "../../rows.ts";
+import type { OptionalCallFields, HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { Rejection } from "../core/apply-context.ts";
-import { resolveQueueing } from "../limits/limit-rules.ts";
+import { resolveQueueOptions } from "../limits/limit-rules.ts";
 import { callGroupKey } from "./call-groups.ts";
 
-export type NewCall = RoutableCall & { readonly handler: string; readonly queueing?: Queueing | undefined };
+export type CallToRoute = RoutableCall & {
+  readonly handler: string;
+  readonly queueing?: Queueing | undefined;
+};
 
 /** Like `callRoutingKey`, but also keeps a `debounce` or `singleton` group together. Returns undefined if any partition will do. */
-export function groupedRoutingKey(tables: Tables, call: NewCall): string | undefined {
+export function callGroupRoutingKey(tables: Tables, call: CallToRoute): string | undefined {
   const { placement } = tables.partitions;
   return (
     callRoutingKey(placement, call) ?? (placement === undefined ? undefined : plainGroupKey(tables, call))
   );
 }
 
-function plainGroupKey(tables: Tables, { service, handler, queueing: own }: NewCall): string | undefined {
+function plainGroupKey(tables: Tables, { service, handler, queueing: own }: CallToRoute): string | undefined {
   const target: HandlerTarget = { service, handler, key: "", kind: "plain" };
-  const queueing = resolveQueueing(tables, target, own);
+  const queueing = resolveQueueOptions(tables, target, own);
   return queueing === undefined ? undefined : callGroupKey({ target, extras: { queueing } });
 }
 
@@ -30,7 +33,7 @@ export function rejectSplitCallGroup(
   call: {
     readonly target: HandlerTarget;
     readonly idempotencyKey: string | undefined;
-    readonly extras?: CallExtras | undefined;
+    readonly extras?: OptionalCallFields | undefined;
   },
 ): Rejection | undefined {
   const { placement } = tables.partitions;

@@ -7,28 +7,28 @@
  */
 import { assert } from "../../assert.ts";
 import type { QueueClaim, Invocation } from "../../rows.ts";
-import { BUCKET_SKIPS_PER_UNIT } from "../../settings.ts";
-import { timerDue, type Tables } from "../../tables/tables.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { budgetPerRecord, spendBudget } from "../core/work-budget.ts";
+import { BUCKET_SKIPS_PER_WORK_UNIT } from "../../settings.ts";
+import { timerDueAt, type Tables } from "../../tables/tables.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { workBudgetPerRecord, spendWorkBudget } from "../core/work-budget.ts";
 import {
   scheduleBucketDrain,
   hasOutdatedClaim,
   isAnyBucketDraining,
   isInWrongQueue,
-  queueingBucket,
+  bucketToQueueIn,
   requestBucketSweep,
   wouldJumpQueue,
 } from "../limits/deferred-queue-work.ts";
 import {
   invocationBuckets,
-  areBucketsOpen,
+  limitsAllowStart,
   scopeBuckets,
-  countAttemptStart,
-  isBucketOpen,
-  mayRetryWithSlot,
-  bucketPath,
-  reserveStart,
+  countStartAgainstRates,
+  bucketAllowsStart,
+  mayRetryInHeldSlot,
+  bucketAncestry,
+  reserveRateSlot,
   returnSlots,
   setHandlerBucket,
   heldSlotBuckets,
@@ -36,18 +36,18 @@ import {
 } from "../limits/limit-buckets.ts";
 import {
   endQueueClaim,
-  joinQueue,
-  leaveQueue,
+  joinLimitQueue,
+  leaveLimitQueue,
   createQueueClaim,
   moveQueueClaim,
   nextQueuedInService,
-  queuePosition,
+  queuePositionOf,
   admissibleInvocations,
 } from "../limits/limit-queues.ts";
 import { findHandlerBucket, HANDLER_BUCKET_DEPTH, isHandlerBucket } from "../limits/limit-rules.ts";
 import { needsPermitToRetry } from "../limits/partition-permits.ts";
 import { scheduleRateTimer } from "../limits/rate-limits.ts";
-import { runAttempt } from "./attempt-start.ts";
+import { startAdmittedAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, leaveBacklog, mustJoinBacklog } from "./backlog.ts";
 
 /** Buckets in which waiting invocations may now be able to start. */
@@ -58,27 +58,27 @@ export function startWithinLimits(context: ApplyContext, row: Invocation): void 
   const { tables } = context;
   const handlerBucket = findHandlerBucket(tables, row.target);
   const buckets = invocationBuckets(row.target, handlerBucket);
-  if (row.hasSlot && (row.extras?.handlerBucket !== handlerBucket || !mayRetryWithSlot(tables, buckets)))
+  if (row.hasSlot && (row.extras?.handlerBucket !== handlerBucket || !mayRetryInHeldSlot(tables, buckets)))
     releaseSlot(context, row);
   // An invocation from the backlog has a reserved start.
   if (row.hasSlot && context.dequeued !== row.id && needsPermitToRetry(tables, handlerBucket))
     releaseSlot(context, row);
   if (context.dequeued === row.id && row.attempt === 0 && !row.hasSlot) setExtras(row, { isReturned: true });
-  const queueing = row.hasSlot ? handlerBucket : queueingBucket(tables, row, handlerBucket);
+  const queueing = row.hasSlot ? handlerBucket : bucketToQueueIn(tables, row, handlerBucket);
   setHandlerBucket(row, queueing);
   if (
     row.hasSlot ||
-    (queueing === handlerBucket && areBucketsOpen(tables, buckets) && !wouldJumpQueue(tables, row, buckets))
+    (queueing === handlerBucket && limitsAllowStart(tables, buckets) && !wouldJumpQueue(tables, row, buckets))
   ) {
     start(context, row, row.hasSlot ? [] : buckets);
     return;
   }
-  joinQueue(tables, row);
-  enterStatus(context, row, "ready");
+  joinLimitQueue(tables, row);
+  setCallStatus(context, row, "ready");
   // Refresh the rate timers. A bucket that had no waiting invocations may still have a timer that was set under an earlier
   // rule.
   for (const bucket of buckets) scheduleRateTimer(context, bucket);
-  serveDraining(context, bucketPath(queueing));
+  serveDraining(context, bucketAncestry(queueing));
   serveDraining(context, scopeBuckets(row.target));
   if (queueing !== undefined) startQueuedCalls(context, [queueing]);
 }
@@ -91,12 +91,12 @@ function serveDraining(context: ApplyContext, path: readonly string[]): void {
   const { tables } = context;
   const bucket = path.find((each) => isAnyBucketDraining(tables, [each]));
   if (bucket === undefined || tables.buckets.get(bucket)?.uncounted !== undefined) return;
-  if (!areBucketsOpen(tables, bucketPath(bucket))) return;
+  if (!limitsAllowStart(tables, bucketAncestry(bucket))) return;
   const isOfService = isHandlerBucket(bucket);
   const [id] = isOfService
     ? [nextQueuedInService(tables, bucket)]
-    : admissibleInvocations(tables, bucket, { left: BUCKET_SKIPS_PER_UNIT });
-  if (id === undefined || !spendBudget(context)) return;
+    : admissibleInvocations(tables, bucket, { left: BUCKET_SKIPS_PER_WORK_UNIT });
+  if (id === undefined || !spendWorkBudget(context)) return;
   const opened: OpenedBuckets = [];
   if (isOfService) serveHandlerQueue(context, readyRow(context, id), opened);
   else serveScopeQueue(context, readyRow(context, id), opened);
@@ -116,8 +116,8 @@ function start(context: ApplyContext, row: Invocation, missing: readonly string[
     joinBacklog(context, row);
     return;
   }
-  countAttemptStart(context, buckets);
-  runAttempt(context, row);
+  countStartAgainstRates(context, buckets);
+  startAdmittedAttempt(context, row);
 }
 
 /**
@@ -140,7 +140,7 @@ export function releaseSlot(context: ApplyContext, row: Invocation): void {
     row.extras?.expiry === undefined;
   if (isQueued) {
     dropQueueClaim(context, row, opened);
-    leaveQueue(context.tables, row, costsTurn);
+    leaveLimitQueue(context.tables, row, costsTurn);
   } else releaseHeldSlots(context.tables, row, opened);
   setHandlerBucket(row, undefined);
   startQueuedCalls(context, opened);
@@ -161,7 +161,7 @@ export function collectBlockedBuckets(
   { target, extras }: Invocation,
   opened: OpenedBuckets,
 ): void {
-  const closed = scopeBuckets(target).find((bucket) => !isBucketOpen(tables, bucket));
+  const closed = scopeBuckets(target).find((bucket) => !bucketAllowsStart(tables, bucket));
   if (closed !== undefined) opened.push(closed);
   if (extras?.handlerBucket !== undefined) opened.push(extras.handlerBucket);
 }
@@ -177,7 +177,7 @@ export function dropQueueClaim(
   if (claim === undefined) return;
   collectBlockedBuckets(context.tables, row, opened);
   if (row.hasSlot) {
-    reserveStart(context, heldSlotBuckets(row), -1);
+    reserveRateSlot(context, heldSlotBuckets(row), -1);
     releaseHeldSlots(context.tables, row, opened);
   }
   endQueueClaim(context.tables, row, claim, costsTurn);
@@ -207,9 +207,9 @@ export function requeueForNewRules(
     return;
   }
   setHandlerBucket(row, handlerBucket);
-  joinQueue(tables, row);
+  joinLimitQueue(tables, row);
   for (const bucket of invocationBuckets(row.target, handlerBucket)) scheduleRateTimer(context, bucket);
-  opened.push(queuePosition(row).bucket);
+  opened.push(queuePositionOf(row).bucket);
 }
 
 function isOutdated(tables: Tables, row: Invocation): boolean {
@@ -233,7 +233,7 @@ export function startQueuedCalls(context: ApplyContext, opened: OpenedBuckets): 
       ? undefined
       : nextQueuedInService(context.tables, service);
     if (id === undefined) services.delete(service);
-    else if (spendBudget(context)) serveHandlerQueue(context, readyRow(context, id), opened);
+    else if (spendWorkBudget(context)) serveHandlerQueue(context, readyRow(context, id), opened);
     else scheduleBucketDrain(context, service);
   }
 }
@@ -247,29 +247,30 @@ function readyRow(context: ApplyContext, id: string): Invocation {
 function startInScope(context: ApplyContext, bucket: string, opened: OpenedBuckets): void {
   const { tables } = context;
   if ((tables.buckets.get(bucket)?.turns.size ?? 0) === 0) return;
-  const path = bucketPath(bucket);
-  if (!areBucketsOpen(tables, path) || isAnyBucketDraining(tables, path)) return;
+  const path = bucketAncestry(bucket);
+  if (!limitsAllowStart(tables, path) || isAnyBucketDraining(tables, path)) return;
   if (context.budget <= 0) {
     scheduleBucketDrain(context, bucket);
     return;
   }
   const above = path.slice(0, -1);
-  const skipsMax = budgetPerRecord(tables.settings) * BUCKET_SKIPS_PER_UNIT;
+  const skipsMax = workBudgetPerRecord(tables.settings) * BUCKET_SKIPS_PER_WORK_UNIT;
   const skips = { left: skipsMax };
   for (const id of admissibleInvocations(tables, bucket, skips)) {
-    if (!spendBudget(context)) {
+    if (!spendWorkBudget(context)) {
       scheduleBucketDrain(context, bucket);
       break;
     }
     serveScopeQueue(context, readyRow(context, id), opened);
-    if (!areBucketsOpen(tables, above)) break;
+    if (!limitsAllowStart(tables, above)) break;
   }
-  if (skips.left < skipsMax) context.budget -= Math.floor((skipsMax - skips.left) / BUCKET_SKIPS_PER_UNIT);
+  if (skips.left < skipsMax)
+    context.budget -= Math.floor((skipsMax - skips.left) / BUCKET_SKIPS_PER_WORK_UNIT);
   if (skips.left <= 0) requestBucketSweep(context, bucket, false);
 }
 
 function startFromQueue(context: ApplyContext, row: Invocation): void {
-  leaveQueue(context.tables, row, true);
+  leaveLimitQueue(context.tables, row, true);
   row.modifiedAt = context.at;
   start(context, row, invocationBuckets(row.target, row.extras?.handlerBucket));
 }
@@ -288,14 +289,14 @@ function advanceClaim(
   claim: QueueClaim,
   opened: OpenedBuckets,
 ): void {
-  if (areBucketsOpen(context.tables, bucketPath(row.extras?.handlerBucket))) {
+  if (limitsAllowStart(context.tables, bucketAncestry(row.extras?.handlerBucket))) {
     startClaimed(context, row, claim, opened);
     return;
   }
   moveQueueClaim(context.tables, row, claim);
   row.hasSlot = true;
   takeSlots(context.tables, heldSlotBuckets(row));
-  reserveStart(context, heldSlotBuckets(row), 1);
+  reserveRateSlot(context, heldSlotBuckets(row), 1);
 }
 
 function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: OpenedBuckets): void {
@@ -303,13 +304,13 @@ function serveHandlerQueue(context: ApplyContext, row: Invocation, opened: Opene
   const claim = row.extras?.claim;
   const scope = scopeBuckets(row.target);
   // Park the deepest closed bucket, so that the scope's other limit keys can continue.
-  const closed = scope.findLastIndex((bucket) => !isBucketOpen(tables, bucket));
+  const closed = scope.findLastIndex((bucket) => !bucketAllowsStart(tables, bucket));
   if (isStartOverdue(context, row)) removeFromQueues(context, row, false, opened);
   else if (isOutdated(tables, row)) requeueForNewRules(context, row, true, opened);
   else if (claim !== undefined) startClaimed(context, row, claim, opened);
   else if (closed < 0) startFromQueue(context, row);
   else {
-    const path = queuePosition(row).bucket.split("/");
+    const path = queuePositionOf(row).bucket.split("/");
     createQueueClaim(tables, row, path.slice(0, HANDLER_BUCKET_DEPTH + closed).join("/"));
     for (const bucket of scope) scheduleRateTimer(context, bucket);
   }
@@ -326,8 +327,8 @@ function startClaimed(
   collectBlockedBuckets(context.tables, row, opened);
   const held = heldSlotBuckets(row);
   endQueueClaim(context.tables, row, claim, true);
-  leaveQueue(context.tables, row, false);
-  reserveStart(context, held, -1);
+  leaveLimitQueue(context.tables, row, false);
+  reserveRateSlot(context, held, -1);
   row.modifiedAt = context.at;
   const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
   const missing = buckets.filter((bucket) => !held.includes(bucket));
@@ -336,7 +337,7 @@ function startClaimed(
 
 /** Returns true if the invocation's start deadline has passed, but its expiry timer has not fired yet. */
 export function isStartOverdue({ at }: ApplyContext, { extras }: Invocation): boolean {
-  return extras?.expiry !== undefined && timerDue(extras.expiry) < at;
+  return extras?.expiry !== undefined && timerDueAt(extras.expiry) < at;
 }
 
 /**
@@ -351,6 +352,6 @@ function removeFromQueues(
 ): void {
   const claim = row.extras?.claim;
   dropQueueClaim(context, row, opened, costsTurn);
-  leaveQueue(context.tables, row, costsTurn && claim === undefined);
+  leaveLimitQueue(context.tables, row, costsTurn && claim === undefined);
   setHandlerBucket(row, undefined);
 }

@@ -4,15 +4,19 @@ import { test } from "node:test";
 import { INVOCATION_EVENTS_MAX } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED } from "../deployments/circuit-breaker.ts";
+import {
+  DEPLOYMENT_BUSY_CODE,
+  DEPLOYMENT_UNAVAILABLE,
+  SESSION_CLOSED,
+} from "../deployments/circuit-breaker.ts";
 import { replayCheckStartMessage } from "./attempt-start.ts";
-import { addInterruptions } from "./interrupted-attempts.ts";
+import { withLostAttempts } from "./interrupted-attempts.ts";
 
 function factsOf(w: World, id: string): unknown {
   const row = w.tables.invocations.get(id);
   assert.ok(row);
   const start = { ...replayCheckStartMessage(w.tables, row, [], 0), attempt: row.attempt };
-  const { failedEntries, lostEntries } = addInterruptions(start, row);
+  const { failedEntries, lostEntries } = withLostAttempts(start, row);
   return [failedEntries, lostEntries];
 }
 
@@ -52,7 +56,7 @@ test("an attempt that did not reach the handler interrupts no step, and hides no
   w.attempt(id).suspend([w.attempt(id).sleep(10)]);
   w.advance(10);
   assert.deepEqual(factsAfter(DEPLOYMENT_UNAVAILABLE), [undefined, 0]);
-  assert.deepEqual(factsAfter(DEPLOYMENT_BUSY), [undefined, 0]);
+  assert.deepEqual(factsAfter(DEPLOYMENT_BUSY_CODE), [undefined, 0]);
   assert.deepEqual(factsAfter(SESSION_CLOSED), [3, 3]);
   assert.deepEqual(factsAfter(DEPLOYMENT_UNAVAILABLE), [3, 3]);
 });

@@ -1,7 +1,7 @@
 /** Tells an attempt where earlier attempts were interrupted. The SDK derives the outcome of a failed step from this. */
 import type { StartMessage } from "@holdfast/protocol";
 
-import type { Invocation, InvocationEvent } from "../../rows.ts";
+import type { Invocation, CallHistoryEvent } from "../../rows.ts";
 import { INVOCATION_EVENTS_MAX } from "../../settings.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 
@@ -13,7 +13,7 @@ const NONE: Interruptions = { failedEntries: 0, lostEntries: 0 };
 const REPORTED: ReadonlySet<string> = new Set(["handler-error", "journal-mismatch", "incompatible-code"]);
 
 /** Sets `failedEntries` and `lostEntries`. */
-export function addInterruptions(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function withLostAttempts(start: StartMessage, row: Readonly<Invocation>): StartMessage {
   const { failedEntries, lostEntries } = interruptionsBefore(row, start.attempt);
   if (failedEntries > 0) start.failedEntries = failedEntries;
   start.lostEntries = lostEntries;
@@ -24,7 +24,7 @@ export function addInterruptions(start: StartMessage, row: Readonly<Invocation>)
  * Call before the failure of an attempt that did not reach a handler is recorded. That attempt interrupted no step, but its event
  * does not show this.
  */
-export function carryOverInterruptions({ tables }: ApplyContext, row: Invocation): void {
+export function keepInterruptionHistory({ tables }: ApplyContext, row: Invocation): void {
   if (row.extras?.unreachedAttempts === row.attempt || !tables.hasBehavior("carryOverInterruptions")) return;
   setExtras(row, { interruptions: { ...interruptionsBefore(row, row.attempt), attempt: row.attempt + 1 } });
 }
@@ -42,6 +42,6 @@ function interruptionsBefore({ events, extras }: Readonly<Invocation>, attempt: 
 }
 
 /** A requested pause aborts a running attempt. Any other pause follows an event for the failed attempt. */
-function mayEndAttempt({ kind, code }: InvocationEvent): boolean {
+function mayEndAttempt({ kind, code }: CallHistoryEvent): boolean {
   return kind === "attempt-failed" || (kind === "paused" && code === "paused");
 }

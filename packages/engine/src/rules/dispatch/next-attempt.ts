@@ -2,14 +2,14 @@
 import { assert } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
 import { suspendForCallees } from "../calls/callee-wait-state.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { clearRowTimer } from "../core/timers.ts";
-import { holdOutdatedRestart } from "../restarts/state-validation.ts";
+import { blockOutdatedRestart } from "../restarts/state-validation.ts";
 import { closeStepOutput } from "../streams/streams.ts";
-import { runAttempt } from "./attempt-start.ts";
+import { startAdmittedAttempt } from "./attempt-start.ts";
 import { isInBacklog, joinBacklog, mustJoinBacklog } from "./backlog.ts";
 import { isStartOverdue, startWithinLimits } from "./fair-scheduling.ts";
-import { moveToNewDeployment } from "./undelivered-attempts.ts";
+import { rerouteUndeliveredCall } from "./undelivered-attempts.ts";
 
 /**
  * Starts the next attempt, or queues the invocation if a limit has been reached. The invocation already holds its lock, if
@@ -26,14 +26,14 @@ export function startAttempt(context: ApplyContext, row: Invocation): void {
   row.awaiting = undefined;
   row.nextRetryAt = 0;
   row.modifiedAt = context.at;
-  moveToNewDeployment(context, row);
-  if (holdOutdatedRestart(context, row)) return;
+  rerouteUndeliveredCall(context, row);
+  if (blockOutdatedRestart(context, row)) return;
   const { scope, service } = row.target;
   // An overdue invocation waits for its expiry timer, outside of any queue.
   // A restart whose journal is being copied waits for its last slice in the same way.
-  if (isStartOverdue(context, row) || row.extras?.partial !== undefined) enterStatus(context, row, "ready");
+  if (isStartOverdue(context, row) || row.extras?.partial !== undefined) setCallStatus(context, row, "ready");
   else if (scope !== undefined || row.hasSlot || context.tables.hasRulesFor(service))
     startWithinLimits(context, row);
   else if (mustJoinBacklog(context, row)) joinBacklog(context, row);
-  else runAttempt(context, row);
+  else startAdmittedAttempt(context, row);
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { objectKey } from "../../tables/tables.ts";
+import { objectRowKey } from "../../tables/tables.ts";
 import { describeEffect } from "../../testing/format-values.ts";
 import { object } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
@@ -154,7 +154,7 @@ test("a full queue accepts calls and sends from the lock holder and its callees"
   const stranger = w.attempt(w.invoke("cart/eve/add"));
   stranger.sendTo("cart/ada/add");
   assert.equal(w.tables.invocations.get(own.id)?.result?.kind, "failure", "a deadlock, as with room");
-  assert.equal(w.tables.objects.get(objectKey("cart", "ada"))?.inboxLength, 3);
+  assert.equal(w.tables.objects.get(objectRowKey("cart", "ada"))?.inboxLength, 3);
   assert.equal(status(w, helping.id), "running");
   assert.equal(status(w, stranger.id), "backing-off");
 });

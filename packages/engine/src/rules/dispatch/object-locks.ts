@@ -5,9 +5,9 @@
  */
 import { assert } from "../../assert.ts";
 import type { Invocation, ObjectRow } from "../../rows.ts";
-import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
-import { inboxKey, toObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
+import { inboxKey, toObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { startAttempt } from "./next-attempt.ts";
 
 function newObjectRow(): ObjectRow {
@@ -25,14 +25,14 @@ function newObjectRow(): ObjectRow {
 }
 
 /** Returns the row of an object or workflow for editing, and creates it if necessary. */
-export function editObject(tables: Tables, name: ObjectName): ObjectRow {
-  const rowKey = toObjectKey(name);
+export function editObject(tables: Tables, name: ObjectRef): ObjectRow {
+  const rowKey = toObjectRowKey(name);
   if (tables.objects.get(rowKey) === undefined) tables.objects.insert(rowKey, newObjectRow());
   return tables.objects.edit(rowKey);
 }
 
 /** Starts an invocation whose start is due, or queues it for the lock of its key. */
-export function startOrQueue(context: ApplyContext, row: Invocation): void {
+export function startOrQueueForLock(context: ApplyContext, row: Invocation): void {
   if (row.target.kind !== "exclusive") {
     startAttempt(context, row);
     return;
@@ -47,16 +47,16 @@ export function startOrQueue(context: ApplyContext, row: Invocation): void {
     startAttempt(context, row);
     return;
   }
-  enterStatus(context, row, "queued");
+  setCallStatus(context, row, "queued");
   row.inboxSeq = object.inboxTail;
   object.inboxTail += 1;
   object.inboxLength += 1;
-  context.tables.inbox.insert(inboxKey(toObjectKey(row.target), row.inboxSeq), { id: row.id }, true);
+  context.tables.inbox.insert(inboxKey(toObjectRowKey(row.target), row.inboxSeq), { id: row.id }, true);
 }
 
 /** Removes a queued invocation that completed before it got the lock. Its sequence number remains as a gap. */
 export function leaveInbox(context: ApplyContext, row: Invocation): void {
-  const key = toObjectKey(row.target);
+  const key = toObjectRowKey(row.target);
   context.tables.objects.edit(key).inboxLength -= 1;
   context.tables.inbox.delete(inboxKey(key, row.inboxSeq));
   row.inboxSeq = 0;
@@ -65,7 +65,7 @@ export function leaveInbox(context: ApplyContext, row: Invocation): void {
 /** Gives a queued invocation the lock or the inbox position of a completing invocation of the same object, if that has one. */
 export function inheritLockPosition(context: ApplyContext, from: Invocation, to: Invocation): void {
   const { objects, inbox } = context.tables;
-  const key = toObjectKey(to.target);
+  const key = toObjectRowKey(to.target);
   if (objects.get(key)?.holder === from.id) {
     leaveInbox(context, to);
     objects.edit(key).holder = to.id;
@@ -82,13 +82,13 @@ export function inheritLockPosition(context: ApplyContext, from: Invocation, to:
 /** Releases the lock if this invocation holds it, and starts the next one in the queue. */
 export function releaseLock(context: ApplyContext, row: Invocation): void {
   if (row.target.kind !== "exclusive") return;
-  const key = toObjectKey(row.target);
+  const key = toObjectRowKey(row.target);
   const known = context.tables.objects.get(key);
   if (known === undefined || known.holder !== row.id) return;
   const object = context.tables.objects.edit(key);
   object.holder = undefined;
   if (object.inboxLength > 0) {
-    const seq = nextOccupiedSeq(context.tables, key, object.inboxHead, object.inboxTail);
+    const seq = nextUsedInboxSeq(context.tables, key, object.inboxHead, object.inboxTail);
     const entryKey = inboxKey(key, seq);
     object.inboxHead = seq + 1;
     const entry = context.tables.inbox.get(entryKey);

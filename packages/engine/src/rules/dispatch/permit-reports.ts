@@ -5,32 +5,32 @@
  * A change of a service's rules voids all permits for that service. The coordinator grants new ones when every partition has
  * counted its running attempts under the new rules, and has reported them.
  */
-import { HANDLER_RULE_PREFIX, serviceOfRule } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, serviceOfLimitPattern } from "@holdfast/protocol";
 
-import { COORDINATOR } from "../../partition-placement.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type {
   BucketPermits,
   CountRunningRecord,
   PermitGrantMessage,
   PermitReportMessage,
-  PermitUse,
+  PermitUsage,
 } from "../../permit-rows.ts";
 import type { LimitRule } from "../../rows.ts";
-import { HANDLERS_BUCKET, type Tables } from "../../tables/tables.ts";
+import { SERVICE_RULE_ROOT, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
-import { scheduleSlice } from "../core/work-budget.ts";
+import { scheduleWorkSlice } from "../core/work-budget.ts";
 import { scheduleBucketDrain } from "../limits/deferred-queue-work.ts";
 import { bucketOfRule } from "../limits/limit-rules.ts";
 import {
   isRateLimited,
-  keepsPermits,
-  needsPermits,
+  reusesPermits,
+  needsLimitPermits,
   emptyPermits,
   serviceOfBucket,
   markPermitsChanged,
 } from "../limits/partition-permits.ts";
-import { grantPermits, decayLedgerDebts, recordPermitReport } from "../limits/permit-ledger.ts";
+import { grantPermits, decayPermitLedgerDebts, recordPermitReport } from "../limits/permit-ledger.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
 import { startQueuedCalls } from "./fair-scheduling.ts";
 
@@ -44,7 +44,7 @@ export function syncPermitRules(context: ApplyContext, services: Iterable<string
   const ofHandlers = [...limitRules.values()].filter(({ pattern }) =>
     pattern.startsWith(HANDLER_RULE_PREFIX),
   );
-  const byService = Map.groupBy(ofHandlers, ({ pattern }) => serviceOfRule(pattern));
+  const byService = Map.groupBy(ofHandlers, ({ pattern }) => serviceOfLimitPattern(pattern));
   for (const service of services) {
     const rules = byService.get(service) ?? [];
     // A new or changed rule raises the highest version, and a removal lowers the count.
@@ -62,12 +62,12 @@ function voidPermits(tables: Tables, service: string, rules: readonly LimitRule[
   const { partitions, limits } = tables;
   const buckets: Record<string, BucketPermits> = {};
   for (const [bucket, { started }] of Object.entries(partitions.permits(service)?.buckets ?? {}))
-    if (needsPermits(tables, bucket)) buckets[bucket] = emptyPermits(started);
+    if (needsLimitPermits(tables, bucket)) buckets[bucket] = emptyPermits(started);
   for (const bucket of [
-    `${HANDLERS_BUCKET}/${service}/*`,
+    `${SERVICE_RULE_ROOT}/${service}/*`,
     ...rules.map(({ pattern }) => bucketOfRule(pattern)),
   ])
-    if (needsPermits(tables, bucket) && tables.buckets.get(bucket) !== undefined)
+    if (needsLimitPermits(tables, bucket) && tables.buckets.get(bucket) !== undefined)
       buckets[bucket] ??= emptyPermits();
   const unknown = Array.from({ length: partitions.others.length + 1 }, () => "unknown" as const);
   // Keep the debts. Otherwise, briefly pausing and resuming would allow a second burst.
@@ -105,18 +105,18 @@ export function recountPermitUse(context: ApplyContext, { service, version, ids 
   if (known?.version !== version || known.isCounted) return;
   partitions.editPermits(service).isCounted = true;
   if (ids.length > 0) {
-    scheduleBucketDrain(context, `${HANDLERS_BUCKET}/${service}`);
-    buckets.edit(`${HANDLERS_BUCKET}/${service}`).uncounted = [...ids];
+    scheduleBucketDrain(context, `${SERVICE_RULE_ROOT}/${service}`);
+    buckets.edit(`${SERVICE_RULE_ROOT}/${service}`).uncounted = [...ids];
   }
   reportLater(context, service);
 }
 
 /** Returns the use of a bucket after it has given up the permits that it does not need, and the number that it keeps. */
-function permitUse(tables: Tables, bucket: string, permits: Readonly<BucketPermits>): [PermitUse, number] {
+function permitUse(tables: Tables, bucket: string, permits: Readonly<BucketPermits>): [PermitUsage, number] {
   const { running = 0, promised = 0, waiting = 0, turns } = tables.buckets.get(bucket) ?? {};
   // If all queues are parked, their invocations are waiting for their scopes.
   const demand = (turns?.size ?? 0) === 0 ? 0 : waiting;
-  const kept = keepsPermits(tables, bucket, permits) ? permits.unused : Math.min(permits.unused, demand);
+  const kept = reusesPermits(tables, bucket, permits) ? permits.unused : Math.min(permits.unused, demand);
   const starts = isRateLimited(tables, bucket) ? promised + kept : 0;
   const wanted = Math.min(WANTED_MAX, Math.max(0, demand - kept));
   return [{ slots: running + kept, starts, wanted, mode: permits.mode }, kept];
@@ -141,21 +141,21 @@ export function schedulePermitReports(context: ApplyContext): void {
 
 function reportLater(context: ApplyContext, service: string): void {
   const row = context.tables.partitions.editPermits(service);
-  if (row.isCounted && row.timer === "") row.timer = scheduleSlice(context, "permit-report", service);
+  if (row.isCounted && row.timer === "") row.timer = scheduleWorkSlice(context, "permit-report", service);
 }
 
 export function continuePermitReport(context: ApplyContext, service: string): void {
   const { partitions, buckets } = context.tables;
   if (partitions.permits(service)?.isCounted !== true) return;
   partitions.editPermits(service).timer = "";
-  if (buckets.get(`${HANDLERS_BUCKET}/${service}`)?.uncounted === undefined) report(context, service);
+  if (buckets.get(`${SERVICE_RULE_ROOT}/${service}`)?.uncounted === undefined) report(context, service);
   else reportLater(context, service);
 }
 
 function report(context: ApplyContext, service: string): void {
   const { tables } = context;
   const row = tables.partitions.editPermits(service);
-  const buckets: Record<string, PermitUse & { readonly started: number }> = {};
+  const buckets: Record<string, PermitUsage & { readonly started: number }> = {};
   for (const [bucket, permits] of Object.entries(row.buckets)) {
     const [use, unused] = permitUse(tables, bucket, permits);
     buckets[bucket] = { ...use, started: permits.started };
@@ -170,15 +170,15 @@ function report(context: ApplyContext, service: string): void {
     buckets,
   } as const;
   row.owesReport = false;
-  if (tables.partitions.isCoordinator) applyPermitReport(context, COORDINATOR, message);
-  else sendToPartition(context, COORDINATOR, message);
+  if (tables.partitions.isCoordinator) applyPermitReport(context, COORDINATOR_ID, message);
+  else sendToPartition(context, COORDINATOR_ID, message);
 }
 
 export function applyPermitReport(context: ApplyContext, from: number, message: PermitReportMessage): void {
   const { partitions } = context.tables;
   if (partitions.ledger(message.service) === undefined) return;
   const ledger = partitions.editLedger(message.service);
-  decayLedgerDebts(context, ledger, false);
+  decayPermitLedgerDebts(context, ledger, false);
   recordPermitReport(context, ledger, from, message);
   sendGrants(context, message.service);
 }
@@ -189,7 +189,7 @@ export function continuePermitGrants(context: ApplyContext, service: string): vo
   if (partitions.ledger(service) === undefined) return;
   const ledger = partitions.editLedger(service);
   ledger.timer = "";
-  decayLedgerDebts(context, ledger, true);
+  decayPermitLedgerDebts(context, ledger, true);
   sendGrants(context, service);
 }
 
@@ -197,7 +197,7 @@ function sendGrants(context: ApplyContext, service: string): void {
   const { partitions } = context.tables;
   for (const [to, buckets] of grantPermits(context, service, partitions.editLedger(service))) {
     const message = { kind: "permit-grant", service, buckets } as const;
-    if (to === COORDINATOR) applyPermitGrant(context, message);
+    if (to === COORDINATOR_ID) applyPermitGrant(context, message);
     else sendToPartition(context, to, message);
   }
 }
@@ -212,7 +212,7 @@ export function applyPermitGrant(context: ApplyContext, { service, buckets }: Pe
     own.unused += permits;
     own.mode = mode;
   }
-  startQueuedCalls(context, [`${HANDLERS_BUCKET}/${service}`]);
+  startQueuedCalls(context, [`${SERVICE_RULE_ROOT}/${service}`]);
   // The coordinator must not respond to itself in the same record, because that could cause further grants without a bound.
   if (tables.partitions.isCoordinator) reportLater(context, service);
   else report(context, service);

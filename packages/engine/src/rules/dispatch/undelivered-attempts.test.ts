@@ -6,7 +6,11 @@ import type { Invocation } from "../../rows.ts";
 import type { ApplySettings } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED } from "../deployments/circuit-breaker.ts";
+import {
+  DEPLOYMENT_BUSY_CODE,
+  DEPLOYMENT_UNAVAILABLE,
+  SESSION_CLOSED,
+} from "../deployments/circuit-breaker.ts";
 
 const MAIL = [service("mail", ["send"])];
 
@@ -34,7 +38,7 @@ for (const [where, rejectionsMax] of [
 
   describe(`a call that waits for an unreachable deployment ${where}`, () => {
     it("starts on the replacement if no attempt reached a handler", () => {
-      const { world, retry } = failed([DEPLOYMENT_UNAVAILABLE, DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE]);
+      const { world, retry } = failed([DEPLOYMENT_UNAVAILABLE, DEPLOYMENT_BUSY_CODE, DEPLOYMENT_UNAVAILABLE]);
       world.register(MAIL, { id: "v2" });
       assert.equal(retry(), "v2");
       assert.deepEqual(

@@ -6,11 +6,11 @@
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { checkCanContinueOn } from "../deployments/deployments.ts";
+import { checkCanRunOnDeployment } from "../deployments/deployments.ts";
 import { pinInvocation } from "./attempt-start.ts";
 
 /** The code of an attempt that the server did not send, because the call is incompatible with the deployment. */
-export const START_REJECTED = "incompatible-code";
+export const INCOMPATIBLE_UNSENT_CODE = "incompatible-code";
 
 /** Returns true if no attempt can have reached a handler. That includes an invocation without attempts. */
 export function neverReachedHandler({ attempt, extras }: Readonly<Invocation>): boolean {
@@ -25,24 +25,24 @@ export function countUndeliveredAttempt({ tables }: ApplyContext, row: Invocatio
 }
 
 /** Call this when a request names the invocation's deployment. The invocation then stays there. */
-export function keepRequestedDeployment({ tables }: ApplyContext, row: Invocation): void {
+export function pinToRequestedDeployment({ tables }: ApplyContext, row: Invocation): void {
   if (neverReachedHandler(row) && tables.hasBehavior("unreachedAttempts"))
     setExtras(row, { hasRequestedDeployment: true });
 }
 
 /** Returns the service's current deployment if an invocation that has had attempts is still free to start there. */
-export function replacementDeployment(tables: Tables, row: Readonly<Invocation>): string | undefined {
+export function currentDeploymentIfUnpinned(tables: Tables, row: Readonly<Invocation>): string | undefined {
   const { attempt, extras, target } = row;
   if (extras?.unreachedAttempts !== attempt || extras.hasRequestedDeployment === true) return undefined;
   const current = tables.service(target.service)?.deployment ?? "";
-  return checkCanContinueOn(tables, current, { target, restateVersion: 0 }) === undefined
+  return checkCanRunOnDeployment(tables, current, { target, restateVersion: 0 }) === undefined
     ? current
     : undefined;
 }
 
 /** Call this before an attempt, while the invocation is not in the backlog. */
-export function moveToNewDeployment(context: ApplyContext, row: Invocation): void {
-  const current = replacementDeployment(context.tables, row);
+export function rerouteUndeliveredCall(context: ApplyContext, row: Invocation): void {
+  const current = currentDeploymentIfUnpinned(context.tables, row);
   if (current === undefined || current === row.deployment) return;
   pinInvocation(context, row, current);
   row.restateVersion = 0;

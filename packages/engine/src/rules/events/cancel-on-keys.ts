@@ -4,16 +4,16 @@
  */
 import { MessageType, type Command } from "@holdfast/protocol";
 
-import type { CancelOnKey, CancelEventCutoff } from "../../cancel-on-key.ts";
-import type { SenderCancelInfo } from "../../event-rows.ts";
+import type { CancelOnFilter, CancelEventStartPosition } from "../../cancel-on-key.ts";
+import type { CancelOnSender } from "../../event-rows.ts";
 import type { Invocation, InvocationExtras, HandlerTarget } from "../../rows.ts";
 import { topicKey } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { clockCoversEvent } from "../partitions/cancel-clock.ts";
+import { vectorClockCoversEvent } from "../partitions/cancel-clock.ts";
 import { eventAtOffset } from "./event-topics.ts";
 
 /** Returns the `cancelOn` option in the newest revision of a handler. */
-export function cancelOnOption(
+export function cancelOnEventNames(
   tables: Tables,
   { service, handler }: HandlerTarget,
 ): readonly string[] | undefined {
@@ -22,14 +22,14 @@ export function cancelOnOption(
 }
 
 /** Returns the cancel key of a new invocation, or undefined if no event can cancel it. `key` applies to a plain service. */
-export function deriveCancelKey(
+export function cancelOnFilterFor(
   tables: Tables,
   target: HandlerTarget,
   key: string | undefined,
-  cutoff: CancelEventCutoff,
-  predecessor?: SenderCancelInfo,
-): CancelOnKey | undefined {
-  const names = [...new Set(cancelOnOption(tables, target))];
+  cutoff: CancelEventStartPosition,
+  predecessor?: CancelOnSender,
+): CancelOnFilter | undefined {
+  const names = [...new Set(cancelOnEventNames(tables, target))];
   const shared = predecessor?.events.filter(({ name }) => names.includes(name)) ?? [];
   const own = target.key || key || (shared.length > 0 ? predecessor?.key : undefined);
   if (names.length === 0 || own === undefined) return undefined;
@@ -44,10 +44,10 @@ export function deriveCancelKey(
 }
 
 /** Returns what the invocations that a command starts can inherit from its sender. */
-export function toSenderCancelInfo(
+export function inheritableCancelOn(
   { extras, target }: Readonly<Invocation>,
   { cancelsBefore = 0 }: Command,
-): SenderCancelInfo | undefined {
+): CancelOnSender | undefined {
   if (extras?.cancelKey === undefined) return undefined;
   const { key, events } = extras.cancelKey;
   const hasReceivedCancel = cancelsBefore > 0 && cancelsBefore >= (extras.cancels ?? 0);
@@ -55,23 +55,23 @@ export function toSenderCancelInfo(
 }
 
 /** Returns the cutoff of a call that this partition accepts now. */
-export function currentCancelCutoff({ events }: Tables): CancelEventCutoff {
+export function cancelOnCutoffNow({ events }: Tables): CancelEventStartPosition {
   const { position: after, cancelClock: clock } = events.log;
   return { after, ...(clock && { clock }) };
 }
 
 /** Adds the cancel key to the extras of a handler's call or send. */
-export function withCancelKey(
+export function withCancelOnKey(
   tables: Tables,
   target: HandlerTarget,
   sender: Readonly<Invocation>,
   command: Command,
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {
-  if (cancelOnOption(tables, target) === undefined) return extras;
+  if (cancelOnEventNames(tables, target) === undefined) return extras;
   const key = extras?.queueing?.group;
-  const predecessor = toSenderCancelInfo(sender, command);
-  const cancelKey = deriveCancelKey(tables, target, key, currentCancelCutoff(tables), predecessor);
+  const predecessor = inheritableCancelOn(sender, command);
+  const cancelKey = cancelOnFilterFor(tables, target, key, cancelOnCutoffNow(tables), predecessor);
   if (cancelKey === undefined) return extras;
   // The event that cancels the caller must not interrupt its cleanup.
   const isExempt = command.type === MessageType.Call && command.isCleanup === true;
@@ -82,7 +82,7 @@ export function withCancelKey(
 export function cancellingEvent(
   tables: Tables,
   { scope }: HandlerTarget,
-  { key, events, appliedUpTo = 0 }: CancelOnKey,
+  { key, events, appliedUpTo = 0 }: CancelOnFilter,
 ): { readonly name: string; readonly id: string } | undefined {
   for (const { name, after, clock = {} } of events) {
     const topic = tables.events.topics.get(topicKey({ name, key, scope }));
@@ -90,14 +90,17 @@ export function cancellingEvent(
     for (let offset = topic.next - 1; offset >= topic.first; offset--) {
       const event = eventAtOffset(tables, topic, offset);
       if (event.position <= Math.max(after, appliedUpTo)) break;
-      if (!clockCoversEvent(clock, event)) return { name, id: event.id };
+      if (!vectorClockCoversEvent(clock, event)) return { name, id: event.id };
     }
   }
   return undefined;
 }
 
 /** Returns true if an unfinished sweep will cancel the invocation. */
-export function awaitsCancelSweep(tables: Tables, { target, extras, status }: Readonly<Invocation>): boolean {
+export function isPendingCancelOnSweep(
+  tables: Tables,
+  { target, extras, status }: Readonly<Invocation>,
+): boolean {
   if (extras?.cancelKey === undefined || status === "completed" || !tables.events.isSweeping) return false;
   return cancellingEvent(tables, target, extras.cancelKey) !== undefined;
 }

@@ -2,29 +2,29 @@
  * Shares events among partitions. The coordinator accepts every event and sends it to all other partitions, so all of them
  * store the same events at the same positions.
  */
-import type { NewEvent } from "../../event-rows.ts";
-import { COORDINATOR } from "../../partition-placement.ts";
+import type { EventInput } from "../../event-rows.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { InvocationExtras } from "../../rows.ts";
 import { PENDING_EVENTS_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext, Rejection } from "../core/apply-context.ts";
-import { spendCopyBudget } from "../core/work-budget.ts";
+import { chargeCopyCost } from "../core/work-budget.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
 
 /** Call before the subscribers are started, so that no subscriber arrives before its event. */
 export function broadcastEvent(
   context: ApplyContext,
-  { value: bytes, ...event }: NewEvent,
+  { value: bytes, ...event }: EventInput,
   position: number,
 ): void {
   for (const to of context.tables.partitions.others) {
-    spendCopyBudget(context, bytes);
+    chargeCopyCost(context, bytes);
     sendToPartition(context, to, { kind: "event", event, position, bytes });
   }
 }
 
 /** Rejects a new event while an outbox that it would pass through is full. */
-export function rejectBusyPartitions(tables: Tables): Rejection | undefined {
+export function rejectEventIfOutboxFull(tables: Tables): Rejection | undefined {
   const { partitions, events } = tables;
   if (partitions.isCoordinator) {
     for (const to of partitions.others) {
@@ -33,16 +33,16 @@ export function rejectBusyPartitions(tables: Tables): Rejection | undefined {
     }
     return undefined;
   }
-  if (events.log.isBusy !== true) return rejectFullOutbox(tables, COORDINATOR);
-  return { code: "overloaded", message: `Partition ${COORDINATOR} has too many undelivered events` };
+  if (events.log.isBusy !== true) return rejectFullOutbox(tables, COORDINATOR_ID);
+  return { code: "overloaded", message: `Partition ${COORDINATOR_ID} has too many undelivered events` };
 }
 
 /** The coordinator cannot reject the events of other partitions, so it tells them when to stop sending and when to resume. */
-export function reportEventPressure(context: ApplyContext): void {
+export function reportEventBackpressure(context: ApplyContext): void {
   const { events, partitions } = context.tables;
   if (!partitions.isCoordinator) return;
   const { head, tail, isBusy: wasBusy = false } = events.log;
-  const isBusy = tail - head >= PENDING_EVENTS_MAX || rejectBusyPartitions(context.tables) !== undefined;
+  const isBusy = tail - head >= PENDING_EVENTS_MAX || rejectEventIfOutboxFull(context.tables) !== undefined;
   if (isBusy === wasBusy) return;
   events.editLog().isBusy = isBusy;
   for (const to of partitions.others) sendToPartition(context, to, { kind: "event-pressure", isBusy });
@@ -52,7 +52,7 @@ export function reportEventPressure(context: ApplyContext): void {
  * Sets `eventsSeen` for a new invocation. The clocks of two partitions can differ, so the creation time does not show which
  * events were sent later. An installation that has never shared an event does not need the field.
  */
-export function withEventsSeen(
+export function withSeenEventPosition(
   { events: { log }, partitions }: Tables,
   extras: InvocationExtras | undefined,
 ): InvocationExtras | undefined {

@@ -3,18 +3,18 @@ import { must } from "../../assert.ts";
 import type {
   EventPointer,
   EventRow,
-  EventStatus,
-  NewEvent,
+  EventRowStatus,
+  EventInput,
   RetainedEventRow,
   TopicRow,
 } from "../../event-rows.ts";
-import { COORDINATOR } from "../../partition-placement.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import { defaultApplySettings } from "../../settings.ts";
-import { findCancelList } from "../../tables/cancel-on-index.ts";
-import type { Subscriber } from "../../tables/configuration-indexes.ts";
+import { cancelOnListHead } from "../../tables/cancel-on-index.ts";
+import type { EventSubscriber } from "../../tables/configuration-indexes.ts";
 import {
   eventIdKey,
-  eventKey,
+  eventRowKey,
   EXPIRED_EVENT_PREFIX,
   EVENT_POSITIONS_PER_MS,
   splitTopicKey,
@@ -22,7 +22,7 @@ import {
 } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { setTimer, timeAfter } from "../core/timers.ts";
+import { setTimer, recordTimePlus } from "../core/timers.ts";
 import { advanceCancelClock } from "../partitions/cancel-clock.ts";
 import { uncountMissedEvent } from "./lost-subscriptions.ts";
 
@@ -31,7 +31,7 @@ const POSTPONED_MS = 1_000;
 /** The shortest retention of a `cancelOn` event, in milliseconds. Successors that arrive after the event must still find it. */
 const CANCEL_RETENTION_MS = 24 * 3_600_000;
 
-export function handlersCancelledBy(tables: Tables, event: string): readonly Subscriber[] | undefined {
+export function handlersCancelledBy(tables: Tables, event: string): readonly EventSubscriber[] | undefined {
   return tables.hasBehavior("cancelOnEvents") ? tables.cancelledHandlers.get(event) : undefined;
 }
 
@@ -52,9 +52,9 @@ export function dropEmptyTopic(tables: Tables, key: string, topic: TopicRow): vo
 /** `assigned` is the position that the coordinator has assigned, if this is another partition. */
 export function storeEvent(
   context: ApplyContext,
-  event: NewEvent,
+  event: EventInput,
   assigned?: number,
-  status: EventStatus = {},
+  status: EventRowStatus = {},
 ): EventRow {
   const { tables } = context;
   const log = tables.events.editLog();
@@ -63,13 +63,13 @@ export function storeEvent(
   if (tables.partitions.placement !== undefined) {
     log.sharedAfter ??= position - 1;
     if (handlersCancelledBy(tables, event.name) !== undefined)
-      advanceCancelClock(tables, { [COORDINATOR]: position });
+      advanceCancelClock(tables, { [COORDINATOR_ID]: position });
   }
   const key = topicKey(event);
   const topic = editTopic(tables, key);
   const row = { position, id: event.id ?? `evt_${position.toString(36)}`, value: event.value };
   tables.events.events.insert(
-    eventKey(topic, topic.next),
+    eventRowKey(topic, topic.next),
     { ...row, ...(event.origin && { origin: event.origin }), ...status },
     true,
   );
@@ -89,7 +89,7 @@ export function eventAtOffset(
   topic: Readonly<TopicRow>,
   offset: number,
 ): Readonly<RetainedEventRow> {
-  const key = eventKey(topic, offset);
+  const key = eventRowKey(topic, offset);
   return must(tables.events.events.get(key), key);
 }
 
@@ -127,7 +127,7 @@ export function firstEventAfter(
 export function editEvent(tables: Tables, [key, position]: EventPointer): RetainedEventRow | undefined {
   const topic = tables.events.topics.get(key);
   if (topic === undefined) return undefined;
-  const rowKey = eventKey(topic, eventOffsetAfter(tables, topic, position - 1));
+  const rowKey = eventRowKey(topic, eventOffsetAfter(tables, topic, position - 1));
   const event = tables.events.events.get(rowKey);
   return event?.position === position && event.isDeleted !== true
     ? tables.events.events.edit(rowKey)
@@ -149,7 +149,7 @@ export function deleteEvent(tables: Tables, pointer: EventPointer): boolean {
 export function expireEvent(context: ApplyContext, key: string): void {
   const { tables } = context;
   const topic = tables.events.topics.edit(key);
-  if (topic.isDelivering || findCancelList(tables.events, key)?.sweep !== undefined)
+  if (topic.isDelivering || cancelOnListHead(tables.events, key)?.sweep !== undefined)
     return expireAfter(context, key, POSTPONED_MS);
   const event = eventAtOffset(tables, topic, topic.first);
   const { id, position } = event;
@@ -159,7 +159,7 @@ export function expireEvent(context: ApplyContext, key: string): void {
     markExpired(context, key, position);
   const idKey = eventIdKey(name, id);
   if (tables.events.ids.get(idKey) === position) tables.events.ids.delete(idKey);
-  tables.events.events.delete(eventKey(topic, topic.first));
+  tables.events.events.delete(eventRowKey(topic, topic.first));
   topic.first += 1;
   dropEmptyTopic(tables, key, topic);
 }
@@ -172,5 +172,5 @@ function markExpired({ tables, at }: ApplyContext, topic: string, position: numb
 }
 
 function expireAfter(context: ApplyContext, topic: string, ms: number): void {
-  setTimer(context, timeAfter(context, ms), "event", topic);
+  setTimer(context, recordTimePlus(context, ms), "event", topic);
 }

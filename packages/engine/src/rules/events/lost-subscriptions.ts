@@ -2,7 +2,7 @@
  * Counts the events that start no handler because a release removed the last subscriber of their name. An event name that never
  * had a subscriber is not counted, because it may be meant only for waits.
  */
-import type { EventCountersRow, LostSubscription, RetainedEventRow } from "../../event-rows.ts";
+import type { EventCountersRow, OrphanedEventName, RetainedEventRow } from "../../event-rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 
@@ -15,7 +15,7 @@ export function eventRecipientName({ service, handler }: { service: string; hand
 }
 
 /** Call after the registered services have changed. */
-export function syncLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
+export function trackLostSubscriptions(tables: Tables, before: Tables["subscribers"]): void {
   if (!tables.hasBehavior("missedEventTracking") || !tables.partitions.isCoordinator) return;
   const lost = [...before].filter(([name]) => !tables.subscribers.has(name));
   if (lost.length === 0 && tables.events.log.lostSubscriptions === undefined) return;
@@ -62,7 +62,7 @@ export function uncountMissedEvent(
   prune(log);
 }
 
-function find(log: Readonly<EventCountersRow>, name: string): LostSubscription | undefined {
+function find(log: Readonly<EventCountersRow>, name: string): OrphanedEventName | undefined {
   return log.lostSubscriptions?.find((each) => each.name === name);
 }
 

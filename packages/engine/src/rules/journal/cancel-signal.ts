@@ -7,7 +7,7 @@
  * back a repeated cancellation until delivering it can no longer interrupt a cleanup.
  */
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   getCompletionId,
   decodeMessage,
   isCommandType,
@@ -31,19 +31,19 @@ export function deliverCancel(
 ): void {
   row.cancelledInAttempt = row.attempt;
   if (context.tables.hasBehavior("cancelTracking")) setExtras(row, { cancelledAt: context.at });
-  countCancel(context, row);
-  const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL, result: { kind: "void" } } as const;
+  countCancelSignal(context, row);
+  const signal = { type: MessageType.Signal, index: CANCEL_SIGNAL_INDEX, result: { kind: "void" } } as const;
   const omitsReason = reason === "request" || usesRestateSdk(row);
   appendNotification(context, row, omitsReason ? signal : { ...signal, reason }, CAUSE);
 }
 
 /** Call this for each cancel signal that is added to the journal. */
-export function countCancel({ tables }: ApplyContext, row: Invocation): void {
+export function countCancelSignal({ tables }: ApplyContext, row: Invocation): void {
   if (tables.hasBehavior("cancelTracking")) setExtras(row, { cancels: (row.extras?.cancels ?? 0) + 1 });
 }
 
 /** Returns true if the handler issued a command before it received a cancellation that has already been recorded. */
-export function precedesCancel(row: Readonly<Invocation>, { cancelsBefore }: Command): boolean {
+export function wasIssuedBeforeCancel(row: Readonly<Invocation>, { cancelsBefore }: Command): boolean {
   return (
     row.cancelledInAttempt > 0 && cancelsBefore !== undefined && cancelsBefore < (row.extras?.cancels ?? 0)
   );
@@ -57,7 +57,7 @@ export function isCancelSignal({ type, cause }: JournalEntry): boolean {
  * Returns true if the invocation is running or suspended, was cancelled at least `CANCEL_CLEANUP_MS` ago, and has no step or call
  * in flight that could be part of its cleanup.
  */
-export function hasOutlivedCancel(context: ApplyContext, row: Invocation): boolean {
+export function isCleanupOverdue(context: ApplyContext, row: Invocation): boolean {
   if (row.status !== "suspended" && row.status !== "running") return false;
   const at = cancelTime(context, row);
   if (at === undefined || context.at - at < CANCEL_CLEANUP_MS) return false;
@@ -74,12 +74,12 @@ function cancelTime({ tables }: ApplyContext, row: Invocation): number | undefin
 }
 
 export function deferCancel(context: ApplyContext, row: Invocation): void {
-  row.settledSignals.add(CANCEL_SIGNAL);
+  row.settledSignals.add(CANCEL_SIGNAL_INDEX);
   deliverDeferredCancel(context, row);
 }
 
 export function hasDeferredCancel(row: Readonly<Invocation>): boolean {
-  return row.settledSignals.has(CANCEL_SIGNAL);
+  return row.settledSignals.has(CANCEL_SIGNAL_INDEX);
 }
 
 /**
@@ -91,9 +91,10 @@ export function deliverDeferredCancel(context: ApplyContext, row: Invocation): v
   if (!hasDeferredCancel(row) || row.status !== "suspended" || awaiting === undefined) return;
   // Keep holding back the cancellation if the handler is waiting for a signal, because the journal does not record when that
   // wait started.
-  if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL)) return;
+  if (awaiting.namedSignals.length > 0 || awaiting.signals.some((index) => index !== CANCEL_SIGNAL_INDEX))
+    return;
   if (awaiting.completions.some(startedAfterCancel(context, row))) return;
-  row.settledSignals.delete(CANCEL_SIGNAL);
+  row.settledSignals.delete(CANCEL_SIGNAL_INDEX);
   deliverCancel(context, row);
 }
 
@@ -116,7 +117,7 @@ function startedSinceCancel({ tables }: ApplyContext, row: Invocation): Readonly
     if (type !== MessageType.Signal && !isCommandType(type)) continue;
     const message = decodeMessage(type, body);
     if (message.type !== MessageType.Signal) started.add(getCompletionId(message));
-    else if (message.index === CANCEL_SIGNAL) break;
+    else if (message.index === CANCEL_SIGNAL_INDEX) break;
   }
   return started;
 }

@@ -4,21 +4,21 @@ import type { Failure, Result } from "@holdfast/protocol";
 import type { Task } from "../../deferred-task-rows.ts";
 import { hashBytes } from "../../hash.ts";
 import type { Invocation, PromiseRow, HandlerTarget } from "../../rows.ts";
-import { type ObjectName, type Tables, toObjectKey } from "../../tables/tables.ts";
+import { type ObjectRef, type Tables, toObjectRowKey } from "../../tables/tables.ts";
 import { takeWaiters } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { editObject } from "../dispatch/object-locks.ts";
-import { deliverToWaiters } from "./result-delivery.ts";
-import { hasWorkflowStarted, setPromiseExpiry } from "./unclaimed-promises.ts";
+import { sendResultToWaiters } from "./result-delivery.ts";
+import { hasWorkflowStarted, setUnclaimedPromiseExpiry } from "./unclaimed-promises.ts";
 
-export type SettleResult =
+export type SettlePromiseResult =
   | { readonly kind: "settled" }
   | { readonly kind: "already"; readonly result: Result }
   | { readonly kind: "closed" };
 
-export type PromiseName = ObjectName & { readonly name: string };
+export type DurablePromiseId = ObjectRef & { readonly name: string };
 
-function closedFailure(target: ObjectName): Failure {
+function closedFailure(target: ObjectRef): Failure {
   return {
     code: 409,
     message: `The workflow ${target.service}/${target.key} has completed: its promises are closed`,
@@ -26,20 +26,20 @@ function closedFailure(target: ObjectName): Failure {
 }
 
 /** Returns the workflow's latest `run` invocation, or `undefined` if it has not been called. */
-export function latestWorkflowRun(tables: Tables, workflow: ObjectName): Readonly<Invocation> | undefined {
-  const runId = tables.objects.get(toObjectKey(workflow))?.runId;
+export function latestWorkflowRun(tables: Tables, workflow: ObjectRef): Readonly<Invocation> | undefined {
+  const runId = tables.objects.get(toObjectRowKey(workflow))?.runId;
   return runId === undefined ? undefined : tables.invocations.get(runId);
 }
 
 /** True if open promises can no longer be settled, because the workflow has completed. */
-function isClosed({ tables }: ApplyContext, workflow: ObjectName): boolean {
+function isClosed({ tables }: ApplyContext, workflow: ObjectRef): boolean {
   const run = latestWorkflowRun(tables, workflow);
   return (
     run?.status === "completed" && (hasWorkflowStarted(tables, run) || !tables.hasBehavior("earlyPromises"))
   );
 }
 
-function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
+function editPromise(tables: Tables, promise: DurablePromiseId): PromiseRow {
   const { name } = promise;
   const object = editObject(tables, promise);
   const known = object.promises.get(name);
@@ -53,20 +53,20 @@ function editPromise(tables: Tables, promise: PromiseName): PromiseRow {
  * Settles a promise. The first result wins, and later calls return that result. If `isLateAllowed` is set, the promise is
  * settled even if the workflow has completed. In that case, only later readers see the result.
  */
-export function settlePromise(
+export function settleDurablePromise(
   context: ApplyContext,
-  promise: PromiseName,
+  promise: DurablePromiseId,
   result: Result,
   isLateAllowed = false,
-): SettleResult {
-  const present = peekPromise(context.tables, promise);
+): SettlePromiseResult {
+  const present = peekDurablePromise(context.tables, promise);
   if (present !== undefined) return { kind: "already", result: present };
   if (!isLateAllowed && isClosed(context, promise)) return { kind: "closed" };
   const row = editPromise(context.tables, promise);
   row.result = result;
   row.settledAt = context.at;
   notifyWaiters(context, [[promise.name, row]], result);
-  if (context.tables.hasBehavior("earlyPromises")) setPromiseExpiry(context, promise);
+  if (context.tables.hasBehavior("earlyPromises")) setUnclaimedPromiseExpiry(context, promise);
   return { kind: "settled" };
 }
 
@@ -80,16 +80,16 @@ function notifyWaiters(
     for (const { id, completionId } of takeWaiters(waiters))
       deliveries.push({ kind: "promise", subject: id, source, number: completionId });
   }
-  deliverToWaiters(context, deliveries, result);
+  sendResultToWaiters(context, deliveries, result);
 }
 
 /** Returns the promise's result, if it has one. Otherwise registers the waiter and returns `undefined`. */
-export function awaitPromise(
+export function readOrWatchPromise(
   context: ApplyContext,
-  promise: PromiseName,
+  promise: DurablePromiseId,
   waiter: { readonly id: string; readonly completionId: number },
 ): Result | undefined {
-  const present = peekPromise(context.tables, promise);
+  const present = peekDurablePromise(context.tables, promise);
   if (present !== undefined) return present;
   if (latestWorkflowRun(context.tables, promise)?.status === "completed")
     return { kind: "failure", failure: closedFailure(promise) };
@@ -97,13 +97,13 @@ export function awaitPromise(
   return undefined;
 }
 
-export function peekPromise(tables: Tables, promise: PromiseName): Result | undefined {
-  return tables.objects.get(toObjectKey(promise))?.promises.get(promise.name)?.result;
+export function peekDurablePromise(tables: Tables, promise: DurablePromiseId): Result | undefined {
+  return tables.objects.get(toObjectRowKey(promise))?.promises.get(promise.name)?.result;
 }
 
 /** Fails the waiters of all open promises, which can no longer be settled. Call this when the workflow has completed. */
-export function closePromises(context: ApplyContext, target: HandlerTarget): void {
-  const known = context.tables.objects.get(toObjectKey(target));
+export function failUnsettledPromises(context: ApplyContext, target: HandlerTarget): void {
+  const known = context.tables.objects.get(toObjectRowKey(target));
   if (known === undefined || known.promises.size === 0) return;
   const object = editObject(context.tables, target);
   const result: Result = { kind: "failure", failure: closedFailure(target) };
@@ -115,15 +115,15 @@ export function closePromises(context: ApplyContext, target: HandlerTarget): voi
  * durable promise whose value is random bytes, from which the proposer derives the id. As with any promise, the first writer
  * wins. The reservation is removed with its run, or expires if no run starts.
  */
-export const NEXT_RUN_PROMISE = "holdfast.next-run";
+export const NEXT_RUN_ID_PROMISE = "holdfast.next-run";
 
 /**
  * Returns a string that identifies the reservation and is unique among the runs of this key. Returns undefined if there is
  * no reservation, or if a run has already used it.
  */
-export function nextRunReservation(tables: Tables, workflow: ObjectName): string | undefined {
-  const object = tables.objects.get(toObjectKey(workflow));
-  const promise = object?.runId === undefined ? object?.promises.get(NEXT_RUN_PROMISE) : undefined;
+export function runReservationId(tables: Tables, workflow: ObjectRef): string | undefined {
+  const object = tables.objects.get(toObjectRowKey(workflow));
+  const promise = object?.runId === undefined ? object?.promises.get(NEXT_RUN_ID_PROMISE) : undefined;
   if (promise?.result?.kind !== "value") return undefined;
   return `${promise.settledAt}.${hashBytes(promise.result.value)}`;
 }

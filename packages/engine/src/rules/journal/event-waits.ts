@@ -8,12 +8,12 @@ import {
   encodeReceivedEvent,
   expiredEventFailure,
   MessageType,
-  type RequestEventCommand,
+  type WaitForEventCommand,
 } from "@holdfast/protocol";
 
-import type { EventRow, EventWaiterRow, TopicName } from "../../event-rows.ts";
+import type { EventRow, EventWaiterRow, EventTopicId } from "../../event-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { BUCKET_SKIPS_PER_UNIT } from "../../settings.ts";
+import { BUCKET_SKIPS_PER_WORK_UNIT } from "../../settings.ts";
 import {
   EXPIRED_EVENT_PREFIX,
   EVENT_POSITIONS_PER_MS,
@@ -22,31 +22,31 @@ import {
 } from "../../tables/event-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget.ts";
+import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { dropEmptyTopic, editTopic, firstEventAfter, eventAtOffset } from "../events/event-topics.ts";
 import { completeCommand } from "./journal.ts";
 
 /** The fields of an invocation that determine which events its waits can receive. */
-export type EventWaitFields = Pick<Readonly<Invocation>, "extras" | "createdAt">;
+export type EventWaiterFields = Pick<Readonly<Invocation>, "extras" | "createdAt">;
 
-type Cursor = Pick<RequestEventCommand, "after" | "lookBackMs">;
+type Cursor = Pick<WaitForEventCommand, "after" | "lookBackMs">;
 
 /** Returns the position after which the events of an invocation's lifetime begin. */
-export function eventStartPosition({ extras, createdAt }: EventWaitFields): number {
+export function callEventsStartPosition({ extras, createdAt }: EventWaiterFields): number {
   return extras?.eventsAfter ?? createdAt * EVENT_POSITIONS_PER_MS - 1;
 }
 
 /** Returns the position after which a request looks for an event. */
-function requestPosition(tables: Tables, row: EventWaitFields, { after, lookBackMs }: Cursor): number {
-  const since = eventStartPosition(row) - lookBackMs * EVENT_POSITIONS_PER_MS;
+function requestPosition(tables: Tables, row: EventWaiterFields, { after, lookBackMs }: Cursor): number {
+  const since = callEventsStartPosition(row) - lookBackMs * EVENT_POSITIONS_PER_MS;
   return after || Math.min(since, row.extras?.eventsSeen ?? tables.events.log.sharedAfter ?? since);
 }
 
 /** Returns the retained event that would complete a request, if there is one. */
-export function retainedEvent(
+export function findRetainedEvent(
   tables: Tables,
-  row: EventWaitFields,
-  name: TopicName,
+  row: EventWaiterFields,
+  name: EventTopicId,
   request: Cursor,
 ): Readonly<EventRow> | undefined {
   const known = tables.events.topics.get(topicKey(name));
@@ -54,11 +54,11 @@ export function retainedEvent(
 }
 
 /** Completes a request with the next event, either immediately or when that event arrives. */
-export function requestEvent(
+export function waitForNextEvent(
   context: ApplyContext,
   row: Invocation,
-  name: TopicName,
-  request: RequestEventCommand,
+  name: EventTopicId,
+  request: WaitForEventCommand,
 ): void {
   const { tables } = context;
   const { completionId } = request;
@@ -66,7 +66,7 @@ export function requestEvent(
   const expired =
     request.reportsExpiry === true ? tables.events.expired.get(EXPIRED_EVENT_PREFIX + key) : undefined;
   // An expired event from before the invocation is ignored, because its marker may or may not have been removed.
-  if (expired === undefined || expired.position <= Math.max(request.after, eventStartPosition(row)))
+  if (expired === undefined || expired.position <= Math.max(request.after, callEventsStartPosition(row)))
     return waitAfter(context, row, key, completionId, requestPosition(tables, row, request));
   const failure = expiredEventFailure(name.name, expired.position);
   completeCommand(context, row, MessageType.RequestEventCompletion, completionId, {
@@ -109,14 +109,14 @@ export function deliverDueEvents(context: ApplyContext, key: string): void {
   for (let skipped = 0; topic.head < topic.due && topic.waiters > 0 && context.budget > 0; topic.head++) {
     const waiter = eventWaiterKey(topic, topic.head);
     const row = tables.events.waiters.get(waiter);
-    if (row !== undefined || ++skipped % BUCKET_SKIPS_PER_UNIT === 0) spendBudget(context);
+    if (row !== undefined || ++skipped % BUCKET_SKIPS_PER_WORK_UNIT === 0) spendWorkBudget(context);
     if (row !== undefined) deliver(context, waiter, row);
   }
   if (topic.waiters === 0) topic.head = topic.due = topic.tail;
   const isDelivering = topic.head < topic.due;
   if (isDelivering !== topic.isDelivering) tables.events.editLog().delivering += isDelivering ? 1 : -1;
   topic.isDelivering = isDelivering;
-  if (isDelivering) scheduleSlice(context, "event-waiters", key);
+  if (isDelivering) scheduleWorkSlice(context, "event-waiters", key);
 }
 
 /** Delivers the accepted events that no slice has brought to an invocation yet, so that its timeout does not overtake them. */
@@ -157,7 +157,7 @@ function deliver(
 }
 
 function complete(context: ApplyContext, row: Invocation, completionId: number, event: EventRow): void {
-  spendCopyBudget(context, event.value);
+  chargeCopyCost(context, event.value);
   const result = { kind: "value", value: encodeReceivedEvent(event) } as const;
   completeCommand(context, row, MessageType.RequestEventCompletion, completionId, result);
 }

@@ -6,11 +6,11 @@
  * still accepts in-flight steps and their results, and the invocation pauses after those steps. An invocation that is
  * cleaning up has higher limits, so that the cleanup can finish.
  */
-import { isUndoStep, MessageType, type Message } from "@holdfast/protocol";
+import { isUndoStep, MessageType, type ProtocolMessage } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
 import type { ApplySettings } from "../../settings.ts";
-import { hasBehavior } from "../../versions.ts";
+import { isBehaviorOn } from "../../versions.ts";
 import type { Rejection } from "../core/apply-context.ts";
 
 export type JournalLimits = { readonly entries: number; readonly bytes: number };
@@ -35,24 +35,24 @@ export function mayJournalBeFull(settings: ApplySettings, row: Readonly<Invocati
 export function journalLimits(
   settings: ApplySettings,
   row: Readonly<Invocation>,
-  next?: Message,
+  next?: ProtocolMessage,
 ): JournalLimits {
   const cleansUp =
     row.cancelledInAttempt > 0 || row.extras?.ending !== undefined || beginsCleanup(next) || isUndoing(row);
-  return cleansUp ? cleanupJournalLimits(settings) : baseLimits(settings);
+  return cleansUp ? journalLimitsDuringCleanup(settings) : baseLimits(settings);
 }
 
 function baseLimits(settings: ApplySettings): JournalLimits {
   return { entries: settings.journalEntriesMax, bytes: settings.journalBytesMax };
 }
 
-export function cleanupJournalLimits(settings: ApplySettings): JournalLimits {
-  if (!hasBehavior(settings, "journalMargin")) return baseLimits(settings);
+export function journalLimitsDuringCleanup(settings: ApplySettings): JournalLimits {
+  if (!isBehaviorOn(settings, "journalMargin")) return baseLimits(settings);
   const { entries, bytes } = withJournalMargin(baseLimits(settings));
   return { entries: 2 * entries, bytes: 2 * bytes };
 }
 
-function beginsCleanup(command: Message | undefined): boolean {
+function beginsCleanup(command: ProtocolMessage | undefined): boolean {
   if (command?.type === MessageType.Run) return isUndoStep(command);
   return (
     command?.type === MessageType.EndCalls ||
@@ -83,17 +83,17 @@ export function isUndoing(row: Readonly<Invocation>): boolean {
 }
 
 export function exceedsJournalLimits(settings: ApplySettings, row: Readonly<Invocation>): boolean {
-  if (!mayJournalBeFull(settings, row) || !hasBehavior(settings, "journalMargin")) return false;
+  if (!mayJournalBeFull(settings, row) || !isBehaviorOn(settings, "journalMargin")) return false;
   const { entries, bytes } = journalLimits(settings, row);
   return row.journalLength > entries || row.journalBytes > bytes;
 }
 
 /** Builds the rejection for a full journal. `bytes` is the size of the rejected entry. */
-export function journalTooLong(settings: ApplySettings, row: Readonly<Invocation>, bytes = 0): Rejection {
+export function journalFullError(settings: ApplySettings, row: Readonly<Invocation>, bytes = 0): Rejection {
   const { journalEntriesMax, journalBytesMax } = settings;
   const message =
     row.journalLength >= journalEntriesMax
       ? `The journal has ${row.journalLength} entries; the limit journalEntriesMax is ${journalEntriesMax}`
-      : `The journal ${bytes > 0 || !hasBehavior(settings, "journalMargin") ? "would have" : "has"} ${row.journalBytes + bytes} bytes; the limit journalBytesMax is ${journalBytesMax}`;
+      : `The journal ${bytes > 0 || !isBehaviorOn(settings, "journalMargin") ? "would have" : "has"} ${row.journalBytes + bytes} bytes; the limit journalBytesMax is ${journalBytesMax}`;
   return { code: "journal-too-long", message };
 }

@@ -1,6 +1,6 @@
 /** Appends entries to journals, and wakes the invocations that are waiting for those entries. */
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   encodeMessage,
   MessageType,
   type CompletionType,
@@ -11,23 +11,23 @@ import {
 } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
-import type { AwaitingSet, Invocation, JournalEntry, OpenOperation } from "../../rows.ts";
+import type { AwaitedIds, Invocation, JournalEntry, OpenCommand } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { closeCalleeWait, countEndedCall } from "../calls/callee-wait-state.ts";
-import { removeOperation } from "../calls/deadlines.ts";
+import { clearCalleeWaitState, countAwaitedCalleeEnd } from "../calls/callee-wait-state.ts";
+import { removeOpenOperation } from "../calls/deadlines.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 
 /** Approximate size of an entry without its body, in bytes. */
 const ENTRY_OVERHEAD = 16;
 
-export function appendEntry(row: Invocation, entry: JournalEntry): void {
+export function addToJournal(row: Invocation, entry: JournalEntry): void {
   assert(row.status !== "completed", `append to the completed invocation ${row.id}`);
-  extendJournal(row, entry);
+  forceAddEntry(row, entry);
 }
 
-/** Like `appendEntry`, but also accepts a completed invocation. See `late-replies.ts`. */
-export function extendJournal(row: Invocation, entry: JournalEntry): void {
+/** Like `addToJournal`, but also accepts a completed invocation. See `late-replies.ts`. */
+export function forceAddEntry(row: Invocation, entry: JournalEntry): void {
   row.tail.push(entry);
   row.journalLength += 1;
   row.journalBytes += entry.body.length + ENTRY_OVERHEAD;
@@ -50,7 +50,7 @@ function record(
     deployment: "",
     cause,
   };
-  if (row.extras?.partial === undefined) appendEntry(row, entry);
+  if (row.extras?.partial === undefined) addToJournal(row, entry);
   else context.tables.restarts.buffer(row.id, entry);
   return entry;
 }
@@ -71,11 +71,12 @@ export function appendNotification(
   } else if (isAwaited(row, notification)) {
     startAttempt(context, row);
   }
-  if (notification.type === MessageType.CallCompletion && countEndedCall(row)) endCalleeWait(context, row);
+  if (notification.type === MessageType.CallCompletion && countAwaitedCalleeEnd(row))
+    endCalleeWait(context, row);
 }
 
 export function endCalleeWait(context: ApplyContext, row: Invocation): void {
-  const completionId = closeCalleeWait(context, row);
+  const completionId = clearCalleeWaitState(context, row);
   if (completionId === undefined) return;
   row.open.delete(completionId);
   completeCommand(context, row, MessageType.EndCallsCompletion, completionId, { kind: "void" });
@@ -104,7 +105,7 @@ export function completeCommand(
 export type AwaitedOperation = {
   readonly id: string;
   readonly completionId: number;
-  readonly kind: OpenOperation["kind"];
+  readonly kind: OpenCommand["kind"];
   /** The id of the called or attached invocation, the promise name, or the timer key of a sleep. */
   readonly source: string;
 };
@@ -114,7 +115,7 @@ export type AwaitedOperation = {
  * the case if the invocation has completed or was killed, if the operation is already complete, or if a later invocation has
  * reused the id.
  */
-export function completeOperation(
+export function completeAwaitedOperation(
   context: ApplyContext,
   awaited: AwaitedOperation,
   completion: { readonly type: CompletionType; readonly result: Result; readonly cause: string },
@@ -126,12 +127,12 @@ export function completeOperation(
   if (source !== awaited.source) return;
   const row = context.tables.invocations.edit(id);
   const { type, result, cause } = completion;
-  removeOperation(context, row, completionId);
+  removeOpenOperation(context, row, completionId);
   appendNotification(context, row, { type, completionId, result }, cause);
 }
 
 /** Records the proposed result of a step. The running attempt gets an acknowledgement instead of the completion. */
-export function recordRunResult(
+export function recordStepResult(
   context: ApplyContext,
   row: Invocation,
   completionId: number,
@@ -154,25 +155,27 @@ export function recordRunResult(
  * Returns true if the journal already contains a notification that the handler is waiting for. In that case, the invocation
  * must not be suspended.
  */
-export function hasAwaitedNotification(row: Invocation, awaiting: AwaitingSet): boolean {
+export function hasAwaitedNotification(row: Invocation, awaiting: AwaitedIds): boolean {
   if (awaiting.completions.some((completionId) => !row.open.has(completionId))) return true;
   for (const index of awaiting.signals) {
     // Only a cancellation that arrived during this attempt counts, because it may have raced with the suspension. An earlier
     // cancellation was already in the journal when the attempt started.
-    if (index === CANCEL_SIGNAL ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index))
+    if (
+      index === CANCEL_SIGNAL_INDEX ? row.cancelledInAttempt === row.attempt : row.settledSignals.has(index)
+    )
       return true;
   }
   return awaiting.namedSignals.some(([name, consumed]) => (row.namedSignals.get(name) ?? 0) > consumed);
 }
 
 /** Returns true if an entry was appended since the current attempt started. */
-export function hasNewEntries(tables: Tables, row: Invocation): boolean {
+export function hasJournalGrown(tables: Tables, row: Invocation): boolean {
   const last = row.tail.at(-1) ?? tables.journalPart(row, row.journalLength - 1).entries.at(-1);
   return last?.attempt === row.attempt;
 }
 
 /** Records in the row that a signal is in the journal. `hasAwaitedNotification` uses this information to check a suspension. */
-export function recordSignal(row: Invocation, signal: SignalNotification): void {
+export function markSignalInRow(row: Invocation, signal: SignalNotification): void {
   const { index, signalName } = signal;
   if (index !== undefined) row.settledSignals.add(index);
   else if (signalName !== undefined)
@@ -189,7 +192,7 @@ function encodeStepFailures(failures: number): string {
 }
 
 /** Returns the number of failed executions, or undefined if the result did not come from a handler. */
-export function parseStepFailures(cause: string): number | undefined {
+export function failureCountFromCause(cause: string): number | undefined {
   if (cause === HANDLER) return 0;
   return cause.startsWith(`${HANDLER}:`) ? Number(cause.slice(HANDLER.length + 1)) : undefined;
 }

@@ -4,20 +4,24 @@
  */
 import { encodeMessage, MessageType } from "@holdfast/protocol";
 
-import type { RemoteRequester } from "../../partition-rows.ts";
+import type { RemoteReplyTarget } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
-import { extendJournal } from "./journal.ts";
+import { forceAddEntry } from "./journal.ts";
 
 /** Call this before the open operations of a completing invocation are removed. */
-export function expectLateReplies(row: Invocation): void {
+export function expectLatePartitionReplies(row: Invocation): void {
   let [count, first] = [0, Number.POSITIVE_INFINITY];
   for (const { kind, timer } of row.open.values())
     if (kind === "remote") [count, first] = [count + 1, Math.min(first, Number(timer))];
   if (count > 0) setExtras(row, { unconfirmed: { count, first } });
 }
 
-export function recordLateReply({ tables, at }: ApplyContext, requester: RemoteRequester, id: string): void {
+export function recordLateRemoteReply(
+  { tables, at }: ApplyContext,
+  requester: RemoteReplyTarget,
+  id: string,
+): void {
   const { kind, completionId, request } = requester;
   const { count = 0, first = 0 } = tables.invocations.get(requester.id)?.extras?.unconfirmed ?? {};
   // An earlier request belongs to a previous invocation with the same ID.
@@ -27,7 +31,7 @@ export function recordLateReply({ tables, at }: ApplyContext, requester: RemoteR
   if ((kind !== "call" && kind !== "send") || row.journalLength === 0) return;
   const type = MessageType.CallInvocationIdCompletion;
   const body = encodeMessage({ type, completionId, result: { kind: "invocation-id", id } });
-  extendJournal(row, { type, body, at, attempt: row.attempt, deployment: "", cause: "" });
+  forceAddEntry(row, { type, body, at, attempt: row.attempt, deployment: "", cause: "" });
 }
 
 export function rejectIfRepliesPending({ id, extras }: Readonly<Invocation>): Rejection | undefined {

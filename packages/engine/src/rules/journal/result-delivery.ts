@@ -4,11 +4,11 @@ import { MessageType, type Result } from "@holdfast/protocol";
 import { assert, must } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
-import { spendBudget, spendCopyBudget } from "../core/work-budget.ts";
-import { forwardTask } from "../partitions/remote-tasks.ts";
+import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
+import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
 import { deliverAcceptedEvents } from "./event-waits.ts";
-import { completeOperation } from "./journal.ts";
+import { completeAwaitedOperation } from "./journal.ts";
 
 /** The maximum number of results that `deliverPendingResults` delivers. */
 const EARLY_DELIVERIES_MAX = 16;
@@ -20,10 +20,14 @@ const COMPLETION_TYPES = {
 } as const;
 
 /** Delivers a result to waiters in order. The first one, which is usually the only one, is never deferred. */
-export function deliverToWaiters(context: ApplyContext, deliveries: readonly Task[], result: Result): void {
+export function sendResultToWaiters(
+  context: ApplyContext,
+  deliveries: readonly Task[],
+  result: Result,
+): void {
   let done = 0;
   for (const delivery of deliveries) {
-    if (done > 0 && !spendBudget(context)) return deferTasks(context, deliveries.slice(done), { result });
+    if (done > 0 && !spendWorkBudget(context)) return deferTasks(context, deliveries.slice(done), { result });
     deliverResult(context, delivery, result);
     done += 1;
   }
@@ -32,9 +36,9 @@ export function deliverToWaiters(context: ApplyContext, deliveries: readonly Tas
 export function deliverResult(context: ApplyContext, task: Task, result: Result): void {
   const { kind, subject, source, number } = task;
   assert(kind === "call" || kind === "attach" || kind === "promise", "the task is not a delivery");
-  if (result.kind === "value") spendCopyBudget(context, result.value);
-  if (forwardTask(context, task, { result })) return;
-  completeOperation(
+  if (result.kind === "value") chargeCopyCost(context, result.value);
+  if (sendTaskToOwner(context, task, { result })) return;
+  completeAwaitedOperation(
     context,
     { id: subject, completionId: number, kind, source },
     { type: COMPLETION_TYPES[kind], result, cause: kind === "promise" ? `promise ${source}` : source },
@@ -45,7 +49,7 @@ export function deliverResult(context: ApplyContext, task: Task, result: Result)
 export function deliverPendingResults(context: ApplyContext, id: string): void {
   deliverAcceptedEvents(context, id);
   const { tasks } = context.tables;
-  const deliveries = tasks.of(id).filter(({ task }) => isDeliveryTask(task));
+  const deliveries = tasks.of(id).filter(({ task }) => isResultDeliveryTask(task));
   for (const pending of deliveries.slice(0, EARLY_DELIVERIES_MAX)) {
     tasks.withdraw(pending);
     deliverResult(context, pending.task, must(pending.page.result, "result of a delivery"));

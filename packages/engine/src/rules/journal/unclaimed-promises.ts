@@ -6,8 +6,8 @@
  * Invariant: if a workflow has such promises but no run, a timer is set for the earliest expiry.
  */
 import type { Invocation, ObjectRow, PromiseRow } from "../../rows.ts";
-import { toObjectKey, splitObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
-import { hasBehavior } from "../../versions.ts";
+import { toObjectRowKey, splitObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
+import { isBehaviorOn } from "../../versions.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { isInputRejection } from "../core/termination-reason.ts";
 import { setTimer, TIMER_DUE_MAX } from "../core/timers.ts";
@@ -29,7 +29,7 @@ export function hasWorkflowStarted({ settings }: Tables, row: Readonly<Invocatio
   // only the Input and Output commands. Once the journal is removed, the two cases are indistinguishable, so the key remains
   // in use.
   const isRejected = row.commandCount === 2 && isInputRejection(row.result, row.restateVersion !== 0);
-  return row.attempt > 0 && !(isRejected && hasBehavior(settings, "rejectedInputFreesKey"));
+  return row.attempt > 0 && !(isRejected && isBehaviorOn(settings, "rejectedInputFreesKey"));
 }
 
 /** True if a promise was settled and the workflow has not been called. */
@@ -38,8 +38,8 @@ export function hasUnclaimedPromise({ runId, promises }: Readonly<ObjectRow>): b
 }
 
 /** Sets the expiry timer if the workflow has not been called. Call this when a promise has been settled. */
-export function setPromiseExpiry(context: ApplyContext, workflow: ObjectName): void {
-  const key = toObjectKey(workflow);
+export function setUnclaimedPromiseExpiry(context: ApplyContext, workflow: ObjectRef): void {
+  const key = toObjectRowKey(workflow);
   const object = context.tables.objects.get(key);
   if (object === undefined || object.runId !== undefined) return;
   // If another promise was settled before, there is already a timer.
@@ -63,8 +63,8 @@ export function expireUnclaimedPromises(context: ApplyContext, key: string): voi
  * Removes a workflow's state and promises together with its newest run. If that run never started, the settled promises are
  * kept for the next one.
  */
-export function removeWorkflow(context: ApplyContext, run: Readonly<Invocation>): void {
-  const key = toObjectKey(run.target);
+export function deleteWorkflowState(context: ApplyContext, run: Readonly<Invocation>): void {
+  const key = toObjectRowKey(run.target);
   const known = context.tables.objects.get(key);
   if (known?.runId !== run.id) return;
   // If the workflow has been redeployed as an object, keep the lock, the inbox and the state, which the object's calls now
@@ -99,7 +99,7 @@ export function backfillPromiseExpiries(context: ApplyContext): void {
     const page = objects.scan(from, "\uffff", PAGE);
     let next: string | undefined;
     for (const [key, object] of page) {
-      const { service } = splitObjectKey(key);
+      const { service } = splitObjectRowKey(key);
       if (context.tables.service(service)?.manifest.kind === "object") {
         next = `${service}\u0002`;
         break;
@@ -115,10 +115,10 @@ export function backfillPromiseExpiries(context: ApplyContext): void {
 /** Returns the time at which a settled promise is removed, or `undefined` if it is kept with the workflow's run. */
 export function promiseExpiryTime(
   tables: Tables,
-  workflow: ObjectName,
+  workflow: ObjectRef,
   promise: Readonly<PromiseRow>,
 ): number | undefined {
-  const key = toObjectKey(workflow);
+  const key = toObjectRowKey(workflow);
   return tables.objects.get(key)?.runId === undefined
     ? expiresAt(promise, unclaimedRetentionMs(tables, key))
     : undefined;
@@ -154,7 +154,7 @@ function expiresAt({ settledAt }: Readonly<PromiseRow>, keptMs: number): number 
  * would otherwise never see these promises.
  */
 function unclaimedRetentionMs(tables: Tables, key: string): number {
-  const { service } = splitObjectKey(key);
+  const { service } = splitObjectRowKey(key);
   const run = tables.service(service)?.manifest.handlers.find(({ kind }) => kind === "run");
   const { workflowRetentionMs } = tables.handlerSettings(undefined, service, run?.name ?? "");
   return workflowRetentionMs === 0 ? DAY_MS : workflowRetentionMs;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { encodeMessage, MessageType, type Queueing, type RuleLimits } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { RESUME_STREAK_MAX } from "../../settings.ts";
+import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
 import { estimateQueueWait } from "../limits/queue-wait-estimate.ts";
@@ -242,7 +242,7 @@ for (const [where, handler, pattern] of [
       setRule(w, pattern, ONE_PER_TICK);
       w.advance(3_000);
       const ids = [send(w, "first"), send(w, "second"), send(w, "urgent", { priority: 10 })];
-      for (let tick = 0; tick < 2 * (RESUME_STREAK_MAX + 1); tick++) {
+      for (let tick = 0; tick < 2 * (CONSECUTIVE_RESUMES_MAX + 1); tick++) {
         w.advance(TICK_MS);
         failRunning(w, failing);
       }

@@ -7,16 +7,16 @@ import type { Queueing } from "@holdfast/protocol";
 import { must } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
 import { setDeadline } from "../calls/deadlines.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { codedFailure } from "../core/rejections.ts";
-import { setTimer, timeAfter } from "../core/timers.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { failureOfCode } from "../core/rejections.ts";
+import { setTimer, recordTimePlus } from "../core/timers.ts";
 import { droppedCallText, expiredCallText } from "../core/versioned-error-texts.ts";
 import { isInBacklog } from "../dispatch/backlog.ts";
 import { dropEmptyCallGroup, editCallGroup, callGroupKey } from "../dispatch/call-groups.ts";
-import { startOrQueue } from "../dispatch/object-locks.ts";
-import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
+import { startOrQueueForLock } from "../dispatch/object-locks.ts";
+import { isPendingCancelOnSweep } from "../events/cancel-on-keys.ts";
 import { findPauseRules } from "../limits/limit-buckets.ts";
-import { needsPermits } from "../limits/partition-permits.ts";
+import { needsLimitPermits } from "../limits/partition-permits.ts";
 import { applyCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 import { completeInvocation } from "./completion.ts";
@@ -25,7 +25,7 @@ import { completeInvocation } from "./completion.ts";
 const PERMIT_WAIT_MS = 500;
 
 /** Starts a new invocation now, or sets the timer for its start. `own` has the options of the call, without those of rules. */
-export function admitInvocation(
+export function startOrScheduleCall(
   context: ApplyContext,
   row: Invocation,
   requested: number,
@@ -35,7 +35,7 @@ export function admitInvocation(
   const isDebounced = queueing !== undefined && (queueing.debounceMs ?? 0) > 0;
   // Change the status from "queued" first. If the invocation completed during this record while still "queued", the
   // completion would try to remove it from an object inbox that it never joined.
-  if (queueing !== undefined) enterStatus(context, row, "scheduled");
+  if (queueing !== undefined) setCallStatus(context, row, "scheduled");
   const replaces = own?.singleton === "replace" && context.tables.hasBehavior("replaceDelayedCalls");
   // A debounced call supersedes its predecessor in `debounce`, as far as `debounceMax` allows.
   const isDelayed = requested > context.at && !isDebounced;
@@ -47,7 +47,7 @@ export function admitInvocation(
     startDueInvocation(context, row);
     return;
   }
-  if (queueing === undefined) enterStatus(context, row, "scheduled");
+  if (queueing === undefined) setCallStatus(context, row, "scheduled");
   row.scheduledAt = startAt;
   row.timer = setTimer(context, startAt, "start", row.id);
 }
@@ -71,7 +71,7 @@ function debounce(context: ApplyContext, row: Invocation, queueing: Queueing, de
   group.debounced = row.id;
   const latest = group.since + debounceMaxMs;
   if (older !== "") supersede(context, older, row);
-  return Math.min(timeAfter(context, debounceMs), latest);
+  return Math.min(recordTimePlus(context, debounceMs), latest);
 }
 
 /**
@@ -114,30 +114,30 @@ function replaceEarlier(context: ApplyContext, row: Invocation, isDelayed: boole
 /** Starts or queues an invocation whose start time has arrived. */
 export function startDueInvocation(context: ApplyContext, row: Invocation): void {
   // A call that an event has cancelled must not replace a newer one.
-  if (awaitsCancelSweep(context.tables, row)) return applyCancelEvents(context, row);
+  if (isPendingCancelOnSweep(context.tables, row)) return applyCancelEvents(context, row);
   const queueing = row.extras?.queueing;
   if (queueing === undefined) {
-    startOrQueue(context, row);
+    startOrQueueForLock(context, row);
     return;
   }
   setDeadline(context, row, queueing.timeoutMs);
   const key = callGroupKey(row);
   const mayExpire = key === undefined || !replacesUnexpiring(context, key, queueing);
-  if (key === undefined) startOrQueue(context, row);
+  if (key === undefined) startOrQueueForLock(context, row);
   else enterGroup(context, row, key, queueing);
   const { expireAfterMs } = queueing;
   if (expireAfterMs === undefined || !mayExpire || row.attempt > 0 || row.status === "completed") return;
-  // A call that is postponed (see `postponeForStop`) or in the backlog has already passed its limits.
+  // A call that is postponed (see `deferAttemptIfStopPending`) or in the backlog has already passed its limits.
   if (row.status === "backing-off" || isInBacklog(row)) return;
   const awaitsPermit =
-    needsPermits(context.tables, row.extras?.handlerBucket) &&
+    needsLimitPermits(context.tables, row.extras?.handlerBucket) &&
     findPauseRules(context.tables, row.target).length === 0;
   const waitMs = awaitsPermit ? Math.max(expireAfterMs, PERMIT_WAIT_MS) : expireAfterMs;
   if (waitMs === 0) {
-    expireUnstarted(context, row);
+    expireUnstartedInvocation(context, row);
     return;
   }
-  setExtras(row, { expiry: setTimer(context, timeAfter(context, waitMs), "expiry", row.id) });
+  setExtras(row, { expiry: setTimer(context, recordTimePlus(context, waitMs), "expiry", row.id) });
 }
 
 /**
@@ -157,13 +157,13 @@ function enterGroup(context: ApplyContext, row: Invocation, key: string, { singl
   if (group.debounced === row.id) group.debounced = "";
   if (singleton !== undefined && active === "") group.active = row.id;
   dropEmptyCallGroup(context.tables, key, group);
-  if (singleton === undefined || active === "") startOrQueue(context, row);
+  if (singleton === undefined || active === "") startOrQueueForLock(context, row);
   else if (singleton === "drop")
     end(context, row, 409, "dropped", droppedCallText(context.tables.settings, active));
   else {
     group.next = row.id;
     // The invocation is not in any queue. It starts when the active call completes, which may happen immediately.
-    enterStatus(context, row, "ready");
+    setCallStatus(context, row, "ready");
     if (next !== "") supersede(context, next, row);
     if (context.tables.invocations.get(active)?.cancelledInAttempt === 0) cancelCallTree(context, active, "");
   }
@@ -174,11 +174,11 @@ function supersede(context: ApplyContext, id: string, newer: Invocation): void {
 }
 
 /** Fails an invocation that has not started in time. */
-export function expireUnstarted(context: ApplyContext, row: Invocation): void {
+export function expireUnstartedInvocation(context: ApplyContext, row: Invocation): void {
   const message = expiredCallText(context.tables.settings, row.extras?.queueing?.expireAfterMs ?? 0);
   end(context, row, 429, "queue-expired", message);
 }
 
 function end(context: ApplyContext, row: Invocation, code: number, name: string, message: string): void {
-  completeInvocation(context, row, { kind: "failure", failure: codedFailure(code, name, message) });
+  completeInvocation(context, row, { kind: "failure", failure: failureOfCode(code, name, message) });
 }

@@ -3,21 +3,21 @@ import { ErrorBehavior, type RetryPolicy } from "@holdfast/protocol";
 
 import { assert } from "../../assert.ts";
 import { hashText } from "../../hash.ts";
-import type { AwaitingSet, Invocation, InvocationEvent } from "../../rows.ts";
+import type { AwaitedIds, Invocation, CallHistoryEvent } from "../../rows.ts";
 import { defaultApplySettings } from "../../settings.ts";
-import { type ApplyContext, enterStatus } from "../core/apply-context.ts";
+import { type ApplyContext, setCallStatus } from "../core/apply-context.ts";
 import { addInvocationEvent, newInvocationEvent, recordInvocationEvent } from "../core/invocation-events.ts";
-import { backOffUntil, clearRowTimer, setTimer, timeAfter } from "../core/timers.ts";
+import { backOffUntil, clearRowTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 import {
-  uncountReleaseStall,
-  countReleaseStall,
+  uncountStalledOnRelease,
+  countStalledOnRelease,
   countReleaseSuspension,
 } from "../deployments/release-outcomes.ts";
 import { joinBacklog } from "../dispatch/backlog.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 import { deliverDeferredCancel } from "../journal/cancel-signal.ts";
-import { hasAwaitedNotification, hasNewEntries } from "../journal/journal.ts";
+import { hasAwaitedNotification, hasJournalGrown } from "../journal/journal.ts";
 import { closeStepOutput } from "../streams/streams.ts";
 import { failAfterCallees } from "./callee-wait.ts";
 
@@ -38,7 +38,7 @@ const SLOT_KEPT_MS = 2_000;
 /** The maximum jitter as a fraction of the backoff, so that invocations that failed together are not retried together. */
 const JITTER_SHARE = 1 / 3;
 
-export type AttemptFailure = {
+export type AttemptFailureDetails = {
   readonly code: string;
   /** An HTTP-like status, used in the outcome if the policy is "kill". */
   readonly status: number;
@@ -55,7 +55,7 @@ export type AttemptFailure = {
   /** False for failures that the handler did not cause. */
   readonly counted: boolean;
   /** The notifications that the handler is waiting for besides the result of the failed step. */
-  readonly awaiting?: AwaitingSet | undefined;
+  readonly awaiting?: AwaitedIds | undefined;
   /** True if the SDK had received a cancellation before the attempt failed. */
   readonly sawCancel?: boolean;
   /** True if the deployment rejected the attempt and its breaker has tripped. The retry then waits in the backlog. */
@@ -63,10 +63,10 @@ export type AttemptFailure = {
 };
 
 /** Ends the running attempt without an outcome. The policy decides whether the invocation is retried, pauses or fails. */
-export function failAttempt(context: ApplyContext, row: Invocation, failure: AttemptFailure): void {
+export function failAttempt(context: ApplyContext, row: Invocation, failure: AttemptFailureDetails): void {
   assert(row.status === "running", `failing attempt of ${row.id}, which is ${row.status}`);
   closeStepOutput(context, row, "withdrawn");
-  const event: InvocationEvent = {
+  const event: CallHistoryEvent = {
     ...newInvocationEvent(context, row, "attempt-failed", failure.code, failure.message),
     stacktrace: failure.stacktrace,
     relatedCommandIndex: failure.relatedCommandIndex,
@@ -76,7 +76,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
     row.lastFailure = { ...event, count: countRepeats(row.lastFailure, event) + 1 };
   row.modifiedAt = context.at;
   addInvocationEvent(row, event);
-  if (failure.counted) countReleaseStall(context, row);
+  if (failure.counted) countStalledOnRelease(context, row);
   if (failure.behavior === ErrorBehavior.Fail) {
     failAfterCallees(context, row, { code: failure.status, message: failure.message });
     return;
@@ -94,7 +94,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
   const { awaiting } = failure;
   // The awaited notification arrived while the failure message was in flight.
   const isWoken =
-    awaiting !== undefined && hasAwaitedNotification(row, awaiting) && hasNewEntries(context.tables, row);
+    awaiting !== undefined && hasAwaitedNotification(row, awaiting) && hasJournalGrown(context.tables, row);
   if (failure.counted) row.failuresSinceCommand += 1;
   if (failure.counted && failure.retryDelayMs < 0) {
     row.retryCount += 1;
@@ -121,7 +121,7 @@ export function failAttempt(context: ApplyContext, row: Invocation, failure: Att
 function missedCancel(
   { tables }: ApplyContext,
   row: Invocation,
-  { counted, sawCancel }: AttemptFailure,
+  { counted, sawCancel }: AttemptFailureDetails,
 ): boolean {
   return (
     row.cancelledInAttempt === row.attempt &&
@@ -132,7 +132,7 @@ function missedCancel(
 }
 
 /** Returns the number of consecutive failures with the same code. Progress clears `lastFailure`. */
-function countRepeats(last: InvocationEvent | undefined, { code }: InvocationEvent): number {
+function countRepeats(last: CallHistoryEvent | undefined, { code }: CallHistoryEvent): number {
   return last?.code === code ? last.count : 0;
 }
 
@@ -141,7 +141,7 @@ function countRepeats(last: InvocationEvent | undefined, { code }: InvocationEve
  * first fail to reach its endpoint. Such a failure is not progress, so it does not reset the count. A planned restart does
  * reset the count.
  */
-function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFailure): boolean {
+function staysInCrashCount(last: CallHistoryEvent | undefined, failure: AttemptFailureDetails): boolean {
   return (
     last?.code === ENGINE_CRASHED &&
     !failure.counted &&
@@ -154,7 +154,7 @@ function staysInCrashCount(last: InvocationEvent | undefined, failure: AttemptFa
 function stopRetrying(
   context: ApplyContext,
   row: Invocation,
-  failure: AttemptFailure,
+  failure: AttemptFailureDetails,
   how: "pause" | "kill",
 ): void {
   if (how === "kill") {
@@ -170,12 +170,12 @@ function stopRetrying(
 /** The retry delay without and with jitter, in milliseconds. */
 type RetryDelay = { readonly baseMs: number; readonly delayMs: number };
 
-function retryDelay(row: Invocation, failure: AttemptFailure, policy: RetryPolicy): RetryDelay {
+function retryDelay(row: Invocation, failure: AttemptFailureDetails, policy: RetryPolicy): RetryDelay {
   if (failure.retryDelayMs >= 0) return { baseMs: failure.retryDelayMs, delayMs: failure.retryDelayMs };
   const failures = failure.counted ? row.retryCount : row.lostAttempts;
   const capMs = failure.counted ? policy.maxIntervalMs : Math.min(policy.maxIntervalMs, LOST_RETRY_MS_MAX);
   const policyMs = Math.min(policy.initialIntervalMs * power(policy.factor, failures - 1), capMs);
-  // The log of an earlier release can contain an incomplete policy. See `timeAfter`.
+  // The log of an earlier release can contain an incomplete policy. See `recordTimePlus`.
   const baseMs = Number.isNaN(policyMs) ? defaultApplySettings.retryPolicy.initialIntervalMs : policyMs;
   // Use a hash for the jitter, because the state machine must not use random numbers.
   const spread = (hashText(`${row.id}/${row.attempt}`) % 1000) / 1000;
@@ -197,14 +197,14 @@ function scheduleRetry(
   context: ApplyContext,
   row: Invocation,
   { baseMs, delayMs }: RetryDelay,
-  awaiting: AwaitingSet | undefined,
+  awaiting: AwaitedIds | undefined,
 ): void {
   if (delayMs === 0) {
     startAttempt(context, row);
     return;
   }
   if (baseMs > SLOT_KEPT_MS) releaseSlot(context, row);
-  backOffUntil(context, row, timeAfter(context, delayMs));
+  backOffUntil(context, row, recordTimePlus(context, delayMs));
   row.awaiting = awaiting;
 }
 
@@ -214,7 +214,7 @@ export function pauseInvocation(context: ApplyContext, row: Invocation, code: st
   releaseSlot(context, row);
   clearRowTimer(context, row);
   row.nextRetryAt = 0;
-  enterStatus(context, row, "paused");
+  setCallStatus(context, row, "paused");
   row.awaiting = undefined;
   row.modifiedAt = context.at;
   recordInvocationEvent(context, row, "paused", code, message);
@@ -231,11 +231,11 @@ export function resetFailureCounts(row: Invocation): void {
  * Suspends an invocation whose handler is waiting. The journal is checked in the same record so that no wakeup is lost: if
  * an awaited notification arrived while the suspension message was in flight, the next attempt starts immediately.
  */
-export function suspendInvocation(context: ApplyContext, row: Invocation, awaiting: AwaitingSet): void {
+export function suspendInvocation(context: ApplyContext, row: Invocation, awaiting: AwaitedIds): void {
   closeStepOutput(context, row, "withdrawn");
   resetFailureCounts(row);
   row.failuresSinceCommand = 0;
-  uncountReleaseStall(context, row);
+  uncountStalledOnRelease(context, row);
   if (hasAwaitedNotification(row, awaiting)) {
     startAttempt(context, row);
     return;
@@ -243,7 +243,7 @@ export function suspendInvocation(context: ApplyContext, row: Invocation, awaiti
   countReleaseSuspension(context, row);
   releaseSlot(context, row);
   row.awaiting = awaiting;
-  enterStatus(context, row, "suspended");
+  setCallStatus(context, row, "suspended");
   row.modifiedAt = context.at;
   deliverDeferredCancel(context, row);
 }
@@ -257,11 +257,11 @@ const RESUME_MS_MAX = 3_600_000;
  * jitter, so it at least doubles with each attempt that makes no progress. A blocked handler rarely needs the timer, so it
  * gets the maximum delay.
  */
-export function resumeLater(context: ApplyContext, row: Invocation, isBlocked: boolean): void {
+export function scheduleBackoffResume(context: ApplyContext, row: Invocation, isBlocked: boolean): void {
   const [last] = context.tables.journalFromEnd(row);
   // Entries that a restart has copied are older than the invocation.
   const ageMs = context.at - Math.max(last?.at ?? 0, row.createdAt);
   const delayMs = isBlocked ? RESUME_MS_MAX : Math.min(Math.max(ageMs, RESUME_MS_MIN), RESUME_MS_MAX);
   const jitterMs = hashText(`${row.id}/${row.attempt}`) % delayMs;
-  row.timer = setTimer(context, timeAfter(context, delayMs + jitterMs), "retry", row.id);
+  row.timer = setTimer(context, recordTimePlus(context, delayMs + jitterMs), "retry", row.id);
 }

@@ -3,11 +3,11 @@ import { describe, it } from "node:test";
 
 import { readCancelReason, ErrorBehavior, MessageType } from "@holdfast/protocol";
 
-import { checkTables } from "../../check/check-tables.ts";
+import { verifyTables } from "../../check/check-tables.ts";
 import { object, service } from "../../testing/manifest-builders.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { World } from "../../testing/test-world.ts";
-import { survivesCancel } from "../calls/call-ownership.ts";
+import { calleeEscapesCancel } from "../calls/call-ownership.ts";
 
 const SERVICES = [service("shop", ["buy"]), object("cart", ["add"])];
 const OWNED = { meta: { cancellation: "once" } } as const;
@@ -29,7 +29,7 @@ function prepare(count: number, settings = {}) {
     for (const world of worlds) {
       world.checkpoint();
       world.restart();
-      assert.deepEqual(checkTables(world.tables).problems, []);
+      assert.deepEqual(verifyTables(world.tables).problems, []);
     }
     return value;
   };
@@ -236,7 +236,10 @@ it("spares the restart of a detached invocation after the original has been remo
     world.must({ kind: "restart", id, newId, fromCommand: 0, deployment: undefined });
     world.must({ kind: "purge", id });
     assert.equal(world.tables.invocations.get(id), undefined);
-    return survivesCancel(world.tables, world.tables.invocations.get(newId), { source: "caller", number: 1 });
+    return calleeEscapesCancel(world.tables, world.tables.invocations.get(newId), {
+      source: "caller",
+      number: 1,
+    });
   });
   assert.deepEqual(spared, [false, true]);
 });

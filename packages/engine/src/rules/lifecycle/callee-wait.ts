@@ -5,8 +5,8 @@
 import { type Failure } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import type { CalleeWait, Invocation } from "../../rows.ts";
-import { markCallCancelled, pendingCalls } from "../calls/call-ownership.ts";
+import type { WaitForCalleesState, Invocation } from "../../rows.ts";
+import { markOpenCallCancelled, pendingCallCompletionIds } from "../calls/call-ownership.ts";
 import {
   getCalleeWait,
   isWaitingForCallees,
@@ -22,9 +22,13 @@ import { completeInvocation } from "./completion.ts";
 import { deadlockProbeTasks } from "./deadlock-probe.ts";
 
 /** Cancels pending calls in slices, so that no callee starts with the lock or the slot that another one releases. */
-export function cancelCalls(context: ApplyContext, row: Invocation, completionIds: readonly number[]): void {
+export function cancelPendingCallees(
+  context: ApplyContext,
+  row: Invocation,
+  completionIds: readonly number[],
+): void {
   const tasks = completionIds.flatMap((id) =>
-    row.open.get(id)?.mode === "cancelled" ? [] : (markCallCancelled(row, id) ?? []),
+    row.open.get(id)?.mode === "cancelled" ? [] : (markOpenCallCancelled(row, id) ?? []),
   );
   deferTasks(context, tasks, { stopped: row.id });
 }
@@ -32,12 +36,12 @@ export function cancelCalls(context: ApplyContext, row: Invocation, completionId
 export function beginCalleeWait(
   context: ApplyContext,
   row: Invocation,
-  then: Pick<CalleeWait, "completionId" | "failure">,
+  then: Pick<WaitForCalleesState, "completionId" | "failure">,
 ): void {
   let calls = 0;
   for (const { kind } of row.open.values()) if (kind === "call") calls += 1;
   setExtras(row, { ending: { ...then, since: context.at, calls, timer: "" } });
-  cancelCalls(context, row, pendingCalls(context.tables, row));
+  cancelPendingCallees(context, row, pendingCallCompletionIds(context.tables, row));
   if (calls === 0) endCalleeWait(context, row);
   else scheduleDeadlockProbe(context, row);
 }

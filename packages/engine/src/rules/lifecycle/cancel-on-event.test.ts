@@ -8,7 +8,7 @@ import { growInMemory } from "../../testing/grow-in-memory.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { World } from "../../testing/test-world.ts";
-import { clockCoversEvent } from "../partitions/cancel-clock.ts";
+import { vectorClockCoversEvent } from "../partitions/cancel-clock.ts";
 
 function stateOf({ status, attempt, cancelledInAttempt }): string {
   if (status === "completed" && attempt === 0) return "never ran";
@@ -201,7 +201,7 @@ it("keeps the order of events and calls when the number of partitions grows", ()
       origin: [partition, grown[partition].meta.nextTimerSeq],
     };
     assert.ok(
-      !clocks.some((clock) => clockCoversEvent(clock, next)),
+      !clocks.some((clock) => vectorClockCoversEvent(clock, next)),
       `the next event of partition ${partition}`,
     );
   }

@@ -3,19 +3,24 @@
  * that invocation has a pending stop (see `pending-stops.ts`).
  */
 import { must } from "../../assert.ts";
-import type { CancelOnKey } from "../../cancel-on-key.ts";
-import type { TopicName } from "../../event-rows.ts";
+import type { CancelOnFilter } from "../../cancel-on-key.ts";
+import type { EventTopicId } from "../../event-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { cancelLink, cancelLinkKey, findCancelList, joinCancelLists } from "../../tables/cancel-on-index.ts";
-import { topicKey } from "../../tables/event-tables.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { recordInvocationEvent } from "../core/invocation-events.ts";
-import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
 import {
-  deriveCancelKey,
+  getCancelOnLink,
+  cancelOnLinkKey,
+  cancelOnListHead,
+  addToCancelOnIndex,
+} from "../../tables/cancel-on-index.ts";
+import { topicKey } from "../../tables/event-tables.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { recordInvocationEvent } from "../core/invocation-events.ts";
+import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
+import {
+  cancelOnFilterFor,
   cancellingEvent,
-  cancelOnOption,
-  currentCancelCutoff,
+  cancelOnEventNames,
+  cancelOnCutoffNow,
 } from "../events/cancel-on-keys.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 
@@ -25,49 +30,49 @@ import { cancelCallTree } from "./cancel-tree.ts";
  */
 export function watchCancelEvents(context: ApplyContext, row: Invocation, key: string | undefined): boolean {
   const { tables } = context;
-  const cancelKey: CancelOnKey | undefined =
+  const cancelKey: CancelOnFilter | undefined =
     row.extras?.cancelKey ??
-    (cancelOnOption(tables, row.target) &&
-      deriveCancelKey(tables, row.target, key, currentCancelCutoff(tables)));
+    (cancelOnEventNames(tables, row.target) &&
+      cancelOnFilterFor(tables, row.target, key, cancelOnCutoffNow(tables)));
   if (cancelKey === undefined) return true;
   setExtras(row, { cancelKey });
-  joinCancelLists(tables.events, row);
+  addToCancelOnIndex(tables.events, row);
   if (cancellingEvent(tables, row.target, cancelKey) === undefined) return true;
   // A "queued" invocation would be removed from an inbox that it never joined.
-  enterStatus(context, row, "scheduled");
+  setCallStatus(context, row, "scheduled");
   applyCancelEvents(context, row);
   return false;
 }
 
 /** Call this when an event has been stored, before its subscribers start. */
-export function startCancelSweep(context: ApplyContext, event: TopicName): void {
+export function startCancelOnEventSweep(context: ApplyContext, event: EventTopicId): void {
   const { events } = context.tables;
   const topic = topicKey(event);
-  if (findCancelList(events, topic) === undefined) return;
-  const head = events.cancelLinks.edit(cancelLinkKey(topic));
+  if (cancelOnListHead(events, topic) === undefined) return;
+  const head = events.cancelLinks.edit(cancelOnLinkKey(topic));
   if (head.sweep !== undefined) {
     head.sweep.repeats = true;
     return;
   }
   head.sweep = { next: head.next, repeats: false };
   events.editLog().cancelSweeps = (events.log.cancelSweeps ?? 0) + 1;
-  continueCancelSweep(context, topic);
+  continueCancelOnEventSweep(context, topic);
 }
 
-export function continueCancelSweep(context: ApplyContext, topic: string): void {
+export function continueCancelOnEventSweep(context: ApplyContext, topic: string): void {
   const { events, invocations } = context.tables;
-  const head = events.cancelLinks.edit(cancelLinkKey(topic));
+  const head = events.cancelLinks.edit(cancelOnLinkKey(topic));
   const sweep = must(head.sweep, "sweep of a cancel list");
   while (sweep.next !== "" || sweep.repeats) {
     const id = sweep.next;
-    if (!spendBudget(context)) return void scheduleSlice(context, "event-cancels", topic);
-    sweep.next = cancelLink(events, topic, id).next;
+    if (!spendWorkBudget(context)) return void scheduleWorkSlice(context, "event-cancels", topic);
+    sweep.next = getCancelOnLink(events, topic, id).next;
     if (id === "") sweep.repeats = false;
     else applyCancelEvents(context, invocations.edit(id));
   }
   delete head.sweep;
   events.editLog().cancelSweeps = (events.log.cancelSweeps ?? 0) - 1;
-  if (head.next === "") events.cancelLinks.delete(cancelLinkKey(topic));
+  if (head.next === "") events.cancelLinks.delete(cancelOnLinkKey(topic));
 }
 
 /** Cancels an in-flight invocation if an event requires it. */

@@ -1,15 +1,15 @@
 /** Propagates a cancellation to an invocation and to the callees that it is waiting for. */
 import type { CancelReason } from "@holdfast/protocol";
 
-import type { DirectTaskContext, Task } from "../../deferred-task-rows.ts";
+import type { ImmediateTaskContext, Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import {
   isPendingCall,
-  survivesCancel,
-  markCallCancelled,
+  calleeEscapesCancel,
+  markOpenCallCancelled,
   propagateCancel,
 } from "../calls/call-ownership.ts";
-import { listCallees, fitsRecordBudget } from "../calls/call-tree.ts";
+import { listCallees, treeFitsBudget } from "../calls/call-tree.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, pushTasks, type TaskStack } from "../core/deferred-tasks.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
@@ -17,9 +17,9 @@ import { cancelRepeatedText, cancelRequestedText } from "../core/versioned-error
 import { sdkCancelsCallees, usesRestateSdk } from "../deployments/restate-compatibility.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
 import { neverReachedHandler } from "../dispatch/undelivered-attempts.ts";
-import { deliverCancel, hasOutlivedCancel, deferCancel } from "../journal/cancel-signal.ts";
+import { deliverCancel, isCleanupOverdue, deferCancel } from "../journal/cancel-signal.ts";
 import { deliverPendingResults } from "../journal/result-delivery.ts";
-import { forwardTask } from "../partitions/remote-tasks.ts";
+import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
 import { completeInvocation } from "./completion.ts";
 import { cancelledResult, detachCancelledCall } from "./detach-cancelled-call.ts";
 
@@ -41,7 +41,7 @@ export function cancelCallTree(
 ): void {
   const { invocations } = context.tables;
   if (context.tables.inFlight(id) === undefined) return;
-  const fits = fitsRecordBudget(context, id, (row, limit) => listCallees(context.tables, row, limit));
+  const fits = treeFitsBudget(context, id, (row, limit) => listCallees(context.tables, row, limit));
   const ahead = cancel(context, invocations.edit(id), { by, reason }, true);
   if (!fits) return deferTasks(context, ahead, { stopped: id, by });
   const visited = new Set([id]);
@@ -59,16 +59,17 @@ export function cancelCallTree(
  * Cancels one call, even a cleanup call. If its callee is shared or detached, the callee continues and the call fails. `reason`
  * applies to the callee, but not to its descendants.
  */
-export function cancelCall(
+export function cancelOpenCall(
   context: ApplyContext,
   caller: Invocation,
   completionId: number,
   reason: CancelReason,
 ): void {
   const task = isPendingCall(context.tables, caller, completionId)
-    ? markCallCancelled(caller, completionId)
+    ? markOpenCallCancelled(caller, completionId)
     : undefined;
-  if (task !== undefined && !forwardTask(context, task, { reason })) cancelLocalCallee(context, task, reason);
+  if (task !== undefined && !sendTaskToOwner(context, task, { reason }))
+    cancelLocalCallee(context, task, reason);
 }
 
 export function cancelLocalCallee(context: ApplyContext, task: Task, reason: CancelReason): void {
@@ -76,11 +77,11 @@ export function cancelLocalCallee(context: ApplyContext, task: Task, reason: Can
 }
 
 /** Runs a `cancel` task. */
-export function cancelCallee(
+export function runCancelCalleeTask(
   context: ApplyContext,
   stack: TaskStack,
   task: Task,
-  taskContext: DirectTaskContext,
+  taskContext: ImmediateTaskContext,
 ): void {
   pushTasks(context, stack, runCancelTask(context, task, taskContext), {
     stopped: task.subject,
@@ -95,7 +96,7 @@ export function taskCancelReason({ number }: Task): CancelReason {
 function runCancelTask(
   context: ApplyContext,
   task: Task,
-  { by = "", reason = taskCancelReason(task) }: DirectTaskContext,
+  { by = "", reason = taskCancelReason(task) }: ImmediateTaskContext,
 ): Task[] {
   if (!reachesCallee(context, task, reason)) return [];
   return cancel(context, context.tables.invocations.edit(task.subject), { by, reason }, false);
@@ -106,9 +107,9 @@ function reachesCallee(context: ApplyContext, task: Task, reason: CancelReason):
   const callee = context.tables.inFlight(task.subject);
   if (callee === undefined) return false;
   if (task.number === 0) return true;
-  if (!survivesCancel(context.tables, callee, task))
+  if (!calleeEscapesCancel(context.tables, callee, task))
     return (
-      callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || hasOutlivedCancel(context, callee)
+      callee.cancelledInAttempt === 0 || isFirstDeadline(callee, reason) || isCleanupOverdue(context, callee)
     );
   detachCancelledCall(context, task, reason);
   return false;
@@ -144,7 +145,7 @@ function cancel(context: ApplyContext, row: Invocation, { by, reason }: Cause, i
     !isDeadline &&
     row.cancelledInAttempt > 0 &&
     context.tables.hasBehavior("uninterruptedCleanup") &&
-    (row.id === by || !hasOutlivedCancel(context, row));
+    (row.id === by || !isCleanupOverdue(context, row));
   const { settings } = context.tables;
   const message = isRepeated ? cancelRepeatedText(settings) : cancelRequestedText(settings);
   recordInvocationEvent(context, row, "cancel-requested", "cancelled", message);

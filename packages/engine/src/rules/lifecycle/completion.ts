@@ -4,32 +4,32 @@ import type { Result } from "@holdfast/protocol";
 import { assert } from "../../assert.ts";
 import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { leaveCancelLists } from "../../tables/cancel-on-index.ts";
-import { toObjectKey } from "../../tables/tables.ts";
+import { removeFromCancelOnIndex } from "../../tables/cancel-on-index.ts";
+import { toObjectRowKey } from "../../tables/tables.ts";
 import { clearCalleeWait } from "../calls/callee-wait-state.ts";
-import { clearDeadline, removeOperation, withTimeoutReason } from "../calls/deadlines.ts";
-import { forwardPendingStop } from "../calls/pending-stops.ts";
-import { finishJournalRead, removeJournal } from "../calls/restate-kill.ts";
-import { currentWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
-import { enterStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { deferTasks, isDeliveryTask } from "../core/deferred-tasks.ts";
-import { clearStartDeadline, clearRowTimer, clearTimer, timeAfter } from "../core/timers.ts";
-import { spendBudget } from "../core/work-budget.ts";
+import { clearDeadline, removeOpenOperation, addCancelReasonToResult } from "../calls/deadlines.ts";
+import { forwardPendingCancelOrKill } from "../calls/pending-stops.ts";
+import { finishKillJournalScan, removeJournal } from "../calls/restate-kill.ts";
+import { activeCallWaiters, runWaiterRemoval, removeWaitersOf, takeWaiters } from "../calls/waiters.ts";
+import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";
+import { deferTasks, isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { clearQueueExpiryTimer, clearRowTimer, clearTimer, recordTimePlus } from "../core/timers.ts";
+import { spendWorkBudget } from "../core/work-budget.ts";
 import { countReleaseOutcome } from "../deployments/release-outcomes.ts";
 import { leaveCallGroup } from "../dispatch/call-groups.ts";
 import { releaseSlot } from "../dispatch/fair-scheduling.ts";
 import { dropEmptyObject, leaveInbox, releaseLock } from "../dispatch/object-locks.ts";
-import { closePromises, latestWorkflowRun } from "../journal/durable-promises.ts";
+import { failUnsettledPromises, latestWorkflowRun } from "../journal/durable-promises.ts";
 import { removeEventWaiter } from "../journal/event-waits.ts";
-import { expectLateReplies } from "../journal/late-replies.ts";
-import { deliverToWaiters } from "../journal/result-delivery.ts";
-import { removeWorkflow } from "../journal/unclaimed-promises.ts";
-import { isUnconfirmedCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
+import { expectLatePartitionReplies } from "../journal/late-replies.ts";
+import { sendResultToWaiters } from "../journal/result-delivery.ts";
+import { deleteWorkflowState } from "../journal/unclaimed-promises.ts";
+import { isUnackedRemoteCall, removeInvocationAliases } from "../partitions/remote-tasks.ts";
 import { journalRetention } from "../restarts/failure-retention.ts";
 import { isAbortedRestart } from "../restarts/restart-identity.ts";
 import { markUnhandledFailure } from "../restarts/unhandled-failures.ts";
 import { endScheduledRun } from "../schedules/schedules.ts";
-import { releaseLists } from "../streams/state-lists.ts";
+import { dropInvocationListRefs } from "../streams/state-lists.ts";
 import { endStreams } from "../streams/streams.ts";
 import { startFailureHandler } from "./failure-handlers.ts";
 
@@ -39,8 +39,8 @@ const FREE_OPERATIONS = 2;
 const CLOSING_TASKS = { sleep: "clear-timer", event: "leave-topic", call: "leave", attach: "leave" } as const;
 
 export function completeInvocation(context: ApplyContext, row: Invocation, outcome: Result): void {
-  forwardPendingStop(context, row);
-  recordOutcome(context, row, withTimeoutReason(row, outcome));
+  forwardPendingCancelOrKill(context, row);
+  recordOutcome(context, row, addCancelReasonToResult(row, outcome));
 }
 
 /**
@@ -53,7 +53,7 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   const wasQueued = row.status === "queued";
   endStreams(context, row, result);
   releaseSlot(context, row);
-  const deliveries = currentWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
+  const deliveries = activeCallWaiters(context.tables, row).map(({ kind, id, completionId }): Task => ({
     kind,
     subject: id,
     source: row.id,
@@ -64,11 +64,11 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   if ((row.extras?.cancelledAt ?? row.extras?.cancels) !== undefined)
     setExtras(row, { cancelledAt: undefined, cancels: undefined });
   if (row.extras?.aliases !== undefined) removeInvocationAliases(context.tables, row);
-  if (row.extras?.cancelKey !== undefined) leaveCancelLists(context.tables.events, row);
+  if (row.extras?.cancelKey !== undefined) removeFromCancelOnIndex(context.tables.events, row);
   row.result = result;
   row.completedAt = context.at;
   markUnhandledFailure(context, row, deliveries.some(isCall));
-  enterStatus(context, row, "completed");
+  setCallStatus(context, row, "completed");
   countReleaseOutcome(context, row);
   row.modifiedAt = context.at;
   if (row.deployment !== undefined && context.tables.deployments.get(row.deployment) !== undefined) {
@@ -78,9 +78,9 @@ export function recordOutcome(context: ApplyContext, row: Invocation, outcome: R
   if (wasQueued) leaveInbox(context, row);
   else releaseLock(context, row);
   if (row.extras?.queueing !== undefined) leaveCallGroup(context, row);
-  if (row.target.kind === "run") closePromises(context, row.target);
+  if (row.target.kind === "run") failUnsettledPromises(context, row.target);
   context.effects.push({ kind: "completed", id: row.id, result });
-  deliverToWaiters(context, deliveries, result);
+  sendResultToWaiters(context, deliveries, result);
   if (row.source.kind === "schedule") endScheduledRun(context, row);
   retain(context, row);
 }
@@ -96,12 +96,12 @@ function isCall({ kind }: Task): boolean {
 function stopWaiting(context: ApplyContext, row: Invocation): void {
   clearRowTimer(context, row);
   row.nextRetryAt = 0;
-  clearStartDeadline(context, row);
+  clearQueueExpiryTimer(context, row);
   clearDeadline(context, row);
   if (row.extras?.ending !== undefined) clearCalleeWait(context, row);
   // An operation whose result was about to be delivered is no longer in a waiter list.
   for (const { task } of context.tables.tasks.withdrawAll(row.id))
-    if (isDeliveryTask(task)) removeOperation(context, row, task.number);
+    if (isResultDeliveryTask(task)) removeOpenOperation(context, row, task.number);
   if (row.open.size > 0) closeOperations(context, row);
   row.awaiting = undefined;
   row.output = undefined;
@@ -113,7 +113,7 @@ function closeOperations(context: ApplyContext, row: Invocation): void {
   let free = FREE_OPERATIONS;
   row.open.forEach((operation, number) => {
     const { kind, detail, timer, deadline } = operation;
-    if (deadline !== undefined && spendBudget(context)) clearTimer(context, deadline);
+    if (deadline !== undefined && spendWorkBudget(context)) clearTimer(context, deadline);
     else if (deadline !== undefined)
       deferred.push({ kind: "clear-timer", subject: deadline, source: row.id, number });
     if (kind === "promise") {
@@ -122,18 +122,18 @@ function closeOperations(context: ApplyContext, row: Invocation): void {
     }
     if (kind === "end-calls") return;
     // The reply to a request removes its waiter.
-    if (kind === "promise" || kind === "run" || kind === "remote" || isUnconfirmedCall(operation)) return;
+    if (kind === "promise" || kind === "run" || kind === "remote" || isUnackedRemoteCall(operation)) return;
     const subject = kind === "sleep" || kind === "event" ? timer : detail;
     const task: Task = { kind: CLOSING_TASKS[kind], subject, source: row.id, number };
     free -= 1;
     // A remote waiter is always removed later, when the stops that this record causes are known. See `remote-tasks.ts`.
     const isRemote = task.kind === "leave" && context.tables.partitions.remoteOwnerOf(subject) !== undefined;
-    if (isRemote || (free < 0 && !spendBudget(context))) deferred.push(task);
+    if (isRemote || (free < 0 && !spendWorkBudget(context))) deferred.push(task);
     else if (kind === "sleep") clearTimer(context, timer);
     else if (kind === "event") removeEventWaiter(context.tables, timer);
     else runWaiterRemoval(context.tables, task);
   });
-  if (context.tables.partitions.placement !== undefined) expectLateReplies(row);
+  if (context.tables.partitions.placement !== undefined) expectLatePartitionReplies(row);
   row.open.clear();
   if (promises.size > 0) leavePromises(context, row, promises);
   deferTasks(context, deferred);
@@ -145,7 +145,7 @@ function leavePromises(
   row: Invocation,
   waits: ReadonlyMap<string, readonly number[]>,
 ): void {
-  const key = toObjectKey(row.target);
+  const key = toObjectRowKey(row.target);
   if (tables.objects.get(key) === undefined) return;
   const object = tables.objects.edit(key);
   const { size } = object.promises;
@@ -175,14 +175,14 @@ function retain(context: ApplyContext, row: Invocation): void {
         : undefined;
   const keptMs = keyRetention === undefined ? journalMs : settings[keyRetention];
   if (keptMs === 0 && !restartMayAwait(context, row)) {
-    removeCompleted(context, row);
+    removeCompletedInvocation(context, row);
     return;
   }
-  row.keptUntil = timeAfter(context, keptMs);
-  row.nextRemovalAt = Math.min(row.keptUntil, timeAfter(context, Math.min(keptMs, journalMs)));
+  row.keptUntil = recordTimePlus(context, keptMs);
+  row.nextRemovalAt = Math.min(row.keptUntil, recordTimePlus(context, Math.min(keptMs, journalMs)));
   const isExtended = journalMs > settings.journalRetentionMs;
   if (isExtended && keyRetention !== undefined && settings.defaultRetentions.includes(keyRetention))
-    setExtras(row, { restartableUntil: timeAfter(context, journalMs) });
+    setExtras(row, { restartableUntil: recordTimePlus(context, journalMs) });
   if (journalMs === 0) {
     removeJournal(context, row.id);
     row.nextRemovalAt = row.keptUntil;
@@ -207,17 +207,17 @@ function restartMayAwait({ tables }: ApplyContext, { source, target, idempotency
  * also removes the runs that it was restarted from, because a replaced outcome must not outlive its replacement. An aborted
  * restart that was itself replaced is an exception, because the run that replaced it continues the same original.
  */
-export function removeCompleted(context: ApplyContext, row: Readonly<Invocation>): void {
+export function removeCompletedInvocation(context: ApplyContext, row: Readonly<Invocation>): void {
   const isRun = row.target.kind === "run";
   const removesEarlier =
     isRun && !(isAbortedRestart(row) && latestWorkflowRun(context.tables, row.target)?.id !== row.id);
   for (let next: Readonly<Invocation> | undefined = row; next !== undefined;) {
     const { id, status, source }: Readonly<Invocation> = next;
     assert(status === "completed", `forgetting ${id}, which is ${status}`);
-    if (isRun) removeWorkflow(context, next);
+    if (isRun) deleteWorkflowState(context, next);
     context.watcher?.removed(next);
-    finishJournalRead(context, id);
-    releaseLists(context, id);
+    finishKillJournalScan(context, id);
+    dropInvocationListRefs(context, id);
     context.tables.removeInvocation(id);
     next =
       removesEarlier && source.kind === "restart" ? context.tables.invocations.get(source.id) : undefined;

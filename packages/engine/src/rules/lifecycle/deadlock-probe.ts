@@ -7,11 +7,11 @@ import type { Task } from "../../deferred-task-rows.ts";
 import type { DeadlockProbeMessage } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { pendingCalls } from "../calls/call-ownership.ts";
-import { needsLock, waitTargets } from "../calls/wait-chain-search.ts";
+import { pendingCallCompletionIds } from "../calls/call-ownership.ts";
+import { needsLock, blockerIds } from "../calls/wait-chain-search.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
-import { isUnconfirmedCall } from "../partitions/remote-tasks.ts";
+import { isUnackedRemoteCall } from "../partitions/remote-tasks.ts";
 import { detachCancelledCall } from "./detach-cancelled-call.ts";
 
 /** The number of invocations after which a probe is abandoned. */
@@ -24,9 +24,9 @@ export function deadlockProbeTasks(tables: Tables, row: Readonly<Invocation>): T
   // If only a cancelled call leads to the invocation, no probe can succeed. See `nextProbeTargets`.
   const hasOtherWaiter = row.waiters.some(({ id }) => id !== row.source.id);
   if (row.extras?.cancelReason === "caller" && !hasOtherWaiter && row.target.kind !== "exclusive") return [];
-  return pendingCalls(tables, row).flatMap((number): Task | [] => {
+  return pendingCallCompletionIds(tables, row).flatMap((number): Task | [] => {
     const call = row.open.get(number);
-    if (call === undefined || isUnconfirmedCall(call)) return [];
+    if (call === undefined || isUnackedRemoteCall(call)) return [];
     return { kind: "probe", subject: call.detail, source: row.id, number };
   });
 }
@@ -63,7 +63,7 @@ export function continueDeadlockProbe(context: ApplyContext, probe: DeadlockProb
       if (
         operation?.mode === "cancelled" &&
         operation.detail === call.subject &&
-        !isUnconfirmedCall(operation)
+        !isUnackedRemoteCall(operation)
       )
         detachCancelledCall(context, call);
       return;
@@ -76,7 +76,7 @@ export function continueDeadlockProbe(context: ApplyContext, probe: DeadlockProb
 
 /** Omits a cancelled call to `origin`, because the probe of that call breaks the cycle closer to its start. */
 function nextProbeTargets(tables: Tables, row: Readonly<Invocation>, origin: string): string[] {
-  if (needsLock(row)) return waitTargets(tables, row);
+  if (needsLock(row)) return blockerIds(tables, row);
   const ids: string[] = [];
   for (const { kind, mode, detail } of row.open.values()) {
     const isWait = kind === "call" || (kind === "attach" && row.extras?.ending === undefined);

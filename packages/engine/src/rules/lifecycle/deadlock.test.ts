@@ -4,7 +4,7 @@ import { test } from "node:test";
 import type { Attempt, CallHandle } from "../../testing/attempt.ts";
 import { object, service, RESTATE } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
-import { occupiesAwaitedSlot } from "./deadlock.ts";
+import { isSlotDeadlocked } from "./deadlock.ts";
 
 function world(): World {
   return new World({
@@ -203,7 +203,7 @@ test("an invocation that holds a slot needed by its callees is detected, within 
   const { id: callee } = w.attempt(id).call("mail/send");
   w.attempt(callee).call("mail/send", { scope: "s" });
   const isFound = (budget = { invocations: 10 }): boolean =>
-    occupiesAwaitedSlot(w.tables, w.tables.invocations.get(id) ?? assert.fail(), budget);
+    isSlotDeadlocked(w.tables, w.tables.invocations.get(id) ?? assert.fail(), budget);
   assert.ok(isFound());
   const { open } = w.tables.invocations.edit(callee);
   const [call] = open.values();

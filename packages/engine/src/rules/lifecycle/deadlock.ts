@@ -7,7 +7,7 @@ import type { Failure } from "@holdfast/protocol";
 import { must } from "../../assert.ts";
 import type { DeadlockSearchRow, DeadlockCandidate } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { DEADLOCK_NAMES_MAX } from "../../settings.ts";
+import { DEADLOCK_MESSAGE_NAMES_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import {
   advanceWaitSearch,
@@ -17,18 +17,18 @@ import {
   newWaitSearch,
   searchWaitsForward,
   usesHoldfastSdk,
-  waitTargets,
+  blockerIds,
 } from "../calls/wait-chain-search.ts";
-import { removeWaiter } from "../calls/waiters.ts";
+import { removeCallWaiter } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { isDeliveryTask } from "../core/deferred-tasks.ts";
-import { codedFailure } from "../core/rejections.ts";
-import { scheduleSlice, spendBudget } from "../core/work-budget.ts";
+import { isResultDeliveryTask } from "../core/deferred-tasks.ts";
+import { failureOfCode } from "../core/rejections.ts";
+import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
 import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
 import { isSlotAwaited } from "../limits/partition-permits.ts";
 import { completeInvocation } from "./completion.ts";
-import { breakChainAtCancelled } from "./detach-cancelled-call.ts";
+import { breakCancelledWait } from "./detach-cancelled-call.ts";
 
 /**
  * Returns a failure if waiting for `target` would make `caller` wait for itself, through any number of calls, attaches and
@@ -49,11 +49,11 @@ export function findDeadlock(
   context.watcher?.awaited?.(target);
   const query = { from: target, to: caller.id, mustPassOurs: !usesHoldfastSdk(caller) };
   let chain = findWaitChain(context, query);
-  while (typeof chain !== "string" && breakChainAtCancelled(context, chain))
-    chain = spendBudget(context) ? findWaitChain(context, query) : "unfinished";
+  while (typeof chain !== "string" && breakCancelledWait(context, chain))
+    chain = spendWorkBudget(context) ? findWaitChain(context, query) : "unfinished";
   if (chain === "none") return undefined;
   if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
-  if (!tables.deadlocks.hasSearches) scheduleSlice(context, "deadlock", "");
+  if (!tables.deadlocks.hasSearches) scheduleWorkSlice(context, "deadlock", "");
   tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
   return undefined;
 }
@@ -69,7 +69,7 @@ export function deadlockFailure(
 ): Failure {
   const target = must(members.get(chain[0] ?? ""), "deadlock target");
   const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
-  return codedFailure(409, "deadlock", message);
+  return failureOfCode(409, "deadlock", message);
 }
 
 /**
@@ -93,7 +93,7 @@ export type WaitSearchBudget = { invocations: number };
  * slot. This is not a deadlock, because suspending releases the slot. `budget` bounds the number of invocations visited,
  * because this check runs repeatedly and an invocation can wait for ten thousand others.
  */
-export function occupiesAwaitedSlot(
+export function isSlotDeadlocked(
   tables: Tables,
   row: Readonly<Invocation>,
   budget: WaitSearchBudget,
@@ -104,7 +104,7 @@ export function occupiesAwaitedSlot(
   if (budget.invocations <= 0 || !heldSlotBuckets(row).some((bucket) => isBucketFull(tables, bucket)))
     return false;
   const seen = new Set<string>([row.id]);
-  const frontier = waitTargets(tables, row);
+  const frontier = blockerIds(tables, row);
   for (let id = frontier.pop(); id !== undefined && budget.invocations > 0; id = frontier.pop()) {
     if (seen.has(id)) continue;
     seen.add(id);
@@ -112,7 +112,7 @@ export function occupiesAwaitedSlot(
     const awaited = tables.invocations.get(id);
     if (awaited === undefined) continue;
     if (awaited.status === "ready" && waitsForHeldSlot(tables, awaited, row)) return true;
-    for (const next of waitTargets(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
+    for (const next of blockerIds(tables, awaited).slice(-budget.invocations - 1)) frontier.push(next);
   }
   return false;
 }
@@ -137,8 +137,8 @@ function describe(row: Member): string {
 
 /** Shortens a long chain to its two ends. */
 function shorten(ids: readonly string[], nameOf: (id: string) => string): readonly string[] {
-  if (ids.length <= DEADLOCK_NAMES_MAX) return ids.map(nameOf);
-  const half = Math.floor(DEADLOCK_NAMES_MAX / 2);
+  if (ids.length <= DEADLOCK_MESSAGE_NAMES_MAX) return ids.map(nameOf);
+  const half = Math.floor(DEADLOCK_MESSAGE_NAMES_MAX / 2);
   const left = ids.length - 2 * half;
   return [...ids.slice(0, half).map(nameOf), `${left} more`, ...ids.slice(-half).map(nameOf)];
 }
@@ -150,9 +150,9 @@ export function continueDeadlockSearches(context: ApplyContext): void {
   const { deadlocks } = context.tables;
   while (deadlocks.hasSearches && context.budget > 0) {
     if (continueSearch(context, deadlocks.editFirst())) deadlocks.removeFirst();
-    spendBudget(context);
+    spendWorkBudget(context);
   }
-  if (deadlocks.hasSearches) scheduleSlice(context, "deadlock", "");
+  if (deadlocks.hasSearches) scheduleWorkSlice(context, "deadlock", "");
 }
 
 /** Returns true if the search has ended. */
@@ -160,25 +160,25 @@ function continueSearch(context: ApplyContext, row: DeadlockSearchRow): boolean 
   const { tables } = context;
   if (!isWaiting(tables, row)) return true;
   row.search ??= newWaitSearch(row.target, row.caller, !usesHoldfastSdk(tables.invocations.get(row.caller)));
-  const chain = advanceWaitSearch(tables, row.search, context, (each) => waitTargets(tables, each));
+  const chain = advanceWaitSearch(tables, row.search, context, (each) => blockerIds(tables, each));
   if (typeof chain === "string") return chain === "none";
-  if (!isWaitChainIntact(tables, chain) || breakChainAtCancelled(context, chain)) {
+  if (!isWaitChainIntact(tables, chain) || breakCancelledWait(context, chain)) {
     // A wait of the chain has ended. Start again, because there may be another chain.
     delete row.search;
     return false;
   }
-  failWait(context, row, deadlockFailure(tables.invocations, chain, row.kind));
+  failDeadlock(context, row, deadlockFailure(tables.invocations, chain, row.kind));
   return true;
 }
 
 /** Fails a wait whose target belongs to this partition. A queued target that the call has created fails too. */
-export function failWait(context: ApplyContext, wait: DeadlockCandidate, failure: Failure): void {
+export function failDeadlock(context: ApplyContext, wait: DeadlockCandidate, failure: Failure): void {
   const { kind, caller, completionId } = wait;
   const result = { kind: "failure", failure } as const;
   const target = context.tables.invocations.edit(wait.target);
   if (wait.isCreated && target.status === "queued") completeInvocation(context, target, result);
   else {
-    removeWaiter(target.waiters, caller, completionId);
+    removeCallWaiter(target.waiters, caller, completionId);
     deliverResult(context, { kind, subject: caller, source: target.id, number: completionId }, result);
   }
 }
@@ -189,5 +189,5 @@ function isWaiting(
 ): boolean {
   const operation = invocations.get(caller)?.open.get(completionId);
   if (operation?.kind !== kind || operation.detail !== target) return false;
-  return !tasks.of(caller).some(({ task }) => isDeliveryTask(task) && task.number === completionId);
+  return !tasks.of(caller).some(({ task }) => isResultDeliveryTask(task) && task.number === completionId);
 }

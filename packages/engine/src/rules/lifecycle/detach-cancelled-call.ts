@@ -2,11 +2,11 @@
 import { CANCEL_REASON_KEY, type CancelReason, type Result } from "@holdfast/protocol";
 
 import type { Task } from "../../deferred-task-rows.ts";
-import { isOpenWaiter } from "../calls/call-ownership.ts";
+import { isWaiterStillOpen } from "../calls/call-ownership.ts";
 import { runWaiterRemoval } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
-import { forwardTask } from "../partitions/remote-tasks.ts";
+import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
 
 export function cancelledResult(reason: CancelReason): Result {
   const metadata = reason === "request" ? {} : { metadata: [[CANCEL_REASON_KEY, reason] as const] };
@@ -21,20 +21,20 @@ export function detachCancelledCall(
 ): void {
   deliverResult(context, { kind: "call", subject: source, source: subject, number }, cancelledResult(reason));
   const leave: Task = { kind: "leave", subject, source, number };
-  if (!forwardTask(context, leave, {})) runWaiterRemoval(context.tables, leave);
+  if (!sendTaskToOwner(context, leave, {})) runWaiterRemoval(context.tables, leave);
 }
 
 /**
  * Breaks a chain of waits at its first cancelled call, and returns false if it has none. The callers further down the chain
  * keep waiting for their callees.
  */
-export function breakChainAtCancelled(context: ApplyContext, chain: readonly string[]): boolean {
+export function breakCancelledWait(context: ApplyContext, chain: readonly string[]): boolean {
   const { invocations } = context.tables;
   for (const [at, subject] of chain.slice(1).entries()) {
     const caller = invocations.get(chain[at] ?? "");
     if (caller === undefined) continue;
     const waits =
-      invocations.get(subject)?.waiters.filter((each) => isOpenWaiter(caller, each, subject)) ?? [];
+      invocations.get(subject)?.waiters.filter((each) => isWaiterStillOpen(caller, each, subject)) ?? [];
     if (waits.length === 0 || waits.some((each) => caller.open.get(each.completionId)?.mode !== "cancelled"))
       continue;
     for (const { completionId: number } of waits)

@@ -3,15 +3,15 @@ import { test } from "node:test";
 
 import { service } from "../../testing/manifest-builders.ts";
 import { World } from "../../testing/test-world.ts";
-import { failureGroupId, observedFailure, type ObservedFailure } from "./failure-cause.ts";
+import { failureGroupId, findCurrentFailure, type CurrentFailure } from "./failure-cause.ts";
 
 function world(): World {
   return new World({ services: [service("mail", ["send", "check"])] });
 }
 
-function seen(w: World, id: string): ObservedFailure | undefined {
+function seen(w: World, id: string): CurrentFailure | undefined {
   const row = w.tables.invocations.get(id) ?? assert.fail();
-  return observedFailure(row, () => w.tables.journalFromEnd(row));
+  return findCurrentFailure(row, () => w.tables.journalFromEnd(row));
 }
 
 function group(w: World, id: string): string | undefined {

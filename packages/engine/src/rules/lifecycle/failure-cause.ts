@@ -10,16 +10,16 @@ import {
   MessageType,
   stripStepPrefix,
   truncateText,
-  tryDecodeEntry,
+  tryDecodeJournalEntry,
 } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
-import type { Invocation, InvocationEvent, InvocationStatus, JournalEntry } from "../../rows.ts";
-import type { InvocationColumns } from "../../tables/packed-writes.ts";
-import { endedByRequest, hasTimedOut } from "../core/termination-reason.ts";
+import type { Invocation, CallHistoryEvent, InvocationStatus, JournalEntry } from "../../rows.ts";
+import type { InvocationSearchRow } from "../../tables/packed-writes.ts";
+import { wasTerminated, hasTimedOut } from "../core/termination-reason.ts";
 import { ENGINE_CRASHED, ENGINE_RESTARTED } from "./attempt-end.ts";
 
-export type ObservedFailure = {
+export type CurrentFailure = {
   readonly message: string;
   /** The command that failed, such as "step charge" or "call bank/charge". "" if the failure was not in a command. */
   readonly where: string;
@@ -41,7 +41,7 @@ const TEXT_LENGTH_MAX = 1_000;
 const TRIED: ReadonlySet<string> = new Set<InvocationStatus>(["running", "ready", "backing-off", "paused"]);
 
 /** Returns false if an invocation with this status and result cannot have a failure. */
-export function mayHaveFailed({ status, result }: Pick<InvocationColumns, "status" | "result">): boolean {
+export function mayHaveFailed({ status, result }: Pick<InvocationSearchRow, "status" | "result">): boolean {
   return result === "failure" || TRIED.has(status);
 }
 
@@ -49,21 +49,21 @@ export function mayHaveFailed({ status, result }: Pick<InvocationColumns, "statu
  * Returns the error of the last failed attempt, unless an attempt has made progress since. `lastFailure` can be an older
  * engine crash, so the events take precedence.
  */
-export function newestFailure({
+export function lastAttemptFailure({
   lastFailure,
   events,
-}: Readonly<Pick<Invocation, "lastFailure" | "events">>): InvocationEvent | undefined {
+}: Readonly<Pick<Invocation, "lastFailure" | "events">>): CallHistoryEvent | undefined {
   if (lastFailure === undefined) return undefined;
   return events.findLast(({ kind }) => kind === "attempt-failed") ?? lastFailure;
 }
 
 /** Returns the last failure, ignoring transient interruptions such as a restart of the server or of the handler's process. */
-function persistentFailure(row: Readonly<Invocation>): InvocationEvent | undefined {
+function persistentFailure(row: Readonly<Invocation>): CallHistoryEvent | undefined {
   const isRunning = row.status === "running";
-  const isOver = ({ code }: InvocationEvent): boolean =>
+  const isOver = ({ code }: CallHistoryEvent): boolean =>
     code === ENGINE_RESTARTED || code === ENGINE_CRASHED || (isRunning && code === "deployment-unavailable");
   const counted = Math.max(row.retryCount, row.failuresSinceCommand);
-  let failure = newestFailure(row);
+  let failure = lastAttemptFailure(row);
   // Interruptions do not increase the failure counters, so a nonzero counter means that another failure preceded the
   // interruption.
   if (failure !== undefined && isOver(failure))
@@ -76,10 +76,10 @@ function persistentFailure(row: Readonly<Invocation>): InvocationEvent | undefin
 }
 
 /** Returns the invocation's failure, or undefined if it is not failing. `newestFirst` reads its journal in reverse. */
-export function observedFailure(
+export function findCurrentFailure(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
-): ObservedFailure | undefined {
+): CurrentFailure | undefined {
   const seen = fullFailure(row, newestFirst);
   if (seen === undefined) return undefined;
   const { message, where } = seen;
@@ -93,7 +93,7 @@ export function observedFailure(
 function fullFailure(
   row: Readonly<Invocation>,
   newestFirst: () => Iterable<JournalEntry>,
-): ObservedFailure | undefined {
+): CurrentFailure | undefined {
   const { result, completedAt: at } = row;
   if (result !== undefined) {
     if (result.kind !== "failure") return undefined;
@@ -103,7 +103,7 @@ function fullFailure(
       message: (hasTimedOut(row) ? "Timed out: " : "") + bareFailureMessage(result.failure),
       where: failureLocation(row, message, newestFirst),
       at,
-      ...(endedByRequest(row) ? { byRequest: true } : {}),
+      ...(wasTerminated(row) ? { byRequest: true } : {}),
     };
   }
   if (!TRIED.has(row.status)) return undefined;
@@ -119,7 +119,7 @@ function fullFailure(
 /** Returns a group id that is the same for all failures with the same cause. */
 export function failureGroupId(
   { target: { service, handler } }: Readonly<Invocation>,
-  { message, where }: ObservedFailure,
+  { message, where }: CurrentFailure,
 ): string {
   const cause = JSON.stringify([service, handler, maskMessageValues(where), maskMessageValues(message)]);
   return `fail_${hashText(cause).toString(36).padStart(11, "0")}`;
@@ -138,7 +138,7 @@ function failureLocation(
   let completionId: number | undefined;
   for (const entry of newestFirst()) {
     if (left-- === 0) break;
-    const found = tryDecodeEntry(entry);
+    const found = tryDecodeJournalEntry(entry);
     if (found === undefined || !("completionId" in found)) continue;
     if (isCommandType(found.type)) {
       if (completionId === found.completionId) return commandName(found);
@@ -150,7 +150,7 @@ function failureLocation(
   return "";
 }
 
-function failedStep({ relatedCommandName }: InvocationEvent): string {
+function failedStep({ relatedCommandName }: CallHistoryEvent): string {
   return relatedCommandName === "" ? "" : step(relatedCommandName);
 }
 

@@ -2,14 +2,14 @@
 import {
   decodeMessage,
   encodeMessage,
-  FAILURE_HEADER,
+  FAILURE_INFO_HEADER,
   failureHandlerProblem,
   formatInvocationId,
   MessageType,
   newRawInvocationId,
   hashPartitionKey,
   type Failure,
-  type FailureHeader,
+  type OnFailureHeader,
   type OnFailureTarget,
   type InputCommand,
   type ServiceManifest,
@@ -20,10 +20,10 @@ import { colocateId, callRoutingKey, type PartitionLayout } from "../../partitio
 import type { Invocation, HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { wasDisplaced } from "../core/termination-reason.ts";
-import { spendCopyBudget } from "../core/work-budget.ts";
-import { startOrQueue, inheritLockPosition } from "../dispatch/object-locks.ts";
-import { createInvocation, forwardSubmission, type Submission } from "./new-invocation.ts";
+import { wasSupersededInGroup } from "../core/termination-reason.ts";
+import { chargeCopyCost } from "../core/work-budget.ts";
+import { startOrQueueForLock, inheritLockPosition } from "../dispatch/object-locks.ts";
+import { createInvocation, forwardSubmission, type NewInvocation } from "./new-invocation.ts";
 
 /** Longer metadata values are omitted, because the failure shares one message with the input. */
 const METADATA_LENGTH_MAX = 65_536;
@@ -33,14 +33,14 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
   const { tables } = context;
   const { service, handler, key } = row.target;
   const { manifest } = tables.invocationSettings(row);
-  if (manifest?.onFailure === undefined || (row.attempt === 0 && wasDisplaced(failure))) return;
+  if (manifest?.onFailure === undefined || (row.attempt === 0 && wasSupersededInGroup(failure))) return;
   // The original invocation has already reported this failure.
   if (row.extras?.isOutdated === true) return;
   const input = readInput(tables, row);
   if (hasFailureHeader(input)) return;
-  spendCopyBudget(context, input.value);
+  chargeCopyCost(context, input.value);
   const metadata = failure.metadata?.filter(([, value]) => value.length <= METADATA_LENGTH_MAX) ?? [];
-  const header: FailureHeader = {
+  const header: OnFailureHeader = {
     invocationId: row.id,
     service,
     handler,
@@ -50,14 +50,17 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
     takesBatches: manifest.batch && true,
   };
   const target = failureTarget(tables, row.target, manifest.onFailure);
-  const submission: Submission = {
+  const submission: NewInvocation = {
     id: failureHandlerId(tables.partitions.placement, target, {
       id: row.id,
       at: context.at,
       number: tables.takeNumber(),
     }),
     target,
-    input: encodeMessage({ ...input, headers: [...input.headers, [FAILURE_HEADER, JSON.stringify(header)]] }),
+    input: encodeMessage({
+      ...input,
+      headers: [...input.headers, [FAILURE_INFO_HEADER, JSON.stringify(header)]],
+    }),
     inputHash: 0,
     idempotencyKey: undefined,
     startAt: 0,
@@ -67,13 +70,13 @@ export function startFailureHandler(context: ApplyContext, row: Invocation, fail
   if (forwardSubmission(context, submission)) return;
   // Admission is skipped, because neither a full inbox nor a limit rule may discard a failure handler.
   const created = createInvocation(context, submission);
-  startOrQueue(context, created);
+  startOrQueueForLock(context, created);
   if (created.status === "queued") inheritLockPosition(context, row, created);
 }
 
 /** Unlike the source, the header also identifies a restarted failure handler. */
 function hasFailureHeader({ headers }: InputCommand): boolean {
-  return headers.some(([name]) => name === FAILURE_HEADER);
+  return headers.some(([name]) => name === FAILURE_INFO_HEADER);
 }
 
 function takesFailures(tables: Tables, deployment = ""): boolean {
@@ -127,7 +130,7 @@ export function failureHandlerId(
 }
 
 /** Describes the first `onFailure` of these services that could not start after their registration. */
-export function invalidFailureHandler(
+export function findInvalidFailureHandler(
   tables: Tables,
   services: readonly ServiceManifest[],
   deployment: string | undefined,

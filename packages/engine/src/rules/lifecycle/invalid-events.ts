@@ -5,40 +5,40 @@
  */
 import {
   decodeMessage,
-  type EventHeader,
+  type EventMetadata,
   EVENTS_HEADER,
-  INPUT_REJECTED,
+  INPUT_INVALID_CODE,
   type InputCommand,
-  type InvalidEvent,
-  joinEventBatch,
+  type BatchEventIssue,
+  encodeEventBatch,
   MessageType,
   type Result,
-  splitEventBatch,
+  decodeEventBatch,
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
 import type { Invocation, InvocationSource } from "../../rows.ts";
-import { enterStatus, type ApplyContext } from "../core/apply-context.ts";
+import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { recordInvocationEvent } from "../core/invocation-events.ts";
-import { codedFailure } from "../core/rejections.ts";
-import { spendBudget, spendCopyBudget } from "../core/work-budget.ts";
+import { failureOfCode } from "../core/rejections.ts";
+import { spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
 import { startAttempt } from "../dispatch/next-attempt.ts";
-import { eventStartPosition } from "../journal/event-waits.ts";
-import { appendEntry } from "../journal/journal.ts";
+import { callEventsStartPosition } from "../journal/event-waits.ts";
+import { addToJournal } from "../journal/journal.ts";
 import { completeInvocation } from "./completion.ts";
 import { createInvocation } from "./new-invocation.ts";
-import { encodeEventInput } from "./start-subscribers.ts";
+import { encodeEventInputCommand } from "./start-subscribers.ts";
 
-type Item = { readonly header: EventHeader; readonly value: Uint8Array };
+type Item = { readonly header: EventMetadata; readonly value: Uint8Array };
 
 /**
  * `ids` has an invocation ID for each invalid event. Returns false, and changes nothing, if the batch must stay as it is. If the
  * record's budget runs out, the next attempt reports the remaining events again.
  */
-export function failInvalidEvents(
+export function failInvalidBatchedEvents(
   context: ApplyContext,
   row: Invocation,
-  invalid: readonly InvalidEvent[],
+  invalid: readonly BatchEventIssue[],
   ids: readonly string[],
 ): boolean {
   const items = readItems(context, row);
@@ -48,7 +48,7 @@ export function failInvalidEvents(
     return false;
   const remaining = new Map(items.entries());
   for (const [at, { index, message }] of invalid.entries()) {
-    if (!spendBudget(context) && at > 0) break;
+    if (!spendWorkBudget(context) && at > 0) break;
     const item = must(remaining.get(index), "invalid event");
     if (remaining.size === 1) {
       replaceInput(context, row, [item], false);
@@ -61,7 +61,7 @@ export function failInvalidEvents(
   const moved = ids.slice(0, items.length - remaining.size);
   const text = `Moved invalid events to the failed invocations ${moved.slice(0, 3).join(", ")}`;
   const more = moved.length > 3 ? ` and ${moved.length - 3} more` : "";
-  recordInvocationEvent(context, row, "attempt-failed", INPUT_REJECTED, text + more);
+  recordInvocationEvent(context, row, "attempt-failed", INPUT_INVALID_CODE, text + more);
   replaceInput(context, row, [...remaining.values()], true);
   startAttempt(context, row);
   return true;
@@ -74,18 +74,18 @@ function readItems({ tables }: ApplyContext, row: Invocation): readonly Item[] {
   const [first, ...rest] = tables.journal(row);
   if (first === undefined || rest.some(({ type }) => type !== MessageType.Signal)) return [];
   const { headers, value } = decodeMessage(MessageType.Input, first.body) as InputCommand;
-  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventHeader[];
+  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventMetadata[];
   if (events[0]?.[3] === undefined) return [];
   const lengths = events.map(([, , , bytes = 0]) => bytes);
-  const values = splitEventBatch(value, lengths) ?? [];
+  const values = decodeEventBatch(value, lengths) ?? [];
   return values.map((each, index) => ({ header: must(events[index], "event header"), value: each }));
 }
 
 function encodeInput(context: ApplyContext, items: readonly Item[], isBatch: boolean): Uint8Array {
-  const value = isBatch ? joinEventBatch(items.map((item) => item.value)) : must(items[0], "event").value;
-  spendCopyBudget(context, value);
+  const value = isBatch ? encodeEventBatch(items.map((item) => item.value)) : must(items[0], "event").value;
+  chargeCopyCost(context, value);
   const described = items.map(({ header }) => (isBatch ? header : header.slice(0, 3)));
-  return encodeEventInput(described, value);
+  return encodeEventInputCommand(described, value);
 }
 
 function itemSource({ header: [name, , id] }: Item): InvocationSource {
@@ -101,7 +101,7 @@ function replaceInput(
   const [first, ...signals] = context.tables.journal(row);
   context.tables.removeJournal(row.id);
   for (const entry of [{ ...must(first, "input"), body: encodeInput(context, items, isBatch) }, ...signals])
-    appendEntry(row, entry);
+    addToJournal(row, entry);
   Object.assign(row, { commandCount: 1, source: itemSource(must(items.at(-1), "event")) });
 }
 
@@ -120,13 +120,13 @@ function createFailed(
     idempotencyKey: undefined,
     startAt: 0,
     source: itemSource(item),
-    extras: { eventsAfter: eventStartPosition(batch) },
+    extras: { eventsAfter: callEventsStartPosition(batch) },
   });
   // A "queued" invocation would be removed from an inbox that it never joined.
-  enterStatus(context, row, "scheduled");
+  setCallStatus(context, row, "scheduled");
   completeInvocation(context, row, toFailure(message));
 }
 
 function toFailure(message: string): Result {
-  return { kind: "failure", failure: codedFailure(400, INPUT_REJECTED, message) };
+  return { kind: "failure", failure: failureOfCode(400, INPUT_INVALID_CODE, message) };
 }

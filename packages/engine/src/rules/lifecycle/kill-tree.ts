@@ -3,23 +3,23 @@ import { ABORT_REASON_KILLED } from "@holdfast/protocol";
 
 import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { listCallees, fitsRecordBudget, visitCallTree } from "../calls/call-tree.ts";
-import { ANCESTORS_MAX, killPropagationTasks, pendingStop } from "../calls/pending-stops.ts";
+import { listCallees, treeFitsBudget, visitCallTree } from "../calls/call-tree.ts";
+import { CALL_ANCESTORS_MAX, killPropagationTasks, pendingCancel } from "../calls/pending-stops.ts";
 import {
   journaledCallees,
-  isCreatedBy,
+  isCreatedByCall,
   needsKillJournalScan,
   unconfirmedCallees,
 } from "../calls/restate-kill.ts";
-import { currentWaiters } from "../calls/waiters.ts";
+import { activeCallWaiters } from "../calls/waiters.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
-import { pushTasks, scheduleTasks, type TaskStack } from "../core/deferred-tasks.ts";
+import { pushTasks, scheduleTaskSlice, type TaskStack } from "../core/deferred-tasks.ts";
 import { recordOutcome } from "./completion.ts";
 
 /** Kills an in-flight invocation in this record. Its descendants are killed in slices if there are many. */
 export function killCallTree(context: ApplyContext, id: string): void {
   const { tables } = context;
-  const fits = fitsRecordBudget(context, id, (row, limit) =>
+  const fits = treeFitsBudget(context, id, (row, limit) =>
     needsKillJournalScan(row)
       ? undefined
       : listCallees(tables, row, limit).concat(
@@ -30,12 +30,12 @@ export function killCallTree(context: ApplyContext, id: string): void {
   if (!fits) {
     const stack: TaskStack = { top: "" };
     killAndPush(context, stack, tables.invocations.edit(id));
-    scheduleTasks(context, stack);
+    scheduleTaskSlice(context, stack);
     return;
   }
   visitCallTree(context, id, (row) => {
     const created = journaledCallees(tables, row).filter((each) =>
-      isCreatedBy(tables.invocations.get(each), row.id),
+      isCreatedByCall(tables.invocations.get(each), row.id),
     );
     const callees = listCallees(tables, row).concat(created);
     kill(context, row);
@@ -49,20 +49,20 @@ export function killCallTree(context: ApplyContext, id: string): void {
  *
  * All other descendants are left to the slices, because one of them may be the sender of the record that is being applied.
  */
-export function killEarly(context: ApplyContext, start: Readonly<Invocation>): void {
+export function killAheadOfPropagation(context: ApplyContext, start: Readonly<Invocation>): void {
   const { tables } = context;
   const rows = new Map([[start.id, start]]);
   for (const row of rows.values()) {
-    for (const { kind, id } of currentWaiters(tables, row).slice(0, ANCESTORS_MAX)) {
-      if (kind !== "call" || rows.has(id) || rows.size > ANCESTORS_MAX) continue;
+    for (const { kind, id } of activeCallWaiters(tables, row).slice(0, CALL_ANCESTORS_MAX)) {
+      if (kind !== "call" || rows.has(id) || rows.size > CALL_ANCESTORS_MAX) continue;
       const caller = tables.invocations.get(id);
-      if (caller !== undefined && pendingStop(tables, caller) === "kill") rows.set(id, caller);
+      if (caller !== undefined && pendingCancel(tables, caller) === "kill") rows.set(id, caller);
     }
   }
   const stack: TaskStack = { top: "" };
   for (const id of [...rows.keys()].toReversed())
     if (tables.inFlight(id) !== undefined) killAndPush(context, stack, tables.invocations.edit(id));
-  scheduleTasks(context, stack);
+  scheduleTaskSlice(context, stack);
 }
 
 /** Runs a `kill` or `kill-created` task. */
@@ -70,7 +70,7 @@ export function killCallee(context: ApplyContext, stack: TaskStack, { kind, subj
   const { invocations } = context.tables;
   const known = invocations.get(subject);
   if (known === undefined || known.status === "completed") return;
-  if (kind === "kill-created" && !isCreatedBy(known, source)) return;
+  if (kind === "kill-created" && !isCreatedByCall(known, source)) return;
   killAndPush(context, stack, invocations.edit(subject));
 }
 

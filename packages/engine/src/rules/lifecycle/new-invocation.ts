@@ -1,7 +1,7 @@
 /** Creates the row of an invocation, or forwards it to its partition. `submit.ts` decides whether a call gets a row. */
 import { MessageType } from "@holdfast/protocol";
 
-import type { InvokeMessage } from "../../partition-rows.ts";
+import type { RemoteInvoke } from "../../partition-rows.ts";
 import type {
   RestartInheritance,
   Invocation,
@@ -13,14 +13,14 @@ import type {
 import { EVENT_POSITIONS_PER_MS } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { extractTags } from "../core/tags.ts";
-import { newestSchemaStamp } from "../deployments/schema-stamp.ts";
+import { newestSchemaVersionStamp } from "../deployments/schema-stamp.ts";
 import { editObject } from "../dispatch/object-locks.ts";
-import { withEventsSeen } from "../events/event-broadcast.ts";
-import { appendEntry } from "../journal/journal.ts";
+import { withSeenEventPosition } from "../events/event-broadcast.ts";
+import { addToJournal } from "../journal/journal.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { deriveSeedId } from "../restarts/restart-identity.ts";
+import { deriveRandomSeedId } from "../restarts/restart-identity.ts";
 
-export type Submission = {
+export type NewInvocation = {
   readonly id: string;
   readonly target: HandlerTarget;
   /** Encoded Input command. */
@@ -38,15 +38,15 @@ export type Submission = {
 };
 
 /** Stores a new invocation with its input. The caller starts it. */
-export function createInvocation(context: ApplyContext, submission: Submission): Invocation {
+export function createInvocation(context: ApplyContext, submission: NewInvocation): Invocation {
   const { tables } = context;
   const row = newInvocation(context, submission);
   extractTags(tables, row, submission.input);
   tables.tasks.withdrawAll(submission.id);
-  tables.invocations.insert(submission.id, row, !hasDerivedId(submission));
+  tables.invocations.insert(submission.id, row, !mayIdExist(submission));
   context.watcher?.created(row);
   if (row.target.kind === "run") editObject(tables, row.target).runId = row.id;
-  appendEntry(row, inputEntry(context, submission));
+  addToJournal(row, inputEntry(context, submission));
   row.commandCount = 1;
   return row;
 }
@@ -55,18 +55,18 @@ export function createInvocation(context: ApplyContext, submission: Submission):
  * Returns true if an invocation with this id may already exist. That is possible if the id is derived from a value that the
  * caller chose, or if the request may arrive twice. The ingress marks such a request by setting its input hash.
  */
-export function hasDerivedId({ idempotencyKey, target, source, inputHash }: Submission): boolean {
+export function mayIdExist({ idempotencyKey, target, source, inputHash }: NewInvocation): boolean {
   const mayRepeat = source.kind === "ingress" && inputHash !== 0;
   return idempotencyKey !== undefined || target.kind === "run" || mayRepeat;
 }
 
-function inputEntry(context: ApplyContext, { input, target }: Submission): JournalEntry {
-  const cause = newestSchemaStamp(context.tables, target);
+function inputEntry(context: ApplyContext, { input, target }: NewInvocation): JournalEntry {
+  const cause = newestSchemaVersionStamp(context.tables, target);
   return { type: MessageType.Input, body: input, at: context.at, attempt: 0, deployment: "", cause };
 }
 
 type Identity = Pick<
-  Submission,
+  NewInvocation,
   "id" | "target" | "source" | "idempotencyKey" | "inputHash" | "sentBy" | "inherited" | "extras"
 >;
 
@@ -88,9 +88,9 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
     source: identity.source,
     idempotencyKey: identity.idempotencyKey,
     inputHash: identity.inputHash,
-    seedId: identity.inherited?.seedId ?? deriveSeedId(context.tables, identity),
+    seedId: identity.inherited?.seedId ?? deriveRandomSeedId(context.tables, identity),
     inherited: identity.inherited,
-    extras: withEventsAfter(context, withEventsSeen(context.tables, identity.extras)),
+    extras: withEventsAfter(context, withSeenEventPosition(context.tables, identity.extras)),
     createdAt: context.at,
     modifiedAt: context.at,
     status: "queued",
@@ -137,7 +137,7 @@ export function newInvocation(context: ApplyContext, identity: Identity): Invoca
  */
 export function forwardSubmission(
   context: ApplyContext,
-  submission: Submission & Pick<InvokeMessage, "replyTo" | "replyIf">,
+  submission: NewInvocation & Pick<RemoteInvoke, "replyTo" | "replyIf">,
 ): boolean {
   const to = context.tables.partitions.remoteOwnerOf(submission.id);
   if (to === undefined) return false;

@@ -1,42 +1,43 @@
 /** Runs one slice of a stack of tasks. */
-import { must, unreachable } from "../../assert.ts";
-import type { DirectTaskContext, Task } from "../../deferred-task-rows.ts";
-import { runReadJournalTask } from "../calls/restate-kill.ts";
+import { must, assertNever } from "../../assert.ts";
+import type { ImmediateTaskContext, Task } from "../../deferred-task-rows.ts";
+import { runKillJournalScanTask } from "../calls/restate-kill.ts";
 import { runWaiterRemoval } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { isStopTask, pushTasks, scheduleTasks, type TaskStack } from "../core/deferred-tasks.ts";
+import { isCancelOrKillTask, pushTasks, scheduleTaskSlice, type TaskStack } from "../core/deferred-tasks.ts";
 import { clearTimer } from "../core/timers.ts";
-import { spendBudget } from "../core/work-budget.ts";
+import { spendWorkBudget } from "../core/work-budget.ts";
 import { removeEventWaiter } from "../journal/event-waits.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
-import { forwardTask } from "../partitions/remote-tasks.ts";
-import { cancelCallee } from "./cancel-tree.ts";
+import { sendTaskToOwner } from "../partitions/remote-tasks.ts";
+import { runCancelCalleeTask } from "./cancel-tree.ts";
 import { startDeadlockProbe } from "./deadlock-probe.ts";
 import { killCallee } from "./kill-tree.ts";
 
 /** A page is deleted only after the pages above it, so `isPropagating` is true until the whole subtree has been visited. */
-export function runTasks(context: ApplyContext, top: string): void {
+export function runDeferredTasks(context: ApplyContext, top: string): void {
   const { tasks } = context.tables;
   const stack: TaskStack = { top };
-  while (stack.top !== "" && spendBudget(context)) {
+  while (stack.top !== "" && spendWorkBudget(context)) {
     const page = tasks.page(stack.top);
     const task = tasks.pop(stack.top);
     if (task === undefined) stack.top = page.below;
-    else runTask(context, stack, task, page);
+    else runDeferredTask(context, stack, task, page);
   }
-  scheduleTasks(context, stack);
+  scheduleTaskSlice(context, stack);
 }
 
-export function runTask(
+export function runDeferredTask(
   context: ApplyContext,
   stack: TaskStack,
   task: Task,
-  taskContext: DirectTaskContext,
+  taskContext: ImmediateTaskContext,
 ): void {
-  if ((isStopTask(task) || task.kind === "leave") && forwardTask(context, task, taskContext)) return;
+  if ((isCancelOrKillTask(task) || task.kind === "leave") && sendTaskToOwner(context, task, taskContext))
+    return;
   switch (task.kind) {
     case "cancel":
-      return cancelCallee(context, stack, task, taskContext);
+      return runCancelCalleeTask(context, stack, task, taskContext);
     case "probe":
       return startDeadlockProbe(context, task);
     case "kill":
@@ -44,7 +45,7 @@ export function runTask(
       return killCallee(context, stack, task);
     case "read-journal":
       context.budget = 0;
-      return pushTasks(context, stack, runReadJournalTask(context.tables, task), taskContext);
+      return pushTasks(context, stack, runKillJournalScanTask(context.tables, task), taskContext);
     case "call":
     case "attach":
     case "promise":
@@ -56,6 +57,6 @@ export function runTask(
     case "leave-topic":
       return removeEventWaiter(context.tables, task.subject);
     default:
-      return unreachable(task.kind, "task kind");
+      return assertNever(task.kind, "task kind");
   }
 }

@@ -5,24 +5,24 @@
 import {
   encodeMessage,
   EVENTS_HEADER,
-  joinEventBatch,
+  encodeEventBatch,
   MessageType,
-  type EventHeader,
+  type EventMetadata,
 } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import type { CancelOnKey } from "../../cancel-on-key.ts";
-import type { BatchedEvent, PendingEventRow, SubscriberStart, TopicName } from "../../event-rows.ts";
+import type { CancelOnFilter } from "../../cancel-on-key.ts";
+import type { SubscriberEvent, PendingEventRow, SubscriberCall, EventTopicId } from "../../event-rows.ts";
 import { EVENT_BATCH_BYTES_MAX } from "../../settings.ts";
 import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setTimer, timeAfter } from "../core/timers.ts";
-import { scheduleSlice, spendBudget, spendCopyBudget } from "../core/work-budget.ts";
-import { deriveCancelKey, cancellingEvent, cancelOnOption } from "../events/cancel-on-keys.ts";
-import { reportEventPressure } from "../events/event-broadcast.ts";
+import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
+import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
+import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-keys.ts";
+import { reportEventBackpressure } from "../events/event-broadcast.ts";
 import { handlersCancelledBy } from "../events/event-topics.ts";
 import { forwardSubmission } from "./new-invocation.ts";
-import { submitInvocation, type Submission } from "./submit.ts";
+import { submitInvocation, type NewInvocation } from "./submit.ts";
 
 export function queueSubscriberStarts(context: ApplyContext, event: PendingEventRow): void {
   if (event.starts.length === 0) return;
@@ -37,14 +37,14 @@ export function queueSubscriberStarts(context: ApplyContext, event: PendingEvent
 export function continueSubscriberStarts(context: ApplyContext): void {
   context.tables.events.editLog().isStarting = false;
   runStarts(context);
-  if (context.tables.events.log.isBusy === true) reportEventPressure(context);
+  if (context.tables.events.log.isBusy === true) reportEventBackpressure(context);
 }
 
 /** Every record that accepts an event spends its budget here, so the queue also advances between slices. */
 function runStarts(context: ApplyContext): void {
   const { events } = context.tables;
   const log = events.editLog();
-  while (log.head < log.tail && spendBudget(context)) {
+  while (log.head < log.tail && spendWorkBudget(context)) {
     const key = pendingEventKey(log.head);
     const { starts, ...event } = events.pending.edit(key);
     const start = must(starts.pop(), "start of a pending event");
@@ -62,26 +62,26 @@ function runStarts(context: ApplyContext): void {
   }
   if (log.head === log.tail || log.isStarting) return;
   log.isStarting = true;
-  scheduleSlice(context, "event-starts", "");
+  scheduleWorkSlice(context, "event-starts", "");
 }
 
 function cancelKeyOfStart(
   { tables }: ApplyContext,
-  { target, predecessor, clock }: SubscriberStart,
-  event: BatchedEvent,
-): CancelOnKey | undefined {
-  if (cancelOnOption(tables, target) === undefined) return undefined;
+  { target, predecessor, clock }: SubscriberCall,
+  event: SubscriberEvent,
+): CancelOnFilter | undefined {
+  if (cancelOnEventNames(tables, target) === undefined) return undefined;
   // With an inherited cutoff for its own name, the event would cancel the invocation that it starts.
   const inherited = predecessor && {
     ...predecessor,
     events: predecessor.events.filter(({ name }) => name !== event.name),
   };
   const cutoff = { after: event.position, ...(clock && { clock }) };
-  return deriveCancelKey(tables, target, event.key, cutoff, inherited);
+  return cancelOnFilterFor(tables, target, event.key, cutoff, inherited);
 }
 
 /** Removes the events that a `cancelOn` event cancels from the batches that have not started. */
-export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }: TopicName): void {
+export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }: EventTopicId): void {
   if (key === "") return;
   for (const handler of handlersCancelledBy(context.tables, name) ?? []) {
     const rowKey = eventBatchKey({
@@ -89,15 +89,15 @@ export function cancelBatchedEvents(context: ApplyContext, { name, key, scope }:
       key: handler.kind === "plain" ? "" : key,
       scope: scope ?? "",
     });
-    removeFromBatch(context, rowKey, (event) => event.key === key);
+    removeFromEventBatch(context, rowKey, (event) => event.key === key);
   }
 }
 
 /** Removes events from an open batch, if it exists, and returns their number. */
-export function removeFromBatch(
+export function removeFromEventBatch(
   context: ApplyContext,
   key: string,
-  isRemoved: (event: BatchedEvent) => boolean,
+  isRemoved: (event: SubscriberEvent) => boolean,
 ): number {
   const { batches } = context.tables.events;
   const removed = batches.get(key)?.events.filter(isRemoved).length ?? 0;
@@ -112,14 +112,14 @@ export function removeFromBatch(
   return removed;
 }
 
-function eventBytes({ value, key, id }: BatchedEvent): number {
+function eventBytes({ value, key, id }: SubscriberEvent): number {
   return value.length + key.length + id.length;
 }
 
 function addToBatch(
   context: ApplyContext,
-  { id, target, batch: rule }: SubscriberStart,
-  event: BatchedEvent,
+  { id, target, batch: rule }: SubscriberCall,
+  event: SubscriberEvent,
 ): void {
   const { batches } = context.tables.events;
   const { size, withinMs } = must(rule, "batch rule");
@@ -130,7 +130,7 @@ function addToBatch(
   if (open !== undefined && (open.bytes + bytes > EVENT_BATCH_BYTES_MAX || open.events.length >= size))
     startEventBatch(context, key);
   if (batches.get(key) === undefined) {
-    const timer = setTimer(context, timeAfter(context, withinMs), "batch", key);
+    const timer = setTimer(context, recordTimePlus(context, withinMs), "batch", key);
     batches.insert(key, { id, target, timer, bytes: 0, events: [] });
   }
   const batch = batches.edit(key);
@@ -149,20 +149,20 @@ export function startEventBatch(context: ApplyContext, key: string): void {
   const common = batch.events.every((event) => event.key === first) ? first : undefined;
   // The clock is omitted, because it can cover an event that was sent after those of the batch.
   const cutoff = { after: context.tables.events.log.position };
-  const cancelKey = deriveCancelKey(context.tables, batch.target, common, cutoff);
+  const cancelKey = cancelOnFilterFor(context.tables, batch.target, common, cutoff);
   startHandler(context, batch, batch.events, true, cancelKey);
 }
 
 function startHandler(
   context: ApplyContext,
-  { id, target }: SubscriberStart,
-  events: readonly BatchedEvent[],
+  { id, target }: SubscriberCall,
+  events: readonly SubscriberEvent[],
   isBatch: boolean,
-  cancelKey: CancelOnKey | undefined,
+  cancelKey: CancelOnFilter | undefined,
 ): void {
   const last = must(events.at(-1), "event to deliver");
-  const input = eventInput(events, isBatch, (value) => spendCopyBudget(context, value));
-  const submission: Submission = {
+  const input = encodeSubscriberInput(events, isBatch, (value) => chargeCopyCost(context, value));
+  const submission: NewInvocation = {
     id,
     target,
     input,
@@ -176,22 +176,22 @@ function startHandler(
 }
 
 /** Encodes the input of the invocation that the events start. `onValue` receives the payload that is copied into it. */
-export function eventInput(
-  events: readonly BatchedEvent[],
+export function encodeSubscriberInput(
+  events: readonly SubscriberEvent[],
   isBatch: boolean,
   onValue?: (value: Uint8Array) => void,
 ): Uint8Array {
-  const described = events.map(({ name, key, id, value }): EventHeader =>
+  const described = events.map(({ name, key, id, value }): EventMetadata =>
     isBatch ? [name, key, id, value.length] : [name, key, id],
   );
   const value = isBatch
-    ? joinEventBatch(events.map((event) => event.value))
+    ? encodeEventBatch(events.map((event) => event.value))
     : must(events.at(-1), "event").value;
   onValue?.(value);
-  return encodeEventInput(described, value);
+  return encodeEventInputCommand(described, value);
 }
 
-export function encodeEventInput(events: readonly unknown[], value: Uint8Array): Uint8Array {
+export function encodeEventInputCommand(events: readonly unknown[], value: Uint8Array): Uint8Array {
   const headers = [[EVENTS_HEADER, JSON.stringify(events)] as const];
   return encodeMessage({ type: MessageType.Input, headers, value });
 }

@@ -2,27 +2,27 @@
 import { findLimitKeyViolation, pickFlowControl, type FlowControl } from "@holdfast/protocol";
 
 import type { Invocation, HandlerTarget } from "../../rows.ts";
-import { toObjectKey, type ObjectName, type Tables } from "../../tables/tables.ts";
-import { directStopTask, pendingStop } from "../calls/pending-stops.ts";
+import { toObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
+import { pendingStopTask, pendingCancel } from "../calls/pending-stops.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
 import { inboxFullText, invalidFlowControlText } from "../core/versioned-error-texts.ts";
-import { awaitsCancelSweep } from "../events/cancel-on-keys.ts";
+import { isPendingCancelOnSweep } from "../events/cancel-on-keys.ts";
 import { latestWorkflowRun } from "../journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../journal/unclaimed-promises.ts";
-import { resolveQueueing } from "../limits/limit-rules.ts";
+import { resolveQueueOptions } from "../limits/limit-rules.ts";
 import { isFailureReplaceable } from "../restarts/failure-retention.ts";
 import { latestRestartId } from "../restarts/restart-identity.ts";
-import { admitInvocation } from "./admission.ts";
+import { startOrScheduleCall } from "./admission.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";
-import { removeCompleted } from "./completion.ts";
+import { removeCompletedInvocation } from "./completion.ts";
 import { isBlockedBy } from "./deadlock.ts";
-import { killEarly } from "./kill-tree.ts";
-import { createInvocation, hasDerivedId, type Submission } from "./new-invocation.ts";
+import { killAheadOfPropagation } from "./kill-tree.ts";
+import { createInvocation, mayIdExist, type NewInvocation } from "./new-invocation.ts";
 
-export type { Submission };
+export type { NewInvocation };
 
-export type SubmitResult =
+export type SubmitInvocationResult =
   | { readonly kind: "created"; readonly row: Invocation }
   /** An invocation already exists for the idempotency key or the workflow key. */
   | { readonly kind: "existed"; readonly row: Readonly<Invocation> }
@@ -68,7 +68,7 @@ export function resolveTarget(
  * Returns true if a handler passed a key or an idempotency key that is empty or too long. A retry would fail in the same
  * way.
  */
-export function isInvalidKey({ tables }: ApplyContext, { code }: Rejection): boolean {
+export function isInvalidKeyRejection({ tables }: ApplyContext, { code }: Rejection): boolean {
   return (
     ["key-missing", "idempotency-key-invalid", "limit-exceeded"].includes(code) &&
     tables.hasBehavior("callKeyValidation")
@@ -79,7 +79,7 @@ export function isRejection(value: HandlerTarget | Rejection): value is Rejectio
   return "code" in value;
 }
 
-export function submitInvocation(context: ApplyContext, submission: Submission): SubmitResult {
+export function submitInvocation(context: ApplyContext, submission: NewInvocation): SubmitInvocationResult {
   const { tables } = context;
   if (tables.tasks.hasStops || tables.events.isSweeping) stopUnstarted(context, submission);
   const existing = findExisting(tables, submission);
@@ -89,13 +89,13 @@ export function submitInvocation(context: ApplyContext, submission: Submission):
   const isAccepted = submission.isAccepted === true || submission.source.kind === "event";
   const rejection = isAccepted ? undefined : rejectFullInbox(context, submission);
   if (rejection !== undefined) return { kind: "refused", rejection };
-  if (existing !== undefined) removeCompleted(context, existing);
+  if (existing !== undefined) removeCompletedInvocation(context, existing);
   const row = createInvocation(context, submission);
-  const queueing = resolveQueueing(tables, row.target, row.extras?.queueing);
+  const queueing = resolveQueueOptions(tables, row.target, row.extras?.queueing);
   // A limit rule must not drop, supersede or expire a failure handler from another partition.
   if (queueing !== undefined && row.source.kind !== "failure") setExtras(row, { queueing });
   if (row.source.kind === "failure" || watchCancelEvents(context, row, queueing?.group))
-    admitInvocation(context, row, submission.startAt, submission.extras?.queueing);
+    startOrScheduleCall(context, row, submission.startAt, submission.extras?.queueing);
   return { kind: "created", row };
 }
 
@@ -103,17 +103,17 @@ export function submitInvocation(context: ApplyContext, submission: Submission):
  * Applies a pending cancellation or kill to an invocation that has not started. That frees its key, so the new call does
  * not join an invocation that is about to fail.
  */
-function stopUnstarted(context: ApplyContext, submission: Submission): void {
+function stopUnstarted(context: ApplyContext, submission: NewInvocation): void {
   const { tables } = context;
   const row = findExisting(tables, submission);
   if (row === undefined || row.status === "completed" || hasWorkflowStarted(tables, row)) return;
-  // `killEarly` also kills the callers that have a pending kill, and the sender must not complete during its own command.
+  // `killAheadOfPropagation` also kills the callers that have a pending kill, and the sender must not complete during its own command.
   const { source } = submission;
   const sender = source.kind === "invocation" ? tables.invocations.get(source.id) : undefined;
-  if (sender !== undefined && pendingStop(tables, sender) === "kill") return;
-  if (pendingStop(tables, row) === "kill") return killEarly(context, row);
-  if (awaitsCancelSweep(tables, row)) return applyCancelEvents(context, tables.invocations.edit(row.id));
-  const stop = directStopTask(tables, row);
+  if (sender !== undefined && pendingCancel(tables, sender) === "kill") return;
+  if (pendingCancel(tables, row) === "kill") return killAheadOfPropagation(context, row);
+  if (isPendingCancelOnSweep(tables, row)) return applyCancelEvents(context, tables.invocations.edit(row.id));
+  const stop = pendingStopTask(tables, row);
   if (stop?.kind === "cancel") cancelCallTree(context, row.id, "", taskCancelReason(stop));
 }
 
@@ -135,20 +135,20 @@ export function isCallKeyReusable(tables: Tables, row: Readonly<Invocation>): bo
 }
 
 /** Call before a promise is settled. Once a failed run has released its key, the promise belongs to the next run. */
-export function removeReplaceableRun(context: ApplyContext, workflow: ObjectName): void {
+export function removeReplaceableRun(context: ApplyContext, workflow: ObjectRef): void {
   const run = latestWorkflowRun(context.tables, workflow);
-  if (run !== undefined && isFailureReplaceable(context.tables, run)) removeCompleted(context, run);
+  if (run !== undefined && isFailureReplaceable(context.tables, run)) removeCompletedInvocation(context, run);
 }
 
 /**
  * Returns the existing invocation for this submission, if there is one. A workflow's run is looked up by its key instead of
  * by id, because the proposer may have chosen the id while the service was still of a different kind.
  */
-function findExisting(tables: Tables, submission: Submission): Readonly<Invocation> | undefined {
+function findExisting(tables: Tables, submission: NewInvocation): Readonly<Invocation> | undefined {
   const { id, target } = submission;
-  const runId = target.kind === "run" ? tables.objects.get(toObjectKey(target))?.runId : undefined;
+  const runId = target.kind === "run" ? tables.objects.get(toObjectRowKey(target))?.runId : undefined;
   if (runId !== undefined) return tables.invocations.get(runId);
-  return hasDerivedId(submission) ? tables.invocations.get(id) : undefined;
+  return mayIdExist(submission) ? tables.invocations.get(id) : undefined;
 }
 
 /**
@@ -159,11 +159,11 @@ function findExisting(tables: Tables, submission: Submission): Readonly<Invocati
  */
 export function rejectFullInbox(
   context: ApplyContext,
-  { target, source }: Pick<Submission, "target" | "source">,
+  { target, source }: Pick<NewInvocation, "target" | "source">,
 ): Rejection | undefined {
   const { tables } = context;
   if (target.kind !== "exclusive") return undefined;
-  const object = tables.objects.get(toObjectKey(target));
+  const object = tables.objects.get(toObjectRowKey(target));
   const waiting = object?.inboxLength ?? 0;
   const { inboxMax } = tables.settings;
   if (waiting < inboxMax) return undefined;

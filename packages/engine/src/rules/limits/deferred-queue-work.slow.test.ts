@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { checkTables } from "../../check/check-tables.ts";
+import { verifyTables } from "../../check/check-tables.ts";
 import { object, service } from "../../testing/manifest-builders.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { playHistory } from "../../testing/random-history.ts";
@@ -133,7 +133,7 @@ for (const [name, operate] of Object.entries(OPERATIONS)) {
       const expected = operate(q, count);
       q.w.finishSlices();
       assert.deepEqual([q.started.length, new Set(q.started).size], [expected, expected]);
-      assert.deepEqual(checkTables(q.w.tables).problems, []);
+      assert.deepEqual(verifyTables(q.w.tables).problems, []);
       return q.w.touchedMax;
     });
     assert.ok(many <= few * 1.1, `${few} and ${many} rows`);

@@ -8,16 +8,16 @@
  * Invariant: a draining bucket has exactly one "limits" timer, and a bucket with a sweep has exactly one "limit-sweep" timer.
  */
 import type { Invocation } from "../../rows.ts";
-import { HANDLERS_BUCKET, type Tables } from "../../tables/tables.ts";
+import { SERVICE_RULE_ROOT, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { scheduleSlice } from "../core/work-budget.ts";
-import { editBucket, bucketPath, leafScopeBucket } from "./limit-buckets.ts";
-import { bucketQueues, OWN_QUEUES_ENTRY, queuePosition, selectQueue } from "./limit-queues.ts";
-import { findHandlerBucket, possibleBuckets } from "./limit-rules.ts";
+import { scheduleWorkSlice } from "../core/work-budget.ts";
+import { editBucket, bucketAncestry, leafScopeBucket } from "./limit-buckets.ts";
+import { bucketQueues, OWN_QUEUE_TURN, queuePositionOf, pickLimitQueue } from "./limit-queues.ts";
+import { findHandlerBucket, candidateBuckets } from "./limit-rules.ts";
 
 export function scheduleBucketDrain(context: ApplyContext, bucket: string): void {
   const row = editBucket(context.tables, bucket);
-  if (row.isDraining !== true) scheduleSlice(context, "limits", bucket);
+  if (row.isDraining !== true) scheduleWorkSlice(context, "limits", bucket);
   row.isDraining = true;
 }
 
@@ -37,7 +37,7 @@ export function requestBucketSweep(context: ApplyContext, top: string, moves: bo
     return;
   }
   row.sweep = { moves, bucket: top, next: {} };
-  scheduleSlice(context, "limit-sweep", top);
+  scheduleWorkSlice(context, "limit-sweep", top);
 }
 
 /** Returns true if starting the invocation now would overtake invocations that a later slice will start. */
@@ -48,8 +48,8 @@ export function wouldJumpQueue(
 ): boolean {
   if (isAnyBucketDraining(tables, buckets)) return true;
   if (!buckets.some((bucket) => tables.buckets.get(bucket)?.sweep !== undefined)) return false;
-  return [queuePosition(row).bucket, leafScopeBucket(row.target)].some(
-    (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_QUEUES_ENTRY) === true,
+  return [queuePositionOf(row).bucket, leafScopeBucket(row.target)].some(
+    (bucket) => bucket !== undefined && tables.buckets.get(bucket)?.turns.has(OWN_QUEUE_TURN) === true,
   );
 }
 
@@ -57,7 +57,7 @@ export function wouldJumpQueue(
  * Returns the handler bucket under which an invocation queues. Normally that is `current`, which follows from the rules.
  * While a sweep has yet to move earlier calls out of their former queue, the invocation joins that queue to stay after them.
  */
-export function queueingBucket(
+export function bucketToQueueIn(
   tables: Tables,
   row: Readonly<Invocation>,
   current: string | undefined,
@@ -66,17 +66,19 @@ export function queueingBucket(
   const hasScope = target.scope !== undefined;
   if (!hasScope && current === undefined) return current;
   if (hasScope && current !== undefined && awaitsMove(tables, row, undefined)) return undefined;
-  if (tables.buckets.get(`${HANDLERS_BUCKET}/${target.service}`)?.sweep === undefined) return current;
-  return possibleBuckets(target).find((each) => each !== current && awaitsMove(tables, row, each)) ?? current;
+  if (tables.buckets.get(`${SERVICE_RULE_ROOT}/${target.service}`)?.sweep === undefined) return current;
+  return (
+    candidateBuckets(target).find((each) => each !== current && awaitsMove(tables, row, each)) ?? current
+  );
 }
 
 /** Returns true if the invocation's line under `handlerBucket` is not empty, and a sweep will move calls out of it. */
 function awaitsMove(tables: Tables, row: Readonly<Invocation>, handlerBucket: string | undefined): boolean {
-  const { bucket, line } = selectQueue(row, handlerBucket);
+  const { bucket, line } = pickLimitQueue(row, handlerBucket);
   const known = tables.buckets.get(bucket);
   const range = known && bucketQueues(known).find(([name]) => name === line)?.[1];
   if (range === undefined) return false;
-  return bucketPath(bucket).some((top) => {
+  return bucketAncestry(bucket).some((top) => {
     const sweep = tables.buckets.get(top)?.sweep;
     if (sweep?.repeat?.moves === true) return true;
     if (sweep?.moves !== true) return false;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { checkTables } from "../../check/check-tables.ts";
+import { verifyTables } from "../../check/check-tables.ts";
 import type { BucketRow } from "../../rows.ts";
 import { describeEffect } from "../../testing/format-values.ts";
 import { object, service, workflow } from "../../testing/manifest-builders.ts";
@@ -235,9 +235,9 @@ test("the table check finds a leaked slot, even when no invocation is running", 
     (bucket) => [bucket, { ...w.tables.buckets.get(bucket) }] as const,
   );
   w.attempt("1").return("");
-  assert.deepEqual(checkTables(w.tables).problems, []);
+  assert.deepEqual(verifyTables(w.tables).problems, []);
   for (const [bucket, row] of buckets) w.tables.buckets.insert(bucket, row as BucketRow);
-  assert.notDeepEqual(checkTables(w.tables).problems, []);
+  assert.notDeepEqual(verifyTables(w.tables).problems, []);
 });
 
 test("a change that frees many slots visits each full bucket once, not once for each start", (t) => {

@@ -11,21 +11,21 @@
  * - A bucket has a row only while invocations run or wait in it, or while it has rate debt or a pending slice.
  */
 import { assert } from "../../assert.ts";
-import type { BucketRow, Invocation, LimitRule, QueueRange, HandlerTarget } from "../../rows.ts";
-import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../../tables/tables.ts";
+import type { BucketRow, Invocation, LimitRule, InboxRange, HandlerTarget } from "../../rows.ts";
+import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { bucketConcurrency, findHandlerBucket, bucketRate, findBucketRule } from "./limit-rules.ts";
 import {
-  countPermittedStart,
+  countStartAgainstPermits,
   lacksPermit,
-  regainPermit,
+  returnUnusedPermit,
   markPermitsChanged,
-  usePermit,
+  consumeLimitPermit,
 } from "./partition-permits.ts";
 import { addRateDebt, isWithinRate, scheduleRateTimer } from "./rate-limits.ts";
 
 /** Returns the keys of a bucket's ancestors and the bucket itself, root first. */
-export function bucketPath(bucket: string | undefined): string[] {
+export function bucketAncestry(bucket: string | undefined): string[] {
   if (bucket === undefined) return [];
   const path: string[] = [];
   for (let end = bucket.indexOf("/"); end >= 0; end = bucket.indexOf("/", end + 1))
@@ -39,17 +39,17 @@ export function leafScopeBucket({
   limitKey,
 }: Pick<HandlerTarget, "scope" | "limitKey">): string | undefined {
   if (scope === undefined) return undefined;
-  return limitKey === undefined ? `${ROOT_BUCKET}/${scope}` : `${ROOT_BUCKET}/${scope}/${limitKey}`;
+  return limitKey === undefined ? `${SCOPES_BUCKET}/${scope}` : `${SCOPES_BUCKET}/${scope}/${limitKey}`;
 }
 
 /** Returns the keys of the buckets for a scope and a limit key, starting with the root bucket of all scopes. */
 export function scopeBuckets(target: Pick<HandlerTarget, "scope" | "limitKey">): string[] {
-  return bucketPath(leafScopeBucket(target));
+  return bucketAncestry(leafScopeBucket(target));
 }
 
 /** Returns an invocation's handler buckets, followed by its scope buckets. */
 export function invocationBuckets(target: HandlerTarget, handlerBucket: string | undefined): string[] {
-  return [...bucketPath(handlerBucket), ...scopeBuckets(target)];
+  return [...bucketAncestry(handlerBucket), ...scopeBuckets(target)];
 }
 
 /**
@@ -65,19 +65,19 @@ export function isBucketFull(tables: Tables, bucket: string): boolean {
 }
 
 /** Returns true if this bucket allows an attempt to start. */
-export function isBucketOpen(tables: Tables, bucket: string): boolean {
+export function bucketAllowsStart(tables: Tables, bucket: string): boolean {
   return !isBucketFull(tables, bucket) && isWithinRate(tables, bucket) && !lacksPermit(tables, bucket);
 }
 
-export function areBucketsOpen(tables: Tables, buckets: readonly string[]): boolean {
-  return buckets.every((bucket) => isBucketOpen(tables, bucket));
+export function limitsAllowStart(tables: Tables, buckets: readonly string[]): boolean {
+  return buckets.every((bucket) => bucketAllowsStart(tables, bucket));
 }
 
 /**
  * Returns true if an invocation that kept its slot can start another attempt. That requires that none of its buckets is
  * paused or at its rate limit.
  */
-export function mayRetryWithSlot(tables: Tables, buckets: readonly string[]): boolean {
+export function mayRetryInHeldSlot(tables: Tables, buckets: readonly string[]): boolean {
   return buckets.every(
     (bucket) => bucketConcurrency(tables.limitRules, bucket) > 0 && isWithinRate(tables, bucket),
   );
@@ -112,9 +112,10 @@ export function isRateLimitedOrPaused(tables: Tables, target: HandlerTarget): bo
 /** Returns true if any invocation is waiting for a slot, or may be waiting in another partition. */
 export function isAnyWaitingForSlot(tables: Tables): boolean {
   if (tables.limits.services.size > 0 && tables.partitions.placement !== undefined) return true;
-  if (tables.limits.services.size > 0 && (tables.buckets.get(HANDLERS_BUCKET)?.waiting ?? 0) > 0) return true;
+  if (tables.limits.services.size > 0 && (tables.buckets.get(SERVICE_RULE_ROOT)?.waiting ?? 0) > 0)
+    return true;
   if (tables.limitRules.size === 0) return false;
-  return (tables.buckets.get(ROOT_BUCKET)?.waiting ?? 0) > 0;
+  return (tables.buckets.get(SCOPES_BUCKET)?.waiting ?? 0) > 0;
 }
 
 /** Returns true if the `ready` invocation is waiting for a slot that the `running` invocation occupies. */
@@ -132,15 +133,15 @@ export function waitsForHeldSlot(
 export function takeSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     editBucket(tables, bucket).running += 1;
-    usePermit(tables, bucket);
+    consumeLimitPermit(tables, bucket);
   }
 }
 
 /** Counts the start of an attempt against the rates of its buckets. */
-export function countAttemptStart(context: ApplyContext, buckets: readonly string[]): void {
+export function countStartAgainstRates(context: ApplyContext, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     addRateDebt(context, bucket, context.tables.buckets.edit(bucket));
-    countPermittedStart(context.tables, bucket);
+    countStartAgainstPermits(context.tables, bucket);
   }
 }
 
@@ -148,7 +149,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
   for (const bucket of buckets) {
     const row = tables.buckets.edit(bucket);
     row.running -= 1;
-    regainPermit(tables, bucket);
+    returnUnusedPermit(tables, bucket);
     assert(row.running >= 0, `more attempts ended than started in the bucket ${bucket}`);
     dropEmptyBucket(tables, bucket);
   }
@@ -158,7 +159,7 @@ export function returnSlots(tables: Tables, buckets: readonly string[]): void {
  * Changes the number of reserved starts in each bucket. Pass 1 to reserve a start for an invocation that has taken its slots
  * before its attempt starts, and -1 to release the reservation.
  */
-export function reserveStart(context: ApplyContext, buckets: readonly string[], change: 1 | -1): void {
+export function reserveRateSlot(context: ApplyContext, buckets: readonly string[], change: 1 | -1): void {
   for (const bucket of buckets) {
     context.tables.buckets.edit(bucket).promised += change;
     markPermitsChanged(context.tables, bucket);
@@ -170,7 +171,7 @@ export function setHandlerBucket(row: Invocation, handlerBucket: string | undefi
   if (row.extras?.handlerBucket !== handlerBucket) setExtras(row, { handlerBucket });
 }
 
-export function emptyQueueRange(): QueueRange {
+export function emptyQueueRange(): InboxRange {
   return { head: 1, tail: 1, length: 0 };
 }
 

@@ -13,65 +13,65 @@
  *
  * Invariant: a bucket is in its parent's `turns` if and only if it is not parked and its own `turns` is not empty.
  */
-import { PRIORITY_STEP_MS } from "@holdfast/protocol";
+import { PRIORITY_HEAD_START_MS } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
-import type { BucketRow, QueueClaim, Invocation, QueueRange } from "../../rows.ts";
-import { RESUME_STREAK_MAX } from "../../settings.ts";
-import { nextOccupiedSeq } from "../../tables/inbox-gaps.ts";
+import type { BucketRow, QueueClaim, Invocation, InboxRange } from "../../rows.ts";
+import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
+import { nextUsedInboxSeq } from "../../tables/inbox-gaps.ts";
 import { bucketInboxName, inboxKey, type Tables } from "../../tables/tables.ts";
 import { setExtras } from "../core/apply-context.ts";
 import {
   dropEmptyBucket,
   editBucket,
-  isBucketOpen,
+  bucketAllowsStart,
   emptyQueueRange,
-  bucketPath,
+  bucketAncestry,
   leafScopeBucket,
 } from "./limit-buckets.ts";
-import { NO_SCOPE, bucketWeight } from "./limit-rules.ts";
+import { UNSCOPED_BUCKET, bucketWeight } from "./limit-rules.ts";
 import { markPermitsChanged } from "./partition-permits.ts";
 
 /** The entry in `turns` that represents the bucket's own lines. */
-export const OWN_QUEUES_ENTRY = "";
+export const OWN_QUEUE_TURN = "";
 /** Line names. The line for a priority is named after its number. */
-export const STARTED_QUEUE = "begun";
+export const STARTED_CALLS_QUEUE_NAME = "begun";
 const FRESH = "fresh";
 export const CLAIMS_QUEUE = "claims";
 const RETURNED = "returned:";
 
 /** A position in one of a bucket's lines. */
-export type QueuePosition = { readonly bucket: string; readonly line: string; readonly seq: number };
+export type LimitQueuePosition = { readonly bucket: string; readonly line: string; readonly seq: number };
 
 /** Returns the queue position of a ready invocation. */
-export function queuePosition(row: Readonly<Invocation>): QueuePosition {
-  return selectQueue(row, row.extras?.handlerBucket);
+export function queuePositionOf(row: Readonly<Invocation>): LimitQueuePosition {
+  return pickLimitQueue(row, row.extras?.handlerBucket);
 }
 
 /**
  * Returns the bucket and the line in which an invocation would wait if it had the given handler bucket. New calls that return
  * from the backlog have their own lines, because they are older than the calls that stayed in the queue.
  */
-export function selectQueue(
+export function pickLimitQueue(
   { target, attempt, extras, inboxSeq }: Readonly<Invocation>,
   handlerBucket: string | undefined,
-): QueuePosition {
-  const { scope = NO_SCOPE, limitKey } = target;
+): LimitQueuePosition {
+  const { scope = UNSCOPED_BUCKET, limitKey } = target;
   const priority = extras?.queueing?.priority ?? 0;
   const bucket =
     handlerBucket === undefined
       ? must(leafScopeBucket(target), "scope of a ready invocation")
       : `${handlerBucket}/${limitKey === undefined ? scope : `${scope}/${limitKey}`}`;
-  if (attempt > 0) return { bucket, line: STARTED_QUEUE, seq: inboxSeq };
+  if (attempt > 0) return { bucket, line: STARTED_CALLS_QUEUE_NAME, seq: inboxSeq };
   const line = priority === 0 ? FRESH : String(priority);
   return { bucket, line: extras?.isReturned === true ? RETURNED + line : line, seq: inboxSeq };
 }
 
-export function claimPosition({ bucket, seq }: QueueClaim): QueuePosition {
+export function claimPosition({ bucket, seq }: QueueClaim): LimitQueuePosition {
   return { bucket, line: CLAIMS_QUEUE, seq };
 }
 
-export function queuedId(tables: Tables, { bucket, line, seq }: QueuePosition): string | undefined {
+export function idAtQueuePos(tables: Tables, { bucket, line, seq }: LimitQueuePosition): string | undefined {
   return tables.inbox.get(inboxKey(bucketInboxName(bucket, line), seq))?.id;
 }
 
@@ -80,13 +80,13 @@ export function bucketQueues({
   begun,
   fresh,
   lines,
-}: Readonly<BucketRow>): Array<readonly [string, QueueRange]> {
-  const all = [[STARTED_QUEUE, begun] as const, [FRESH, fresh] as const, ...lines];
+}: Readonly<BucketRow>): Array<readonly [string, InboxRange]> {
+  const all = [[STARTED_CALLS_QUEUE_NAME, begun] as const, [FRESH, fresh] as const, ...lines];
   return all.filter(([, { length }]) => length > 0);
 }
 
-function editQueue(row: BucketRow, line: string): QueueRange {
-  if (line === STARTED_QUEUE || line === FRESH) return row[line];
+function editQueue(row: BucketRow, line: string): InboxRange {
+  if (line === STARTED_CALLS_QUEUE_NAME || line === FRESH) return row[line];
   const range = row.lines.get(line) ?? emptyQueueRange();
   row.lines.set(line, range);
   return range;
@@ -102,14 +102,14 @@ function enter(tables: Tables, bucket: string, line: string, id: string): number
   return seq;
 }
 
-function exit(tables: Tables, position: QueuePosition): void {
+function exit(tables: Tables, position: LimitQueuePosition): void {
   const row = tables.buckets.edit(position.bucket);
   const range = editQueue(row, position.line);
   tables.inbox.delete(inboxKey(bucketInboxName(position.bucket, position.line), position.seq));
   range.length -= 1;
   if (range.length === 0) row.lines.delete(position.line);
   // Keep `head` at an occupied position. Each gap is skipped only once, when all positions before it are free.
-  range.head = nextOccupiedSeq(
+  range.head = nextUsedInboxSeq(
     tables,
     bucketInboxName(position.bucket, position.line),
     range.head,
@@ -124,12 +124,12 @@ function exit(tables: Tables, position: QueuePosition): void {
 function update(tables: Tables, lowest: string, waiting: number, served?: Readonly<Invocation>): void {
   const hadTurn = served !== undefined;
   const own = editBucket(tables, lowest);
-  let turn = OWN_QUEUES_ENTRY;
+  let turn = OWN_QUEUE_TURN;
   let waits = bucketQueues(own).length > 0;
   if (!waits || served?.attempt === 0) own.resumeStreak = 0;
   else if (hadTurn && tables.hasBehavior("newCallsShareQueue")) own.resumeStreak += 1;
   let isTurnOver = hadTurn;
-  for (const bucket of bucketPath(lowest).reverse()) {
+  for (const bucket of bucketAncestry(lowest).reverse()) {
     const row = editBucket(tables, bucket);
     row.waiting += waiting;
     markPermitsChanged(tables, bucket);
@@ -145,15 +145,15 @@ function update(tables: Tables, lowest: string, waiting: number, served?: Readon
 }
 
 /** Queues an invocation at the end of its line. */
-export function joinQueue(tables: Tables, row: Invocation): void {
-  const { bucket, line } = queuePosition(row);
+export function joinLimitQueue(tables: Tables, row: Invocation): void {
+  const { bucket, line } = queuePositionOf(row);
   row.inboxSeq = enter(tables, bucket, line, row.id);
   update(tables, bucket, 1);
 }
 
 /** Removes an invocation from its line. Any claim must have been ended first. */
-export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): void {
-  const position = queuePosition(row);
+export function leaveLimitQueue(tables: Tables, row: Invocation, hadTurn: boolean): void {
+  const position = queuePositionOf(row);
   exit(tables, position);
   row.inboxSeq = 0;
   update(tables, position.bucket, -1, hadTurn ? row : undefined);
@@ -165,7 +165,7 @@ export function leaveQueue(tables: Tables, row: Invocation, hadTurn: boolean): v
  */
 export function createQueueClaim(tables: Tables, row: Invocation, parked: string): void {
   tables.buckets.edit(parked).isParked = true;
-  update(tables, queuePosition(row).bucket, 0, row);
+  update(tables, queuePositionOf(row).bucket, 0, row);
   const bucket = must(leafScopeBucket(row.target), "scope of a claim");
   const version = tables.hasBehavior("slicedRuleChanges") ? { rulesVersion: tables.limits.version } : {};
   setExtras(row, { claim: { parked, bucket, seq: enter(tables, bucket, CLAIMS_QUEUE, row.id), ...version } });
@@ -194,7 +194,7 @@ export function endQueueClaim(tables: Tables, row: Invocation, claim: QueueClaim
   else update(tables, claim.bucket, -1, hadTurn ? row : undefined);
   setExtras(row, { claim: undefined });
   tables.buckets.edit(claim.parked).isParked = false;
-  update(tables, queuePosition(row).bucket, 0);
+  update(tables, queuePositionOf(row).bucket, 0);
 }
 
 /**
@@ -216,9 +216,9 @@ export function* admissibleInvocations(
   // `update` moves a bucket to the end after its turn, so this loop visits it again.
   for (const turn of row.turns) {
     do {
-      if (!isBucketOpen(tables, bucket)) return;
+      if (!bucketAllowsStart(tables, bucket)) return;
       const ready =
-        turn === OWN_QUEUES_ENTRY
+        turn === OWN_QUEUE_TURN
           ? undefined
           : (below.get(turn) ?? admissibleInvocations(tables, `${bucket}/${turn}`, skips));
       if (ready !== undefined) below.set(turn, ready);
@@ -235,13 +235,14 @@ export function* admissibleInvocations(
   if (skips.left > 0 || row.turns.size === 0) return;
   const { turns } = tables.buckets.edit(bucket);
   for (const turn of skipped) if (turns.delete(turn)) turns.add(turn);
-  while (turns.has(OWN_QUEUES_ENTRY) && isBucketOpen(tables, bucket)) yield nextQueued(tables, bucket, row);
+  while (turns.has(OWN_QUEUE_TURN) && bucketAllowsStart(tables, bucket))
+    yield nextQueued(tables, bucket, row);
 }
 
 /** Returns true if a bucket keeps its round-robin position because its weight entitles it to more starts. */
 function staysInRotation(tables: Tables, above: Readonly<BucketRow>, bucket: string, turn: string): boolean {
   return (
-    turn !== OWN_QUEUES_ENTRY && above.turns.has(turn) && (tables.buckets.get(bucket)?.startsInTurn ?? 0) > 0
+    turn !== OWN_QUEUE_TURN && above.turns.has(turn) && (tables.buckets.get(bucket)?.startsInTurn ?? 0) > 0
   );
 }
 
@@ -250,14 +251,14 @@ function staysInRotation(tables: Tables, above: Readonly<BucketRow>, bucket: str
  * if there is no such invocation or the service's bucket is closed.
  */
 export function nextQueuedInService(tables: Tables, service: string): string | undefined {
-  if (!isBucketOpen(tables, service)) return undefined;
+  if (!bucketAllowsStart(tables, service)) return undefined;
   for (const handler of tables.buckets.get(service)?.turns ?? []) {
     let bucket = `${service}/${handler}`;
-    if (!isBucketOpen(tables, bucket)) continue;
+    if (!bucketAllowsStart(tables, bucket)) continue;
     let row = must(tables.buckets.get(bucket), bucket);
     // The handler bucket's own lines hold the claims that already have their scope's slots.
-    let [turn] = row.turns.has(OWN_QUEUES_ENTRY) ? [OWN_QUEUES_ENTRY] : row.turns;
-    while (turn !== OWN_QUEUES_ENTRY) {
+    let [turn] = row.turns.has(OWN_QUEUE_TURN) ? [OWN_QUEUE_TURN] : row.turns;
+    while (turn !== OWN_QUEUE_TURN) {
       bucket += `/${must(turn, `a turn in ${bucket}`)}`;
       row = must(tables.buckets.get(bucket), bucket);
       [turn] = row.turns;
@@ -270,16 +271,16 @@ export function nextQueuedInService(tables: Tables, service: string): string | u
 /**
  * Returns the next invocation from a bucket's own lines. Retries and resumptions go first, because other invocations may be
  * waiting for their results or their locks. To keep them from starving new calls, the oldest new call goes first after
- * `RESUME_STREAK_MAX` consecutive retries and resumptions.
+ * `CONSECUTIVE_RESUMES_MAX` consecutive retries and resumptions.
  */
 function nextQueued(tables: Tables, bucket: string, row: Readonly<BucketRow>): string {
   const heads = bucketQueues(row).map(([line, { head }]) =>
-    must(queuedId(tables, { bucket, line, seq: head }), `first place in the bucket ${bucket}`),
+    must(idAtQueuePos(tables, { bucket, line, seq: head }), `first place in the bucket ${bucket}`),
   );
   if (heads.length === 1) return must(heads[0], `a line in ${bucket}`);
   const rows = heads.map((id) => must(tables.invocations.get(id), `the ready invocation ${id}`));
-  const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(compareByAge);
-  if (oldestNew !== undefined && row.resumeStreak >= RESUME_STREAK_MAX) return oldestNew.id;
+  const [oldestNew] = rows.filter(({ attempt }) => attempt === 0).sort(compareByQueueTime);
+  if (oldestNew !== undefined && row.resumeStreak >= CONSECUTIVE_RESUMES_MAX) return oldestNew.id;
   // At most two of the line heads are retries or resumptions: the head of `begun` and the head of the claims. They
   // alternate, so that neither starves the other.
   const resuming = rows.filter(({ attempt }) => attempt > 0);
@@ -287,15 +288,15 @@ function nextQueued(tables: Tables, bucket: string, row: Readonly<BucketRow>): s
 }
 
 /** Returns the effective time since which an invocation has been waiting, adjusted for its priority. */
-export function waitingSince({ attempt, createdAt, scheduledAt, extras }: Readonly<Invocation>): number {
+export function queuedSince({ attempt, createdAt, scheduledAt, extras }: Readonly<Invocation>): number {
   if (attempt > 0) return Number.MIN_SAFE_INTEGER;
-  return Math.max(createdAt, scheduledAt) - (extras?.queueing?.priority ?? 0) * PRIORITY_STEP_MS;
+  return Math.max(createdAt, scheduledAt) - (extras?.queueing?.priority ?? 0) * PRIORITY_HEAD_START_MS;
 }
 
 /** Orders by age. On a tie, an invocation with a claim comes first. */
-export function compareByAge(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
+export function compareByQueueTime(a: Readonly<Invocation>, b: Readonly<Invocation>): number {
   const claims = Number(b.extras?.claim !== undefined) - Number(a.extras?.claim !== undefined);
-  return waitingSince(a) - waitingSince(b) || claims || (a.id < b.id ? -1 : 1);
+  return queuedSince(a) - queuedSince(b) || claims || (a.id < b.id ? -1 : 1);
 }
 
 /** Yields a bucket and the descendants that are in its round-robin, in round-robin order. */
@@ -304,18 +305,22 @@ export function* bucketSubtree(tables: Tables, bucket: string): Generator<string
   if (row === undefined) return;
   yield bucket;
   for (const turn of row.turns)
-    if (turn !== OWN_QUEUES_ENTRY) yield* bucketSubtree(tables, `${bucket}/${turn}`);
+    if (turn !== OWN_QUEUE_TURN) yield* bucketSubtree(tables, `${bucket}/${turn}`);
 }
 
 /** Returns the invocations that have a position, or a claim, in these buckets. Each line is listed in order. */
-export function queuedIds(tables: Tables, buckets: Iterable<string>, what: "places" | "claims"): string[] {
+export function limitQueueCallIds(
+  tables: Tables,
+  buckets: Iterable<string>,
+  what: "places" | "claims",
+): string[] {
   const ids: string[] = [];
   for (const bucket of buckets) {
     for (const [line, { head, tail }] of bucketQueues(must(tables.buckets.get(bucket), bucket))) {
       if ((line === CLAIMS_QUEUE) !== (what === "claims")) continue;
       const inbox = bucketInboxName(bucket, line);
-      for (let seq = head; seq < tail; seq = nextOccupiedSeq(tables, inbox, seq + 1, tail))
-        ids.push(must(queuedId(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
+      for (let seq = head; seq < tail; seq = nextUsedInboxSeq(tables, inbox, seq + 1, tail))
+        ids.push(must(idAtQueuePos(tables, { bucket, line, seq }), `a position in the bucket ${bucket}`));
     }
   }
   return ids;

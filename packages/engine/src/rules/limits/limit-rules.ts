@@ -9,16 +9,16 @@
  * one for the rest.
  */
 import {
-  serviceOfRule,
+  serviceOfLimitPattern,
   HANDLER_RULE_PREFIX,
-  isUnlimited,
+  isUnlimitedRule,
   type Queueing,
-  type Rate,
+  type RateLimit,
   type RuleLimits,
 } from "@holdfast/protocol";
 
 import type { LimitRule, HandlerTarget } from "../../rows.ts";
-import { HANDLERS_BUCKET, ROOT_BUCKET, type Tables } from "../../tables/tables.ts";
+import { SERVICE_RULE_ROOT, SCOPES_BUCKET, type Tables } from "../../tables/tables.ts";
 
 type Rules = ReadonlyMap<string, LimitRule>;
 type Limit = "concurrency" | "rate" | "weight";
@@ -27,7 +27,7 @@ const ANY_PART = "*";
 /** The prefix that marks an object key within a bucket key. No handler name starts with this character. */
 const KEY_MARK = "=";
 /** The placeholder scope, under a handler's bucket, for calls without a scope. No real scope has this name. */
-export const NO_SCOPE = "~";
+export const UNSCOPED_BUCKET = "~";
 /**
  * The number of parts in the key of a handler's bucket: the root, the service and the handler. Later parts are the scope and
  * the limit key.
@@ -39,7 +39,7 @@ export function bucketConcurrency(rules: Rules, bucket: string): number {
   return findBucketRule(rules, bucket)?.concurrency ?? Number.POSITIVE_INFINITY;
 }
 
-export function bucketRate(rules: Rules, bucket: string): Rate | undefined {
+export function bucketRate(rules: Rules, bucket: string): RateLimit | undefined {
   return findBucketRule(rules, bucket, "rate")?.rate;
 }
 
@@ -49,17 +49,17 @@ export function bucketRate(rules: Rules, bucket: string): Rate | undefined {
  */
 export function bucketWeight(rules: Rules, bucket: string): number {
   if (rules.size === 0) return 1;
-  return findBucketRule(rules, toScopeBucket(bucket) ?? bucket, "weight")?.weight ?? 1;
+  return findBucketRule(rules, handlerToScopeBucket(bucket) ?? bucket, "weight")?.weight ?? 1;
 }
 
 /** Maps a bucket under a handler's bucket to the scope bucket with the same scope and limit key. */
-export function toScopeBucket(bucket: string): string | undefined {
+export function handlerToScopeBucket(bucket: string): string | undefined {
   const parts = isHandlerBucket(bucket) ? bucket.split("/").slice(HANDLER_BUCKET_DEPTH) : [];
-  return parts.length === 0 || parts[0] === NO_SCOPE ? undefined : [ROOT_BUCKET, ...parts].join("/");
+  return parts.length === 0 || parts[0] === UNSCOPED_BUCKET ? undefined : [SCOPES_BUCKET, ...parts].join("/");
 }
 
 export function isHandlerBucket(bucket: string): boolean {
-  return bucket.startsWith(HANDLERS_BUCKET);
+  return bucket.startsWith(SERVICE_RULE_ROOT);
 }
 
 /** Returns the rule that determines this limit for a bucket. */
@@ -74,7 +74,7 @@ export function findBucketRule(
     const rule = enabledRule(rules, pattern);
     if (rule === undefined) continue;
     if (limit === "concurrency" && rule.afterPause !== undefined) return rule;
-    if (rule[limit] !== undefined || (limit !== "weight" && isUnlimited(rule))) found ??= rule;
+    if (rule[limit] !== undefined || (limit !== "weight" && isUnlimitedRule(rule))) found ??= rule;
   }
   return found;
 }
@@ -86,7 +86,7 @@ function enabledRule(rules: Rules, pattern: string): LimitRule | undefined {
 
 /** Returns a bucket's key without the root prefix: "s", "s/a" or "s/a/b". */
 export function bucketName(bucket: string): string {
-  return bucket.slice(ROOT_BUCKET.length + 1);
+  return bucket.slice(SCOPES_BUCKET.length + 1);
 }
 
 function bucketPatterns(bucket: string): string[] {
@@ -126,7 +126,7 @@ export function ruleNeedsBucket(rule: (RuleLimits & { readonly disabled: boolean
 export function findHandlerBucket(tables: Tables, target: HandlerTarget): string | undefined {
   if (!tables.hasRulesFor(target.service)) return undefined;
   const [ofKey, ofHandler, ofService] = findHandlerRules(tables, target);
-  const service = `${HANDLERS_BUCKET}/${target.service}`;
+  const service = `${SERVICE_RULE_ROOT}/${target.service}`;
   if (ruleNeedsBucket(ofKey) && ofHandler?.concurrency !== 0)
     return `${service}/${KEY_MARK}${escapeKey(target.key)}`;
   if (ruleNeedsBucket(ofHandler)) return `${service}/${target.handler}`;
@@ -134,25 +134,26 @@ export function findHandlerBucket(tables: Tables, target: HandlerTarget): string
 }
 
 /** Returns every bucket that `findHandlerBucket` could return for a call under any rules. */
-export function possibleBuckets({ service, handler, key }: HandlerTarget): string[] {
+export function candidateBuckets({ service, handler, key }: HandlerTarget): string[] {
   const names = key === "" ? [ANY_PART, handler] : [ANY_PART, handler, KEY_MARK + escapeKey(key)];
-  return names.map((name) => `${HANDLERS_BUCKET}/${service}/${name}`);
+  return names.map((name) => `${SERVICE_RULE_ROOT}/${service}/${name}`);
 }
 
 /** Returns the bucket that contains all queues that a rule can affect. */
 export function ruleRootBucket(pattern: string): string {
-  if (pattern.startsWith(HANDLER_RULE_PREFIX)) return `${HANDLERS_BUCKET}/${serviceOfRule(pattern)}`;
-  const parts = [ROOT_BUCKET, ...pattern.split("/"), ANY_PART];
+  if (pattern.startsWith(HANDLER_RULE_PREFIX))
+    return `${SERVICE_RULE_ROOT}/${serviceOfLimitPattern(pattern)}`;
+  const parts = [SCOPES_BUCKET, ...pattern.split("/"), ANY_PART];
   return parts.slice(0, parts.indexOf(ANY_PART)).join("/");
 }
 
 /** The bucket of a rule for a service, handler or key. */
 export function bucketOfRule(pattern: string): string {
-  const service = serviceOfRule(pattern);
+  const service = serviceOfLimitPattern(pattern);
   const name = pattern.slice(HANDLER_RULE_PREFIX.length + service.length + 1);
-  if (name === ANY_PART) return `${HANDLERS_BUCKET}/${service}`;
+  if (name === ANY_PART) return `${SERVICE_RULE_ROOT}/${service}`;
   const isOfKey = name.endsWith(`/${ANY_PART}`);
-  return `${HANDLERS_BUCKET}/${service}/${isOfKey ? KEY_MARK + escapeKey(name.slice(0, -2)) : name}`;
+  return `${SERVICE_RULE_ROOT}/${service}/${isOfKey ? KEY_MARK + escapeKey(name.slice(0, -2)) : name}`;
 }
 
 /** The rules that match a call, the most specific first: key, handler, service, then limit key and scope. */
@@ -167,7 +168,7 @@ function rulesOfCall(tables: Tables, target: HandlerTarget): LimitRule[] {
 }
 
 /** Returns the options of a new call: its own options, with defaults from its rules. */
-export function resolveQueueing(
+export function resolveQueueOptions(
   tables: Tables,
   target: HandlerTarget,
   own: Queueing | undefined,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { readRuleLimits } from "@holdfast/protocol";
+import { parseRuleLimits } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
 import { StateMachine } from "../../state-machine.ts";
@@ -11,7 +11,7 @@ import { object } from "../../testing/manifest-builders.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { pendingPermitRecounts } from "../dispatch/permit-reports.ts";
-import { occupiesAwaitedSlot } from "../lifecycle/deadlock.ts";
+import { isSlotDeadlocked } from "../lifecycle/deadlock.ts";
 import { estimateQueueWait } from "./queue-wait-estimate.ts";
 
 const COUNT = 4;
@@ -34,7 +34,7 @@ function prepare(settings = {}) {
   const all = new Partitions(COUNT, [object("mail", ["send", "read"])], { watcher, settings });
   const ids = [];
   const set = (pattern: string, options) => {
-    const rule = options && { ...readRuleLimits(pattern, options), description: "", disabled: false };
+    const rule = options && { ...parseRuleLimits(pattern, options), description: "", disabled: false };
     all.at(0).must({ kind: "change-limit-rules", changes: [{ pattern, rule, expectedVersion: -1 }] });
   };
   const invoke = (partition: number, handler = "send", options = {}): string => {
@@ -174,7 +174,7 @@ describe("a handler rule with several partitions", () => {
     const id = invoke(1);
     all.settle();
     all.attempt(id).call(`mail/${all.keyIn(2)}/read`);
-    const mustSuspend = () => occupiesAwaitedSlot(all.at(1).tables, all.row(id), { invocations: 10 });
+    const mustSuspend = () => isSlotDeadlocked(all.at(1).tables, all.row(id), { invocations: 10 });
     assert.equal(mustSuspend(), false);
     all.settle();
     assert.equal(mustSuspend(), true);

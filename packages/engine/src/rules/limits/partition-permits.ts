@@ -18,7 +18,7 @@ import {
 } from "./limit-rules.ts";
 
 /** Returns the bucket of the service and the bucket of the handler. */
-export function limitedBuckets(bucket: string): readonly string[] {
+export function serviceAndHandlerBuckets(bucket: string): readonly string[] {
   return [bucket.slice(0, bucket.lastIndexOf("/")), bucket];
 }
 
@@ -27,26 +27,29 @@ export function serviceOfBucket(bucket: string): string {
 }
 
 /** Returns the rules that make a handler's bucket need permits. A pause needs none, because each partition applies it. */
-export function sharedLimitRules({ partitions, limitRules }: Tables, bucket: string): readonly LimitRule[] {
+export function rulesNeedingPermits(
+  { partitions, limitRules }: Tables,
+  bucket: string,
+): readonly LimitRule[] {
   if (partitions.placement === undefined || !isHandlerBucket(bucket)) return [];
   if (bucket.split("/").length !== HANDLER_BUCKET_DEPTH) return [];
-  return limitedBuckets(bucket).flatMap((each) => {
+  return serviceAndHandlerBuckets(bucket).flatMap((each) => {
     const rule = findBucketRule(limitRules, each) ?? findBucketRule(limitRules, each, "rate");
     return rule !== undefined && ((rule.concurrency ?? 0) > 0 || rule.rate !== undefined) ? [rule] : [];
   });
 }
 
-export function needsPermits(tables: Tables, bucket: string | undefined): bucket is string {
+export function needsLimitPermits(tables: Tables, bucket: string | undefined): bucket is string {
   if (tables.partitions.placement === undefined || bucket === undefined) return false;
-  return sharedLimitRules(tables, bucket).length > 0;
+  return rulesNeedingPermits(tables, bucket).length > 0;
 }
 
 export function isRateLimited({ limitRules }: Tables, bucket: string): boolean {
-  return limitedBuckets(bucket).some((each) => bucketRate(limitRules, each) !== undefined);
+  return serviceAndHandlerBuckets(bucket).some((each) => bucketRate(limitRules, each) !== undefined);
 }
 
 /** Returns true if released slots become permits again, so that a busy partition does not depend on the coordinator. */
-export function keepsPermits(tables: Tables, bucket: string, { mode }: Readonly<BucketPermits>): boolean {
+export function reusesPermits(tables: Tables, bucket: string, { mode }: Readonly<BucketPermits>): boolean {
   return mode === "free" && !isRateLimited(tables, bucket);
 }
 
@@ -55,23 +58,25 @@ function bucketPermits({ partitions }: Tables, bucket: string): Readonly<BucketP
 }
 
 export function lacksPermit(tables: Tables, bucket: string): boolean {
-  return needsPermits(tables, bucket) && (bucketPermits(tables, bucket)?.unused ?? 0) === 0;
+  return needsLimitPermits(tables, bucket) && (bucketPermits(tables, bucket)?.unused ?? 0) === 0;
 }
 
 /** Returns true if an invocation that kept its slot must queue for its next attempt, because each start needs a permit. */
 export function needsPermitToRetry(tables: Tables, bucket: string | undefined): boolean {
-  return needsPermits(tables, bucket) && isRateLimited(tables, bucket);
+  return needsLimitPermits(tables, bucket) && isRateLimited(tables, bucket);
 }
 
-export function mayExceedLimit(tables: Tables, bucket: string): boolean {
-  return needsPermits(tables, bucket) && (bucketPermits(tables, bucket)?.mode ?? "exceeded") === "exceeded";
+export function bucketMayExceedLimit(tables: Tables, bucket: string): boolean {
+  return (
+    needsLimitPermits(tables, bucket) && (bucketPermits(tables, bucket)?.mode ?? "exceeded") === "exceeded"
+  );
 }
 
 /** Returns true if an invocation in any partition is waiting for a slot that is held in this bucket. */
 export function isSlotAwaited(tables: Tables, bucket: string | undefined): boolean {
-  if (!needsPermits(tables, bucket)) return false;
+  if (!needsLimitPermits(tables, bucket)) return false;
   if (bucketPermits(tables, bucket)?.mode !== "free") return true;
-  const isLimited = limitedBuckets(bucket).some((each) =>
+  const isLimited = serviceAndHandlerBuckets(bucket).some((each) =>
     Number.isFinite(bucketConcurrency(tables.limitRules, each)),
   );
   return isLimited && (tables.buckets.get(bucket)?.turns.size ?? 0) > 0 && lacksPermit(tables, bucket);
@@ -83,7 +88,7 @@ export function emptyPermits(started = 0): BucketPermits {
 
 /** Call this for each bucket whose counts change. Returns the permits of the bucket, if it needs permits. */
 export function markPermitsChanged(tables: Tables, bucket: string): BucketPermits | undefined {
-  if (!needsPermits(tables, bucket)) return undefined;
+  if (!needsLimitPermits(tables, bucket)) return undefined;
   const { partitions } = tables;
   const service = serviceOfBucket(bucket);
   if (partitions.permits(service) === undefined) return undefined;
@@ -92,18 +97,18 @@ export function markPermitsChanged(tables: Tables, bucket: string): BucketPermit
 }
 
 /** Call this when a slot is taken. An attempt that was running before the rule existed takes its slot without a permit. */
-export function usePermit(tables: Tables, bucket: string): void {
+export function consumeLimitPermit(tables: Tables, bucket: string): void {
   const permits = markPermitsChanged(tables, bucket);
   if (permits !== undefined && permits.unused > 0) permits.unused -= 1;
 }
 
 /** Call this when a slot is released. */
-export function regainPermit(tables: Tables, bucket: string): void {
+export function returnUnusedPermit(tables: Tables, bucket: string): void {
   const permits = markPermitsChanged(tables, bucket);
-  if (permits !== undefined && keepsPermits(tables, bucket, permits)) permits.unused += 1;
+  if (permits !== undefined && reusesPermits(tables, bucket, permits)) permits.unused += 1;
 }
 
-export function countPermittedStart(tables: Tables, bucket: string): void {
+export function countStartAgainstPermits(tables: Tables, bucket: string): void {
   const permits = markPermitsChanged(tables, bucket);
   if (permits !== undefined && isRateLimited(tables, bucket)) permits.started += 1;
 }

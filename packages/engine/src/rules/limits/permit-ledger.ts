@@ -13,15 +13,15 @@ import type {
   PermitAccount,
   PermitLedgerRow,
   PermitGrantMessage,
-  PermitMode,
+  LimitContentionLevel,
   PermitReportMessage,
 } from "../../permit-rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearRowTimer, setTimer } from "../core/timers.ts";
 import { bucketConcurrency, bucketRate, bucketWeight } from "./limit-rules.ts";
-import { limitedBuckets } from "./partition-permits.ts";
-import { lateStartCredit, decayedRateDebt } from "./rate-limits.ts";
+import { serviceAndHandlerBuckets } from "./partition-permits.ts";
+import { lateStartRateCredit, decayedRateDebt } from "./rate-limits.ts";
 
 /** The sums of the accounts in one bucket, and the limits that apply to them. */
 class Total {
@@ -56,7 +56,7 @@ class Total {
 function totalsLookup(tables: Tables, ledger: PermitLedgerRow): (account: PermitAccount) => Total[] {
   const totals = new Map<string, Total>();
   const above = ({ bucket }: PermitAccount): Total[] =>
-    limitedBuckets(bucket).map((each) => {
+    serviceAndHandlerBuckets(bucket).map((each) => {
       const total = totals.get(each) ?? new Total(tables, ledger, each);
       totals.set(each, total);
       return total;
@@ -71,17 +71,17 @@ function totalsLookup(tables: Tables, ledger: PermitLedgerRow): (account: Permit
 }
 
 /** Reduces the debts for the elapsed time. The time that permits spend in transit counts like a late timer. */
-export function decayLedgerDebts(
+export function decayPermitLedgerDebts(
   { tables, at }: ApplyContext,
   { accounts, debts }: PermitLedgerRow,
   isLate: boolean,
 ): void {
   const reserved = new Set(
-    accounts.flatMap(({ starts, bucket }) => (starts > 0 ? limitedBuckets(bucket) : [])),
+    accounts.flatMap(({ starts, bucket }) => (starts > 0 ? serviceAndHandlerBuckets(bucket) : [])),
   );
   for (const [bucket, debt] of Object.entries(debts)) {
     const rate = bucketRate(tables.limitRules, bucket) ?? debt.rate;
-    const least = isLate || reserved.has(bucket) ? 0 - lateStartCredit(rate) : 0;
+    const least = isLate || reserved.has(bucket) ? 0 - lateStartRateCredit(rate) : 0;
     const amount = decayedRateDebt(debt, rate, at, least);
     if (amount === 0 && !reserved.has(bucket)) delete debts[bucket];
     else debts[bucket] = { amount, at, rate };
@@ -94,14 +94,14 @@ function addDebt(
   handlerBucket: string,
   starts: number,
 ): void {
-  for (const bucket of limitedBuckets(handlerBucket)) {
+  for (const bucket of serviceAndHandlerBuckets(handlerBucket)) {
     const rate = bucketRate(tables.limitRules, bucket);
     if (rate !== undefined)
       debts[bucket] = { amount: (debts[bucket]?.amount ?? 0) + starts * rate.periodMs, at, rate };
   }
 }
 
-/** Updates a partition's accounts. Call `decayLedgerDebts` first. */
+/** Updates a partition's accounts. Call `decayPermitLedgerDebts` first. */
 export function recordPermitReport(
   context: ApplyContext,
   ledger: PermitLedgerRow,
@@ -133,7 +133,7 @@ export function recordPermitReport(
   ledger.accounts = ledger.accounts.filter(({ slots, wanted }) => slots + wanted > 0);
 }
 
-/** Grants what the limits allow, and returns the changes for each partition. Call `decayLedgerDebts` first. */
+/** Grants what the limits allow, and returns the changes for each partition. Call `decayPermitLedgerDebts` first. */
 export function grantPermits(
   context: ApplyContext,
   service: string,
@@ -199,7 +199,7 @@ function serveAccounts(
   return soonestMs;
 }
 
-function permitMode(account: PermitAccount, totals: readonly Total[]): PermitMode {
+function permitMode(account: PermitAccount, totals: readonly Total[]): LimitContentionLevel {
   if (totals.some((total) => total.slots > total.concurrency || total.waitMs(0) > 0)) return "exceeded";
   return totals.some(({ waiting }) => waiting.some((other) => other !== account)) ? "contended" : "free";
 }

@@ -4,23 +4,23 @@
  */
 
 import type { BucketRow, Invocation, LimitRule } from "../../rows.ts";
-import { RESUME_STREAK_MAX } from "../../settings.ts";
+import { CONSECUTIVE_RESUMES_MAX } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import {
   invocationBuckets,
   blockingRule,
   isBucketFull,
-  bucketPath,
+  bucketAncestry,
   findPauseRules,
 } from "./limit-buckets.ts";
 import {
-  STARTED_QUEUE,
-  queuedId,
+  STARTED_CALLS_QUEUE_NAME,
+  idAtQueuePos,
   bucketQueues,
-  OWN_QUEUES_ENTRY,
-  queuePosition,
-  waitingSince,
-  type QueuePosition,
+  OWN_QUEUE_TURN,
+  queuePositionOf,
+  queuedSince,
+  type LimitQueuePosition,
 } from "./limit-queues.ts";
 import {
   bucketName,
@@ -29,8 +29,8 @@ import {
   isHandlerBucket,
   bucketWeight,
 } from "./limit-rules.ts";
-import { lacksPermit, sharedLimitRules } from "./partition-permits.ts";
-import { allowedStartTime } from "./rate-limits.ts";
+import { lacksPermit, rulesNeedingPermits } from "./partition-permits.ts";
+import { rateLimitedStartTime } from "./rate-limits.ts";
 
 export type QueueWaitEstimate = {
   readonly rule: LimitRule;
@@ -70,14 +70,16 @@ export function estimateQueueWait(
 ): QueueWaitEstimate | undefined {
   if (row.inboxSeq === 0) return undefined;
   const buckets = invocationBuckets(row.target, row.extras?.handlerBucket);
-  const own = queuePosition(row);
+  const own = queuePositionOf(row);
   const [pause] = findPauseRules(tables, row.target);
   const positions = queuePositions(tables, row, own);
   const waits = buckets.flatMap((bucket) => {
     const rule = blockingRule(tables, bucket);
     const position = positions.get(counterpart(bucket, own.bucket));
     if (position === undefined) return [];
-    return [{ bucket, rule, ...position, startAt: allowedStartTime(tables, bucket, position.place, now) }];
+    return [
+      { bucket, rule, ...position, startAt: rateLimitedStartTime(tables, bucket, position.place, now) },
+    ];
   });
   const closed = waits.filter(({ rule }) => rule !== undefined && (pause === undefined || rule === pause));
   const [wait] = closed.toSorted((a, b) => (b.startAt ?? 0) - (a.startAt ?? 0));
@@ -105,7 +107,7 @@ function estimatePermitWait(
 ): QueueWaitEstimate | undefined {
   const bucket = extras?.handlerBucket ?? "";
   if (closed === undefined ? !lacksPermit(tables, bucket) : !isHandlerBucket(closed)) return undefined;
-  const shared = sharedLimitRules(tables, bucket);
+  const shared = rulesNeedingPermits(tables, bucket);
   const [rule] = shared;
   const position = rule && positions.get(bucketOfRule(rule.pattern));
   if (rule === undefined || position === undefined) return undefined;
@@ -135,12 +137,12 @@ function counterpart(bucket: string, lowest: string): string {
 function queuePositions(
   tables: Tables,
   row: Readonly<Invocation>,
-  own: QueuePosition,
+  own: LimitQueuePosition,
 ): Map<string, PositionEstimate> {
   const positions = new Map<string, PositionEstimate>();
   let position: PositionEstimate | undefined;
-  let turn = OWN_QUEUES_ENTRY;
-  for (const bucket of bucketPath(own.bucket).slice(1).reverse()) {
+  let turn = OWN_QUEUE_TURN;
+  for (const bucket of bucketAncestry(own.bucket).slice(1).reverse()) {
     const known = tables.buckets.get(bucket);
     if (known === undefined) break;
     position = roundRobinPosition(tables, bucket, turn, position ?? positionInLines(tables, row, own, known));
@@ -153,19 +155,19 @@ function queuePositions(
 function positionInLines(
   tables: Tables,
   row: Readonly<Invocation>,
-  own: QueuePosition,
+  own: LimitQueuePosition,
   bucket: Readonly<BucketRow>,
 ): PositionEstimate {
   let [place, isExact, others] = [1, true, 0];
-  const isResuming = own.line === STARTED_QUEUE;
+  const isResuming = own.line === STARTED_CALLS_QUEUE_NAME;
   for (const [line, { head, tail, length }] of bucketQueues(bucket)) {
-    if ((line === STARTED_QUEUE) !== isResuming) {
+    if ((line === STARTED_CALLS_QUEUE_NAME) !== isResuming) {
       others += length;
       continue;
     }
     const isAhead = (seq: number): boolean => {
-      const other = tables.invocations.get(queuedId(tables, { ...own, line, seq }) ?? "");
-      return other !== undefined && waitingSince(other) < waitingSince(row);
+      const other = tables.invocations.get(idAtQueuePos(tables, { ...own, line, seq }) ?? "");
+      return other !== undefined && queuedSince(other) < queuedSince(row);
     };
     let [from, to] = line === own.line ? [own.seq, own.seq] : [head, tail];
     // Each line is sorted by age, so a binary search finds the invocations that are ahead of this one.
@@ -178,10 +180,10 @@ function positionInLines(
     isExact &&= from === head || tail - head === length;
   }
   // New calls and resuming invocations interleave: see `nextQueued`.
-  const streak = Math.min(bucket.resumeStreak, RESUME_STREAK_MAX);
+  const streak = Math.min(bucket.resumeStreak, CONSECUTIVE_RESUMES_MAX);
   const between = isResuming
-    ? Math.floor((place - 1 + streak) / RESUME_STREAK_MAX)
-    : place * RESUME_STREAK_MAX - streak;
+    ? Math.floor((place - 1 + streak) / CONSECUTIVE_RESUMES_MAX)
+    : place * CONSECUTIVE_RESUMES_MAX - streak;
   return { place: place + Math.min(others, between), isExact };
 }
 
@@ -194,8 +196,8 @@ function roundRobinPosition(
 ): PositionEstimate {
   const { turns, waiting } = tables.buckets.get(bucket) ?? { turns: new Set<string>(), waiting: 0 };
   const shareOf = (turn: string) => {
-    const row = tables.buckets.get(turn === OWN_QUEUES_ENTRY ? bucket : `${bucket}/${turn}`);
-    if (turn !== OWN_QUEUES_ENTRY)
+    const row = tables.buckets.get(turn === OWN_QUEUE_TURN ? bucket : `${bucket}/${turn}`);
+    if (turn !== OWN_QUEUE_TURN)
       return {
         weight: bucketWeight(tables.limitRules, `${bucket}/${turn}`),
         used: row?.startsInTurn ?? 0,

@@ -6,12 +6,12 @@
  * A timer updates the row when enough debt has been paid off. Even if that timer fires late, a new call cannot overtake the
  * calls that are waiting.
  */
-import type { Rate } from "@holdfast/protocol";
+import type { RateLimit } from "@holdfast/protocol";
 
 import type { BucketRow, RateDebt } from "../../rows.ts";
-import { timerDue, type Tables } from "../../tables/tables.ts";
+import { timerDueAt, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { clearTimer, setBucketTimer } from "../core/timers.ts";
+import { clearTimer, setRateLimitTimer } from "../core/timers.ts";
 import { bucketRate } from "./limit-rules.ts";
 
 /**
@@ -28,12 +28,12 @@ export function isWithinRate(tables: Tables, bucket: string): boolean {
 }
 
 /** Returns the largest debt at which the bucket still allows a start. */
-function allowedDebt({ promised }: Readonly<BucketRow>, { burst, periodMs }: Rate): number {
+function allowedDebt({ promised }: Readonly<BucketRow>, { burst, periodMs }: RateLimit): number {
   return (burst - 1 - promised) * periodMs;
 }
 
 /** Converts a debt to the units of the current rate, which may have changed since the debt was recorded. */
-function debtAmount(debt: RateDebt | undefined, { burst, periodMs }: Rate): number {
+function debtAmount(debt: RateDebt | undefined, { burst, periodMs }: RateLimit): number {
   if (debt === undefined) return 0;
   const { amount, rate } = debt;
   const scaled = rate.periodMs === periodMs ? amount : Math.ceil((amount / rate.periodMs) * periodMs);
@@ -41,7 +41,7 @@ function debtAmount(debt: RateDebt | undefined, { burst, periodMs }: Rate): numb
 }
 
 /** Returns the debt at a later time, with a lower bound of `least`. */
-export function decayedRateDebt(debt: RateDebt | undefined, rate: Rate, at: number, least = 0): number {
+export function decayedRateDebt(debt: RateDebt | undefined, rate: RateLimit, at: number, least = 0): number {
   const amount = debtAmount(debt, rate);
   return debt === undefined || debt.at === at
     ? amount
@@ -49,7 +49,7 @@ export function decayedRateDebt(debt: RateDebt | undefined, rate: Rate, at: numb
 }
 
 /** Returns how far the debt can fall below zero while a start is late. It is less than one start. */
-export function lateStartCredit({ periodMs, limit }: Rate): number {
+export function lateStartRateCredit({ periodMs, limit }: RateLimit): number {
   return Math.min(periodMs - 1, LATE_MS_MAX * limit);
 }
 
@@ -73,7 +73,7 @@ export function decayRateDebt(context: ApplyContext, bucket: string): void {
   // burst.
   const rate = bucketRate(context.tables.limitRules, bucket) ?? row.debt.rate;
   row.debt = {
-    amount: decayedRateDebt(row.debt, rate, context.at, 0 - lateStartCredit(rate)),
+    amount: decayedRateDebt(row.debt, rate, context.at, 0 - lateStartRateCredit(rate)),
     at: context.at,
     rate,
   };
@@ -90,10 +90,10 @@ export function scheduleRateTimer(context: ApplyContext, bucket: string): void {
   const amount = debtAmount(known.debt, rate);
   const allowed = Math.max(0, allowedDebt(known, rate));
   const due = known.debt.at + Math.ceil((amount > allowed ? amount - allowed : amount) / rate.limit);
-  if (amount > 0 && known.timer !== "" && timerDue(known.timer) <= due) return;
+  if (amount > 0 && known.timer !== "" && timerDueAt(known.timer) <= due) return;
   const row = context.tables.buckets.edit(bucket);
   if (row.timer !== "") clearTimer(context, row.timer);
-  row.timer = amount > 0 ? setBucketTimer(context, due, bucket) : "";
+  row.timer = amount > 0 ? setRateLimitTimer(context, due, bucket) : "";
   if (amount <= 0) row.debt = undefined;
 }
 
@@ -101,7 +101,7 @@ export function scheduleRateTimer(context: ApplyContext, bucket: string): void {
  * Returns the time at which a bucket allows start number `number`, counted from 1. Returns undefined if there is no rate
  * limit.
  */
-export function allowedStartTime(
+export function rateLimitedStartTime(
   tables: Tables,
   bucket: string,
   number: number,

@@ -1,5 +1,5 @@
 /**
- * Maintains a partition's `CancelEventClock`. A changed clock precedes the next message on each link, so no consequence of an event
+ * Maintains a partition's `CancelOnVectorClock`. A changed clock precedes the next message on each link, so no consequence of an event
  * overtakes it.
  *
  * The server also delays the commands that follow an event, but existing logs were written without that delay. Their replay
@@ -8,12 +8,12 @@
  * Stored clocks stay valid when the number of partitions grows. Growth delivers all events first, an old partition keeps its
  * number and its sequence, and no clock has an entry for a new partition.
  */
-import type { CancelEventClock } from "../../cancel-on-key.ts";
+import type { CancelOnVectorClock } from "../../cancel-on-key.ts";
 import type { EventRow } from "../../event-rows.ts";
-import { COORDINATOR } from "../../partition-placement.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Tables } from "../../tables/tables.ts";
 
-export function advanceCancelClock({ events, partitions }: Tables, to: CancelEventClock): void {
+export function advanceCancelClock({ events, partitions }: Tables, to: CancelOnVectorClock): void {
   const newer = Object.entries(to).filter(
     ([partition, value]) => value > (events.log.cancelClock?.[Number(partition)] ?? 0),
   );
@@ -24,15 +24,15 @@ export function advanceCancelClock({ events, partitions }: Tables, to: CancelEve
 }
 
 /** Returns the clock if it has changed since it was last taken for this partition. */
-export function takeUnsentCancelClock({ events }: Tables, to: number): CancelEventClock | undefined {
+export function takeUnsentCancelClock({ events }: Tables, to: number): CancelOnVectorClock | undefined {
   const { cancelClock, clockUnsentTo } = events.log;
   if (clockUnsentTo?.includes(to) !== true) return undefined;
   events.editLog().clockUnsentTo = clockUnsentTo.filter((each) => each !== to);
   return cancelClock;
 }
 
-export function clockCoversEvent(clock: CancelEventClock, { position, origin }: EventRow): boolean {
+export function vectorClockCoversEvent(clock: CancelOnVectorClock, { position, origin }: EventRow): boolean {
   return (
-    position <= (clock[COORDINATOR] ?? 0) || (origin !== undefined && origin[1] <= (clock[origin[0]] ?? 0))
+    position <= (clock[COORDINATOR_ID] ?? 0) || (origin !== undefined && origin[1] <= (clock[origin[0]] ?? 0))
   );
 }

@@ -4,8 +4,8 @@
  */
 import { encodePartitionMessage } from "../../codec/partition-message-codec.ts";
 import type { PartitionMessage } from "../../partition-rows.ts";
-import { OUTBOX_BYTES_MAX, OUTBOX_MESSAGES_MAX } from "../../settings.ts";
-import { outboxMessageKey } from "../../tables/partition-tables.ts";
+import { PARTITION_OUTBOX_BYTES_MAX, PARTITION_OUTBOX_MESSAGES_MAX } from "../../settings.ts";
+import { partitionOutboxKey } from "../../tables/partition-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext, Rejection } from "../core/apply-context.ts";
 import { takeUnsentCancelClock } from "./cancel-clock.ts";
@@ -16,7 +16,7 @@ export function sendToPartition(context: ApplyContext, to: number, message: Part
   const { partitions } = context.tables;
   const link = partitions.editLink(to);
   const bytes = encodePartitionMessage(message, context.at);
-  partitions.messages.insert(outboxMessageKey(to, link.tail), bytes, true);
+  partitions.messages.insert(partitionOutboxKey(to, link.tail), bytes, true);
   link.tail += 1;
   link.bytes += bytes.length;
   // A caller usually waits only for the result, which can then share a record with the callee's ID.
@@ -31,14 +31,14 @@ export function trimAckedOutbox({ partitions }: Tables, to: number, acknowledged
   const link = partitions.editLink(to);
   for (; link.head <= acknowledged; link.head++) {
     link.bytes -= partitions.message(to, link.head).length;
-    partitions.messages.delete(outboxMessageKey(to, link.head));
+    partitions.messages.delete(partitionOutboxKey(to, link.head));
   }
 }
 
 /** Rejects new work for a partition whose outbox is full. Messages about existing work are never rejected. */
 export function rejectFullOutbox({ partitions }: Tables, to: number): Rejection | undefined {
   const { head, tail, bytes } = partitions.link(to);
-  if (tail - head < OUTBOX_MESSAGES_MAX && bytes < OUTBOX_BYTES_MAX) return undefined;
+  if (tail - head < PARTITION_OUTBOX_MESSAGES_MAX && bytes < PARTITION_OUTBOX_BYTES_MAX) return undefined;
   return {
     code: "overloaded",
     message: `Partition ${to} has not yet accepted ${tail - head} messages (${bytes} bytes) from this partition`,

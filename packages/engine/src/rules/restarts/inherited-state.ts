@@ -1,4 +1,4 @@
-/** Lets a restart repeat the original's state updates without applying them twice. See `InheritedState`. */
+/** Lets a restart repeat the original's state updates without applying them twice. See `RestartStateBasis`. */
 import { decodeBase64, type InheritedCommand } from "@holdfast/protocol";
 
 import { must } from "../../assert.ts";
@@ -8,7 +8,7 @@ import type { Invocation } from "../../rows.ts";
 type State = ReadonlyMap<string, Uint8Array>;
 
 /** Returns the state as the invocation's handler reads it. */
-export function visibleState(
+export function stateSeenByHandler(
   { inherited }: Readonly<Invocation>,
   state: State | undefined,
 ): State | undefined {

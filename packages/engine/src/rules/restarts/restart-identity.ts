@@ -8,8 +8,8 @@
  * made a send.
  */
 import {
-  ALL_STEPS,
-  FIRST_AWAKEABLE_SIGNAL,
+  ALL_STEPS_ID,
+  FIRST_AWAKEABLE_INDEX,
   formatAwakeableId,
   type CallCommand,
   type InheritedStepKeys,
@@ -20,7 +20,7 @@ import {
 import { hashBytes, hashText } from "../../hash.ts";
 import type { InheritedCall, Invocation, HandlerTarget } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { cachedDigest } from "../core/input-digest.ts";
+import { cachedInputDigest } from "../core/input-digest.ts";
 import { inheritedCommands } from "./inherited-state.ts";
 
 const SUFFIX_MARK = ".";
@@ -44,7 +44,7 @@ type RequestedCall = {
  * upgrading the SDK would change the idempotency key of a step that is being retried. With Restate's SDKs, an idempotency
  * key identifies a call regardless of its input.
  */
-export function deriveSeedId(
+export function deriveRandomSeedId(
   tables: Tables,
   { id, target, idempotencyKey, inputHash, sentBy }: RequestedCall,
 ): string {
@@ -64,28 +64,28 @@ export function inheritedStepKeys({
 }: Readonly<Invocation>): InheritedStepKeys | undefined {
   if (inherited !== undefined) return inherited.keys;
   return seedId.length > id.length && seedId.startsWith(id)
-    ? { bases: [[seedId, ALL_STEPS]], steps: [] }
+    ? { bases: [[seedId, ALL_STEPS_ID]], steps: [] }
     : undefined;
 }
 
-export function addRestartIdentity(start: StartMessage, row: Readonly<Invocation>): StartMessage {
+export function addStepKeysToStartMessage(start: StartMessage, row: Readonly<Invocation>): StartMessage {
   const keptKeys = inheritedStepKeys(row);
   if (keptKeys !== undefined) start.keptKeys = keptKeys;
   const kept = row.inherited && inheritedCommands(row.inherited);
   if (kept !== undefined && kept.length > 0) start.kept = kept;
   if (row.seedId.includes(SUFFIX_MARK))
-    start.firstAwakeable = FIRST_AWAKEABLE_SIGNAL + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
+    start.firstAwakeable = FIRST_AWAKEABLE_INDEX + (hashText(row.seedId) % AWAKEABLE_OFFSETS);
   return start;
 }
 
-export function callFingerprint(
+export function restartCallIdentity(
   command: CallCommand | OneWayCallCommand,
 ): Pick<InheritedCall, "target" | "input"> {
   const { type, scope = "", service, key, handler, parameter, idempotencyKey } = command;
   const address = [type, scope, service, key, handler];
   return {
     target: hashText(JSON.stringify(idempotencyKey === undefined ? address : [...address, idempotencyKey])),
-    input: cachedDigest(parameter)?.bytesHash ?? hashBytes(parameter),
+    input: cachedInputDigest(parameter)?.bytesHash ?? hashBytes(parameter),
   };
 }
 
@@ -94,7 +94,7 @@ const AWAKEABLE_INDEX_LENGTH = 6;
 
 /** Returns the strings that differ in a restart: the invocation's id, and the common prefix of its awakeable ids. */
 export function restartSpecificIds(id: string): readonly [string, string] {
-  return [id, formatAwakeableId(id, FIRST_AWAKEABLE_SIGNAL).slice(0, -AWAKEABLE_INDEX_LENGTH)];
+  return [id, formatAwakeableId(id, FIRST_AWAKEABLE_INDEX).slice(0, -AWAKEABLE_INDEX_LENGTH)];
 }
 
 /**
@@ -110,7 +110,7 @@ export function stableCallFingerprint(
   const { key, idempotencyKey, parameter } = command;
   const input = new TextDecoder().decode(parameter);
   if ([key, idempotencyKey ?? "", input].every((text) => neutral(text) === text)) return undefined;
-  return callFingerprint({
+  return restartCallIdentity({
     ...command,
     key: neutral(key),
     ...(idempotencyKey !== undefined && { idempotencyKey: neutral(idempotencyKey) }),
@@ -126,7 +126,7 @@ export function findInheritedCall(
   const { inherited } = caller;
   if (inherited === undefined || inherited.calls.length === 0) return undefined;
   const { calls } = inherited;
-  const { target, input } = callFingerprint(command);
+  const { target, input } = restartCallIdentity(command);
   const neutral = calls.some((each) => "neutral" in each)
     ? stableCallFingerprint(command, caller)
     : undefined;
@@ -145,7 +145,10 @@ export function findInheritedCall(
  * Returns the in-flight invocation that receives the awakeable results and signals addressed to `row`. That is `row` itself
  * or, once `row` has completed, the restart that continues its work.
  */
-export function inFlightRestart(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> | undefined {
+export function currentRestartOrSelf(
+  tables: Tables,
+  row: Readonly<Invocation>,
+): Readonly<Invocation> | undefined {
   let successor: Readonly<Invocation> | undefined = row;
   while (successor?.status === "completed") {
     const restart: string | undefined = latestRestartId(successor);
@@ -163,7 +166,7 @@ export function latestRestartId({ events }: Readonly<Invocation>): string | unde
  * Returns the id of the newest restart that has taken over this invocation's work, or undefined if there is none. That restart
  * may no longer be retained. An aborted restart takes over nothing.
  */
-export function findSuccessorId(tables: Tables, row: Readonly<Invocation>): string | undefined {
+export function findSuccessorRestartId(tables: Tables, row: Readonly<Invocation>): string | undefined {
   let successor: string | undefined;
   for (let current: Readonly<Invocation> | undefined = row; current !== undefined;) {
     const restart = latestRestartId(current);

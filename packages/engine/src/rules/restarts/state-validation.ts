@@ -6,37 +6,37 @@
  * outdated restarts, and would complete an invocation that is still being created.
  */
 import { hashBytes, hashText } from "../../hash.ts";
-import type { ExpectedState } from "../../restart-inheritance.ts";
+import type { InheritedStateRead } from "../../restart-inheritance.ts";
 import type { Invocation, ObjectRow } from "../../rows.ts";
 import type { ListRow } from "../../stream-list-rows.ts";
-import { listKey } from "../../tables/stream-list-tables.ts";
-import { type Tables, toObjectKey } from "../../tables/tables.ts";
+import { listRowKey } from "../../tables/stream-list-tables.ts";
+import { type Tables, toObjectRowKey } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { backOffUntil } from "../core/timers.ts";
 
 /** Stores which entries have changed, and returns true if the invocation must not start. */
-export function checkOutdatedState({ tables }: ApplyContext, row: Invocation): boolean {
+export function detectOutdatedRestartState({ tables }: ApplyContext, row: Invocation): boolean {
   const { inherited } = row;
   if (inherited?.state === undefined || row.attempt > 0) return false;
   const changed = diffStateKeys(
     tables,
-    tables.objects.get(toObjectKey(row.target)),
+    tables.objects.get(toObjectRowKey(row.target)),
     inherited.state.expected,
   );
   row.inherited = { ...inherited, state: { ...inherited.state, changed } };
-  return !inherited.state.rereads && changedStateReads(row).length > 0;
+  return !inherited.state.rereads && staleStateKeysRead(row).length > 0;
 }
 
 /** Returns the entries that the original invocation read, and that had changed at the lock. */
-export function changedStateReads({ inherited }: Readonly<Invocation>): readonly string[] {
+export function staleStateKeysRead({ inherited }: Readonly<Invocation>): readonly string[] {
   const { expected = [], changed = [] } = inherited?.state ?? {};
   const read = new Set(expected.filter((each) => !("isUnread" in each)).map(({ name }) => name));
   return changed.filter((name) => read.has(name));
 }
 
 /** Returns true if the invocation is outdated. It then keeps its lock until the timer calls `failOutdatedRestart`. */
-export function holdOutdatedRestart(context: ApplyContext, row: Invocation): boolean {
-  if (!checkOutdatedState(context, row)) return false;
+export function blockOutdatedRestart(context: ApplyContext, row: Invocation): boolean {
+  if (!detectOutdatedRestartState(context, row)) return false;
   backOffUntil(context, row, context.at);
   return true;
 }
@@ -58,14 +58,18 @@ export function digestStateKeys(names: Iterable<string>): string {
 export function diffStateKeys(
   tables: Tables,
   object: ObjectState | undefined,
-  expected: readonly ExpectedState[],
+  expected: readonly InheritedStateRead[],
 ): readonly string[] {
   return [
     ...new Set(expected.filter((each) => !matchesExpected(tables, object, each)).map(({ name }) => name)),
   ];
 }
 
-function matchesExpected(tables: Tables, object: ObjectState | undefined, expected: ExpectedState): boolean {
+function matchesExpected(
+  tables: Tables,
+  object: ObjectState | undefined,
+  expected: InheritedStateRead,
+): boolean {
   // Clearing an entry also deletes a list of that name.
   if (expected.kind === "value" && expected.digest === "" && object?.lists?.has(expected.name) === true)
     return false;
@@ -79,5 +83,5 @@ function matchesExpected(tables: Tables, object: ObjectState | undefined, expect
 function findList({ sequences }: Tables, object: ObjectState, name: string): Readonly<ListRow> | undefined {
   if (object.listRows !== undefined) return object.listRows.get(name);
   const id = object.lists?.get(name);
-  return id === undefined ? undefined : sequences.lists.get(listKey(id));
+  return id === undefined ? undefined : sequences.lists.get(listRowKey(id));
 }

@@ -9,12 +9,15 @@
 import type { ScheduleRunPeriod, DueOccurrence, ScheduleRow } from "../../schedule-rows.ts";
 import { SCHEDULE_PERIODS_MAX } from "../../settings.ts";
 
-export function scheduleRunPeriods(row: Readonly<ScheduleRow>, now: number): readonly ScheduleRunPeriod[] {
+export function coveredSchedulePeriods(
+  row: Readonly<ScheduleRow>,
+  now: number,
+): readonly ScheduleRunPeriod[] {
   return row.covered ?? (row.counts.ran === 0 ? [] : [{ from: 0, until: now + 1, isLegacy: true }]);
 }
 
 /** True if the occurrence is known to have started a run. */
-export function isOccurrenceCovered(
+export function hasOccurrenceRun(
   row: Readonly<ScheduleRow>,
   { due, covers }: Omit<DueOccurrence, "id">,
 ): boolean {
@@ -25,15 +28,15 @@ export function isOccurrenceCovered(
 }
 
 /** Adds a run's occurrence to the covered periods. Call this for every run that starts, before the run is counted. */
-export function addCoveredRun(row: ScheduleRow, { due, covers }: DueOccurrence, now: number): void {
-  if (covers === undefined) row.covered = scheduleRunPeriods(row, now);
+export function markOccurrenceAsRun(row: ScheduleRow, { due, covers }: DueOccurrence, now: number): void {
+  if (covers === undefined) row.covered = coveredSchedulePeriods(row, now);
   else addPeriod(row, { from: due, ...covers }, now);
 }
 
 function addPeriod(row: ScheduleRow, added: ScheduleRunPeriod, now: number): void {
   const periods: ScheduleRunPeriod[] = [];
   let merged = added;
-  for (const period of scheduleRunPeriods(row, now)) {
+  for (const period of coveredSchedulePeriods(row, now)) {
     const touches =
       period.calendar === added.calendar && period.from <= added.until && added.from <= period.until;
     if (touches) merged = { ...added, ...spanningPeriod([merged, period]) };
@@ -46,21 +49,24 @@ function addPeriod(row: ScheduleRow, added: ScheduleRunPeriod, now: number): voi
 }
 
 /** Returns one imprecise period that contains all runs of the schedule, or undefined if none ran. */
-export function periodOfAllRuns(row: Readonly<ScheduleRow>, now: number): ScheduleRunPeriod | undefined {
-  const periods = scheduleRunPeriods(row, now);
+export function overallScheduleRunPeriod(
+  row: Readonly<ScheduleRow>,
+  now: number,
+): ScheduleRunPeriod | undefined {
+  const periods = coveredSchedulePeriods(row, now);
   if (periods.length === 0) return undefined;
   const { from, until } = spanningPeriod(periods);
   return { from, until: Math.min(until, now + 1) };
 }
 
-export function queuedRunPeriods(row: Readonly<ScheduleRow>): ScheduleRunPeriod[] {
-  return unstartedRuns(row).flatMap(({ due, covers }) =>
+export function queuedOccurrencePeriods(row: Readonly<ScheduleRow>): ScheduleRunPeriod[] {
+  return unstartedOccurrences(row).flatMap(({ due, covers }) =>
     covers === undefined ? [] : { from: due, ...covers },
   );
 }
 
 /** The occurrences that are waiting for a run to complete, or for the report of another partition. */
-export function unstartedRuns({ running, waiting }: Readonly<ScheduleRow>): DueOccurrence[] {
+export function unstartedOccurrences({ running, waiting }: Readonly<ScheduleRow>): DueOccurrence[] {
   return [...running.filter(({ isSent }) => isSent), ...waiting];
 }
 

@@ -7,15 +7,15 @@ import { activeSchedules, FORMER_NAMES_MAX } from "@holdfast/protocol";
 import type { ScheduleRow } from "../../schedule-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
-import { scheduleRunPeriods } from "./covered-occurrences.ts";
-import { beginUndeclaredPeriod, deleteSchedule, endUndeclaredPeriod } from "./schedule-profile.ts";
+import { coveredSchedulePeriods } from "./covered-occurrences.ts";
+import { beginScheduleAbsence, deleteSchedule, endScheduleAbsence } from "./schedule-profile.ts";
 import {
   changeScheduleSettings,
-  dropWaitingRuns,
+  dropWaitingScheduleRuns,
   insertSchedule,
   recordOccurrencesNotRun,
   replanSchedule,
-  retireScheduleTiming,
+  archiveScheduleTiming,
   scheduleSettings,
   setScheduleTimer,
 } from "./schedules.ts";
@@ -41,7 +41,7 @@ export function syncDeclaredSchedules(context: ApplyContext): void {
     ) {
       const row = schedules.edit(name);
       if (context.tables.hasBehavior("schedulePeriods") && row.ended?.why === "undeclared")
-        endUndeclaredPeriod(row, context.at);
+        endScheduleAbsence(row, context.at);
       changeScheduleSettings(context, row, { declared });
       if (row.ended?.why === "undeclared") replanSchedule(context, row);
     }
@@ -53,11 +53,11 @@ export function syncDeclaredSchedules(context: ApplyContext): void {
 }
 
 function undeclare(context: ApplyContext, row: ScheduleRow): void {
-  if (context.tables.hasBehavior("schedulePeriods")) beginUndeclaredPeriod(row, context.at);
-  retireScheduleTiming(context, row, scheduleSettings(row));
+  if (context.tables.hasBehavior("schedulePeriods")) beginScheduleAbsence(row, context.at);
+  archiveScheduleTiming(context, row, scheduleSettings(row));
   row.ended = { why: "undeclared" };
   row.modifiedAt = context.at;
-  dropWaitingRuns(context, row, "undeclared");
+  dropWaitingScheduleRuns(context, row, "undeclared");
   // If an earlier timing still has occurrences without an outcome, the next tick handles them.
   if (row.earlier === undefined) {
     if (row.next !== undefined && row.next.due <= context.at)
@@ -112,7 +112,7 @@ function rename(context: ApplyContext, former: ScheduleRow, name: string): void 
   };
   const deleted = schedules.takeDeleted(name);
   if (deleted !== undefined)
-    row.covered = [deleted, ...scheduleRunPeriods(row, context.at)].sort((a, b) => a.from - b.from);
+    row.covered = [deleted, ...coveredSchedulePeriods(row, context.at)].sort((a, b) => a.from - b.from);
   schedules.insert(row);
   for (const entry of history) schedules.addEntry(row, { ...entry });
   setScheduleTimer(context, row);

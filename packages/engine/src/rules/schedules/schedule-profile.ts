@@ -1,24 +1,24 @@
 /** Records when a schedule existed and what it called, so that a backfill can compare it with other schedules. */
-import { comparableNumber, isExactNumber } from "@holdfast/protocol";
+import { normalizeJsonNumber, isRawJsonNumber } from "@holdfast/protocol";
 
 import { hashText } from "../../hash.ts";
-import type { ScheduleRunPeriod, ScheduleProfile, ScheduleRow } from "../../schedule-rows.ts";
+import type { ScheduleRunPeriod, BackfillProfile, ScheduleRow } from "../../schedule-rows.ts";
 import { SCHEDULE_PERIODS_MAX } from "../../settings.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
 import {
-  scheduleRunPeriods,
-  periodOfAllRuns,
+  coveredSchedulePeriods,
+  overallScheduleRunPeriod,
   spanningPeriod,
-  queuedRunPeriods,
+  queuedOccurrencePeriods,
 } from "./covered-occurrences.ts";
 import { scheduleSettings, pickScheduleTiming } from "./schedules.ts";
 
 /** The `until` of an absence that has not ended. Rows are stored as JSON, which has no infinity. */
 const OPEN_END = Number.MAX_SAFE_INTEGER;
 
-export function scheduleProfile(row: Readonly<ScheduleRow>, now: number): ScheduleProfile {
+export function buildScheduleRunProfile(row: Readonly<ScheduleRow>, now: number): BackfillProfile {
   const settings = scheduleSettings(row);
   const { service, handler, key, scope, limitKey, input } = settings;
   // Earlier editions did not record run periods, so assume that their runs cover all occurrences up to `lastActive`.
@@ -30,7 +30,7 @@ export function scheduleProfile(row: Readonly<ScheduleRow>, now: number): Schedu
     argumentsHash: hashText(JSON.stringify({ key, scope, limitKey, input }, normalized)),
     createdAt: row.createdAt,
     absences: undeclaredPeriods(row),
-    runs: [...scheduleRunPeriods(row, lastActive), ...queuedRunPeriods(row)],
+    runs: [...coveredSchedulePeriods(row, lastActive), ...queuedOccurrencePeriods(row)],
   };
 }
 
@@ -38,7 +38,9 @@ export function scheduleProfile(row: Readonly<ScheduleRow>, now: number): Schedu
 export function deleteSchedule(context: ApplyContext, row: Readonly<ScheduleRow>): void {
   const { schedules } = context.tables;
   if (row.timer !== "") clearTimer(context, row.timer);
-  const period = context.tables.hasBehavior("schedulePeriods") ? periodOfAllRuns(row, context.at) : undefined;
+  const period = context.tables.hasBehavior("schedulePeriods")
+    ? overallScheduleRunPeriod(row, context.at)
+    : undefined;
   if (period !== undefined) {
     schedules.rememberDeleted(row.name, period);
     schedules.keepProfile(deletedProfile(row, period, context.at));
@@ -47,21 +49,21 @@ export function deleteSchedule(context: ApplyContext, row: Readonly<ScheduleRow>
 }
 
 /** Returns the profile to keep for a schedule that is deleted at `now`. All of its runs lie in `period`. */
-function deletedProfile(row: Readonly<ScheduleRow>, period: ScheduleRunPeriod, now: number): ScheduleProfile {
+function deletedProfile(row: Readonly<ScheduleRow>, period: ScheduleRunPeriod, now: number): BackfillProfile {
   const absences =
     row.ended?.why === "undeclared" ? undeclaredPeriods(row) : [{ from: now, until: OPEN_END }];
-  return { ...scheduleProfile(row, now), absences, runs: [period] };
+  return { ...buildScheduleRunProfile(row, now), absences, runs: [period] };
 }
 
 /** Starts a period in which the schedule is not declared. Call this before the schedule is marked as undeclared. */
-export function beginUndeclaredPeriod(row: ScheduleRow, now: number): void {
+export function beginScheduleAbsence(row: ScheduleRow, now: number): void {
   const absences = [...undeclaredPeriods(row), { from: now, until: OPEN_END }];
   if (absences.length > SCHEDULE_PERIODS_MAX) absences.unshift(spanningPeriod(absences.splice(0, 2)));
   row.absences = absences;
 }
 
 /** Ends the current absence. Call this before the schedule is marked as declared again. */
-export function endUndeclaredPeriod(row: ScheduleRow, now: number): void {
+export function endScheduleAbsence(row: ScheduleRow, now: number): void {
   row.absences = undeclaredPeriods(row).map(({ from, until }) => ({ from, until: Math.min(until, now) }));
 }
 
@@ -79,7 +81,7 @@ function undeclaredPeriods({
 
 /** Sorts keys, and writes numbers as JavaScript does unless they are too large. Stored hashes depend on this form. */
 function normalized(_key: string, value: unknown): unknown {
-  if (isExactNumber(value)) return comparableNumber(value);
+  if (isRawJsonNumber(value)) return normalizeJsonNumber(value);
   if (typeof value !== "object" || value === null || Array.isArray(value)) return value;
   return Object.fromEntries(Object.entries(value).sort(([a], [b]) => compareCodeUnits(a, b)));
 }

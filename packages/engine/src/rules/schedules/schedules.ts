@@ -7,30 +7,30 @@
  */
 import { truncateText, type ScheduleSettings } from "@holdfast/protocol";
 
-import { COORDINATOR } from "../../partition-placement.ts";
+import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Invocation } from "../../rows.ts";
 import type {
-  NotRunReason,
-  ScheduleRunEnd,
+  RunSkipReason,
+  ScheduleRunOutcome,
   ScheduleRunReport,
   ScheduleHistoryRow,
   ScheduleRow,
   ScheduleRun,
   ScheduleTiming,
 } from "../../schedule-rows.ts";
-import { timerDue } from "../../tables/tables.ts";
+import { timerDueAt } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
-import { endedByRequest } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/termination-reason.ts";
 import { clearTimer, setTimer } from "../core/timers.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { addCoveredRun } from "./covered-occurrences.ts";
+import { markOccurrenceAsRun } from "./covered-occurrences.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
 /**
  * The reasons for which an occurrence counts as missed instead of skipped. They are unintended and need an operator's
  * attention.
  */
-const MISSED: ReadonlySet<NotRunReason> = new Set(["late", "backlog", "refused", "unreadable"]);
+const MISSED: ReadonlySet<RunSkipReason> = new Set(["late", "backlog", "refused", "unreadable"]);
 const TIMING_FIELDS: ReadonlySet<string> = new Set(["cron", "every", "zone", "start", "end", "jitter"]);
 
 /** Returns the effective settings: the declared settings with the runtime overrides applied. */
@@ -83,7 +83,7 @@ export function changeScheduleSettings(
   Object.assign(row, changed);
   row.modifiedAt = context.at;
   if (timingKey(scheduleSettings(row)) === timingKey(before) || row.ended?.why === "undeclared") return;
-  retireScheduleTiming(context, row, before);
+  archiveScheduleTiming(context, row, before);
   replanSchedule(context, row);
 }
 
@@ -91,7 +91,7 @@ export function changeScheduleSettings(
  * Appends a superseded timing to `row.earlier`. After an outage, that timing may still have overdue occurrences without an
  * outcome. The state machine cannot compute occurrence times, so it keeps the timing until the server has listed them.
  */
-export function retireScheduleTiming(context: ApplyContext, row: ScheduleRow, timing: ScheduleTiming): void {
+export function archiveScheduleTiming(context: ApplyContext, row: ScheduleRow, timing: ScheduleTiming): void {
   if (!context.tables.hasBehavior("keepDueOccurrences") || row.ended !== undefined) return;
   if (row.next !== undefined && row.next.due > context.at) return;
   // Drop the remaining jitter, because waiting for it would delay the occurrences of the new timing.
@@ -117,13 +117,13 @@ export function setScheduleTimer(context: ApplyContext, row: ScheduleRow): void 
   const isUnplanned = row.next === undefined && (row.ended === undefined || row.earlier !== undefined);
   const due = canStartWaiting || isUnplanned ? context.at : row.next?.at;
   if (row.timer !== "") {
-    if (timerDue(row.timer) === due) return;
+    if (timerDueAt(row.timer) === due) return;
     clearTimer(context, row.timer);
   }
   row.timer = due === undefined ? "" : setTimer(context, due, "schedule", row.name);
 }
 
-export function countOccurrences(
+export function addOccurrenceCount(
   context: ApplyContext,
   row: ScheduleRow,
   outcome: "ran" | "skipped" | "missed",
@@ -142,12 +142,12 @@ export function countOccurrences(
 export function recordOccurrencesNotRun(
   context: ApplyContext,
   row: ScheduleRow,
-  times: Pick<ScheduleHistoryRow, "due" | "by" | "several" | "detail"> & { readonly why: NotRunReason },
+  times: Pick<ScheduleHistoryRow, "due" | "by" | "several" | "detail"> & { readonly why: RunSkipReason },
 ): void {
   const { schedules } = context.tables;
   const outcome = MISSED.has(times.why) ? "missed" : "skipped";
   const { last, count, isMore } = times.several ?? { last: times.due, count: 1, isMore: false };
-  countOccurrences(context, row, outcome, count);
+  addOccurrenceCount(context, row, outcome, count);
   const newest = schedules.editEntry(row, row.entries - 1);
   if (newest?.why !== times.why || newest.detail !== times.detail || (newest.by ?? times.by) !== undefined) {
     schedules.addEntry(row, { ...times, at: context.at, outcome });
@@ -166,20 +166,20 @@ export function markOccurrenceNotRun(
   context: ApplyContext,
   row: ScheduleRow,
   n: number,
-  why: NotRunReason,
+  why: RunSkipReason,
   detail?: string,
 ): void {
   const outcome = MISSED.has(why) ? "missed" : "skipped";
-  countOccurrences(context, row, outcome);
+  addOccurrenceCount(context, row, outcome);
   const entry = context.tables.schedules.editEntry(row, n);
   if (entry !== undefined)
     Object.assign(entry, { at: context.at, outcome, why }, detail === undefined ? {} : { detail });
 }
 
-export function dropWaitingRuns(
+export function dropWaitingScheduleRuns(
   context: ApplyContext,
   row: ScheduleRow,
-  why: NotRunReason,
+  why: RunSkipReason,
   isDropped: (run: ScheduleRun) => boolean = () => true,
   detail?: string,
 ): void {
@@ -192,7 +192,7 @@ export function dropWaitingRuns(
 export function pauseSchedule(context: ApplyContext, row: ScheduleRow, reason: string): void {
   row.paused = reason;
   row.modifiedAt = context.at;
-  dropWaitingRuns(context, row, "paused");
+  dropWaitingScheduleRuns(context, row, "paused");
 }
 
 /**
@@ -201,14 +201,14 @@ export function pauseSchedule(context: ApplyContext, row: ScheduleRow, reason: s
  */
 export function endScheduledRun(context: ApplyContext, run: Readonly<Invocation>): void {
   const failure = run.result?.kind === "failure" ? run.result.failure : undefined;
-  const result = failure === undefined ? "succeeded" : endedByRequest(run) ? "cancelled" : "failed";
-  const report: ScheduleRunEnd = {
+  const result = failure === undefined ? "succeeded" : wasTerminated(run) ? "cancelled" : "failed";
+  const report: ScheduleRunOutcome = {
     result,
     message: truncateText(failure?.message ?? "", MESSAGE_LENGTH_MAX),
   };
   const { id, source } = run;
   if (context.tables.partitions.isCoordinator) applyScheduleReport(context, source.id, id, report);
-  else sendToPartition(context, COORDINATOR, { kind: "run-report", schedule: source.id, id, report });
+  else sendToPartition(context, COORDINATOR_ID, { kind: "run-report", schedule: source.id, id, report });
 }
 
 export function applyScheduleReport(
@@ -246,8 +246,8 @@ export function applyScheduleReport(
 }
 
 export function recordScheduledRun(context: ApplyContext, row: ScheduleRow, run: ScheduleRun): void {
-  if (context.tables.hasBehavior("schedulePeriods")) addCoveredRun(row, run, context.at);
-  countOccurrences(context, row, "ran");
+  if (context.tables.hasBehavior("schedulePeriods")) markOccurrenceAsRun(row, run, context.at);
+  addOccurrenceCount(context, row, "ran");
   const entry = context.tables.schedules.editEntry(row, run.entry);
   if (entry !== undefined) Object.assign(entry, { at: context.at, outcome: "ran", id: run.id });
 }

@@ -5,7 +5,7 @@
 import { concatBytes, type StreamWrite } from "@holdfast/protocol";
 
 import type { Invocation } from "../../rows.ts";
-import type { StepOutputEnd, WriterOffsetMessage, WrittenStream } from "../../stream-list-rows.ts";
+import type { StepOutputEnd, StreamWriterJoinedMessage, WrittenStreamRef } from "../../stream-list-rows.ts";
 import { splitStreamKey } from "../../tables/stream-list-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
@@ -22,7 +22,10 @@ export function remoteOwnerOfStream({ partitions }: Tables, key: string): number
   return partitions.placement === undefined ? undefined : partitions.remoteOwnerAt(streamRoutingKey(key));
 }
 
-export function writtenStream(row: Readonly<Invocation> | undefined, key: string): WrittenStream | undefined {
+export function findStreamRef(
+  row: Readonly<Invocation> | undefined,
+  key: string,
+): WrittenStreamRef | undefined {
   return row?.extras?.streams?.find((each) => each.key === key);
 }
 
@@ -36,7 +39,7 @@ export function forwardStreamWrite(
 ): boolean {
   const to = remoteOwnerOfStream(context.tables, key);
   if (to === undefined) return false;
-  const known = writtenStream(row, key);
+  const known = findStreamRef(row, key);
   const written = known ?? { key, createdAt: 0, offset: 0, request: context.tables.takeNumber() };
   const { steps = [], request } = written;
   if (step !== 0 && !steps.includes(step)) putWritten(row, { ...written, steps: [...steps, step] });
@@ -56,7 +59,7 @@ export function forwardStreamWrite(
 export function forwardStreamClose(
   context: ApplyContext,
   writer: string,
-  written: WrittenStream,
+  written: WrittenStreamRef,
   outcome: StepOutputEnd,
   step: number | undefined,
 ): boolean {
@@ -71,16 +74,16 @@ export function forwardStreamClose(
 }
 
 /** Stores the position of a writer's first entry. The writer may have completed, or its ID may have been reused. */
-export function confirmStreamWriter(
+export function saveWriterOffset(
   { tables }: ApplyContext,
-  { writer, request, written }: WriterOffsetMessage,
+  { writer, request, written }: StreamWriterJoinedMessage,
 ): void {
-  const known = writtenStream(tables.invocations.get(writer), written.key);
+  const known = findStreamRef(tables.invocations.get(writer), written.key);
   if (known?.request === request)
     putWritten(tables.invocations.edit(writer), { ...written, steps: known.steps ?? [] });
 }
 
-function putWritten(row: Invocation, written: WrittenStream): void {
+function putWritten(row: Invocation, written: WrittenStreamRef): void {
   const streams = row.extras?.streams ?? [];
   const index = streams.findIndex(({ key }) => key === written.key);
   setExtras(row, { streams: index < 0 ? [...streams, written] : streams.with(index, written) });

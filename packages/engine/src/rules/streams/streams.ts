@@ -5,7 +5,7 @@
  * one closing entry, in the record that stores the step's result, reports its failure or ends its attempt.
  */
 import {
-  flowControlProblem,
+  scopeLimitKeyProblem,
   STREAM_BYTES_MAX,
   STREAM_ITEM_BYTES_MAX,
   STREAM_RETENTION_MS_MIN,
@@ -18,19 +18,19 @@ import {
 import { must } from "../../assert.ts";
 import type { Invocation } from "../../rows.ts";
 import { defaultApplySettings, STREAM_WRITERS_MAX, STREAMS_PER_INVOCATION_MAX } from "../../settings.ts";
-import type { StepOutputEnd, SequenceEntry, StreamRow, WrittenStream } from "../../stream-list-rows.ts";
-import { firstOffset, isStreamKey, streamKey } from "../../tables/stream-list-tables.ts";
-import { timerDue } from "../../tables/tables.ts";
+import type { StepOutputEnd, StreamPageEntry, StreamRow, WrittenStreamRef } from "../../stream-list-rows.ts";
+import { oldestOffset, isStreamKey, streamKey } from "../../tables/stream-list-tables.ts";
+import { timerDueAt } from "../../tables/tables.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
-import { endedByRequest } from "../core/termination-reason.ts";
+import { wasTerminated } from "../core/termination-reason.ts";
 import { clearRowTimer, clearTimer, setTimer } from "../core/timers.ts";
-import { spendBudget } from "../core/work-budget.ts";
+import { spendWorkBudget } from "../core/work-budget.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";
 import {
   forwardStreamClose,
   forwardStreamWrite,
   remoteOwnerOfStream,
-  writtenStream,
+  findStreamRef,
 } from "./remote-streams.ts";
 import { discardStreamPages } from "./state-lists.ts";
 
@@ -50,12 +50,12 @@ export function checkStreamWrite(
   const owner = remoteOwnerOfStream(tables, key);
   if (owner !== undefined) {
     const rejection = rejectFullOutbox(tables, owner);
-    if (rejection !== undefined || writtenStream(row, key) !== undefined) return rejection;
+    if (rejection !== undefined || findStreamRef(row, key) !== undefined) return rejection;
   }
   const writers = owner === undefined ? tables.sequences.streams.get(key)?.writers : undefined;
   if (writers?.has(row.id) === true) return undefined;
   const { key: name, scope } = write;
-  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : flowControlProblem({ scope }));
+  const problem = streamNameProblem(name) ?? (scope === "" ? undefined : scopeLimitKeyProblem({ scope }));
   if (problem !== undefined) return { code: "protocol-violation", message: problem };
   if ((row.extras?.streams?.length ?? 0) >= STREAMS_PER_INVOCATION_MAX) {
     const message = `An invocation can write to at most ${STREAMS_PER_INVOCATION_MAX} streams. Write to the others from separate invocations`;
@@ -87,10 +87,10 @@ export function appendStreamItems(
   writer: string,
   write: Omit<StreamWrite, "key" | "scope">,
   step: number,
-): WrittenStream | undefined {
+): WrittenStreamRef | undefined {
   const stream = editStream(context, key);
   let executions = stream.writers.get(writer);
-  let written: WrittenStream | undefined;
+  let written: WrittenStreamRef | undefined;
   if (executions === undefined) {
     stream.writers.set(writer, (executions = new Map<number, number>()));
     written = { key, createdAt: stream.createdAt, offset: stream.next };
@@ -116,11 +116,11 @@ export function closeStepOutput(
   if (row.extras?.streams === undefined) return;
   for (const written of row.extras.streams)
     if (!forwardStreamClose(context, row.id, written, kind, step))
-      closeLocalStepOutput(context, written.key, row.id, kind, step);
+      closePartitionStepStream(context, written.key, row.id, kind, step);
 }
 
 /** Like `closeStepOutput`, for one stream of this partition. */
-export function closeLocalStepOutput(
+export function closePartitionStepStream(
   context: ApplyContext,
   key: string,
   writer: string,
@@ -169,7 +169,7 @@ export function endLocalStream(
 
 export function streamOutcome(row: Readonly<Invocation>, result: Result): StreamOutcome {
   if (result.kind !== "failure") return "succeeded";
-  return endedByRequest({ ...row, result }) ? "cancelled" : "failed";
+  return wasTerminated({ ...row, result }) ? "cancelled" : "failed";
 }
 
 /** Runs the timer of a stream. */
@@ -191,7 +191,7 @@ export function isStreamTrimOverdue(
   now: Pick<ApplyContext, "tables" | "at">,
   stream: Readonly<StreamRow>,
 ): boolean {
-  return trimDue(now, stream) <= now.at && timerDue(stream.timer) > now.at;
+  return trimDue(now, stream) <= now.at && timerDueAt(stream.timer) > now.at;
 }
 
 /** Makes all entries unreadable. In-flight writers continue at the next offset. The caller has cleared the timer. */
@@ -247,7 +247,7 @@ function isTooLarge({ tables }: Pick<ApplyContext, "tables">, stream: StreamRow)
   return stream.bytes > Math.min(bytesMax, STREAM_BYTES_MAX) && stream.pages.length > 1;
 }
 
-function append(context: ApplyContext, stream: StreamRow, entry: SequenceEntry): void {
+function append(context: ApplyContext, stream: StreamRow, entry: StreamPageEntry): void {
   context.tables.sequences.append(stream, entry, context.at, streamRetention(context, stream) * PAGE_SPAN);
 }
 
@@ -256,7 +256,7 @@ function finishAppending(context: ApplyContext, key: string, stream: StreamRow):
   const hasRoom = !isTooLarge(context, stream);
   if (hasRoom && stream.timer !== "") return;
   // Pages are removed by a timer, which fires after this record is durable. Readers that keep up have the entries by then.
-  const isDueNow = stream.timer !== "" && timerDue(stream.timer) <= context.at;
+  const isDueNow = stream.timer !== "" && timerDueAt(stream.timer) <= context.at;
   if (isDueNow) return;
   if (stream.timer !== "") clearTimer(context, stream.timer);
   setTrimTimer(context, key, stream);
@@ -264,9 +264,9 @@ function finishAppending(context: ApplyContext, key: string, stream: StreamRow):
 
 /** Removes the pages that exceed the stream's limits, within the record's budget. */
 function trim(context: ApplyContext, key: string, stream: StreamRow): void {
-  while (trimDue(context, stream) <= context.at && spendBudget(context))
+  while (trimDue(context, stream) <= context.at && spendWorkBudget(context))
     context.tables.sequences.removeOldestPage(stream);
-  const first = firstOffset(stream);
+  const first = oldestOffset(stream);
   for (const [execution, offset] of stream.withdrawn) {
     if (offset >= first) break;
     stream.withdrawn.delete(execution);

@@ -4,8 +4,8 @@
  */
 import type { AttemptInfo, AttemptOutcome, Interceptor, StepInfo } from "@holdfast/protocol";
 
-import { formatValue, toReadableError, UsageError } from "../../errors.ts";
-import { logWarning, errorText, type LogContext } from "../error-conversion.ts";
+import { describeArg, toSafelyReadableError, UsageError } from "../../errors.ts";
+import { logWarning, errorString, type LogContext } from "../error-conversion.ts";
 
 /** How long interceptors may take to return after their work has ended, in milliseconds. */
 const RETURN_MS_MAX = 5_000;
@@ -83,7 +83,7 @@ export class InterceptorChain<Info, Value> {
     if ("error" in result) return thrown ?? result;
     if (thrown !== undefined)
       this.#warn(
-        `threw after next(), which does not change the result: ${errorText(toReadableError(thrown.error))}`,
+        `threw after next(), which does not change the result: ${errorString(toSafelyReadableError(thrown.error))}`,
       );
     return result;
   }
@@ -115,7 +115,9 @@ export interface InterceptorHooks {
 }
 
 /** Validates the `interceptors` option. Returns undefined if there are no interceptors. */
-export function collectHooks(interceptors: readonly Interceptor[] | undefined): InterceptorHooks | undefined {
+export function interceptorHooks(
+  interceptors: readonly Interceptor[] | undefined,
+): InterceptorHooks | undefined {
   if (interceptors === undefined) return undefined;
   requireInterceptors(interceptors);
   if (interceptors.length === 0) return undefined;
@@ -128,7 +130,7 @@ export function collectHooks(interceptors: readonly Interceptor[] | undefined): 
 function requireInterceptors(list: unknown): void {
   if (!Array.isArray(list))
     throw new UsageError(
-      `interceptors must be an array, such as [{ attempt, step }], but got ${formatValue(list)}.`,
+      `interceptors must be an array, such as [{ attempt, step }], but got ${describeArg(list)}.`,
     );
   for (const [index, each] of list.entries()) {
     const { attempt, step } = (each ?? {}) as Readonly<Record<string, unknown>>;

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as nextTick } from "node:timers/promises";
 
-import { customDriver } from "./custom.ts";
+import { driverFromDbAdapter } from "./custom.ts";
 
 test("a connection that keeps timing out fails the step, but is rolled back only when it responds", async () => {
   const connection = { isResponsive: false, wasResponsiveAtRollback: Promise.withResolvers<boolean>() };
-  const driver = customDriver({
+  const driver = driverFromDbAdapter({
     dialect: "postgres",
     async query() {
       await nextTick();

@@ -7,9 +7,9 @@
 import { safeString, UsageError } from "../../errors.ts";
 import { isThenable } from "../../replay/step-executions.ts";
 import type { DatabaseAdapter } from "../database.ts";
-import { exclusiveMacrotask } from "../event-loop.ts";
-import type { StatementGuard } from "../statement-guard.ts";
-import { deepCopy, invokeMethod, forwardToCallback, type Driver, type AnyFunction } from "./driver.ts";
+import { awaitExclusiveMacrotask } from "../event-loop.ts";
+import type { SqlTxGuard } from "../statement-guard.ts";
+import { deepCopy, callMethodOf, promiseToCallback, type TxDriver, type AnyFunction } from "./driver.ts";
 
 /**
  * Methods that send one statement and return a promise. Only these can be queued, because other methods may return a
@@ -42,14 +42,14 @@ const CHANGED_WHILE_QUEUED =
 
 const TIMEOUTS_MAX = 100;
 
-export function customDriver(adapter: DatabaseAdapter<unknown>): Driver {
+export function driverFromDbAdapter(adapter: DatabaseAdapter<unknown>): TxDriver {
   const { dialect } = adapter;
   return {
     dialect,
     confirmsCommit: false,
     query: (text, tx) => adapter.query(text, tx),
     async transaction(work, mode) {
-      if (dialect === "sqlite") await exclusiveMacrotask();
+      if (dialect === "sqlite") await awaitExclusiveMacrotask();
       const abandoned = Promise.withResolvers<never>();
       const workOrSettle = (tx: unknown): ReturnType<typeof work> =>
         work(tx).catch(async (error: unknown) => {
@@ -96,7 +96,7 @@ async function whenResponsive(
 }
 
 class Handles {
-  readonly #gate: StatementGuard;
+  readonly #gate: SqlTxGuard;
   /** False for PostgreSQL, which itself rejects every statement after a failed one. */
   readonly #needsQueue: boolean;
   /** The number of queued statements for each builder. */
@@ -105,7 +105,7 @@ class Handles {
   readonly #proxies = new WeakMap<object, object>();
   readonly #targets = new WeakMap<object, object>();
 
-  constructor(gate: StatementGuard, needsQueue: boolean) {
+  constructor(gate: SqlTxGuard, needsQueue: boolean) {
     this.#gate = gate;
     this.#needsQueue = needsQueue;
   }
@@ -142,8 +142,8 @@ class Handles {
 
   #call(method: AnyFunction, self: unknown, input: readonly unknown[], name: string): unknown {
     if (AWAITS.test(name)) {
-      const start = (): unknown => new Promise((...settle) => invokeMethod(self as object, "then", settle));
-      return invokeMethod(this.#send(self, start), name, input);
+      const start = (): unknown => new Promise((...settle) => callMethodOf(self as object, "then", settle));
+      return callMethodOf(this.#send(self, start), name, input);
     }
     const gate = this.#gate;
     if (name === "$transaction" && Array.isArray(input[0]))
@@ -193,7 +193,7 @@ class Handles {
     if (this.#startedIterators.has(iterator) || !("return" in iterator)) return;
     this.#startedIterators.add(iterator);
     if (this.#needsQueue && Symbol.asyncIterator in iterator) this.#gate.recordStream();
-    this.#gate.whenFunctionEnds(() => invokeMethod(iterator, "return", []));
+    this.#gate.whenFunctionEnds(() => callMethodOf(iterator, "return", []));
   }
 
   #send(builder: unknown, start: () => unknown): Promise<unknown> {
@@ -234,7 +234,7 @@ class Handles {
     const { promise, resolve, reject } = Promise.withResolvers<unknown[]>();
     const done: AnyFunction = (error, ...results) => (error ? reject(error) : resolve(results));
     const result: unknown = Reflect.apply(method, self, [...args.slice(0, -1), done]);
-    forwardToCallback(report, this.#gate.trackUnqueued(promise));
+    promiseToCallback(report, this.#gate.trackUnqueued(promise));
     return result;
   }
 

@@ -3,13 +3,13 @@
  * helpers shared by the drivers.
  */
 import type { DatabaseAdapter, TransactionMode } from "../database.ts";
-import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
+import type { SqlTxGuard, StatementOutcome } from "../statement-guard.ts";
 
-export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
+export interface TxDriver<Tx = unknown> extends DatabaseAdapter<Tx> {
   /** True if `transaction` resolves only after the database has confirmed the commit. An application's adapter might not. */
   readonly confirmsCommit: boolean;
   /** Returns the handle for the transaction function. It behaves like `tx`, but its statements pass through the gate. */
-  guard(tx: Tx, gate: StatementGuard): Tx;
+  guard(tx: Tx, gate: SqlTxGuard): Tx;
   /** Returns false if the statement with this outcome has ended the transaction. */
   isOpenAfter(outcome: StatementOutcome, tx: Tx): boolean | Promise<boolean>;
   /** Closes the connection at the end of the transaction instead of reusing it. An application's adapter cannot do that. */
@@ -18,14 +18,14 @@ export interface Driver<Tx = unknown> extends DatabaseAdapter<Tx> {
 
 export type AnyFunction = (...args: unknown[]) => unknown;
 
-export function invokeMethod(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
+export function callMethodOf(target: object, name: PropertyKey, args: readonly unknown[]): unknown {
   return Reflect.apply(Reflect.get(target, name) as AnyFunction, target, args);
 }
 
 /** Returns a view of `target` in which `overrides` replace members. All other methods throw once the gate has closed. */
-export function withOverrides<Target extends object>(
+export function guardedDbHandle<Target extends object>(
   target: Target,
-  gate: StatementGuard,
+  gate: SqlTxGuard,
   overrides: object = {},
 ): Target {
   const view: Target = new Proxy(target, {
@@ -35,7 +35,7 @@ export function withOverrides<Target extends object>(
       if (typeof value !== "function" || name === "constructor" || name === "Promise") return value;
       return (...args: unknown[]): unknown => {
         gate.requireOpen();
-        const result = invokeMethod(target, name, args);
+        const result = callMethodOf(target, name, args);
         return result === target ? view : result;
       };
     },
@@ -57,7 +57,7 @@ export function promisifyCall(send: (done: AnyFunction) => void): Promise<unknow
 }
 
 /** Forwards the outcome of `promisifyCall` to the caller's own callback. */
-export function forwardToCallback(report: AnyFunction, outcome: Promise<unknown>): void {
+export function promiseToCallback(report: AnyFunction, outcome: Promise<unknown>): void {
   void outcome.then((results) => report(null, ...(results as unknown[])), report);
 }
 
@@ -90,9 +90,9 @@ type ConnectionPool<Connection> = {
   commit(connection: Connection, mode: TransactionMode): Promise<unknown>;
 };
 
-export function pooledDriver<Connection>(
+export function pooledDbDriver<Connection>(
   pool: ConnectionPool<Connection>,
-): Pick<Driver<Connection>, "query" | "transaction" | "discard"> {
+): Pick<TxDriver<Connection>, "query" | "transaction" | "discard"> {
   const discarded = new Set<Connection>();
   return {
     discard: (connection) => void discarded.add(connection),
@@ -125,6 +125,6 @@ export function pooledDriver<Connection>(
 }
 
 /** Replaces `release` on the handle that the transaction function receives. */
-export function noopRelease(): void {
+export function noopConnectionRelease(): void {
   // Do nothing. The connection is returned to the pool when the transaction ends.
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { StatementCacheKeys } from "./mysql-statement-cache.ts";
+import { MysqlCurrentDbTracker } from "./mysql-statement-cache.ts";
 
 const SWITCHES = {
   "USE b": true,
@@ -15,14 +15,14 @@ const SWITCHES = {
 
 for (const [sql, switches] of Object.entries(SWITCHES))
   it(`${switches ? "changes" : "keeps"} the text of a prepared statement after ${JSON.stringify(sql)}`, async () => {
-    const keys = new StatementCacheKeys(async () => "62");
+    const keys = new MysqlCurrentDbTracker(async () => "62");
     await keys.send("query", sql, String);
     assert.equal(await keys.send("execute", "SELECT 1", String), switches ? "/* 62 */ SELECT 1" : "SELECT 1");
   });
 
 it("a USE in a raw parameter is noticed, and other raw parameters cause no lookup", () => {
   const switches = (query: unknown, values?: unknown): boolean => {
-    const keys = new StatementCacheKeys(() => Promise.resolve(""));
+    const keys = new MysqlCurrentDbTracker(() => Promise.resolve(""));
     keys.argumentFor("query", query, values);
     return keys.argumentFor("execute", "SELECT 1") !== "SELECT 1";
   };

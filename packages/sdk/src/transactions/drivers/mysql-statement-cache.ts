@@ -49,7 +49,7 @@ function rawFragments(value: unknown, depth = 0): string[] {
 }
 
 /** Tracks the current database of one transaction. */
-export class StatementCacheKeys {
+export class MysqlCurrentDbTracker {
   readonly #readDatabase: () => Promise<string>;
   /**
    * The comment to prepend to prepared statements. It is empty while the transaction is in its initial database, and

@@ -1,19 +1,19 @@
 /** The driver for a `mysql2/promise` pool. */
 import type { MysqlPool } from "../database.ts";
-import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
+import type { SqlTxGuard, StatementOutcome } from "../statement-guard.ts";
 import {
   deepCopy,
-  type Driver,
-  forwardToCallback,
-  invokeMethod,
-  noopRelease,
+  type TxDriver,
+  promiseToCallback,
+  callMethodOf,
+  noopConnectionRelease,
   type AnyFunction,
-  pooledDriver,
+  pooledDbDriver,
   extractSqlText,
   promisifyCall,
-  withOverrides,
+  guardedDbHandle,
 } from "./driver.ts";
-import { StatementCacheKeys } from "./mysql-statement-cache.ts";
+import { MysqlCurrentDbTracker } from "./mysql-statement-cache.ts";
 
 export type MysqlConnection = {
   /** The underlying connection, which has the callback and stream API. */
@@ -26,8 +26,8 @@ export type MysqlConnection = {
 /** The SERVER_STATUS_IN_TRANS flag in the protocol's OK packet. */
 const IN_TRANSACTION = 1;
 
-export function mysqlDriver(pool: MysqlPool<MysqlConnection>): Driver<MysqlConnection> {
-  const adapter = pooledDriver<MysqlConnection>({
+export function mysqlDriver(pool: MysqlPool<MysqlConnection>): TxDriver<MysqlConnection> {
+  const adapter = pooledDbDriver<MysqlConnection>({
     take: () => pool.getConnection(),
     release: (connection, isBroken) => (isBroken ? connection.destroy() : connection.release()),
     query: (text, connection = pool as unknown as MysqlConnection) => queryRows(text, connection),
@@ -44,8 +44,8 @@ async function queryRows(sql: string, connection: MysqlConnection): Promise<read
   return (await connection.query({ sql, rowsAsArray: false, nestTables: false, typeCast: true }))[0];
 }
 
-function guard(connection: MysqlConnection, gate: StatementGuard): MysqlConnection {
-  const keys = new StatementCacheKeys(async () => {
+function guard(connection: MysqlConnection, gate: SqlTxGuard): MysqlConnection {
+  const keys = new MysqlCurrentDbTracker(async () => {
     const [row] = await queryRows("SELECT HEX(DATABASE()) AS name", connection);
     return (row as { readonly name: string }).name;
   });
@@ -54,15 +54,15 @@ function guard(connection: MysqlConnection, gate: StatementGuard): MysqlConnecti
 
 function guardPromises(
   connection: MysqlConnection,
-  gate: StatementGuard,
-  keys: StatementCacheKeys,
+  gate: SqlTxGuard,
+  keys: MysqlCurrentDbTracker,
 ): MysqlConnection {
   const kept = (input: unknown[]): unknown[] => (gate.isIdle ? input : input.map(deepCopy));
   const queued =
     (name: string): AnyFunction =>
     (...input) => {
       const [query, ...rest] = kept(input);
-      const send = (keyed: unknown): unknown => invokeMethod(connection, name, [keyed, ...rest]);
+      const send = (keyed: unknown): unknown => callMethodOf(connection, name, [keyed, ...rest]);
       return gate.run(() => keys.send(name, query, send, rest[0]), extractSqlText(query));
     };
   const prepare = async (...args: unknown[]): Promise<object> => {
@@ -72,12 +72,12 @@ function guardPromises(
       const values = kept(input);
       return gate.run(() => {
         keys.recordSend(sql);
-        return invokeMethod(statement, "execute", values);
+        return callMethodOf(statement, "execute", values);
       });
     };
-    return withOverrides(statement, gate, { execute, close: () => invokeMethod(statement, "close", []) });
+    return guardedDbHandle(statement, gate, { execute, close: () => callMethodOf(statement, "close", []) });
   };
-  return withOverrides(connection, gate, {
+  return guardedDbHandle(connection, gate, {
     ...controlMethods(gate),
     query: queued("query"),
     execute: queued("execute"),
@@ -88,7 +88,7 @@ function guardPromises(
   });
 }
 
-function guardCallbacks(promised: MysqlConnection, gate: StatementGuard, keys: StatementCacheKeys): object {
+function guardCallbacks(promised: MysqlConnection, gate: SqlTxGuard, keys: MysqlCurrentDbTracker): object {
   const { connection } = promised;
   const statement =
     (name: string): AnyFunction =>
@@ -98,8 +98,8 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGuard, keys: S
       if (typeof last === "function") {
         const rest = args.slice(0, -1).map(deepCopy);
         const send = (query: unknown): unknown =>
-          promisifyCall((done) => invokeMethod(connection, name, [query, ...rest.slice(1), done]));
-        return forwardToCallback(
+          promisifyCall((done) => callMethodOf(connection, name, [query, ...rest.slice(1), done]));
+        return promiseToCallback(
           last as AnyFunction,
           gate.run(() => keys.send(name, rest[0], send, rest[1]), sql),
         );
@@ -107,9 +107,9 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGuard, keys: S
       // A stream has to be returned synchronously, so it cannot be queued.
       gate.requireAllowed(sql);
       gate.recordStream();
-      return invokeMethod(connection, name, [keys.argumentFor(name, args[0], args[1]), ...args.slice(1)]);
+      return callMethodOf(connection, name, [keys.argumentFor(name, args[0], args[1]), ...args.slice(1)]);
     };
-  return withOverrides(connection, gate, {
+  return guardedDbHandle(connection, gate, {
     ...controlMethods(gate),
     query: statement("query"),
     execute: statement("execute"),
@@ -117,15 +117,15 @@ function guardCallbacks(promised: MysqlConnection, gate: StatementGuard, keys: S
   });
 }
 
-function controlMethods(gate: StatementGuard): object {
+function controlMethods(gate: SqlTxGuard): object {
   return {
     beginTransaction: () => gate.requireAllowed("START TRANSACTION"),
     commit: () => gate.requireAllowed("COMMIT"),
     rollback: () => gate.requireAllowed("ROLLBACK"),
     reset: () => gate.requireAllowed("ROLLBACK"),
     changeUser: () => gate.requireAllowed("ROLLBACK"),
-    release: noopRelease,
-    [Reflect.get(Symbol, "asyncDispose") as symbol]: noopRelease,
+    release: noopConnectionRelease,
+    [Reflect.get(Symbol, "asyncDispose") as symbol]: noopConnectionRelease,
   };
 }
 

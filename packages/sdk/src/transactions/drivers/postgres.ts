@@ -1,17 +1,17 @@
 /** The driver for a `pg` `Pool`. */
 import type { PgPool } from "../database.ts";
-import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
+import type { SqlTxGuard, StatementOutcome } from "../statement-guard.ts";
 import {
   deepCopy,
-  type Driver,
-  forwardToCallback,
-  invokeMethod,
-  noopRelease,
+  type TxDriver,
+  promiseToCallback,
+  callMethodOf,
+  noopConnectionRelease,
   type AnyFunction,
-  pooledDriver,
+  pooledDbDriver,
   extractSqlText,
   promisifyCall,
-  withOverrides,
+  guardedDbHandle,
 } from "./driver.ts";
 
 type PgResult = { readonly command?: string; readonly rows: readonly unknown[] };
@@ -53,8 +53,8 @@ function ignoreError(): void {
   // The error surfaces when the next statement is sent.
 }
 
-export function postgresDriver(pool: PgPool<PgClient>): Driver<PgClient> {
-  const adapter = pooledDriver<PgClient>({
+export function postgresDriver(pool: PgPool<PgClient>): TxDriver<PgClient> {
+  const adapter = pooledDbDriver<PgClient>({
     async take() {
       const client = await pool.connect();
       client.on("error", ignoreError);
@@ -76,8 +76,8 @@ export function postgresDriver(pool: PgPool<PgClient>): Driver<PgClient> {
   return { ...adapter, dialect: "postgres", confirmsCommit: true, guard, isOpenAfter };
 }
 
-function guard(client: PgClient, gate: StatementGuard): PgClient {
-  const send = (...args: unknown[]): unknown => invokeMethod(client, "query", args);
+function guard(client: PgClient, gate: SqlTxGuard): PgClient {
+  const send = (...args: unknown[]): unknown => callMethodOf(client, "query", args);
   const query = (...input: unknown[]): unknown => {
     const [first] = input;
     const args = gate.isIdle || isSubmittable(first) ? input : input.map(deepCopy);
@@ -91,16 +91,16 @@ function guard(client: PgClient, gate: StatementGuard): PgClient {
     }
     if (typeof last !== "function") return gate.run(() => send(...args), sql);
     const statement = (): Promise<unknown> => promisifyCall((done) => send(...args.slice(0, -1), done));
-    return forwardToCallback(last as AnyFunction, gate.run(statement, sql));
+    return promiseToCallback(last as AnyFunction, gate.run(statement, sql));
   };
-  return withOverrides(client, gate, { query, release: noopRelease });
+  return guardedDbHandle(client, gate, { query, release: noopConnectionRelease });
 }
 
 /**
  * Tracks a cursor or COPY. Its pending reads count as part of the transaction function's work. The cursor or COPY is closed
  * when the function ends, because it would otherwise block the connection.
  */
-function watch(query: Submittable, client: PgClient, gate: StatementGuard): void {
+function watch(query: Submittable, client: PgClient, gate: SqlTxGuard): void {
   const cursor = query.cursor ?? query;
   /**
    * For each pending read, a function that stops tracking it. These are needed because a cursor that was never submitted

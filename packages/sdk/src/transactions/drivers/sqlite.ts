@@ -1,14 +1,14 @@
 /** The driver for a `node:sqlite` `DatabaseSync`. */
 import type { SqliteDatabase } from "../database.ts";
-import { exclusiveMacrotask } from "../event-loop.ts";
-import type { StatementGuard, StatementOutcome } from "../statement-guard.ts";
-import { withOverrides, invokeMethod, type Driver, type AnyFunction } from "./driver.ts";
+import { awaitExclusiveMacrotask } from "../event-loop.ts";
+import type { SqlTxGuard, StatementOutcome } from "../statement-guard.ts";
+import { guardedDbHandle, callMethodOf, type TxDriver, type AnyFunction } from "./driver.ts";
 
 /** The methods of a prepared statement, and of a tag store, that execute SQL. */
 const EXECUTING = ["run", "get", "all", "iterate"];
 
 /** There is only one connection, so transactions and single statements are queued. Every SQLite transaction is serializable. */
-export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
+export function sqliteDriver(db: SqliteDatabase): TxDriver<SqliteDatabase> {
   let last: Promise<unknown> = Promise.resolve();
   const queued = <Result>(work: () => Result | Promise<Result>, before = last): Promise<Result> => {
     const done = before.then(() => {
@@ -35,7 +35,7 @@ export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
           if (readOnly) db.exec("PRAGMA query_only = OFF");
           if (db.isTransaction) db.exec("ROLLBACK");
         }
-      }, last.then(exclusiveMacrotask)),
+      }, last.then(awaitExclusiveMacrotask)),
     guard,
     isOpenAfter: () => db.isTransaction,
   };
@@ -45,7 +45,7 @@ export function sqliteDriver(db: SqliteDatabase): Driver<SqliteDatabase> {
  * Returns the guarded handle. Statements are synchronous, so they need no queue. Each one is checked, because a conflict
  * clause, a trigger or a full disk can end the transaction.
  */
-function guard(db: SqliteDatabase, gate: StatementGuard): SqliteDatabase {
+function guard(db: SqliteDatabase, gate: SqlTxGuard): SqliteDatabase {
   const checked = (execute: () => unknown, sql?: unknown): unknown => {
     // Check first, because the function may have ended the transaction by using the connection directly.
     if (!db.isTransaction) gate.endedBy({ value: undefined });
@@ -64,10 +64,10 @@ function guard(db: SqliteDatabase, gate: StatementGuard): SqliteDatabase {
     const executing =
       (name: string): AnyFunction =>
       (...args) => {
-        const result = checked(() => invokeMethod(statement, name, args), sql);
+        const result = checked(() => callMethodOf(statement, name, args), sql);
         return name === "iterate" ? guardIterator(result as object) : result;
       };
-    return withOverrides(
+    return guardedDbHandle(
       statement,
       gate,
       Object.fromEntries(EXECUTING.map((name) => [name, executing(name)])),
@@ -76,17 +76,17 @@ function guard(db: SqliteDatabase, gate: StatementGuard): SqliteDatabase {
   // Guard the iterator too, because the statement executes only when the first row is read.
   const guardIterator = (iterator: object): object => {
     // Close the iterator when the function ends. An unfinished statement would block this commit and all later ones.
-    gate.whenFunctionEnds(() => invokeMethod(iterator, "return", []));
+    gate.whenFunctionEnds(() => callMethodOf(iterator, "return", []));
     return Object.assign(Object.create(Object.getPrototypeOf([].values()) as object) as object, {
-      next: () => checked(() => invokeMethod(iterator, "next", [])),
-      return: () => invokeMethod(iterator, "return", []),
+      next: () => checked(() => callMethodOf(iterator, "next", [])),
+      return: () => callMethodOf(iterator, "return", []),
     });
   };
-  return withOverrides(db, gate, {
+  return guardedDbHandle(db, gate, {
     exec: (sql: string) => checked(() => db.exec(sql), sql),
     prepare: (...args: unknown[]) =>
-      guardStatement(checked(() => invokeMethod(db, "prepare", args)) as object, args[0]),
+      guardStatement(checked(() => callMethodOf(db, "prepare", args)) as object, args[0]),
     createTagStore: (...args: unknown[]) =>
-      guardStatement(checked(() => invokeMethod(db, "createTagStore", args)) as object),
+      guardStatement(checked(() => callMethodOf(db, "createTagStore", args)) as object),
   });
 }

@@ -1,34 +1,39 @@
 /** Generates the OpenAPI document for this server's implementation of Restate's admin API, from the route table. */
 
-import { documentedPath } from "../../base/index.ts";
+import { toOpenApiPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
-import { INVOCATION_CHANGES } from "./invocation-changes.ts";
-import { ERROR_REF, jsonContent, OPENAPI_SCHEMAS, type Schema } from "./openapi-schemas.ts";
-import type { ApiVersion } from "./request-context.ts";
+import { RESTATE_ACTIONS } from "./invocation-changes.ts";
+import {
+  ERROR_REF,
+  openApiJsonBody,
+  RESTATE_OPENAPI_SCHEMAS,
+  type OpenApiSchema,
+} from "./openapi-schemas.ts";
+import type { RestateApiVersion } from "./request-context.ts";
 
 /** The parameters and responses of a route. All errors have the same form. */
-export type RouteDescription = {
+export type OpenApiRouteSpec = {
   /** The name of the operation. */
   readonly id: string;
   readonly summary: string;
   readonly query?: ReadonlyArray<keyof typeof QUERY_PARAMETERS>;
-  /** A name in `OPENAPI_SCHEMAS`, or "bytes". */
+  /** A name in `RESTATE_OPENAPI_SCHEMAS`, or "bytes". */
   readonly body?: string;
   /** The response schema by status, or null for an empty response. If there are no entries, the route rejects every request. */
   readonly responses: Readonly<Record<number, string | null>>;
 };
 
-export type DescribedRoute = {
+export type OpenApiRoute = {
   readonly method: string;
   readonly pattern: string;
-  readonly about: RouteDescription;
+  readonly about: OpenApiRouteSpec;
 };
 
-type RoutesByTag = Readonly<Record<string, readonly DescribedRoute[]>>;
+type RoutesByTag = Readonly<Record<string, readonly OpenApiRoute[]>>;
 
-export type OpenApiOptions = {
+export type RestateOpenApiOptions = {
   readonly version: string;
-  readonly apiVersion: ApiVersion;
+  readonly apiVersion: RestateApiVersion;
   readonly needsToken: boolean;
 };
 
@@ -56,21 +61,21 @@ const QUERY_PARAMETERS = {
     description: "The index of the last journal entry to keep.",
     schema: { type: "integer", minimum: 0 },
   },
-} as const satisfies Record<string, { name?: string; description: string; schema: Schema }>;
+} as const satisfies Record<string, { name?: string; description: string; schema: OpenApiSchema }>;
 
 /** The schemas of path parameters. All other path parameters accept any string. */
-const PATH_PARAMETERS: Readonly<Record<string, Schema>> = {
-  change: { schema: { enum: INVOCATION_CHANGES } },
+const PATH_PARAMETERS: Readonly<Record<string, OpenApiSchema>> = {
+  change: { schema: { enum: RESTATE_ACTIONS } },
   direction: { schema: { enum: ["encode", "decode"] } },
   serde: { schema: { type: "string" }, description: "The name of the serde. It can contain slashes." },
 };
 
-export function adminOpenApi(byTag: RoutesByTag, options: OpenApiOptions): object {
+export function restateAdminOpenApi(byTag: RoutesByTag, options: RestateOpenApiOptions): object {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const [tag, routes] of Object.entries(byTag)) {
     for (const { method, pattern, about } of routes) {
       const operation = { tags: [tag], ...operationOf(pattern, about), operationId: about.id };
-      const path = documentedPath(pattern);
+      const path = toOpenApiPath(pattern);
       paths[path] = { ...paths[path], [method.toLowerCase()]: operation };
     }
   }
@@ -85,17 +90,17 @@ export function adminOpenApi(byTag: RoutesByTag, options: OpenApiOptions): objec
     ...(options.needsToken ? { security: [{ token: [] }] } : {}),
     paths,
     components: {
-      schemas: OPENAPI_SCHEMAS,
-      responses: { error: { description: "The request was rejected.", content: jsonContent("Error") } },
+      schemas: RESTATE_OPENAPI_SCHEMAS,
+      responses: { error: { description: "The request was rejected.", content: openApiJsonBody("Error") } },
       ...(options.needsToken ? { securitySchemes: { token: { type: "http", scheme: "bearer" } } } : {}),
     },
   };
 }
 
-function operationOf(pattern: string, { summary, query = [], body, responses }: RouteDescription): object {
+function operationOf(pattern: string, { summary, query = [], body, responses }: OpenApiRouteSpec): object {
   const inQuery = query.map((name) => ({ name, in: "query", required: false, ...QUERY_PARAMETERS[name] }));
   const parameters = [...pathParameters(pattern), ...inQuery];
-  const content = body === "bytes" ? { "*/*": {} } : body && jsonContent(body);
+  const content = body === "bytes" ? { "*/*": {} } : body && openApiJsonBody(body);
   const isOffered = Object.keys(responses).length > 0;
   const rejections = isOffered
     ? { "4XX": ERROR_REF, "5XX": ERROR_REF }
@@ -119,7 +124,7 @@ function pathParameters(pattern: string): object[] {
   }));
 }
 
-function responsesOf(responses: RouteDescription["responses"]): Record<string, object> {
+function responsesOf(responses: OpenApiRouteSpec["responses"]): Record<string, object> {
   const entries = Object.entries(responses).map(([status, response]) => {
     const isLater = status === "202";
     const description =
@@ -142,8 +147,8 @@ function contentOf(response: string | null): { content?: object } {
     case "bytes":
       return { content: { [JSON_TYPE]: {}, "application/octet-stream": {} } };
     case "table":
-      return { content: { ...jsonContent("Rows"), [ARROW_STREAM_TYPE]: {} } };
+      return { content: { ...openApiJsonBody("Rows"), [ARROW_STREAM_TYPE]: {} } };
     default:
-      return { content: jsonContent(response) };
+      return { content: openApiJsonBody(response) };
   }
 }

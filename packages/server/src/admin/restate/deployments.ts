@@ -12,54 +12,54 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  boolean,
+  asBoolean,
   readFields,
   required,
   text,
-  anyValue,
+  anyValueField,
   invalidRequest,
-  knownFields,
-  list,
+  looseObjectOf,
+  arrayOf,
   normalizeHeaders,
-  record,
+  recordOf,
 } from "../../base/index.ts";
-import { rejectionError } from "../../ingress/index.ts";
+import { rejectionToError } from "../../ingress/index.ts";
 import { allDeployments, requireDeployment } from "../operations/deployments/deployment-lookup.ts";
 import {
-  deploymentUsage,
-  proposeRemoval,
+  loadDeploymentUsage,
+  proposeUnregister,
   usageBeforeRemoval,
 } from "../operations/deployments/deployment-usage.ts";
-import { deploymentInfo, readUrl, requireHeaders } from "../operations/deployments/registration.ts";
+import { deploymentInfo, parseBaseUrl, requireValidHeaders } from "../operations/deployments/registration.ts";
 import {
   protocolVersionRange,
-  restateDeployment,
-  restateService,
+  toRestateDeployment,
+  toRestateService,
   restateServiceType,
   type ServiceRevision,
 } from "../operations/restate-views/service-view.ts";
-import { registerDeployment } from "../routes/deployments/deployments.ts";
-import { jsonBody, param, type AdminRoute, type AdminExchange } from "../routes/request-context.ts";
+import { registerDeploymentRoute } from "../routes/deployments/deployments.ts";
+import { jsonBody, pathParam, type AdminRoute, type AdminRequest } from "../routes/request-context.ts";
 import {
   asAdminRoute,
-  queryFlag,
-  readRequest,
-  type RestateExchange,
+  restateBooleanParam,
+  readRestateBody,
+  type RestateRequest,
   type RestateResponse,
 } from "./request-context.ts";
-import { RestateRefusal, messageWithHint, unsupportedError } from "./restate-errors.ts";
+import { RestateRefusal, messageWithHint, restateUnsupported } from "./restate-errors.ts";
 
-export function listRestateDeployments({ engine }: RestateExchange): RestateResponse {
-  return { body: { deployments: allDeployments(engine.tables).map(restateDeployment) } };
+export function listRestateDeployments({ engine }: RestateRequest): RestateResponse {
+  return { body: { deployments: allDeployments(engine.tables).map(toRestateDeployment) } };
 }
 
-export function getRestateDeployment(exchange: RestateExchange): RestateResponse {
+export function getRestateDeployment(exchange: RestateRequest): RestateResponse {
   const { tables } = exchange.engine;
-  const row = requireDeployment(tables, param(exchange, "id"));
-  return { body: { ...restateDeployment(row), services: deploymentServices(tables, row) } };
+  const row = requireDeployment(tables, pathParam(exchange, "id"));
+  return { body: { ...toRestateDeployment(row), services: restateServicesOf(tables, row) } };
 }
 
-export async function registerRestateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
+export async function registerRestateDeployment(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine, apiVersion } = exchange;
   const { tables } = engine;
   const input = readRegistration(exchange);
@@ -75,7 +75,7 @@ export async function registerRestateDeployment(exchange: RestateExchange): Prom
       const headers = input.headers ?? known?.headers ?? {};
       const found = await engine.discover(input.url, headers, { http11Only, isLambda });
       return async () => {
-        if (!input.breaking && !input.force) rejectChangedTypes(tables, found);
+        if (!input.breaking && !input.force) rejectServiceKindChanges(tables, found);
         const proposed = engine.propose({
           kind: "register-deployment",
           id: engine.deploymentId(),
@@ -92,12 +92,12 @@ export async function registerRestateDeployment(exchange: RestateExchange): Prom
       };
     },
   );
-  if (!outcome.ok) throw rejectionError(outcome, { url: input.url });
+  if (!outcome.ok) throw rejectionToError(outcome, { url: input.url });
   const id = outcome.detail?.id ?? "";
   const row = input.dryRun ? undefined : tables.deployments.get(id);
   const body = {
     id,
-    services: row === undefined ? dryRunServices(tables, manifest, id) : deploymentServices(tables, row),
+    services: row === undefined ? dryRunServices(tables, manifest, id) : restateServicesOf(tables, row),
     ...protocolVersionRange(manifest),
     sdk_version: manifest.sdk,
   };
@@ -107,36 +107,36 @@ export async function registerRestateDeployment(exchange: RestateExchange): Prom
   return { status, body, headers: ["location", `deployments/${id}`] };
 }
 
-export async function removeRestateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
+export async function removeRestateDeployment(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine } = exchange;
-  const { id } = requireDeployment(engine.tables, param(exchange, "id"));
-  const force = queryFlag(exchange, "force");
-  const outcome = await proposeRemoval(engine, await usageBeforeRemoval(engine, force), id, force);
-  if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id });
+  const { id } = requireDeployment(engine.tables, pathParam(exchange, "id"));
+  const force = restateBooleanParam(exchange, "force");
+  const outcome = await proposeUnregister(engine, await usageBeforeRemoval(engine, force), id, force);
+  if (!outcome.ok) throw rejectionToError(outcome, { deploymentId: id });
   return { status: 202 };
 }
 
-function readRegistration(exchange: RestateExchange) {
+function readRegistration(exchange: RestateRequest) {
   const shape = {
     uri: text,
     arn: text,
-    auth: anyValue,
-    additional_headers: record(text),
-    metadata: record(text),
-    use_http_11: boolean,
-    use_lambda: boolean,
-    force: boolean,
-    breaking: boolean,
-    dry_run: boolean,
+    auth: anyValueField,
+    additional_headers: recordOf(text),
+    metadata: recordOf(text),
+    use_http_11: asBoolean,
+    use_lambda: asBoolean,
+    force: asBoolean,
+    breaking: asBoolean,
+    dry_run: asBoolean,
   };
-  return readRequest(exchange, shape, (input) => {
-    if (input.arn !== undefined) throw unsupportedError("deployments on AWS Lambda");
-    if (input.auth !== undefined) throw unsupportedError('the field "auth" of a deployment');
+  return readRestateBody(exchange, shape, (input) => {
+    if (input.arn !== undefined) throw restateUnsupported("deployments on AWS Lambda");
+    if (input.auth !== undefined) throw restateUnsupported('the field "auth" of a deployment');
     const { additional_headers: headers, metadata } = input;
     return {
       // A query string in the URL is allowed, and is sent with every request.
-      url: readUrl(required(input.uri, "uri"), "uri", true),
-      headers: headers === undefined ? undefined : readHeaders(headers),
+      url: parseBaseUrl(required(input.uri, "uri"), "uri", true),
+      headers: headers === undefined ? undefined : parseDeploymentHeaders(headers),
       metadata: metadata === undefined ? undefined : Object.fromEntries(metadata),
       http11Only: input.use_http_11 ?? false,
       isLambda: input.use_lambda ?? false,
@@ -147,12 +147,12 @@ function readRegistration(exchange: RestateExchange) {
   });
 }
 
-export function readHeaders(input: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
-  requireHeaders(input, "additional_headers");
+export function parseDeploymentHeaders(input: ReadonlyMap<string, string>): Readonly<Record<string, string>> {
+  requireValidHeaders(input, "additional_headers");
   return normalizeHeaders(input);
 }
 
-export function rejectChangedTypes(tables: Tables, manifest: EndpointManifest): void {
+export function rejectServiceKindChanges(tables: Tables, manifest: EndpointManifest): void {
   for (const { name, kind } of manifest.services) {
     const known = tables.service(name)?.manifest.kind;
     if (known === undefined || known === kind) continue;
@@ -161,8 +161,8 @@ export function rejectChangedTypes(tables: Tables, manifest: EndpointManifest): 
   }
 }
 
-export function deploymentServices(tables: Tables, row: Readonly<DeploymentRow>): unknown[] {
-  return row.manifest.services.map((manifest) => restateService(tables, revisionOf(tables, row, manifest)));
+export function restateServicesOf(tables: Tables, row: Readonly<DeploymentRow>): unknown[] {
+  return row.manifest.services.map((manifest) => toRestateService(tables, revisionOf(tables, row, manifest)));
 }
 
 /**
@@ -184,7 +184,7 @@ function dryRunServices(tables: Tables, manifest: EndpointManifest, deployment: 
   const usesRestateSdk = isRestateEndpoint(manifest);
   return manifest.services.map((service) => {
     const revision = (tables.service(service.name)?.revision ?? 0) + 1;
-    return restateService(tables, { manifest: service, deployment, revision, usesRestateSdk });
+    return toRestateService(tables, { manifest: service, deployment, revision, usesRestateSdk });
   });
 }
 
@@ -195,7 +195,7 @@ const REMOVED_MAX = 1_000;
 /** The number of removals proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
 
-const readRemoval = knownFields({ deployment_ids: list(text), force: boolean });
+const readRemoval = looseObjectOf({ deployment_ids: arrayOf(text), force: asBoolean });
 
 type Failed = {
   readonly deployment_id: string;
@@ -203,7 +203,7 @@ type Failed = {
   readonly error: string;
 };
 
-export async function removeDeployments(exchange: RestateExchange): Promise<RestateResponse> {
+export async function removeRestateDeployments(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine } = exchange;
   // This route returns 400 for an invalid body, whereas the other Restate routes return 422.
   const { deployment_ids: input, force = false } = readRemoval(jsonBody(exchange), "");
@@ -219,7 +219,7 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
   const use = await usageBeforeRemoval(engine, force);
   for (let at = 0; at < unique.length; at += SLICE) {
     const slice = unique.slice(at, at + SLICE);
-    const outcomes = await Promise.all(slice.map((id) => proposeRemoval(engine, use, id, force)));
+    const outcomes = await Promise.all(slice.map((id) => proposeUnregister(engine, use, id, force)));
     for (const [index, outcome] of outcomes.entries()) {
       if (outcome.ok) continue;
       const id = slice[index] ?? "";
@@ -227,7 +227,7 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
       failed.push({
         deployment_id: id,
         reason,
-        error: messageWithHint(rejectionError(outcome, { deploymentId: id })),
+        error: messageWithHint(rejectionToError(outcome, { deploymentId: id })),
       });
     }
     await nextTurn();
@@ -241,31 +241,35 @@ export async function removeDeployments(exchange: RestateExchange): Promise<Rest
 
 const UPDATE_FIELDS = {
   uri: text,
-  additional_headers: record(text),
-  use_http_11: boolean,
-  use_lambda: boolean,
-  overwrite: boolean,
-  dry_run: boolean,
+  additional_headers: recordOf(text),
+  use_http_11: asBoolean,
+  use_lambda: asBoolean,
+  overwrite: asBoolean,
+  dry_run: asBoolean,
 };
 
-export async function updateDeployment(exchange: RestateExchange): Promise<RestateResponse> {
+export async function updateRestateDeployment(exchange: RestateRequest): Promise<RestateResponse> {
   const { tables } = exchange.engine;
-  const { id } = requireMovable(tables, param(exchange, "id"));
-  const update = readRequest(exchange, UPDATE_FIELDS, ({ uri, additional_headers: headers, ...input }) => ({
-    url: uri === undefined ? undefined : readUrl(uri, "uri", true),
-    headers: headers === undefined ? undefined : readHeaders(headers),
-    http11Only: input.use_http_11,
-    isLambda: input.use_lambda,
-    isOverwriting: input.overwrite,
-    isDryRun: input.dry_run,
-  }));
-  const row = await changeDeployment(exchange, id, update);
-  return { body: { ...restateDeployment(row), services: deploymentServices(tables, row) } };
+  const { id } = requireMovable(tables, pathParam(exchange, "id"));
+  const update = readRestateBody(
+    exchange,
+    UPDATE_FIELDS,
+    ({ uri, additional_headers: headers, ...input }) => ({
+      url: uri === undefined ? undefined : parseBaseUrl(uri, "uri", true),
+      headers: headers === undefined ? undefined : parseDeploymentHeaders(headers),
+      http11Only: input.use_http_11,
+      isLambda: input.use_lambda,
+      isOverwriting: input.overwrite,
+      isDryRun: input.dry_run,
+    }),
+  );
+  const row = await applyRestateDeploymentPatch(exchange, id, update);
+  return { body: { ...toRestateDeployment(row), services: restateServicesOf(tables, row) } };
 }
 
 /** Updates the deployment and returns the new row. A dry run returns the row without storing it. */
-export async function changeDeployment(
-  { engine, deployments }: Pick<AdminExchange, "engine" | "deployments">,
+export async function applyRestateDeploymentPatch(
+  { engine, deployments }: Pick<AdminRequest, "engine" | "deployments">,
   idOrPrefix: string,
   input: DeploymentUpdate,
 ): Promise<Readonly<DeploymentRow>> {
@@ -284,10 +288,10 @@ export async function changeDeployment(
       // The services stay as registered, but the protocol is taken from the endpoint's response.
       const manifest = isOverwriting ? found : { ...found, services: row.manifest.services };
       return async () => {
-        if (isOverwriting) rejectChangedTypes(tables, found);
+        if (isOverwriting) rejectServiceKindChanges(tables, found);
         if (input.isDryRun === true) return { ...row, url, headers, manifest };
         const outcome = await engine.propose({ kind: "update-deployment", id, url, headers, manifest });
-        if (!outcome.ok) throw rejectionError(outcome, { deploymentId: id, url });
+        if (!outcome.ok) throw rejectionToError(outcome, { deploymentId: id, url });
         return requireDeployment(tables, id);
       };
     },
@@ -340,30 +344,33 @@ function rejectLostHandlers({ id, manifest }: Readonly<DeploymentRow>, found: En
 // Without a version in the path, the body determines whether Holdfast's or Restate's API applies.
 
 const registerViaRestate = asAdminRoute(registerRestateDeployment);
-const updateViaRestate = asAdminRoute(updateDeployment);
+const updateViaRestate = asAdminRoute(updateRestateDeployment);
 
 /** Holdfast requests have "url". Restate requests have "uri" or "arn". */
-export const registerInEitherApi: AdminRoute = (exchange) => {
+export const dualApiRegisterRoute: AdminRoute = (exchange) => {
   const input = jsonBody(exchange);
   const isRestates =
     typeof input === "object" && input !== null && !("url" in input) && ("uri" in input || "arn" in input);
-  return isRestates ? registerViaRestate(exchange) : registerDeployment(exchange);
+  return isRestates ? registerViaRestate(exchange) : registerDeploymentRoute(exchange);
 };
 
 /**
  * Updates a deployment through either API. A Holdfast request has "url" and changes the deployment's address, which lets
  * invocations resume if they cannot continue at the old address.
  */
-export const updateInEitherApi: AdminRoute = async (exchange) => {
+export const patchDeploymentRoute: AdminRoute = async (exchange) => {
   const body = jsonBody(exchange);
   if (typeof body !== "object" || body === null || !("url" in body)) return updateViaRestate(exchange);
-  const input = readFields(body, { url: text, dryRun: boolean });
-  const url = readUrl(required(input.url, "url"));
+  const input = readFields(body, { url: text, dryRun: asBoolean });
+  const url = parseBaseUrl(required(input.url, "url"));
   const { dryRun = false } = input;
-  const use = await deploymentUsage(exchange.engine);
+  const use = await loadDeploymentUsage(exchange.engine);
   if (dryRun) use.requireComplete();
   try {
-    const row = await changeDeployment(exchange, param(exchange, "id"), { url, isDryRun: dryRun });
+    const row = await applyRestateDeploymentPatch(exchange, pathParam(exchange, "id"), {
+      url,
+      isDryRun: dryRun,
+    });
     return { body: { ...deploymentInfo(use, row), ...(dryRun ? { dryRun } : {}) } };
   } catch (error) {
     if (!(error instanceof RestateRefusal)) throw error;

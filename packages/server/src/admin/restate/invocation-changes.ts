@@ -4,13 +4,13 @@ import type { Invocation, PausableWork } from "@holdfast/engine";
 import { HoldfastError, isCommandType, parseInvocationId, type InvocationAction } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
-import { performAction } from "../operations/actions/invocation-actions.ts";
+import { runCallAction } from "../operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../operations/invocations/action-request.ts";
-import { readJournal, withPauses } from "../operations/journal/cooperative-work.ts";
+import { readJournal, runYielding } from "../operations/journal/cooperative-work.ts";
 import type { RestartOptions } from "../operations/restart/perform-restart.ts";
 import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 
-export const INVOCATION_CHANGES = [
+export const RESTATE_ACTIONS = [
   "cancel",
   "kill",
   "purge",
@@ -19,16 +19,16 @@ export const INVOCATION_CHANGES = [
   "resume",
   "restart-as-new",
 ] as const;
-export type InvocationChange = (typeof INVOCATION_CHANGES)[number];
+export type RestateInvocationAction = (typeof RESTATE_ACTIONS)[number];
 
-export type ChangeOptions = {
+export type RestateActionOptions = {
   /** For resume and restart-as-new: "keep", "latest" or a deployment id. */
   readonly deployment?: string | undefined;
   /** For restart-as-new: the last journal entry to keep. */
   readonly from?: number | undefined;
 };
 
-export type ChangeResult = {
+export type RestateActionResult = {
   /** True if the change has only been requested, and takes effect later. */
   readonly isPending: boolean;
   readonly newInvocationId?: string;
@@ -43,7 +43,7 @@ const SPELLED_OTHERWISE: ReadonlyMap<string, string> = new Map([
 ]);
 
 /** The Holdfast action that corresponds to each change. */
-export const CHANGE_ACTIONS: Readonly<Record<InvocationChange, InvocationAction>> = {
+export const RESTATE_TO_HOLDFAST_ACTIONS: Readonly<Record<RestateInvocationAction, InvocationAction>> = {
   cancel: "cancel",
   kill: "kill",
   purge: "purge",
@@ -62,19 +62,19 @@ export function invocationById(engine: EngineAccess, id: string): Readonly<Invoc
   return row;
 }
 
-export async function changeInvocation(
+export async function runRestateAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  change: InvocationChange,
-  options: ChangeOptions = {},
+  change: RestateInvocationAction,
+  options: RestateActionOptions = {},
   whyExcluded?: RestartOptions["whyExcluded"],
-): Promise<ChangeResult> {
+): Promise<RestateActionResult> {
   try {
     const { from = 0 } = options;
     const isPrefix = change === "restart-as-new" && from > 0;
-    const fromCommand = isPrefix ? await withPauses(engine, () => toCommandIndex(engine, row.id, from)) : 0;
+    const fromCommand = isPrefix ? await runYielding(engine, () => toCommandIndex(engine, row.id, from)) : 0;
     const request = requestOf(change, options, fromCommand);
-    const { outcome, newInvocationId, reason } = await performAction(
+    const { outcome, newInvocationId, reason } = await runCallAction(
       engine,
       row,
       request,
@@ -92,11 +92,11 @@ export async function changeInvocation(
 }
 
 function requestOf(
-  change: InvocationChange,
-  { deployment }: ChangeOptions,
+  change: RestateInvocationAction,
+  { deployment }: RestateActionOptions,
   fromCommand: number,
 ): ActionRequest {
-  const action = CHANGE_ACTIONS[change];
+  const action = RESTATE_TO_HOLDFAST_ACTIONS[change];
   if (action === "purge") return { action, journalOnly: change === "purge-journal" };
   const on = deployment === undefined ? {} : { deployment: SPELLED_OTHERWISE.get(deployment) ?? deployment };
   if (action === "restart") return { action, fromCommand, ...on };
@@ -121,7 +121,7 @@ function* toCommandIndex(engine: EngineAccess, id: string, from: number): Pausab
 }
 
 /** Converts errors that have a different status in Restate. */
-function toRestateError(change: InvocationChange, error: unknown): unknown {
+function toRestateError(change: RestateInvocationAction, error: unknown): unknown {
   if (!(error instanceof HoldfastError)) return error;
   const isIneligible = error.code === "handler-not-found" || error.code === "deployment-id-invalid";
   if (error.code === "invocation-not-started" && change === "pause")

@@ -4,31 +4,31 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { invalidRequest, list, pathNotFound, required, text } from "../../base/index.ts";
+import { invalidRequest, arrayOf, pathNotFound, required, text } from "../../base/index.ts";
 import {
-  callOwner,
+  rpcToOwner,
   type EngineAccess,
-  groupByOwner,
-  LONG_TIMEOUT,
-  PING,
-  type Procedure,
-  SHORT_TIMEOUT,
+  groupByPartition,
+  LONG_RPC_TIMEOUT,
+  PING_RPC,
+  type Rpc,
+  SHORT_RPC_TIMEOUT,
 } from "../../runtime/index.ts";
-import type { Operator } from "../operations/access/operator-auth.ts";
-import { currentExclusionReason, planBulk } from "../operations/bulk/bulk-plan.ts";
+import type { OperatorInfo } from "../operations/access/operator-auth.ts";
+import { currentExclusionReason, planBulkAction } from "../operations/bulk/bulk-plan.ts";
 import { loadCallGraph } from "../operations/bulk/call-graph.ts";
-import { param, queryCount, queryText } from "../routes/request-context.ts";
+import { pathParam, countParam, queryParam } from "../routes/request-context.ts";
 import {
-  CHANGE_ACTIONS,
-  changeInvocation,
-  type ChangeOptions,
+  RESTATE_TO_HOLDFAST_ACTIONS,
+  runRestateAction,
+  type RestateActionOptions,
   invocationById,
-  type InvocationChange,
-  INVOCATION_CHANGES,
+  type RestateInvocationAction,
+  RESTATE_ACTIONS,
 } from "./invocation-changes.ts";
 import {
-  readRequest,
-  type RestateExchange,
+  readRestateBody,
+  type RestateRequest,
   type RestateResponse,
   type RestateRoute,
 } from "./request-context.ts";
@@ -38,7 +38,7 @@ import { messageWithHint, RestateRefusal } from "./restate-errors.ts";
 const BATCH_MAX = 1_000;
 /** The number of changes proposed at a time, so that other requests are served in between. */
 const SLICE = 50;
-const MODES: readonly InvocationChange[] = ["cancel", "kill", "purge"];
+const MODES: readonly RestateInvocationAction[] = ["cancel", "kill", "purge"];
 
 const ALONE = "To restart it anyway, use PATCH /invocations/{id}/restart-as-new";
 const RESTART_RULES = { repeat: false, keepsSends: false };
@@ -57,23 +57,23 @@ function isFailed(result: Changed): result is Failed {
 }
 
 /** `DELETE /invocations/{id}?mode=`, the legacy way to cancel, kill or purge an invocation. */
-export async function deleteInvocation(exchange: RestateExchange): Promise<RestateResponse> {
+export async function restateDeleteInvocationRoute(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine } = exchange;
-  const mode = (queryText(exchange, "mode") ?? "Cancel").toLowerCase();
+  const mode = (queryParam(exchange, "mode") ?? "Cancel").toLowerCase();
   const change = MODES.find((each) => each === mode);
   if (change === undefined) throw invalidRequest('"mode" must be Cancel, Kill or Purge', { field: "mode" });
-  await changeInvocation(engine, invocationById(engine, param(exchange, "id")), change);
+  await runRestateAction(engine, invocationById(engine, pathParam(exchange, "id")), change);
   return { status: 202 };
 }
 
 /** `PATCH /invocations/{id}/{change}`, with all parameters in the path and the query string. */
-export function patchInvocationRoute(change: InvocationChange): RestateRoute {
+export function restatePatchCallRoute(change: RestateInvocationAction): RestateRoute {
   return async (exchange) => {
     const { engine } = exchange;
-    const row = invocationById(engine, param(exchange, "id"));
-    const { isPending, newInvocationId } = await changeInvocation(engine, row, change, {
-      deployment: queryText(exchange, "deployment"),
-      from: queryCount(queryText(exchange, "from"), "from", 0, Infinity),
+    const row = invocationById(engine, pathParam(exchange, "id"));
+    const { isPending, newInvocationId } = await runRestateAction(engine, row, change, {
+      deployment: queryParam(exchange, "deployment"),
+      from: countParam(queryParam(exchange, "from"), "from", 0, Infinity),
     });
     return {
       status: isPending ? 202 : 200,
@@ -86,13 +86,13 @@ export function patchInvocationRoute(change: InvocationChange): RestateRoute {
  * Changes each invocation separately, so that one rejection does not affect the others. To avoid duplicate work, it skips a
  * callee if the change propagates to it from its caller, or if its restarted caller will call it again.
  */
-export async function changeInvocations(exchange: RestateExchange): Promise<RestateResponse> {
-  const name = param(exchange, "change");
-  const change = INVOCATION_CHANGES.find((each) => each === name);
+export async function restateBulkRoute(exchange: RestateRequest): Promise<RestateResponse> {
+  const name = pathParam(exchange, "change");
+  const change = RESTATE_ACTIONS.find((each) => each === name);
   if (change === undefined) throw pathNotFound(["internal", "invocations_batch_operations", name]);
-  const { ids, options } = readRequest(
+  const { ids, options } = readRestateBody(
     exchange,
-    { invocation_ids: list(text), deployment: text },
+    { invocation_ids: arrayOf(text), deployment: text },
     (input) => ({
       ids: required(input.invocation_ids, "invocation_ids"),
       options: { deployment: input.deployment },
@@ -110,12 +110,12 @@ export async function changeInvocations(exchange: RestateExchange): Promise<Rest
 
 type ChangeRequest = {
   readonly ids: readonly string[];
-  readonly change: InvocationChange;
-  readonly options: ChangeOptions;
-  readonly operator: Operator;
+  readonly change: RestateInvocationAction;
+  readonly options: RestateActionOptions;
+  readonly operator: OperatorInfo;
 };
 
-export const CHANGE_INVOCATIONS: Procedure<ChangeRequest, ReadonlyMap<string, Changed>> = {
+export const RESTATE_BULK_ACTION_RPC: Rpc<ChangeRequest, ReadonlyMap<string, Changed>> = {
   name: "admin.change",
   /** Proposes the changes in order and in one tick, so that stopping a key's holder does not start the next invocation. */
   async run(engine, { ids, change, options }) {
@@ -126,30 +126,35 @@ export const CHANGE_INVOCATIONS: Procedure<ChangeRequest, ReadonlyMap<string, Ch
 };
 
 async function changeAll(
-  { engine, operator }: RestateExchange,
+  { engine, operator }: RestateRequest,
   ids: readonly string[],
-  change: InvocationChange,
-  options: ChangeOptions,
+  change: RestateInvocationAction,
+  options: RestateActionOptions,
 ): Promise<ReadonlyMap<string, Changed>> {
   const results = new Map<string, Changed>();
   // Include cancelled invocations, because the request lists each id explicitly.
-  const rules = { ...RESTART_RULES, engine, action: CHANGE_ACTIONS[change], includeCancelled: true };
+  const rules = {
+    ...RESTART_RULES,
+    engine,
+    action: RESTATE_TO_HOLDFAST_ACTIONS[change],
+    includeCancelled: true,
+  };
   const graph = await loadCallGraph(new Set(ids), rules, true);
   const createdAt = (id: string): number => graph.node(id)?.createdAt ?? 0;
   const changeAtOwner = async (own: readonly string[]): Promise<void> => {
     const [first = ""] = own;
-    await callOwner(engine, first, PING, undefined, SHORT_TIMEOUT);
-    const changed = await callOwner(
+    await rpcToOwner(engine, first, PING_RPC, undefined, SHORT_RPC_TIMEOUT);
+    const changed = await rpcToOwner(
       engine,
       first,
-      CHANGE_INVOCATIONS,
+      RESTATE_BULK_ACTION_RPC,
       { ids: own, change, options, operator },
-      LONG_TIMEOUT,
+      LONG_RPC_TIMEOUT,
     );
     for (const [id, result] of changed) results.set(id, result);
   };
   let planned = 0;
-  const plan = await planBulk(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), graph, {
+  const plan = await planBulkAction(new Set(ids.toSorted((a, b) => createdAt(a) - createdAt(b))), graph, {
     ...rules,
     // Rejections are handled per invocation, when it is changed.
     isRefused: () => Promise.resolve(false),
@@ -161,7 +166,7 @@ async function changeAll(
   const changeEach = async (some: readonly string[]): Promise<void> => {
     for (let at = 0; at < some.length; at += size) {
       const slice = some.slice(at, at + size);
-      await Promise.all(groupByOwner(engine, slice).map(changeAtOwner));
+      await Promise.all(groupByPartition(engine, slice).map(changeAtOwner));
       await nextTurn();
     }
   };
@@ -175,12 +180,12 @@ async function changeAll(
 async function changeOne(
   engine: EngineAccess,
   id: string,
-  change: InvocationChange,
-  options: ChangeOptions,
+  change: RestateInvocationAction,
+  options: RestateActionOptions,
 ): Promise<Changed> {
   try {
     const row = invocationById(engine, id);
-    const { newInvocationId, skipped } = await changeInvocation(engine, row, change, options, () =>
+    const { newInvocationId, skipped } = await runRestateAction(engine, row, change, options, () =>
       currentExclusionReason(engine, id, RESTART_RULES),
     );
     if (skipped !== undefined) return skippedResult(id, skipped);

@@ -4,44 +4,48 @@ import type { LimitRule, LimitRuleChange } from "@holdfast/engine";
 import { CONCURRENCY_MAX } from "@holdfast/protocol";
 
 import {
-  boolean,
-  count,
+  asBoolean,
+  asCount,
   invalidRequest,
   oneOf,
   required,
   type FieldParser,
   type ParsedFields,
-  knownFields,
+  looseObjectOf,
 } from "../../base/index.ts";
 import { ANY_RULE_VERSION, changeRules } from "../../runtime/index.ts";
-import { descriptionField, patternField, putLimitRule } from "../routes/configuration/limit-rules.ts";
+import {
+  parseRuleDescription,
+  limitPatternField,
+  putLimitRule,
+} from "../routes/configuration/limit-rules.ts";
 import { jsonBody, type AdminRoute } from "../routes/request-context.ts";
-import { asAdminRoute, readItems, type RestateExchange, type RestateResponse } from "./request-context.ts";
+import { asAdminRoute, readBodyList, type RestateRequest, type RestateResponse } from "./request-context.ts";
 
 const NO_RULE = 0;
 
 const concurrency: FieldParser<number> = (value, path) => {
-  const limit = count(value, path);
+  const limit = asCount(value, path);
   if (limit >= 1 && limit <= CONCURRENCY_MAX) return limit;
   throw invalidRequest(`"${path}" must be an integer between 1 and ${CONCURRENCY_MAX}`, { field: path });
 };
 
 const version: FieldParser<number> = (value, path) => {
-  const input = count(value, path);
+  const input = asCount(value, path);
   if (input > 0) return input;
   throw invalidRequest(`"${path}" must be a positive integer`, { field: path });
 };
 
 const RULE_FIELDS = {
-  pattern: patternField,
-  limits: knownFields({ concurrency }),
-  description: descriptionField,
-  disabled: boolean,
-  precondition: knownFields({ type: oneOf("none", "matches", "does_not_exist"), version }),
+  pattern: limitPatternField,
+  limits: looseObjectOf({ concurrency }),
+  description: parseRuleDescription,
+  disabled: asBoolean,
+  precondition: looseObjectOf({ type: oneOf("none", "matches", "does_not_exist"), version }),
 };
 
-export async function upsertRules(exchange: RestateExchange): Promise<RestateResponse> {
-  const changes = readItems(exchange, RULE_FIELDS, changeOf);
+export async function upsertRestateLimitRules(exchange: RestateRequest): Promise<RestateResponse> {
+  const changes = readBodyList(exchange, RULE_FIELDS, changeOf);
   if (changes.length === 0) return { body: [] };
   const rules = await changeRules(exchange.engine, changes);
   // If the request contains the same pattern twice, the last rule wins and is returned for both items.
@@ -49,10 +53,10 @@ export async function upsertRules(exchange: RestateExchange): Promise<RestateRes
   return { body: changes.map((change) => now.get(change.pattern)) };
 }
 
-export async function deleteRules(exchange: RestateExchange): Promise<RestateResponse> {
-  const changes = readItems(
+export async function deleteRestateLimitRules(exchange: RestateRequest): Promise<RestateResponse> {
+  const changes = readBodyList(
     exchange,
-    { pattern: patternField, expected_version: version },
+    { pattern: limitPatternField, expected_version: version },
     (input, path) => ({
       pattern: required(input.pattern, `${path}.pattern`),
       rule: undefined,
@@ -64,10 +68,10 @@ export async function deleteRules(exchange: RestateExchange): Promise<RestateRes
   return { body: removed.map((rule) => rule.pattern) };
 }
 
-const asRestates = asAdminRoute(upsertRules);
+const asRestates = asAdminRoute(upsertRestateLimitRules);
 
 /** `PUT /limits/rules` without a version in the path. Holdfast's API takes one rule, and Restate's takes a list. */
-export const putRulesInEitherApi: AdminRoute = (exchange) =>
+export const unversionedPutLimitsRoute: AdminRoute = (exchange) =>
   Array.isArray(jsonBody(exchange)) ? asRestates(exchange) : putLimitRule(exchange);
 
 function changeOf(input: ParsedFields<typeof RULE_FIELDS>, path: string): LimitRuleChange {

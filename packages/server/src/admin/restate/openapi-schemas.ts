@@ -1,25 +1,28 @@
 /** JSON Schemas for the requests and responses of Restate's admin API. Tests check real responses against them. */
 
-export type Schema = Readonly<Record<string, unknown>>;
-type Properties = Readonly<Record<string, Schema>>;
+export type OpenApiSchema = Readonly<Record<string, unknown>>;
+type Properties = Readonly<Record<string, OpenApiSchema>>;
 
-export const text: Schema = { type: "string" };
-const flag: Schema = { type: "boolean" };
-const count: Schema = { type: "integer", minimum: 0 };
-const anything: Schema = {};
-export const stringMap: Schema = { type: "object", additionalProperties: text };
-export const instant: Schema = { type: "string", format: "date-time" };
-const duration: Schema = { type: "string", description: "A duration, such as 1d, 90s, 1h 30m or PT1H30M." };
+export const text: OpenApiSchema = { type: "string" };
+const flag: OpenApiSchema = { type: "boolean" };
+const count: OpenApiSchema = { type: "integer", minimum: 0 };
+const anything: OpenApiSchema = {};
+export const stringMap: OpenApiSchema = { type: "object", additionalProperties: text };
+export const instant: OpenApiSchema = { type: "string", format: "date-time" };
+const duration: OpenApiSchema = {
+  type: "string",
+  description: "A duration, such as 1d, 90s, 1h 30m or PT1H30M.",
+};
 
-function listOf(items: Schema): Schema {
+function listOf(items: OpenApiSchema): OpenApiSchema {
   return { type: "array", items };
 }
 
-export function oneOf(...values: readonly string[]): Schema {
+export function oneOf(...values: readonly string[]): OpenApiSchema {
   return { type: "string", enum: values };
 }
 
-export function object(required: Properties, optional: Properties = {}): Schema {
+export function object(required: Properties, optional: Properties = {}): OpenApiSchema {
   const names = Object.keys(required);
   return {
     type: "object",
@@ -28,13 +31,13 @@ export function object(required: Properties, optional: Properties = {}): Schema 
   };
 }
 
-export function ref(name: string): Schema {
+export function ref(name: string): OpenApiSchema {
   return { $ref: `#/components/schemas/${name}` };
 }
 
-export const ERROR_REF: Schema = { $ref: "#/components/responses/error" };
+export const ERROR_REF: OpenApiSchema = { $ref: "#/components/responses/error" };
 
-export function jsonContent(schema: string): object {
+export function openApiJsonBody(schema: string): object {
   return { "application/json": { schema: ref(schema) } };
 }
 
@@ -74,12 +77,12 @@ const describedOptions: Properties = {
   workflow_completion_retention: duration,
 };
 
-const rulePattern: Schema = {
+const rulePattern: OpenApiSchema = {
   ...text,
   description: 'A pattern of the form s, s/a or s/a/b. "*" matches any single segment.',
 };
-const ruleVersion: Schema = { type: "integer", minimum: 1 };
-const ruleLimits: Schema = object(
+const ruleVersion: OpenApiSchema = { type: "integer", minimum: 1 };
+const ruleLimits: OpenApiSchema = object(
   {},
   { concurrency: { type: "integer", minimum: 1, description: "Unlimited if omitted." } },
 );
@@ -107,7 +110,7 @@ const kafkaCluster = object(
   { subscriptions: listOf(subscription) },
 );
 
-export const OPENAPI_SCHEMAS: Properties = {
+export const RESTATE_OPENAPI_SCHEMAS: Properties = {
   Error: object(
     { message: text },
     {

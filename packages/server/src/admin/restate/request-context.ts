@@ -5,23 +5,23 @@ import { HoldfastError, parseDuration } from "@holdfast/protocol";
 import {
   type FieldParser,
   invalidRequest,
-  knownFields,
-  list,
+  looseObjectOf,
+  arrayOf,
   type ParsedFields,
   sendBytes,
   sendEmpty,
   sendJson,
   text,
 } from "../../base/index.ts";
-import { type AdminExchange, type AdminRoute, jsonBody, queryText } from "../routes/request-context.ts";
+import { type AdminRequest, type AdminRoute, jsonBody, queryParam } from "../routes/request-context.ts";
 import { messageWithHint, RestateRefusal, sendRestateError } from "./restate-errors.ts";
 
 /** The supported versions of Restate's admin API. An unversioned path uses the newest. */
-export const API_VERSIONS = [2, 3, 4, 5] as const;
-export type ApiVersion = (typeof API_VERSIONS)[number];
-export const NEWEST_API_VERSION: ApiVersion = 5;
+export const RESTATE_API_VERSIONS = [2, 3, 4, 5] as const;
+export type RestateApiVersion = (typeof RESTATE_API_VERSIONS)[number];
+export const RESTATE_API_LATEST: RestateApiVersion = 5;
 
-export type RestateExchange = AdminExchange & { readonly apiVersion: ApiVersion };
+export type RestateRequest = AdminRequest & { readonly apiVersion: RestateApiVersion };
 
 export type RestateResponse =
   | {
@@ -32,10 +32,13 @@ export type RestateResponse =
     }
   | { readonly bytes: Uint8Array; readonly contentType: string };
 
-export type RestateRoute = (exchange: RestateExchange) => RestateResponse | Promise<RestateResponse>;
+export type RestateRoute = (exchange: RestateRequest) => RestateResponse | Promise<RestateResponse>;
 
 /** Adapts a Restate route to Holdfast's route type. The adapted route writes its own responses and errors. */
-export function asAdminRoute(route: RestateRoute, apiVersion: ApiVersion = NEWEST_API_VERSION): AdminRoute {
+export function asAdminRoute(
+  route: RestateRoute,
+  apiVersion: RestateApiVersion = RESTATE_API_LATEST,
+): AdminRoute {
   return async (exchange) => {
     const { res, onInternalError, onRejected } = exchange;
     try {
@@ -57,13 +60,13 @@ export function asAdminRoute(route: RestateRoute, apiVersion: ApiVersion = NEWES
 }
 
 /** Splits "/v3/services" into version 3 and "/services". Returns undefined if the path has no version. */
-export function versionedPath(
+export function splitApiVersionFromPath(
   segments: readonly string[],
-): { readonly apiVersion: ApiVersion | undefined; readonly segments: readonly string[] } | undefined {
+): { readonly apiVersion: RestateApiVersion | undefined; readonly segments: readonly string[] } | undefined {
   const [first = "", ...rest] = segments;
   const [, digits] = /^v(\d{1,3})$/.exec(first) ?? [];
   if (digits === undefined) return undefined;
-  return { apiVersion: API_VERSIONS.find((version) => version === Number(digits)), segments: rest };
+  return { apiVersion: RESTATE_API_VERSIONS.find((version) => version === Number(digits)), segments: rest };
 }
 
 // Parses requests from Restate's clients. Like Restate, it ignores unknown fields, because newer clients send them.
@@ -74,34 +77,34 @@ const UNPROCESSABLE = 422;
  * Reads the fields in `shape` from the body, and passes them to `then`. A validation error in either step results in status
  * 422.
  */
-export function readRequest<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
-  exchange: RestateExchange,
+export function readRestateBody<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
+  exchange: RestateRequest,
   shape: Shape,
   then: (input: ParsedFields<Shape>) => T,
 ): T {
-  return orUnprocessable(() => then(knownFields(shape)(jsonBody(exchange), "")));
+  return orUnprocessable(() => then(looseObjectOf(shape)(jsonBody(exchange), "")));
 }
 
-/** Like `readRequest`, but for a list. `then` receives the path of each item, for use in errors. */
-export function readItems<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
-  exchange: RestateExchange,
+/** Like `readRestateBody`, but for a list. `then` receives the path of each item, for use in errors. */
+export function readBodyList<Shape extends Readonly<Record<string, FieldParser<unknown>>>, T>(
+  exchange: RestateRequest,
   shape: Shape,
   then: (input: ParsedFields<Shape>, path: string) => T,
 ): readonly T[] {
-  const item: FieldParser<T> = (value, path) => then(knownFields(shape)(value, path), path);
-  return orUnprocessable(() => list(item)(jsonBody(exchange), ""));
+  const item: FieldParser<T> = (value, path) => then(looseObjectOf(shape)(value, path), path);
+  return orUnprocessable(() => arrayOf(item)(jsonBody(exchange), ""));
 }
 
 function orUnprocessable<T>(read: () => T): T {
   try {
     return read();
   } catch (error) {
-    throw asUnprocessable(error);
+    throw toStatus422Error(error);
   }
 }
 
 /** Gives a validation error status 422, and returns any other error unchanged. */
-export function asUnprocessable(error: unknown): unknown {
+export function toStatus422Error(error: unknown): unknown {
   const isUnreadable =
     error instanceof HoldfastError &&
     (error.code === "request-invalid" || error.code === "body-invalid-json");
@@ -115,8 +118,8 @@ export function durationField(value: unknown, path: string): number {
   return ms;
 }
 
-export function queryFlag(exchange: RestateExchange, name: string): boolean {
-  const value = queryText(exchange, name);
+export function restateBooleanParam(exchange: RestateRequest, name: string): boolean {
+  const value = queryParam(exchange, name);
   if (value === undefined || value === "false") return false;
   if (value === "true") return true;
   throw invalidRequest(`"${name}" must be true or false`, { field: name });

@@ -73,7 +73,7 @@ function headersOf(error: unknown): string[] {
 }
 
 /** The error for a Restate feature that this server does not support. */
-export function unsupportedError(what: string): RestateRefusal {
+export function restateUnsupported(what: string): RestateRefusal {
   return new RestateRefusal(
     501,
     `This server does not support ${what}. For alternatives, see docs/reference/restate-admin-api.md`,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { after, before, describe, it } from "node:test";
 
-import { CLUSTER_NAME } from "../../runtime/invoker/restate/http-exchange.ts";
+import { RESTATE_CLUSTER_NAME } from "../../runtime/invoker/restate/http-exchange.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 
@@ -43,7 +43,7 @@ describe("the server, as seen by Restate clients", () => {
       });
       const cluster = (await harness.get(`${prefix}/cluster-health`)).json;
       assert.deepEqual(cluster.metadata_cluster_health, { members: [1] });
-      assert.equal(cluster.cluster_name, CLUSTER_NAME);
+      assert.equal(cluster.cluster_name, RESTATE_CLUSTER_NAME);
     });
   }
 

@@ -6,74 +6,74 @@
 import { HoldfastError, type Role } from "@holdfast/protocol";
 
 import { Router } from "../../base/index.ts";
-import { CLUSTER_NAME } from "../../runtime/index.ts";
+import { RESTATE_CLUSTER_NAME } from "../../runtime/index.ts";
 import type { AdminSettings } from "../routes/admin-settings.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
   readQuery,
-  type RouteOptions,
+  type AdminRouteOptions,
   type RouteDeclaration,
   routingOf,
 } from "../routes/request-context.ts";
 import * as kafkaRoutes from "../routes/triggers/kafka-routes.ts";
-import { adminOpenApi, type DescribedRoute, type RouteDescription } from "./admin-openapi.ts";
+import { restateAdminOpenApi, type OpenApiRoute, type OpenApiRouteSpec } from "./admin-openapi.ts";
 import {
   getRestateDeployment,
   listRestateDeployments,
   registerRestateDeployment,
-  removeDeployments,
+  removeRestateDeployments,
   removeRestateDeployment,
-  updateDeployment,
+  updateRestateDeployment,
 } from "./deployments.ts";
-import type { InvocationChange } from "./invocation-changes.ts";
-import { changeInvocations, deleteInvocation, patchInvocationRoute } from "./invocations.ts";
-import { deleteRules, upsertRules } from "./limit-rules.ts";
+import type { RestateInvocationAction } from "./invocation-changes.ts";
+import { restateBulkRoute, restateDeleteInvocationRoute, restatePatchCallRoute } from "./invocations.ts";
+import { deleteRestateLimitRules, upsertRestateLimitRules } from "./limit-rules.ts";
 import {
-  API_VERSIONS,
+  RESTATE_API_VERSIONS,
   type RestateResponse,
-  type RestateExchange,
-  asUnprocessable,
+  type RestateRequest,
+  toStatus422Error,
   type RestateRoute,
 } from "./request-context.ts";
-import { unsupportedError } from "./restate-errors.ts";
+import { restateUnsupported } from "./restate-errors.ts";
 import {
   handleSerdeRequest,
-  getHandler,
-  getOpenApi,
+  getRestateHandler,
+  getServiceOpenApi,
   getRestateService,
-  listHandlers,
+  listRestateHandlers,
   listRestateServices,
-  modifyState,
-  patchService,
+  replaceRestateObjectState,
+  patchServiceOptions,
 } from "./services.ts";
 
-type Row = DescribedRoute & RouteDeclaration<RestateRoute>;
+type Row = OpenApiRoute & RouteDeclaration<RestateRoute>;
 
 function row(
   method: string,
   pattern: string,
   role: Role,
   handler: RestateRoute,
-  { roleIfForced = role, routing = routingOf(pattern), ...about }: RouteDescription & RouteOptions,
+  { roleIfForced = role, routing = routingOf(pattern), ...about }: OpenApiRouteSpec & AdminRouteOptions,
 ): Row {
   return { method, pattern, role, roleIfForced, routing, handler, about };
 }
 
 /** Defines the route for one kind of invocation change. It responds with 202 if the change takes effect later. */
 function change(
-  name: InvocationChange,
+  name: RestateInvocationAction,
   id: string,
   summary: string,
-  more: Partial<Pick<RouteDescription, "query" | "responses">> = {},
+  more: Partial<Pick<OpenApiRouteSpec, "query" | "responses">> = {},
 ): Row {
   const about = { id, summary, responses: { 200: null }, ...more };
-  return row("PATCH", `/invocations/:id/${name}`, "operator", patchInvocationRoute(name), about);
+  return row("PATCH", `/invocations/:id/${name}`, "operator", restatePatchCallRoute(name), about);
 }
 
 /** Defines a route that this server does not support. */
 function unsupportedRow(method: string, pattern: string, id: string, what: string): Row {
-  return row(method, pattern, "operator", () => Promise.reject(unsupportedError(what)), {
+  return row(method, pattern, "operator", () => Promise.reject(restateUnsupported(what)), {
     id,
     summary: `Not supported: ${what}`,
     responses: {},
@@ -123,7 +123,7 @@ const deployments: readonly Row[] = [
     summary: "Get a deployment and its services",
     responses: { 200: "DetailedDeployment" },
   }),
-  row("PATCH", "/deployments/:id", "operator", updateDeployment, {
+  row("PATCH", "/deployments/:id", "operator", updateRestateDeployment, {
     id: "update_deployment",
     summary: "Update the address or services of a deployment",
     body: "DeploymentUpdate",
@@ -137,7 +137,7 @@ const deployments: readonly Row[] = [
     responses: { 202: null },
   }),
   // This route takes `force` in the body, which the role check cannot see, so it always needs the admin role.
-  row("POST", "/deployments/bulk-delete", "admin", removeDeployments, {
+  row("POST", "/deployments/bulk-delete", "admin", removeRestateDeployments, {
     id: "bulk_delete_deployments",
     summary: "Remove multiple deployments independently",
     body: "DeploymentRemovals",
@@ -157,28 +157,28 @@ const services: readonly Row[] = [
     responses: { 200: "Service" },
   }),
   // This route sets retention periods, and whether a service is public.
-  row("PATCH", "/services/:service", "admin", patchService, {
+  row("PATCH", "/services/:service", "admin", patchServiceOptions, {
     id: "modify_service",
     summary: "Update the options of a service's latest revision",
     body: "ServiceUpdate",
     responses: { 200: "Service" },
   }),
-  row("GET", "/services/:service/openapi", "viewer", getOpenApi, {
+  row("GET", "/services/:service/openapi", "viewer", getServiceOpenApi, {
     id: "get_service_openapi",
     summary: "Get the OpenAPI document of a service",
     responses: { 200: "document" },
   }),
-  row("GET", "/services/:service/handlers", "viewer", listHandlers, {
+  row("GET", "/services/:service/handlers", "viewer", listRestateHandlers, {
     id: "list_service_handlers",
     summary: "List the handlers of a service",
     responses: { 200: "HandlerList" },
   }),
-  row("GET", "/services/:service/handlers/:handler", "viewer", getHandler, {
+  row("GET", "/services/:service/handlers/:handler", "viewer", getRestateHandler, {
     id: "get_service_handler",
     summary: "Get a handler and its effective options",
     responses: { 200: "Handler" },
   }),
-  row("POST", "/services/:service/state", "operator", modifyState, {
+  row("POST", "/services/:service/state", "operator", replaceRestateObjectState, {
     id: "modify_service_state",
     routing: "key-in-body",
     summary: "Replace the state of an object or workflow",
@@ -195,13 +195,13 @@ const services: readonly Row[] = [
 ];
 
 const invocations: readonly Row[] = [
-  row("DELETE", "/invocations/:id", "operator", deleteInvocation, {
+  row("DELETE", "/invocations/:id", "operator", restateDeleteInvocationRoute, {
     id: "delete_invocation",
     summary: "Cancel, kill or purge an invocation",
     query: ["mode"],
     responses: { 202: null },
   }),
-  row("POST", "/internal/invocations_batch_operations/:change", "operator", changeInvocations, {
+  row("POST", "/internal/invocations_batch_operations/:change", "operator", restateBulkRoute, {
     id: "change_invocations",
     summary: "Apply an action to multiple invocations independently",
     body: "Batch",
@@ -225,13 +225,13 @@ const invocations: readonly Row[] = [
 ];
 
 const limits: readonly Row[] = [
-  row("PUT", "/limits/rules", "operator", upsertRules, {
+  row("PUT", "/limits/rules", "operator", upsertRestateLimitRules, {
     id: "upsert_rules",
     summary: "Create or update concurrency rules for scopes atomically",
     body: "RuleChanges",
     responses: { 200: "Rules" },
   }),
-  row("POST", "/limits/rules/bulk-delete", "operator", deleteRules, {
+  row("POST", "/limits/rules/bulk-delete", "operator", deleteRestateLimitRules, {
     id: "delete_rules",
     summary: "Remove rules and return the patterns that existed",
     body: "RuleRemovals",
@@ -245,7 +245,7 @@ function readingBody(route: RestateRoute): RestateRoute {
     try {
       return await route(exchange);
     } catch (error) {
-      throw asUnprocessable(error);
+      throw toStatus422Error(error);
     }
   };
 }
@@ -274,7 +274,7 @@ const kafka: readonly Row[] = [
     body: "NewSubscription",
     responses: { 201: "Subscription" },
   }),
-  row("GET", "/subscriptions/:id", "viewer", kafkaRoutes.getSubscription, {
+  row("GET", "/subscriptions/:id", "viewer", kafkaRoutes.getSubscriptionRoute, {
     id: "get_subscription",
     summary: "Get a subscription",
     responses: { 200: "Subscription" },
@@ -327,7 +327,7 @@ const TABLE = { server, deployments, services, invocations, limits, kafka, "not 
  * The description of `POST /query`. The route is part of Restate's API, but Holdfast's own route serves it. See
  * `adminRoutes`.
  */
-const QUERY: DescribedRoute = {
+const QUERY: OpenApiRoute = {
   method: "POST",
   pattern: "/query",
   about: {
@@ -342,18 +342,18 @@ const QUERY: DescribedRoute = {
 export const restateRoutes: Router<RouteDeclaration<RestateRoute>> = new Router();
 for (const route of Object.values(TABLE).flat()) restateRoutes.on(route.method, route.pattern, route);
 
-function getAdminOpenApi({ settings, apiVersion }: RestateExchange): RestateResponse {
+function getAdminOpenApi({ settings, apiVersion }: RestateRequest): RestateResponse {
   const { version, token, tokens = [] } = settings;
   const needsToken = token !== undefined || tokens.length > 0;
   const options = { version: version.version, apiVersion, needsToken };
-  return { body: adminOpenApi({ ...TABLE, introspection: [QUERY] }, options) };
+  return { body: restateAdminOpenApi({ ...TABLE, introspection: [QUERY] }, options) };
 }
 
 // The `/health`, `/version` and `/cluster-health` routes of Restate's admin API.
 
 const NODE = 1;
 
-function getRestateHealth({ engine }: RestateExchange): RestateResponse {
+function getRestateHealth({ engine }: RestateRequest): RestateResponse {
   const { status, reason = "no reason given" } = engine.health();
   if (status === "failed")
     throw new HoldfastError("shutting-down", {}, { message: `The server has failed: ${reason}` });
@@ -361,26 +361,26 @@ function getRestateHealth({ engine }: RestateExchange): RestateResponse {
 }
 
 /** Returns the fields that Restate's clients read. Two of them determine which admin API version the clients use. */
-export function restateVersion({ version }: AdminSettings): Readonly<Record<string, unknown>> {
+export function restateVersionFields({ version }: AdminSettings): Readonly<Record<string, unknown>> {
   return {
     version: version.version,
-    min_admin_api_version: Math.min(...API_VERSIONS),
-    max_admin_api_version: Math.max(...API_VERSIONS),
+    min_admin_api_version: Math.min(...RESTATE_API_VERSIONS),
+    max_admin_api_version: Math.max(...RESTATE_API_VERSIONS),
     ingress_endpoint: `${version.ingressUrl}/`,
     features: {},
   };
 }
 
-function getRestateVersion({ settings }: RestateExchange): RestateResponse {
-  return { body: restateVersion(settings) };
+function getRestateVersion({ settings }: RestateRequest): RestateResponse {
+  return { body: restateVersionFields(settings) };
 }
 
 function getClusterHealth(): RestateResponse {
-  return { body: { cluster_name: CLUSTER_NAME, metadata_cluster_health: { members: [NODE] } } };
+  return { body: { cluster_name: RESTATE_CLUSTER_NAME, metadata_cluster_health: { members: [NODE] } } };
 }
 
 /** `GET /version` without a version in the path has the fields of both APIs. */
-export function getVersion(exchange: AdminExchange): AdminResponse {
+export function restateVersionRoute(exchange: AdminRequest): AdminResponse {
   readQuery(exchange);
-  return { body: { ...restateVersion(exchange.settings), ...exchange.settings.version } };
+  return { body: { ...restateVersionFields(exchange.settings), ...exchange.settings.version } };
 }

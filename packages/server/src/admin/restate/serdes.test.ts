@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { HoldfastError, type RestateEndpoint } from "@holdfast/protocol";
+import { HoldfastError, type RestateProtocolSupport } from "@holdfast/protocol";
 
 import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
 import { manifestOf } from "../../runtime/engine/testing/fake-engine.ts";
-import type { CollectedResponse } from "../../runtime/invoker/restate/buffered-request.ts";
+import type { BufferedEndpointResponse } from "../../runtime/invoker/restate/buffered-request.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 
-const restate: RestateEndpoint = {
+const restate: RestateProtocolSupport = {
   minProtocolVersion: 5,
   maxProtocolVersion: 7,
   mode: "bidirectional",
@@ -33,7 +33,7 @@ before(async () => {
 });
 after(() => harness.close());
 
-function convert(path: string, response: Partial<CollectedResponse> = {}): Promise<HarnessResponse> {
+function convert(path: string, response: Partial<BufferedEndpointResponse> = {}): Promise<HarnessResponse> {
   harness.engine.asked.length = 0;
   harness.engine.answerAsked = () =>
     Promise.resolve({ status: 200, headers: {}, body: Buffer.from("{}"), ...response });

@@ -6,7 +6,16 @@
 import type { HandlerManifest } from "@holdfast/protocol";
 
 import type { ServiceRevision } from "../operations/restate-views/service-view.ts";
-import { ERROR_REF, instant, jsonContent, object, oneOf, ref, stringMap, text } from "./openapi-schemas.ts";
+import {
+  ERROR_REF,
+  instant,
+  openApiJsonBody,
+  object,
+  oneOf,
+  ref,
+  stringMap,
+  text,
+} from "./openapi-schemas.ts";
 
 // The paths that every service's OpenAPI document has for fetching invocation results, by id or by target.
 const UNFINISHED = { $ref: "#/components/responses/unfinished" };
@@ -30,7 +39,7 @@ const OPERATIONS = {
     id: "getInvocationStatus",
     summary: "Get the status of an invocation",
     responses: {
-      "200": { description: "The status of the invocation.", content: jsonContent("InvocationStatus") },
+      "200": { description: "The status of the invocation.", content: openApiJsonBody("InvocationStatus") },
     },
   },
 };
@@ -38,7 +47,7 @@ const OPERATIONS = {
 const RESULT_PATHS: Readonly<Record<string, object>> = Object.fromEntries(
   Object.entries(OPERATIONS).flatMap(([segment, { id, summary, responses }]): Array<[string, object]> => {
     const about = { summary, tags: ["invocations"], responses: { ...responses, default: ERROR_REF } };
-    const requestBody = { required: true, content: jsonContent("InvocationTarget") };
+    const requestBody = { required: true, content: openApiJsonBody("InvocationTarget") };
     return [
       [`/restate/${segment}/{invocationId}`, { get: { operationId: id, ...about, parameters: [ID] } }],
       [`/restate/${segment}`, { post: { operationId: `${id}ByTarget`, ...about, requestBody } }],
@@ -132,7 +141,7 @@ function callOf(row: ServiceRevision, handler: HandlerManifest): Operation {
 }
 
 function sendOf(row: ServiceRevision, handler: HandlerManifest): Operation {
-  const content = jsonContent("Sent");
+  const content = openApiJsonBody("Sent");
   return {
     ...aboutOf(row, handler, "Send", `Call ${handler.name} without waiting for its result`),
     parameters: [...parametersOf(row, handler), DELAY],
@@ -217,7 +226,7 @@ function schemaOf(schema: unknown): unknown {
 
 const ERROR_RESPONSE = {
   description: "The request was rejected, or the handler failed.",
-  content: jsonContent("Error"),
+  content: openApiJsonBody("Error"),
 };
 
 function parameter(name: string, location: "path" | "header" | "query", description: string): object {

@@ -1,25 +1,31 @@
 /** The `/services` routes of Restate's admin API, which list services and change their options and state. */
 
-import type { ServiceOverrides, ServiceRow } from "@holdfast/engine";
+import type { ServiceOverrides, ServiceEntry } from "@holdfast/engine";
 import { HoldfastError, isRestateEndpoint } from "@holdfast/protocol";
 
-import { boolean, invalidRequest, type ParsedFields, type RestateStateChange } from "../../base/index.ts";
-import { findHandler, findService, rejectionError, requireKey, requireScope } from "../../ingress/index.ts";
-import { restateHandler, restateService } from "../operations/restate-views/service-view.ts";
-import { param, queryText } from "../routes/request-context.ts";
-import { editedEntries, requireStateful } from "../routes/state/state.ts";
+import { asBoolean, invalidRequest, type ParsedFields, type RestateStateChange } from "../../base/index.ts";
+import {
+  requireHandler,
+  requireService,
+  rejectionToError,
+  requireValidKey,
+  validateScope,
+} from "../../ingress/index.ts";
+import { toRestateHandler, toRestateService } from "../operations/restate-views/service-view.ts";
+import { pathParam, queryParam } from "../routes/request-context.ts";
+import { entriesAfterStateEdits, requireStateful } from "../routes/state/state.ts";
 import {
   type RestateResponse,
-  type RestateExchange,
-  asUnprocessable,
+  type RestateRequest,
+  toStatus422Error,
   durationField,
-  readRequest,
+  readRestateBody,
 } from "./request-context.ts";
-import { RestateRefusal, unsupportedError } from "./restate-errors.ts";
+import { RestateRefusal, restateUnsupported } from "./restate-errors.ts";
 import { serviceOpenApi } from "./service-openapi.ts";
 
 const SERVICE_FIELDS = {
-  public: boolean,
+  public: asBoolean,
   idempotency_retention: durationField,
   workflow_completion_retention: durationField,
   journal_retention: durationField,
@@ -27,40 +33,40 @@ const SERVICE_FIELDS = {
   abort_timeout: durationField,
 };
 
-export function listRestateServices({ engine: { tables } }: RestateExchange): RestateResponse {
+export function listRestateServices({ engine: { tables } }: RestateRequest): RestateResponse {
   const services = [...tables.services.keys()]
     .toSorted()
-    .map((name) => restateService(tables, findService(tables, name)));
+    .map((name) => toRestateService(tables, requireService(tables, name)));
   return { body: { services } };
 }
 
-export function getRestateService(exchange: RestateExchange): RestateResponse {
-  return { body: restateService(exchange.engine.tables, serviceOf(exchange)) };
+export function getRestateService(exchange: RestateRequest): RestateResponse {
+  return { body: toRestateService(exchange.engine.tables, serviceOf(exchange)) };
 }
 
-export function listHandlers(exchange: RestateExchange): RestateResponse {
-  const { handlers } = restateService(exchange.engine.tables, serviceOf(exchange));
+export function listRestateHandlers(exchange: RestateRequest): RestateResponse {
+  const { handlers } = toRestateService(exchange.engine.tables, serviceOf(exchange));
   return { body: { handlers } };
 }
 
-export function getHandler(exchange: RestateExchange): RestateResponse {
+export function getRestateHandler(exchange: RestateRequest): RestateResponse {
   const row = serviceOf(exchange);
-  const handler = findHandler(row, param(exchange, "handler"));
-  return { body: restateHandler(exchange.engine.tables, row, handler) };
+  const handler = requireHandler(row, pathParam(exchange, "handler"));
+  return { body: toRestateHandler(exchange.engine.tables, row, handler) };
 }
 
-export function getOpenApi(exchange: RestateExchange): RestateResponse {
+export function getServiceOpenApi(exchange: RestateRequest): RestateResponse {
   return { body: serviceOpenApi(serviceOf(exchange), exchange.settings.version.ingressUrl) };
 }
 
 /** Overrides the manifest's options for the newest revision of the service and all its handlers. */
-export async function patchService(exchange: RestateExchange): Promise<RestateResponse> {
+export async function patchServiceOptions(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine } = exchange;
   const service = serviceOf(exchange).manifest.name;
-  const options = readRequest(exchange, SERVICE_FIELDS, overridesOf);
+  const options = readRestateBody(exchange, SERVICE_FIELDS, overridesOf);
   const outcome = await engine.propose({ kind: "configure-service", service, options });
-  if (!outcome.ok) throw rejectionError(outcome, { service });
-  return { body: restateService(engine.tables, findService(engine.tables, service)) };
+  if (!outcome.ok) throw rejectionToError(outcome, { service });
+  return { body: toRestateService(engine.tables, requireService(engine.tables, service)) };
 }
 
 function overridesOf(input: ParsedFields<typeof SERVICE_FIELDS>): ServiceOverrides {
@@ -78,8 +84,8 @@ function overridesOf(input: ParsedFields<typeof SERVICE_FIELDS>): ServiceOverrid
   };
 }
 
-function serviceOf(exchange: RestateExchange): ServiceRow {
-  return findService(exchange.engine.tables, param(exchange, "service"));
+function serviceOf(exchange: RestateRequest): ServiceEntry {
+  return requireService(exchange.engine.tables, pathParam(exchange, "service"));
 }
 
 // `POST /services/{service}/state` in Restate's admin API: replaces the whole state of an object or workflow.
@@ -88,31 +94,31 @@ function serviceOf(exchange: RestateExchange): ServiceRow {
 const ANY_VERSION = -1;
 
 /** Replaces the state. Unlike Restate, this route applies the change before it responds, so that it can report a rejection. */
-export async function modifyState(exchange: RestateExchange): Promise<RestateResponse> {
+export async function replaceRestateObjectState(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine, settings } = exchange;
-  const service = param(exchange, "service");
+  const service = pathParam(exchange, "service");
   requireStateful(exchange, service);
   const input = await readChange(exchange);
   const { key } = input;
-  const scope = requireScope(input.scope);
-  requireKey(service, key, settings.keyBytesMax);
+  const scope = validateScope(input.scope);
+  requireValidKey(service, key, settings.keyBytesMax);
   const outcome = await engine.propose({
     kind: "patch-state",
     service,
     key,
     ...scope,
     expectedVersion: input.version === undefined ? ANY_VERSION : versionOf(input.version),
-    ...(await editedEntries(engine, input.edits)),
+    ...(await entriesAfterStateEdits(engine, input.edits)),
   });
-  if (!outcome.ok) throw rejectionError(outcome, { service, key, ...scope });
+  if (!outcome.ok) throw rejectionToError(outcome, { service, key, ...scope });
   return { status: 202 };
 }
 
-async function readChange({ engine, body, req }: RestateExchange): Promise<RestateStateChange> {
+async function readChange({ engine, body, req }: RestateRequest): Promise<RestateStateChange> {
   try {
     return await engine.bodies.runOrReject("readRestateState", body, req.headers["content-type"]);
   } catch (error) {
-    throw asUnprocessable(error);
+    throw toStatus422Error(error);
   }
 }
 
@@ -139,13 +145,13 @@ const BYTES_TYPE = "application/octet-stream";
 /** The status that an SDK returns for data that its serde does not accept. */
 const UNPROCESSABLE = 422;
 
-export async function handleSerdeRequest(exchange: RestateExchange): Promise<RestateResponse> {
+export async function handleSerdeRequest(exchange: RestateRequest): Promise<RestateResponse> {
   const { engine, body } = exchange;
-  const direction = param(exchange, "direction");
+  const direction = pathParam(exchange, "direction");
   if (direction !== "encode" && direction !== "decode")
     throw new RestateRefusal(400, `The direction must be encode or decode, not "${direction}"`);
-  const service = param(exchange, "service");
-  const serde = readSerde(param(exchange, "serde"));
+  const service = pathParam(exchange, "service");
+  const serde = readSerde(pathParam(exchange, "serde"));
   const deployment = deploymentOf(exchange, service);
   const path = `/serdes/${service}/${direction}/${serde.map(encodeURIComponent).join("/")}`;
   const response = await engine.postToDeployment(deployment, path, body);
@@ -166,17 +172,17 @@ function readSerde(name: string): string[] {
 }
 
 /** Returns the requested deployment, or the service's newest deployment. */
-function deploymentOf(exchange: RestateExchange, service: string): string {
+function deploymentOf(exchange: RestateRequest, service: string): string {
   const { tables } = exchange.engine;
   const known = tables.service(service);
-  const id = queryText(exchange, "deployment") ?? known?.deployment;
+  const id = queryParam(exchange, "deployment") ?? known?.deployment;
   const row = id === undefined ? undefined : tables.deployments.get(id);
   if (id !== undefined && row === undefined)
     throw new HoldfastError("deployment-not-found", { deploymentId: id });
   if (row?.manifest.services.some(({ name }) => name === service) !== true)
     throw new HoldfastError("service-not-found", { service });
   if (!isRestateEndpoint(row.manifest))
-    throw unsupportedError("serdes for services that do not use a Restate SDK");
+    throw restateUnsupported("serdes for services that do not use a Restate SDK");
   return row.id;
 }
 

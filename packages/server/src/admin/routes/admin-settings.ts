@@ -6,7 +6,7 @@ import type {
   ClusterPartitionInfo,
   ConfigEntryInfo,
   HealthInfo,
-  AcknowledgeRequest,
+  AcknowledgeIncidentRequest,
   Incident,
   IncidentCounts,
   IncidentReport,
@@ -16,17 +16,17 @@ import type {
 import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { HttpHandler, MetricSample, ReceiveBudget, ServerProblem } from "../../base/index.ts";
-import type { Kafka, WebhookQueue } from "../../ingress/index.ts";
+import type { KafkaIngress, WebhookQueue } from "../../ingress/index.ts";
 import type { QueryPool } from "../../sql/index.ts";
-import type { OperatorAction } from "../operations/access/operator-action-log.ts";
+import type { OperatorLogEntry } from "../operations/access/operator-action-log.ts";
 import type { AdminToken } from "../operations/access/operator-auth.ts";
-import type { AuditLimits } from "../operations/audit/audit-log.ts";
+import type { AuditRetention } from "../operations/audit/audit-log.ts";
 import type { MetricsHistory } from "../operations/history/metrics-history.ts";
 import type { TimelineEvent } from "../operations/incidents/incident-timeline.ts";
 
 /** Operator access to a cluster of servers that share a log. */
-export interface ClusterAccess {
-  /** Distinguishes the shared log from a copy under another name. See `fencingIdOf`. */
+export interface ClusterAdmin {
+  /** Distinguishes the shared log from a copy under another name. See `logFencingId`. */
   readonly fencingId: string;
   info(): ClusterInfo;
   /** Set if there are several partitions. */
@@ -66,13 +66,13 @@ export type AdminSettings = {
      */
     setAcknowledgement(
       id: string,
-      request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+      request: (AcknowledgeIncidentRequest & { readonly by?: string }) | undefined,
       documents: (incident: Incident) => readonly DocumentChange[],
       removedBy?: string,
     ): Promise<Incident>;
   };
   /** Absent if this engine runs no Kafka subscriptions. */
-  readonly kafka?: Kafka;
+  readonly kafka?: KafkaIngress;
   /** Absent if this engine queues no webhook deliveries. */
   readonly webhookQueue?: WebhookQueue;
   /** Absent if this engine sends no alerts. */
@@ -83,7 +83,7 @@ export type AdminSettings = {
   /** Additional sources of samples for `/metrics`, besides the engine. */
   readonly meters?: ReadonlyArray<{ measure(): readonly MetricSample[] }>;
   /** Absent if this server is not part of a cluster. */
-  readonly cluster?: ClusterAccess;
+  readonly cluster?: ClusterAdmin;
   /** If absent, no invocations are moved or resumed when code changes. */
   readonly versions?: {
     /** Call when the code at a deployment's address may have been replaced. */
@@ -102,9 +102,9 @@ export type AdminSettings = {
   /** Returns the current problems of the server and its environment. Default: the problems that the engine reports. */
   readonly problems?: () => readonly ServerProblem[];
   /** Called after each change, after each bulk action, and when a request for a change is rejected. */
-  readonly onAction?: (action: OperatorAction) => void;
+  readonly onAction?: (action: OperatorLogEntry) => void;
   /** The retention limits of the audit log. */
-  readonly audit?: AuditLimits;
+  readonly audit?: AuditRetention;
   /** Runs a task soon, and then every hour while the server is running. By default, the task never runs. */
   readonly hourly?: (run: () => Promise<void>) => void;
   /** Reports disk usage. By default, no disk information is available. */

@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { startEngine } from "../../ingress/testing/ingress-harness.ts";
-import { createAdmin } from "../admin.ts";
+import { createAdminApi } from "../admin.ts";
 import { adminSettings } from "../testing/admin-harness.ts";
-import { inProcessFetch } from "./in-process-fetch.ts";
+import { inProcessAdminFetch } from "./in-process-fetch.ts";
 
 test("an in-process request is checked and handled like any other request", async () => {
-  const handler = createAdmin(await startEngine(), {
+  const handler = createAdminApi(await startEngine(), {
     ...adminSettings,
     hosts: ["admin.example"],
     token: "t",
   });
-  const fetch = inProcessFetch(handler, "admin.example");
+  const fetch = inProcessAdminFetch(handler, "admin.example");
   const url = "https://unreachable.invalid:1/services?x=1";
   const headers = { authorization: "Bearer t", "content-type": "application/json" };
   assert.equal((await fetch(url)).status, 401);

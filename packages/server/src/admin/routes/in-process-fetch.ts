@@ -8,7 +8,7 @@ import { type HttpHandler, FastPathResponse } from "../../base/index.ts";
 const HEAD_END = "\r\n\r\n";
 
 /** `host` must be a host name that the API accepts. */
-export function inProcessFetch(handler: HttpHandler, host: string): typeof fetch {
+export function inProcessAdminFetch(handler: HttpHandler, host: string): typeof fetch {
   return async (input, init) => {
     const request = new Request(input, init);
     const body = new Uint8Array(await request.arrayBuffer());

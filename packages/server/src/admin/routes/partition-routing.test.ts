@@ -7,9 +7,9 @@ import { object } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { servePartitions } from "../../hosts/standalone/testing/partitions.ts";
-import { PING } from "../../runtime/engine/partition-calls.ts";
+import { PING_RPC } from "../../runtime/engine/partition-calls.ts";
 import { adminRoutes } from "../admin.ts";
-import { READ_BLOCKER } from "../operations/invocations/blocking-chain.ts";
+import { READ_BLOCKER_RPC } from "../operations/invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
 import { declarationOf } from "../testing/admin-operations.ts";
 import { partitionedAdmin } from "../testing/partitioned-admin.ts";
@@ -76,12 +76,12 @@ it("fails a forwarded request if its owner stops responding", async (t) => {
   const id = await send(`/box/${keyIn(2)}/call`, keyIn(1));
   await counted("reason=decision", 1);
   const setResponsive = (isResponsive: boolean) =>
-    servers[2].engine.partitions.serve(PING, () => {
+    servers[2].engine.partitions.serve(PING_RPC, () => {
       if (!isResponsive) throw new HoldfastError("partition-unavailable", { partition: 2 });
     });
 
   // The owner receives the request, and then waits for partition 1 indefinitely.
-  servers[1].engine.partitions.serve(READ_BLOCKER, () => {
+  servers[1].engine.partitions.serve(READ_BLOCKER_RPC, () => {
     setResponsive(false);
     return new Promise(() => {});
   });

@@ -2,18 +2,21 @@
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import { callRoutingKey, type ObjectName } from "@holdfast/engine";
+import { callRoutingKey, type ObjectRef } from "@holdfast/engine";
 import { HoldfastError, parseAwakeableId } from "@holdfast/protocol";
 
-import { PING, callPartition } from "../../runtime/index.ts";
-import { resolveInvocationId } from "../operations/invocations/invocation-lookup.ts";
-import { param, type AdminExchange, type PartitionRouting } from "./request-context.ts";
+import { PING_RPC, callPartition } from "../../runtime/index.ts";
+import { expandInvocationIdPrefix } from "../operations/invocations/invocation-lookup.ts";
+import { pathParam, type AdminRequest, type RoutePartitioning } from "./request-context.ts";
 
 /** The interval between checks that the owner of a pending request still responds, in ms. */
 const CHECK_MS = 500;
 
 /** Returns false if this partition must serve the request. */
-export async function forwardToOwner(routing: PartitionRouting, exchange: AdminExchange): Promise<boolean> {
+export async function forwardAdminToPartition(
+  routing: RoutePartitioning,
+  exchange: AdminRequest,
+): Promise<boolean> {
   const owner = exchange.engine.tables.partitions.isCoordinator
     ? await ownerOf(routing, exchange)
     : undefined;
@@ -27,11 +30,11 @@ export async function forwardToOwner(routing: PartitionRouting, exchange: AdminE
  */
 export async function forwardToPartition(
   owner: number,
-  { engine, settings, req, res, body }: AdminExchange,
+  { engine, settings, req, res, body }: AdminRequest,
 ): Promise<void> {
   const forward = settings.forwarders?.[owner];
   if (forward === undefined) throw new HoldfastError("partition-unavailable", { partition: owner });
-  const ping = (): Promise<undefined> => callPartition(engine, owner, PING, undefined);
+  const ping = (): Promise<undefined> => callPartition(engine, owner, PING_RPC, undefined);
   const isPending = (): boolean => !res.headersSent && !res.destroyed;
   // Check first, because a frozen owner would apply the change when it resumes, long after the request has failed.
   await ping();
@@ -46,21 +49,21 @@ export async function forwardToPartition(
 }
 
 /** Returns undefined for this partition. A malformed ID or body also stays here, where its route rejects it. */
-async function ownerOf(routing: PartitionRouting, exchange: AdminExchange): Promise<number | undefined> {
+async function ownerOf(routing: RoutePartitioning, exchange: AdminRequest): Promise<number | undefined> {
   const { engine, query } = exchange;
   const { partitions } = engine.tables;
-  const ownerOfKey = (name: Omit<ObjectName, "service">): number | undefined =>
+  const ownerOfKey = (name: Omit<ObjectRef, "service">): number | undefined =>
     partitions.remoteOwnerAt(
-      callRoutingKey(partitions.placement, { ...name, service: param(exchange, "service") }),
+      callRoutingKey(partitions.placement, { ...name, service: pathParam(exchange, "service") }),
     );
   switch (routing) {
     case "invocation":
-      return partitions.remoteOwnerOf(await resolveInvocationId(engine, param(exchange, "id")));
+      return partitions.remoteOwnerOf(await expandInvocationIdPrefix(engine, pathParam(exchange, "id")));
     case "awakeable":
-      return partitions.remoteOwnerOf(parseAwakeableId(param(exchange, "id"))?.invocationId ?? "");
+      return partitions.remoteOwnerOf(parseAwakeableId(pathParam(exchange, "id"))?.invocationId ?? "");
     case "key": {
       const scope = new URLSearchParams(query).get("scope");
-      return ownerOfKey({ key: param(exchange, "key"), ...(scope === null ? {} : { scope }) });
+      return ownerOfKey({ key: pathParam(exchange, "key"), ...(scope === null ? {} : { scope }) });
     }
     case "key-in-body":
       return ownerOfKey(await keyInBody(exchange));
@@ -69,7 +72,7 @@ async function ownerOf(routing: PartitionRouting, exchange: AdminExchange): Prom
   }
 }
 
-async function keyInBody({ engine, body, req }: AdminExchange): Promise<Omit<ObjectName, "service">> {
+async function keyInBody({ engine, body, req }: AdminRequest): Promise<Omit<ObjectRef, "service">> {
   try {
     const { key, scope } = await engine.bodies.runOrReject(
       "readRestateState",

@@ -14,34 +14,34 @@ import {
   type HttpRequest,
   type HttpResponse,
   invalidRequest,
-  type JsonInspection,
+  type JsonBodyStats,
   parseBody,
-  parseInspected,
+  parseInspectedJsonBody,
   type PathParams,
-  REQUEST_VALUES_MAX,
+  REQUEST_JSON_VALUES_MAX,
 } from "../../base/index.ts";
-import { auditDocument, type EngineAccess } from "../../runtime/index.ts";
-import { changeLogEntry } from "../operations/access/operator-action-log.ts";
-import type { Operator } from "../operations/access/operator-auth.ts";
-import type { AuditEntryText, AuditLog } from "../operations/audit/audit-log.ts";
-import type { BulkActions } from "../operations/bulk/bulk-actions.ts";
-import type { DeploymentChanges } from "../operations/deployments/deployment-changes.ts";
+import { auditEntryWrite, type EngineAccess } from "../../runtime/index.ts";
+import { auditToLogEntry } from "../operations/access/operator-action-log.ts";
+import type { OperatorInfo } from "../operations/access/operator-auth.ts";
+import type { AuditActionFields, AuditLog } from "../operations/audit/audit-log.ts";
+import type { BulkJobManager } from "../operations/bulk/bulk-actions.ts";
+import type { DeploymentPatcher } from "../operations/deployments/deployment-changes.ts";
 import type { RollbackExecutor } from "../operations/rollback/rollback-executor.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 
-export type AdminScope = {
+export type AdminDeps = {
   readonly settings: AdminSettings;
   readonly audit: AuditLog;
-  readonly bulk: BulkActions;
+  readonly bulk: BulkJobManager;
   readonly rollBacks: RollbackExecutor;
-  readonly deployments: DeploymentChanges;
+  readonly deployments: DeploymentPatcher;
   readonly onInternalError: (error: unknown) => void;
 };
 
-export type AdminExchange = AdminScope & {
+export type AdminRequest = AdminDeps & {
   /** An engine wrapper that writes an audit entry, naming the operator, for every change. See `auditedEngine`. */
   readonly engine: EngineAccess;
-  readonly operator: Operator;
+  readonly operator: OperatorInfo;
   /** Reports a rejected request. A route must call this if it sends the error response itself. */
   readonly onRejected: (error: unknown) => void;
   readonly req: HttpRequest;
@@ -50,7 +50,7 @@ export type AdminExchange = AdminScope & {
   readonly query: string;
   readonly body: Uint8Array;
   /** The result of checking a large body in another thread. Absent for a small body. */
-  readonly inspection?: JsonInspection | HoldfastError;
+  readonly inspection?: JsonBodyStats | HoldfastError;
 };
 
 export type AdminResponse = {
@@ -61,21 +61,21 @@ export type AdminResponse = {
 
 /** Returns undefined if the route has written the response itself. */
 export type AdminRoute = (
-  exchange: AdminExchange,
+  exchange: AdminRequest,
 ) => AdminResponse | undefined | Promise<AdminResponse | undefined>;
 
 /** Returns the parsed body, or undefined if there is none. */
-export function jsonBody({ body, req, inspection }: AdminExchange, valuesMax?: number): unknown {
+export function jsonBody({ body, req, inspection }: AdminRequest, valuesMax?: number): unknown {
   return inspection === undefined
     ? parseBody(body, req.headers["content-type"])
-    : parseInspected(body, inspection, valuesMax);
+    : parseInspectedJsonBody(body, inspection, valuesMax);
 }
 
 /** Adds the inspection of a large body. `jsonBody` reports an invalid body, so that each route chooses the error format. */
-export async function withInspection(
-  exchange: AdminExchange,
-  valuesMax: number = REQUEST_VALUES_MAX,
-): Promise<AdminExchange> {
+export async function withBodyInspection(
+  exchange: AdminRequest,
+  valuesMax: number = REQUEST_JSON_VALUES_MAX,
+): Promise<AdminRequest> {
   const { engine, body, req } = exchange;
   try {
     return {
@@ -91,7 +91,7 @@ export async function withInspection(
   }
 }
 
-export function param(exchange: AdminExchange, name: string): string {
+export function pathParam(exchange: AdminRequest, name: string): string {
   const value = exchange.params[name];
   if (value === undefined) throw new Error(`The route has no parameter ${name}`);
   return value;
@@ -120,23 +120,23 @@ export function readQuery<Name extends string>(
   return values;
 }
 
-export function queryBoolean(value: string | undefined, name: string): boolean {
+export function booleanParam(value: string | undefined, name: string): boolean {
   if (value === undefined || value === "false") return false;
   if (value === "true" || value === "") return true;
   throw invalidRequest(`"${name}" must be true or false`, { field: name });
 }
 
 /** Reads one query parameter, and ignores all others. */
-export function queryText({ query }: AdminExchange, name: string): string | undefined {
+export function queryParam({ query }: AdminRequest, name: string): string | undefined {
   return new URLSearchParams(query).get(name) ?? undefined;
 }
 
 /** Reads the query parameter `limit`. */
-export function pageSizeOf(limit: string | undefined, fallback = 100, max = 1_000): number {
-  return Math.max(1, queryCount(limit, "limit", fallback, max));
+export function parsePageSize(limit: string | undefined, fallback = 100, max = 1_000): number {
+  return Math.max(1, countParam(limit, "limit", fallback, max));
 }
 
-export function queryCount(value: string | undefined, name: string, fallback: number, max: number): number {
+export function countParam(value: string | undefined, name: string, fallback: number, max: number): number {
   if (value === undefined) return fallback;
   const count = /^\d{1,15}$/.test(value) ? Number(value) : Number.NaN;
   if (Number.isNaN(count)) throw invalidRequest(`"${name}" must be a non-negative integer`, { field: name });
@@ -146,7 +146,7 @@ export function queryCount(value: string | undefined, name: string, fallback: nu
 }
 
 /** Which partition serves a route, if there are several. Partition 0 receives every request. */
-export type PartitionRouting =
+export type RoutePartitioning =
   /** Forwarded to the owner of the invocation or awakeable in the parameter `id`. */
   | "invocation"
   | "awakeable"
@@ -156,15 +156,15 @@ export type PartitionRouting =
   /** Served by partition 0, which queries the other partitions if necessary. */
   | "coordinator";
 
-export function routingOf(pattern: string): PartitionRouting {
+export function routingOf(pattern: string): RoutePartitioning {
   if (pattern.startsWith("/invocations/:id")) return "invocation";
   if (pattern.startsWith("/awakeables/:id")) return "awakeable";
   return pattern.includes("/:key") ? "key" : "coordinator";
 }
 
-export type RouteOptions = {
+export type AdminRouteOptions = {
   /** Default: the owner of the invocation, awakeable or key in the path. */
-  readonly routing?: PartitionRouting;
+  readonly routing?: RoutePartitioning;
   /** The role that is required if the query parameter `force` is set. */
   readonly roleIfForced?: Role;
   /** True if the route runs its own body task, and therefore needs no inspection. */
@@ -172,9 +172,9 @@ export type RouteOptions = {
 };
 
 /** A route for viewers must hide payloads from them. See `payload-redaction.ts`, and `hidesPayloads` for queries. */
-export type RouteDeclaration<Handler = AdminRoute> = RouteOptions & {
+export type RouteDeclaration<Handler = AdminRoute> = AdminRouteOptions & {
   readonly role: Role;
-  readonly routing: PartitionRouting;
+  readonly routing: RoutePartitioning;
   readonly handler: Handler;
 };
 
@@ -190,27 +190,27 @@ export function requireRole({ role }: Identity, needed: Role): void {
  * Writes an audit log entry for a bulk export of payloads, even though the export is read-only. A failed write is ignored,
  * because a full disk must not prevent a backup.
  */
-export function auditExport(
-  { engine, audit, operator, settings }: AdminExchange,
+export function recordExport(
+  { engine, audit, operator, settings }: AdminRequest,
   action: string,
   target: string,
 ): void {
   const entry = audit.entryOf(operator, { action, target });
-  engine.propose({ kind: "keep-documents" }, [auditDocument(entry)]).catch(() => undefined);
-  settings.onAction?.(changeLogEntry(entry));
+  engine.propose({ kind: "keep-documents" }, [auditEntryWrite(entry)]).catch(() => undefined);
+  settings.onAction?.(auditToLogEntry(entry));
 }
 
 /** Runs a change that stores its own audit entry, if it changes anything. `audit` creates the documents of that entry. */
 export async function withAuditEntry<Result>(
-  scope: AdminScope,
-  operator: Operator,
-  change: (audit: (text: AuditEntryText) => DocumentChange[]) => Result | Promise<Result>,
+  scope: AdminDeps,
+  operator: OperatorInfo,
+  change: (audit: (text: AuditActionFields) => DocumentChange[]) => Result | Promise<Result>,
 ): Promise<Result> {
   let entry: AuditEntry | undefined;
   const result = await change((text) => {
     entry = scope.audit.entryOf(operator, text);
-    return [auditDocument(entry)];
+    return [auditEntryWrite(entry)];
   });
-  if (entry !== undefined) scope.settings.onAction?.(changeLogEntry(entry));
+  if (entry !== undefined) scope.settings.onAction?.(auditToLogEntry(entry));
   return result;
 }

@@ -3,26 +3,26 @@
 import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
 import type { PartitionPage } from "../operations/pagination/merge-pages.ts";
-import { pageSizeOf } from "./request-context.ts";
+import { parsePageSize } from "./request-context.ts";
 
 const SCANNED_ROWS_MAX = 10_000;
 
-export type ScanRange = { readonly from: string; readonly to: string; readonly limit: number };
+export type KeyScanRange = { readonly from: string; readonly to: string; readonly limit: number };
 
-export function cursorOf(key: string): string {
+export function keyToCursor(key: string): string {
   return Buffer.from(key).toString("base64url");
 }
 
 /** Returns the part of a key range that follows the cursor. */
-export function scanRange(
+export function keyRangeAfterCursor(
   [from, to]: readonly [string, string],
   { limit, cursor }: { readonly limit?: string | undefined; readonly cursor?: string | undefined },
-): ScanRange {
-  if (cursor === undefined) return { from, to, limit: pageSizeOf(limit) };
+): KeyScanRange {
+  if (cursor === undefined) return { from, to, limit: parsePageSize(limit) };
   const last = Buffer.from(cursor, "base64url").toString();
   if (last < from || last >= to)
     throw invalidRequest('"cursor" must be the nextCursor of the previous page', { field: "cursor" });
-  return { from: `${last}\u0000`, to, limit: pageSizeOf(limit) };
+  return { from: `${last}\u0000`, to, limit: parsePageSize(limit) };
 }
 
 /** Collects the items of up to `limit` rows. A row without items does not count. */

@@ -6,7 +6,7 @@ import { encodeMessage, MessageType } from "@holdfast/protocol";
 
 import { HttpServer } from "../../base/http/http-server.ts";
 import { ReceiveBudget } from "../../base/http/receive-budget.ts";
-import { Kafka } from "../../ingress/kafka/kafka.ts";
+import { KafkaIngress } from "../../ingress/kafka/kafka.ts";
 import {
   listenOptions,
   send,
@@ -15,7 +15,7 @@ import {
   type HarnessRequest,
 } from "../../ingress/testing/ingress-harness.ts";
 import type { FakeEngine } from "../../runtime/engine/testing/fake-engine.ts";
-import { createAdmin, STREAMED_PATHS } from "../admin.ts";
+import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../admin.ts";
 import type { AdminSettings } from "../routes/admin-settings.ts";
 
 export const adminSettings: AdminSettings = {
@@ -43,9 +43,14 @@ export class AdminHarness {
   readonly engine: FakeEngine;
   readonly server: HttpServer;
   readonly #defects: readonly unknown[];
-  readonly #kafka: Kafka;
+  readonly #kafka: KafkaIngress;
 
-  private constructor(engine: FakeEngine, server: HttpServer, defects: readonly unknown[], kafka: Kafka) {
+  private constructor(
+    engine: FakeEngine,
+    server: HttpServer,
+    defects: readonly unknown[],
+    kafka: KafkaIngress,
+  ) {
     this.#kafka = kafka;
     this.engine = engine;
     this.server = server;
@@ -55,14 +60,18 @@ export class AdminHarness {
   static async start(settings: Partial<AdminSettings> = {}): Promise<AdminHarness> {
     const engine = await startEngine();
     const defects: unknown[] = [];
-    const kafka = new Kafka(engine, { clusters: new Map(), limits: adminSettings, onWarning: () => {} });
-    const handler = createAdmin(engine, { ...adminSettings, kafka, ...settings }, (error) =>
+    const kafka = new KafkaIngress(engine, {
+      clusters: new Map(),
+      limits: adminSettings,
+      onWarning: () => {},
+    });
+    const handler = createAdminApi(engine, { ...adminSettings, kafka, ...settings }, (error) =>
       defects.push(error),
     );
     const server = await HttpServer.listen({
       ...listenOptions(handler),
       source: "admin",
-      streamedPaths: STREAMED_PATHS,
+      streamedPaths: STREAMED_RESPONSE_PATHS,
     });
     return new AdminHarness(engine, server, defects, kafka);
   }

@@ -2,8 +2,13 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { runBodyTask, type BodyTaskArgument, type BodyTaskName, type BodyTaskResult } from "./body-tasks.ts";
-import { BodyThread } from "./body-thread.ts";
+import {
+  runPayloadParseTask,
+  type BodyTaskArgument,
+  type BodyTaskName,
+  type BodyTaskResult,
+} from "./body-tasks.ts";
+import { BodyTaskThread } from "./body-thread.ts";
 
 /** Parsing or hashing a body of this size takes a few milliseconds, whatever its shape. */
 const INLINE_BYTES_MAX = 128 * 1024;
@@ -11,15 +16,15 @@ const INLINE_BYTES_MAX = 128 * 1024;
 const MEDIUM_BYTES_MAX = 1024 * 1024;
 const PENDING_BYTES_MAX = 256 * 1024 * 1024;
 /** The setting that changes that limit in a server. It appears in the details of an `overloaded` error. */
-export const BODY_QUEUE_LIMIT = "ingress.receivingBytesMax";
+export const BODY_QUEUE_SETTING_NAME = "ingress.receivingBytesMax";
 
 /** All engines of a process share the threads, which keep no state between tasks. */
-const mediumBodies = new BodyThread();
-const largeBodies = new BodyThread();
+const mediumBodies = new BodyTaskThread();
+const largeBodies = new BodyTaskThread();
 
 export type MaybePromise<T> = T | Promise<T>;
 
-export class BodyProcessor {
+export class BodyTaskDispatcher {
   readonly #usesThreads: boolean;
   readonly #pendingBytesMax: number;
   #isClosed = false;
@@ -42,8 +47,12 @@ export class BodyProcessor {
     cost: number = body.length,
   ): MaybePromise<BodyTaskResult<Name>> {
     if (this.isLarge(cost) && threadFor(body).pendingBytes >= this.#pendingBytesMax) {
-      const reason = `the limit of ${this.#pendingBytesMax} bytes for request bodies that wait for validation (${BODY_QUEUE_LIMIT}) has been reached`;
-      throw new HoldfastError("overloaded", { reason, name: BODY_QUEUE_LIMIT, limit: this.#pendingBytesMax });
+      const reason = `the limit of ${this.#pendingBytesMax} bytes for request bodies that wait for validation (${BODY_QUEUE_SETTING_NAME}) has been reached`;
+      throw new HoldfastError("overloaded", {
+        reason,
+        name: BODY_QUEUE_SETTING_NAME,
+        limit: this.#pendingBytesMax,
+      });
     }
     const result = this.run(name, body, argument, cost);
     if (!(result instanceof Promise)) return result;
@@ -63,7 +72,7 @@ export class BodyProcessor {
     const request = { name, body, argument };
     return this.isLarge(cost)
       ? (threadFor(body).run(request) as Promise<BodyTaskResult<Name>>)
-      : runBodyTask(request);
+      : runPayloadParseTask(request);
   }
 
   /** Rejects the requests that are still being processed, so that they do not access a closed store afterwards. */
@@ -72,7 +81,7 @@ export class BodyProcessor {
   }
 }
 
-function threadFor({ length }: Uint8Array): BodyThread {
+function threadFor({ length }: Uint8Array): BodyTaskThread {
   return length > MEDIUM_BYTES_MAX ? largeBodies : mediumBodies;
 }
 

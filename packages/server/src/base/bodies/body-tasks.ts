@@ -53,7 +53,7 @@ export type BodyTaskReply =
       readonly rejection: { readonly code: ErrorCode } & Pick<HoldfastError, "message" | "hint" | "details">;
     };
 
-export function runBodyTask<Name extends BodyTaskName>({
+export function runPayloadParseTask<Name extends BodyTaskName>({
   name,
   body,
   argument,

@@ -4,7 +4,7 @@ import { clearTimeout, setTimeout } from "node:timers";
 import type { Worker } from "node:worker_threads";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { copyInSlices, startWorker } from "@holdfast/storage";
+import { concatWithoutBlocking, startWorker } from "@holdfast/storage";
 
 import type { BodyTaskReply, BodyTaskRequest } from "./body-tasks.ts";
 
@@ -18,7 +18,7 @@ const IN_FLIGHT_BYTES_MAX = 2 * 1024 * 1024;
 
 type Task = PromiseWithResolvers<unknown> & { readonly request: BodyTaskRequest };
 
-export class BodyThread {
+export class BodyTaskThread {
   #worker: Worker | undefined;
   #idleTimer: NodeJS.Timeout | undefined;
   #queued: Task[] = [];
@@ -56,7 +56,7 @@ export class BodyThread {
   }
 
   async #send(task: Task): Promise<void> {
-    const body = await copyInSlices([task.request.body]);
+    const body = await concatWithoutBlocking([task.request.body]);
     const worker = (this.#worker ??= this.#start());
     worker.ref();
     worker.postMessage({ ...task.request, body }, [body.buffer]);

@@ -1,17 +1,17 @@
-/** The program of a `BodyThread`. An unexpected error ends the thread, which fails only the current task. */
+/** The program of a `BodyTaskThread`. An unexpected error ends the thread, which fails only the current task. */
 
 import { parentPort } from "node:worker_threads";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { runBodyTask, type BodyTaskReply, type BodyTaskRequest } from "./body-tasks.ts";
+import { runPayloadParseTask, type BodyTaskReply, type BodyTaskRequest } from "./body-tasks.ts";
 
 /** Smaller arrays are copied, because they may share their buffer with other arrays. */
 const TRANSFERRED_BYTES_MIN = 128 * 1024;
 
 parentPort?.on("message", (request: BodyTaskRequest) => {
   try {
-    const result = runBodyTask(request);
+    const result = runPayloadParseTask(request);
     parentPort?.postMessage({ result } satisfies BodyTaskReply, largeBuffersOf(result));
   } catch (error) {
     if (!(error instanceof HoldfastError)) throw error;

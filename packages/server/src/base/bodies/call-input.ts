@@ -3,16 +3,16 @@
 import { digestInput, type InputDigestOptions, type InputDigest, type Tables } from "@holdfast/engine";
 import { encodeMessage, MessageType, type InputCommand } from "@holdfast/protocol";
 
-import { checkInput, type CheckedInput } from "./input-check.ts";
+import { checkInput, type InputCheckSpec } from "./input-check.ts";
 
-export type ValueCheck = CheckedInput & {
+export type BodyValidationOptions = InputCheckSpec & {
   readonly contentType: string | undefined;
   readonly depthMax: number;
 };
 
-export type InputRequest = {
+export type CallBodyParseOptions = {
   /** Undefined if the handler validates the body itself. */
-  readonly check: ValueCheck | undefined;
+  readonly check: BodyValidationOptions | undefined;
   /** If true, the body is stored as a bytes value. */
   readonly isRaw?: boolean;
   readonly headers: InputCommand["headers"];
@@ -20,24 +20,24 @@ export type InputRequest = {
   readonly digest: InputDigestOptions | undefined;
 };
 
-export type PreparedInput = { readonly input: Uint8Array; readonly digest: InputDigest | undefined };
+export type PreparedCallInput = { readonly input: Uint8Array; readonly digest: InputDigest | undefined };
 
 /** Validation against a schema takes about this many times as long as parsing. */
-export const SCHEMA_COST = 8;
+export const SCHEMA_VALIDATION_COST_FACTOR = 8;
 
-/** Returns the cost of a check, for `BodyProcessor.run`. */
-export function validationCost({ length }: Uint8Array, check: ValueCheck | undefined): number {
-  return check?.certain?.schema === undefined ? length : SCHEMA_COST * length;
+/** Returns the cost of a check, for `BodyTaskDispatcher.run`. */
+export function validationCost({ length }: Uint8Array, check: BodyValidationOptions | undefined): number {
+  return check?.certain?.schema === undefined ? length : SCHEMA_VALIDATION_COST_FACTOR * length;
 }
 
-export function checkValue(body: Uint8Array, check: ValueCheck): void {
+export function checkValue(body: Uint8Array, check: BodyValidationOptions): void {
   checkInput(body, check.contentType, check, check.depthMax);
 }
 
 export function prepareInput(
   body: Uint8Array,
-  { check, isRaw, headers, digest }: InputRequest,
-): PreparedInput {
+  { check, isRaw, headers, digest }: CallBodyParseOptions,
+): PreparedCallInput {
   if (check !== undefined) checkValue(body, check);
   const value = isRaw === true ? bytesValue(body) : body;
   return {

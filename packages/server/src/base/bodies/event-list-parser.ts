@@ -4,19 +4,19 @@ import {
   type EncodedEvent,
   EVENTS_PER_EMIT_MAX,
   findLossyInteger,
-  invalidEvent,
-  isExactNumber,
-  oversizedNumbers,
+  invalidEventError,
+  isRawJsonNumber,
+  unsafeJsonNumbers,
   requireValidEvent,
   stringifyExactJson,
-  throwEventListError,
+  rethrowWithEventIndex,
 } from "@holdfast/protocol";
 
-import { bodyText, parseBody, rejectLargeNumbers } from "../http/json-request.ts";
+import { decodeJsonBody, parseBody, rejectLargeNumbers } from "../http/json-request.ts";
 import { exceedsJsonMembers } from "../strict-json.ts";
 import { checkInput } from "./input-check.ts";
 
-export type EventListRequest = {
+export type EventListParseOptions = {
   readonly contentType: string | undefined;
   readonly depthMax: number;
   /** The scope in the path, which applies to events that do not have their own. */
@@ -26,47 +26,47 @@ export type EventListRequest = {
 const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
 
 /** Throws if any event is invalid. `details.index` identifies that event. */
-export function parseEventList(body: Uint8Array, request: EventListRequest): EncodedEvent[] {
+export function parseEventList(body: Uint8Array, request: EventListParseOptions): EncodedEvent[] {
   // Count the entries first, because parsing millions of them takes seconds.
-  if (exceedsJsonMembers(bodyText(body, request.contentType), 2, EVENTS_PER_EMIT_MAX))
-    throw invalidEvent(
+  if (exceedsJsonMembers(decodeJsonBody(body, request.contentType), 2, EVENTS_PER_EMIT_MAX))
+    throw invalidEventError(
       `the list has too many events: the limit is ${EVENTS_PER_EMIT_MAX}. Send several lists`,
     );
   const list = (parseBody(body, request.contentType) ?? {}) as { readonly events?: unknown };
   const { events } = list;
   if (!Array.isArray(events) || Object.keys(list).length > 1)
-    throw invalidEvent('the body must have the form { "events": [...] }, without other fields');
+    throw invalidEventError('the body must have the form { "events": [...] }, without other fields');
   rejectLargeNumbers(findLossyInteger(body));
   return events.map((entry: unknown, index) => {
     try {
       return requireValidEvent(eventOf(entry, request));
     } catch (error) {
-      return throwEventListError(error, index);
+      return rethrowWithEventIndex(error, index);
     }
   });
 }
 
-function eventOf(entry: unknown, { depthMax, scope: outer }: EventListRequest): EncodedEvent {
-  if (typeof entry !== "object" || entry === null || isExactNumber(entry))
-    throw invalidEvent("an event must be an object");
+function eventOf(entry: unknown, { depthMax, scope: outer }: EventListParseOptions): EncodedEvent {
+  if (typeof entry !== "object" || entry === null || isRawJsonNumber(entry))
+    throw invalidEventError("an event must be an object");
   const { payload, ...fields } = entry as Record<string, unknown>;
   for (const [field, value] of Object.entries(fields)) {
     if (!TEXT_FIELDS.has(field))
-      throw invalidEvent(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
+      throw invalidEventError(`the field ${JSON.stringify(field.slice(0, 100))} is unknown`);
     if (typeof value !== "string" || !value.isWellFormed())
-      throw invalidEvent(`"${field}" must be a valid string`);
+      throw invalidEventError(`"${field}" must be a valid string`);
   }
   const { name = "", key = "", id, scope = outer, base64 } = fields as Partial<Record<string, string>>;
   if (outer !== undefined && scope !== outer)
-    throw invalidEvent("its scope differs from the scope in the path");
+    throw invalidEventError("its scope differs from the scope in the path");
   if (base64 !== undefined) {
     const value = Buffer.from(base64, "base64");
     if (payload !== undefined || value.toString("base64") !== base64)
-      throw invalidEvent('"base64" must be padded Base64, and cannot be combined with "payload"');
+      throw invalidEventError('"base64" must be padded Base64, and cannot be combined with "payload"');
     return { name, key, id, scope, value: new Uint8Array(value) };
   }
   const text = payload === undefined ? "" : stringifyExactJson(payload);
-  rejectLargeNumbers(oversizedNumbers(text)[0]);
+  rejectLargeNumbers(unsafeJsonNumbers(text)[0]);
   const value = new TextEncoder().encode(text);
   checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
   return { name, key, id, scope, value };

@@ -6,8 +6,8 @@ import {
   type Failure,
   HoldfastError,
   parseExactJson,
-  type ProblemJson,
-  toStopDetails,
+  type ErrorBody,
+  toCancellationDetails,
 } from "@holdfast/protocol";
 
 import type { SchemaProblem } from "./input-check.ts";
@@ -15,7 +15,7 @@ import type { SchemaProblem } from "./input-check.ts";
 /** The prefix of metadata that is only for the SDK, such as stack traces and encoded causes. */
 export const SDK_METADATA_PREFIX = "holdfast.";
 
-export type FailureResponse = Pick<ProblemJson, "code" | "error" | "source"> & { readonly json: Uint8Array };
+export type FailureResponse = Pick<ErrorBody, "code" | "error" | "source"> & { readonly json: Uint8Array };
 
 /** `data` is the data of the handler's error, which the caller has removed from the metadata. */
 export function failureResponse(
@@ -30,10 +30,10 @@ export function failureResponse(
     else metadata.set(name, value);
   }
   if (hasData) internal.set("data", new TextDecoder().decode(data));
-  const details = { ...failureDetails(internal), ...toStopDetails(failure) };
+  const details = { ...failureDetails(internal), ...toCancellationDetails(failure) };
   const chosen = internal.get("code");
   const kind = chosen === undefined ? kindOf(failure, internal.get("name")) : "invocation-failed";
-  const problem: ProblemJson = {
+  const problem: ErrorBody = {
     code: httpStatusOf(failure),
     error: chosen ?? kind,
     message: failure.message,

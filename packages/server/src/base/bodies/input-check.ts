@@ -8,9 +8,9 @@ import { HoldfastError, type ServerSideSchema } from "@holdfast/protocol";
 
 import { isJsonType, jsonErrorReason } from "../http/json-request.ts";
 import { isCertainlyJson } from "../json-scan.ts";
-import { decodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
+import { tryDecodeUtf8, exceededJsonLimit, JSON_KEYS_MAX } from "../strict-json.ts";
 
-export type CheckedInput = {
+export type InputCheckSpec = {
   /** The handler, promise or awakeable that the body is for, for error messages. */
   readonly what: {
     readonly service: string;
@@ -52,7 +52,7 @@ const validators = new WeakMap<object, Validator | undefined>();
 export function checkInput(
   body: Uint8Array,
   contentType: string | undefined,
-  input: CheckedInput,
+  input: InputCheckSpec,
   depthMax: number,
 ): void {
   if (body.length === 0) {
@@ -66,7 +66,7 @@ export function checkInput(
   const isJson = isCertainlyJson(body, depthMax);
   const schema = input.certain?.schema;
   if (isJson && schema === undefined) return;
-  const text = decodeUtf8(body);
+  const text = tryDecodeUtf8(body);
   if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
   if (!isJson) checkJsonLimits(text, depthMax);
   let value: unknown;
@@ -78,13 +78,13 @@ export function checkInput(
   checkSchema(text, value, input);
 }
 
-function checkSchema(text: string, value: unknown, input: CheckedInput): void {
+function checkSchema(text: string, value: unknown, input: InputCheckSpec): void {
   const problems = schemaProblems(input.certain?.schema, value, text.length > FULL_REPORT_LENGTH_MAX);
   if (problems.length > 0 && !INCONCLUSIVE_TEXT.test(text)) throw inputInvalid(input, problems);
 }
 
 /** Like `checkInput`, for a value that this process has encoded. Throws `input-invalid`. */
-export function checkEncoded(value: Uint8Array, input: CheckedInput): void {
+export function checkEncodedInput(value: Uint8Array, input: InputCheckSpec): void {
   if (input.certain === undefined) return;
   const text = new TextDecoder().decode(value);
   if (text === "") checkInput(value, undefined, input, 0);
@@ -140,7 +140,7 @@ function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
     .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
 }
 
-function contentTypeMismatch({ what }: CheckedInput, contentType: string): HoldfastError {
+function contentTypeMismatch({ what }: InputCheckSpec, contentType: string): HoldfastError {
   const { service, promise, awakeable } = what;
   const details = { ...what, contentType };
   if (promise === undefined && awakeable === undefined)
@@ -152,7 +152,7 @@ function contentTypeMismatch({ what }: CheckedInput, contentType: string): Holdf
   });
 }
 
-function inputInvalid(input: CheckedInput, problems: readonly SchemaProblem[]): HoldfastError {
+function inputInvalid(input: InputCheckSpec, problems: readonly SchemaProblem[]): HoldfastError {
   const [first] = problems;
   const location = first === undefined || first.at === "" ? "" : `at ${first.at}: `;
   const more = problems.length > 1 ? ` (and ${problems.length - 1} more)` : "";

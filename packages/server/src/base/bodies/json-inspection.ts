@@ -3,15 +3,15 @@
  * depends on the number of values, and so does its memory, so no thread parses a request that has too many.
  */
 
-import { HoldfastError, oversizedNumbers, stringifyExactJson } from "@holdfast/protocol";
+import { HoldfastError, unsafeJsonNumbers, stringifyExactJson } from "@holdfast/protocol";
 
-import { bodyText, invalidRequest, parseBody, parseRequest } from "../http/json-request.ts";
-import { decodeUtf8, measureJson } from "../strict-json.ts";
+import { decodeJsonBody, invalidRequest, parseBody, parseRequestJson } from "../http/json-request.ts";
+import { tryDecodeUtf8, countJsonValues } from "../strict-json.ts";
 
 /** The maximum number of keys and values in a request. The largest input of a schedule has fewer. */
-export const REQUEST_VALUES_MAX = 200_000;
+export const REQUEST_JSON_VALUES_MAX = 200_000;
 
-export type JsonInspection = {
+export type JsonBodyStats = {
   /** The number of keys and values at all levels. */
   readonly values: number;
   /** The serialized size of the field "input", in bytes. */
@@ -22,8 +22,8 @@ export type JsonInspection = {
 export function inspectJson(
   body: Uint8Array,
   { contentType, valuesMax }: { readonly contentType: string | undefined; readonly valuesMax: number },
-): JsonInspection {
-  const { values, fieldText } = measureJson(bodyText(body, contentType), "input");
+): JsonBodyStats {
+  const { values, fieldText } = countJsonValues(decodeJsonBody(body, contentType), "input");
   if (values > valuesMax) return { values, inputBytes: Buffer.byteLength(fieldText) };
   const value = parseBody(body, contentType);
   const hasInput = typeof value === "object" && value !== null && "input" in value;
@@ -37,22 +37,22 @@ export function inspectJson(
  * Like `parseBody`, but does not repeat the checks of `inspectJson`. `inspection` is its result or its error,
  * for the same `valuesMax`.
  */
-export function parseInspected(
+export function parseInspectedJsonBody(
   body: Uint8Array,
-  inspection: JsonInspection | HoldfastError,
-  valuesMax: number = REQUEST_VALUES_MAX,
+  inspection: JsonBodyStats | HoldfastError,
+  valuesMax: number = REQUEST_JSON_VALUES_MAX,
 ): unknown {
   if (inspection instanceof HoldfastError) throw inspection;
   if (inspection.values > valuesMax)
     throw invalidRequest(`it has more than ${valuesMax} keys and values`, { limit: valuesMax });
-  return body.length === 0 ? undefined : parseRequest(decodeUtf8(body) ?? "");
+  return body.length === 0 ? undefined : parseRequestJson(tryDecodeUtf8(body) ?? "");
 }
 
 /** Returns the field "value" of a request as JSON, and the request with null in its place. */
 export function extractValue(
   body: Uint8Array,
   contentType: string | undefined,
-): { readonly rest: Uint8Array; readonly value?: EncodedValue } {
+): { readonly rest: Uint8Array; readonly value?: InspectedUserJson } {
   const request = parseBody(body, contentType);
   if (typeof request !== "object" || request === null || !("value" in request)) return { rest: body };
   // Serializing would turn a number that is too large into null, which counts as an absent field.
@@ -64,10 +64,10 @@ export function extractValue(
   };
 }
 
-/** A user's value as JSON, with the result of `oversizedNumbers`. */
-export type EncodedValue = { readonly json: Uint8Array; readonly oversized: readonly string[] };
+/** A user's value as JSON, with the result of `unsafeJsonNumbers`. */
+export type InspectedUserJson = { readonly json: Uint8Array; readonly oversized: readonly string[] };
 
-export function toEncodedValue(value: unknown): EncodedValue {
+export function toEncodedValue(value: unknown): InspectedUserJson {
   const text = stringifyExactJson(value);
-  return { json: new TextEncoder().encode(text), oversized: oversizedNumbers(text) };
+  return { json: new TextEncoder().encode(text), oversized: unsafeJsonNumbers(text) };
 }

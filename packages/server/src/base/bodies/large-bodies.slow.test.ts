@@ -9,13 +9,13 @@ import { until } from "@holdfast/testkit";
 import { AdminHarness } from "../../admin/testing/admin-harness.ts";
 import { assertProblem, IngressHarness } from "../../ingress/testing/ingress-harness.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
-import { BodyProcessor } from "./body-processor.ts";
-import { BodyThread } from "./body-thread.ts";
-import { REQUEST_VALUES_MAX } from "./json-inspection.ts";
+import { BodyTaskDispatcher } from "./body-processor.ts";
+import { BodyTaskThread } from "./body-thread.ts";
+import { REQUEST_JSON_VALUES_MAX } from "./json-inspection.ts";
 
 const MIB = 1024 * 1024;
 const LIMITS = { bodyBytesMax: 8 * MIB, budget: new ReceiveBudget(64 * MIB, "budget") };
-const NUMBERS = Array.from({ length: REQUEST_VALUES_MAX }, (_, index) => index);
+const NUMBERS = Array.from({ length: REQUEST_JSON_VALUES_MAX }, (_, index) => index);
 
 test("a large call is validated, hashed and tagged like a small one", async (t) => {
   const harness = await IngressHarness.start(() => LIMITS);
@@ -86,7 +86,7 @@ test("a large value that is compared with a small stored one counts toward the l
   t.after(() => harness.close());
   const path = "/restate/promises/Deploy/a/anything/resolve";
   await harness.request(path, { json: 1 });
-  const run = t.mock.method(BodyThread.prototype, "run");
+  const run = t.mock.method(BodyTaskThread.prototype, "run");
   assertProblem(await harness.request(path, { json: NUMBERS }), 409, "promise-already-completed");
   assert.deepEqual(
     run.mock.calls.map(({ arguments: [{ name, body }] }) => [name, body.length > MIB]),
@@ -115,7 +115,7 @@ test("the admin API does not parse a body with many values on the main thread", 
 });
 
 test("a full queue rejects large bodies until it has room, and never small ones", async () => {
-  const bodies = new BodyProcessor(true, MIB);
+  const bodies = new BodyTaskDispatcher(true, MIB);
   const body = Buffer.from(JSON.stringify(NUMBERS));
   const first = bodies.runOrReject("isPlainStateValue", body, undefined);
   assert.throws(() => bodies.runOrReject("isPlainStateValue", body, undefined), { code: "overloaded" });
@@ -127,7 +127,7 @@ test("a full queue rejects large bodies until it has room, and never small ones"
 });
 
 test("a task that crashes the thread does not affect the next task", async () => {
-  const bodies = new BodyProcessor(true);
+  const bodies = new BodyTaskDispatcher(true);
   const body = Buffer.from(JSON.stringify(NUMBERS));
   const crashing = bodies.run("digestInput", body, undefined as never);
   const next = bodies.run("isPlainStateValue", body, undefined);
@@ -136,7 +136,7 @@ test("a task that crashes the thread does not affect the next task", async () =>
 });
 
 test("tasks that are in flight together get their own results, even if one crashes the thread", async () => {
-  const bodies = new BodyProcessor(true);
+  const bodies = new BodyTaskDispatcher(true);
   const check = (text: string) =>
     bodies.run("isPlainStateValue", Buffer.from(text.padEnd(MIB / 4)), undefined);
   const crash = () => bodies.run("digestInput", Buffer.alloc(MIB / 4), undefined as never);
@@ -149,7 +149,7 @@ test("tasks that are in flight together get their own results, even if one crash
 });
 
 test("a thread receives several medium bodies in one tick, up to a limit", async (t) => {
-  const bodies = new BodyProcessor(true);
+  const bodies = new BodyTaskDispatcher(true);
   const body = Buffer.from("1".padEnd(MIB / 4));
   const post = t.mock.method(Worker.prototype, "postMessage");
   const tasks = Array.from({ length: 20 }, async () => bodies.run("isPlainStateValue", body, undefined));

@@ -4,17 +4,17 @@ import {
   HoldfastError,
   isSameJson,
   parseExactJson,
-  problemJson,
+  toErrorBody,
   type ErrorSource,
   type PromiseState,
   type Result,
   type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { decodeUtf8 } from "../strict-json.ts";
+import { tryDecodeUtf8 } from "../strict-json.ts";
 
 /** What to report: the state of the promise, that the request has settled it, or that it was already settled. */
-export type PromiseReport =
+export type PromiseResponseKind =
   | { readonly kind: "state" | "now" }
   | {
       readonly kind: "already";
@@ -22,7 +22,7 @@ export type PromiseReport =
       readonly source: ErrorSource;
     };
 
-export type PromiseResponse = { readonly isConflict: boolean; readonly json: Uint8Array };
+export type EncodedPromiseResponse = { readonly isConflict: boolean; readonly json: Uint8Array };
 
 /** A result whose value is in the body of the task, where it counts toward the limits of the threads. */
 type PackedResult =
@@ -50,12 +50,12 @@ export function packPromiseResults(
 
 export function promiseResponse(
   values: Uint8Array,
-  { stored, given, report }: PackedResults & { readonly report: PromiseReport },
-): PromiseResponse {
+  { stored, given, report }: PackedResults & { readonly report: PromiseResponseKind },
+): EncodedPromiseResponse {
   const state = promiseState(values, stored);
   if (report.kind === "already" && !isSameJson(state, promiseState(values, given))) {
     const error = new HoldfastError("promise-already-completed", { ...report.names, existing: state });
-    return { isConflict: true, json: Buffer.from(JSON.stringify(problemJson(error, report.source))) };
+    return { isConflict: true, json: Buffer.from(JSON.stringify(toErrorBody(error, report.source))) };
   }
   const body: PromiseState | SettlePromiseResponse =
     report.kind === "state" ? state : { settled: report.kind, ...state };
@@ -74,7 +74,7 @@ function promiseState(values: Uint8Array, result: PackedResult | undefined): Pro
 
 /** Parses the value as JSON, or returns it as a string if it is not JSON. */
 function jsonOf(bytes: Uint8Array): unknown {
-  const text = decodeUtf8(bytes) ?? "";
+  const text = tryDecodeUtf8(bytes) ?? "";
   if (text === "") return undefined;
   try {
     return parseExactJson(text);

@@ -3,15 +3,15 @@
 import type { Failure } from "@holdfast/protocol";
 
 import {
-  count,
+  asCount,
   invalidRequest,
   isJsonType,
   parseBody,
   readFields,
-  record,
+  recordOf,
   text,
 } from "../http/json-request.ts";
-import { decodeUtf8 } from "../strict-json.ts";
+import { tryDecodeUtf8 } from "../strict-json.ts";
 
 const DEFAULT_CODE = 500;
 const DEFAULT_MESSAGE = "rejected";
@@ -19,7 +19,7 @@ const DEFAULT_MESSAGE = "rejected";
 export function readRejection(body: Uint8Array, contentType: string | undefined): Failure {
   if (contentType !== undefined && isJsonType(contentType))
     return readJsonRejection(parseBody(body, contentType));
-  const message = decodeUtf8(body);
+  const message = tryDecodeUtf8(body);
   if (message === undefined) throw invalidRequest("the message is not valid UTF-8");
   return { code: DEFAULT_CODE, message: message === "" ? DEFAULT_MESSAGE : message };
 }
@@ -28,8 +28,8 @@ function readJsonRejection(value: unknown): Failure {
   if (typeof value === "string") return { code: DEFAULT_CODE, message: value };
   const { code, message, metadata } = readFields(value, {
     message: text,
-    code: count,
-    metadata: record(text),
+    code: asCount,
+    metadata: recordOf(text),
   });
   if (code !== undefined && (code < 400 || code > 599))
     throw invalidRequest(`"code" must be between 400 and 599`);

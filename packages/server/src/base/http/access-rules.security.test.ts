@@ -4,18 +4,18 @@ import { describe, it } from "node:test";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { allowedHosts, checkAccess, isLoopbackAddress, type AccessRules } from "./access-rules.ts";
+import { allowedHosts, verifyOrigin, isLoopbackAddress, type OriginRules } from "./access-rules.ts";
 
-const rules: AccessRules = {
+const rules: OriginRules = {
   hosts: allowedHosts("127.0.0.1", ["Holdfast.test", "only.test:8443"]),
   refuseCrossSite: true,
   origins: ["http://app.example"],
 };
 
-function outcome(headers: Record<string, string>, present: AccessRules = rules): string {
+function outcome(headers: Record<string, string>, present: OriginRules = rules): string {
   const req = { headers, httpVersion: "1.1" } as unknown as IncomingMessage;
   try {
-    checkAccess(present, req);
+    verifyOrigin(present, req);
     return "allowed";
   } catch (error) {
     return error instanceof HoldfastError ? error.code : String(error);

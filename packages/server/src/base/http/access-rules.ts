@@ -8,10 +8,10 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { HttpRequest } from "./http-messages.ts";
 import { isJsonType } from "./json-request.ts";
-import { splitTarget } from "./request-path.ts";
+import { splitAbsoluteTarget } from "./request-path.ts";
 import { malformedRequest } from "./response.ts";
 
-export type AccessRules = {
+export type OriginRules = {
   /**
    * The accepted values of the Host header: "name" for any port, or "name:port" for one port. An empty list accepts any
    * name.
@@ -24,7 +24,7 @@ export type AccessRules = {
 };
 
 /** Matches a host name or an IP address, with an optional port. */
-export const AUTHORITY_PATTERN: RegExp = /^([\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?$/;
+export const HOST_PORT_PATTERN: RegExp = /^([\w.-]+|\[[0-9a-fA-F:.]+\])(?::\d{1,5})?$/;
 const DISPLAY_LENGTH = 200;
 const LOOPBACK_HOSTS = ["localhost", "127.0.0.1", "[::1]"];
 
@@ -43,29 +43,29 @@ export function allowedHosts(bind: string, configured: readonly string[]): reado
 }
 
 /** Checks a request against the rules. Throws `host-not-allowed`, `request-malformed` or `origin-not-allowed`. */
-export function checkAccess(rules: AccessRules, req: HttpRequest): void {
+export function verifyOrigin(rules: OriginRules, req: HttpRequest): void {
   // The server that forwarded the request has already checked it.
   if (req.forwarded !== undefined) return;
   const { host } = req.headers;
   if (host === undefined ? req.httpVersion !== "1.0" : host.includes(","))
     throw malformedRequest("it must have exactly one Host header");
-  const authority = AUTHORITY_PATTERN.exec(host ?? "");
+  const authority = HOST_PORT_PATTERN.exec(host ?? "");
   if (authority === null && host !== undefined && rules.hosts.length === 0)
     throw malformedRequest("the Host header must be a host name with an optional port");
   if (rules.hosts.length > 0 && !isOneOf(rules.hosts, authority)) {
     throw new HoldfastError("host-not-allowed", { host: (host ?? "").slice(0, DISPLAY_LENGTH) });
   }
-  const { authority: addressed } = splitTarget(req.url ?? "/");
+  const { authority: addressed } = splitAbsoluteTarget(req.url ?? "/");
   if (addressed !== undefined && addressed.toLowerCase() !== host?.toLowerCase())
     throw malformedRequest("the request target and the Host header specify different hosts");
   if (rules.refuseCrossSite) checkOrigin(rules, req);
 }
 
-export function isOriginAllowed(rules: AccessRules, origin: string): boolean {
+export function isOriginAllowed(rules: OriginRules, origin: string): boolean {
   return rules.origins.includes(origin) || rules.origins.includes("*");
 }
 
-function checkOrigin(rules: AccessRules, req: HttpRequest): void {
+function checkOrigin(rules: OriginRules, req: HttpRequest): void {
   const { origin, host } = req.headers;
   const site = req.headers["sec-fetch-site"];
   const isOtherPage = site === "cross-site" || site === "same-site";
@@ -88,7 +88,7 @@ function isOneOf(hosts: readonly string[], authority: RegExpExecArray | null): b
 
 /**
  * Rejects a POST that a web page can send without a CORS preflight, that is, one with a form content type or no content
- * type. `checkAccess` already checks the origin if the browser sends it. This check covers browsers that do not. Throws
+ * type. `verifyOrigin` already checks the origin if the browser sends it. This check covers browsers that do not. Throws
  * `media-type-unsupported`.
  */
 export function rejectCsrfPost(req: HttpRequest): void {

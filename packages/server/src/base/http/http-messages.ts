@@ -10,7 +10,7 @@ import type { FastPathRequest } from "./fast-path-request.ts";
 import type { FastPathResponse } from "./fast-path-response.ts";
 
 /** The metadata that a server attaches to a request that it forwards to the leader or to another partition. */
-export type ForwardingInfo = {
+export type PeerForwardingInfo = {
   /** The address of the original client. */
   readonly client?: string | undefined;
   /** An ID that stays the same every time the request is forwarded. */
@@ -32,7 +32,7 @@ export function newRequestId(): string {
   return randomUUID();
 }
 
-export type HttpRequest = (IncomingMessage | FastPathRequest) & { readonly forwarded?: ForwardingInfo };
+export type HttpRequest = (IncomingMessage | FastPathRequest) & { readonly forwarded?: PeerForwardingInfo };
 /** A response whose head and body are sent together. */
 export type BufferedResponse = Pick<FastPathResponse, keyof FastPathResponse>;
 export type HttpResponse = (ServerResponse & { refusal?: string }) | BufferedResponse;

@@ -11,14 +11,14 @@ import { Duplex, Readable } from "node:stream";
 
 import { HoldfastError, type ErrorSource } from "@holdfast/protocol";
 
-import type { RequestMeter } from "../metrics/request-meter.ts";
+import type { HttpStatusCounter } from "../metrics/request-meter.ts";
 import { FastPathConnection } from "./fast-path-connection.ts";
 import type { HttpHandler, HttpRequest, HttpResponse } from "./http-messages.ts";
-import { Http2Adapter, isHttp2 } from "./http2-adapter.ts";
+import { Http2Adapter, isH2Preface } from "./http2-adapter.ts";
 import { OpenSockets } from "./open-sockets.ts";
 import type { ReceiveBudget } from "./receive-budget.ts";
 import { malformedRequest, rawProblemResponse, RETRY_AFTER_S, sendError } from "./response.ts";
-import { TlsTerminator, type TlsOptions } from "./tls-terminator.ts";
+import { TlsTerminator, type ServerTlsOptions } from "./tls-terminator.ts";
 
 export type HttpServerOptions = {
   readonly handler: HttpHandler;
@@ -41,8 +41,8 @@ export type HttpServerOptions = {
   /** True if clients may also use HTTP/2. */
   readonly http2?: boolean;
   /** If set, requests without TLS are rejected. Undefined disables TLS. */
-  readonly tls?: TlsOptions | undefined;
-  readonly meter?: RequestMeter | undefined;
+  readonly tls?: ServerTlsOptions | undefined;
+  readonly meter?: HttpStatusCounter | undefined;
   /** Called with errors that the server itself caused. */
   readonly onInternalError: (error: unknown) => void;
 };
@@ -103,7 +103,7 @@ export class HttpServer {
     this.#server.maxHeadersCount = 0;
     // Respond to clients that have closed their sending side. Node supports this setting, but its types do not declare it.
     Reflect.set(this.#server, "httpAllowHalfOpen", true);
-    this.#server.maxConnections = options.connectionsMax + overflowConnections(options.connectionsMax);
+    this.#server.maxConnections = options.connectionsMax + overflowConnectionsMax(options.connectionsMax);
     // Node's own connection listener, which receives the connections that are handed over.
     const [handOver] = this.#server.listeners("connection");
     if (handOver === undefined)
@@ -116,7 +116,7 @@ export class HttpServer {
     const serveSocket = (socket: Socket): void => {
       this.#countConnection(socket);
       this.#servePlain(socket, (bytes) => {
-        if (this.#http2 !== undefined && isHttp2(bytes) && !this.#rejected.has(socket)) {
+        if (this.#http2 !== undefined && isH2Preface(bytes) && !this.#rejected.has(socket)) {
           this.#http2.take(socket, bytes);
           return;
         }
@@ -343,7 +343,7 @@ function tooManyConnections({ connectionsMax, source }: HttpServerOptions): Hold
 
 function createTlsTerminator(
   options: HttpServerOptions,
-  tls: TlsOptions,
+  tls: ServerTlsOptions,
   serve: (socket: Socket) => void,
 ): TlsTerminator {
   const withoutTls = malformedRequest("this port requires TLS", {
@@ -412,7 +412,7 @@ function parserReason(error: NodeJS.ErrnoException): string {
 export const OVERFLOW_CONNECTIONS_MAX = 64;
 
 /** Returns the number of connections that a listener accepts only to send them an error. */
-export function overflowConnections(connectionsMax: number): number {
+export function overflowConnectionsMax(connectionsMax: number): number {
   return Math.min(OVERFLOW_CONNECTIONS_MAX, Math.ceil(connectionsMax / 3));
 }
 

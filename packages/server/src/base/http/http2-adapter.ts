@@ -39,7 +39,7 @@ const CONNECTION_HEADERS = new Set([
   "te",
 ]);
 
-export function isHttp2(firstBytes: Uint8Array): boolean {
+export function isH2Preface(firstBytes: Uint8Array): boolean {
   return Buffer.from(firstBytes.buffer, firstBytes.byteOffset, firstBytes.length)
     .subarray(0, PREFACE.length)
     .equals(Buffer.from(PREFACE));

@@ -7,7 +7,7 @@ import {
   closestName,
   errorMessage,
   HoldfastError,
-  isExactNumber,
+  isRawJsonNumber,
   isJsonObject,
   needsExactParsing,
   parseExactJson,
@@ -16,7 +16,7 @@ import {
   truncateText,
 } from "@holdfast/protocol";
 
-import { decodeUtf8, jsonLimitReason, findUnsafeKey } from "../strict-json.ts";
+import { tryDecodeUtf8, jsonLimitReason, findUnsafeKey } from "../strict-json.ts";
 
 /** Reads the value at `path` ("filter.status"), or throws `request-invalid`. */
 export type FieldParser<T> = (value: unknown, path: string) => T;
@@ -34,12 +34,12 @@ export function isJsonType(contentType: string): boolean {
 }
 
 /** Decodes a JSON body, and makes the checks that precede parsing. */
-export function bodyText(body: Uint8Array, contentType: string | undefined): string {
+export function decodeJsonBody(body: Uint8Array, contentType: string | undefined): string {
   if (body.length === 0) return "";
   if (contentType === undefined || !isJsonType(contentType)) {
     throw new HoldfastError("media-type-unsupported", { contentType: contentType ?? "" });
   }
-  const text = decodeUtf8(body);
+  const text = tryDecodeUtf8(body);
   if (text === undefined) throw new HoldfastError("body-invalid-json", { reason: "it is not valid UTF-8" });
   const excess = jsonLimitReason(text, DEPTH_MAX);
   if (excess !== undefined) throw invalidRequest(`it ${excess}`);
@@ -49,10 +49,10 @@ export function bodyText(body: Uint8Array, contentType: string | undefined): str
 /** Parses a JSON body. Returns undefined if it is empty. */
 export function parseBody(body: Uint8Array, contentType: string | undefined): unknown {
   if (body.length === 0) return undefined;
-  const text = bodyText(body, contentType);
+  const text = decodeJsonBody(body, contentType);
   let value: unknown;
   try {
-    value = parseRequest(text);
+    value = parseRequestJson(text);
   } catch (error) {
     throw new HoldfastError("body-invalid-json", { reason: jsonErrorReason(error) });
   }
@@ -62,7 +62,7 @@ export function parseBody(body: Uint8Array, contentType: string | undefined): un
 }
 
 /** Like `parseBody`, without its checks. */
-export function parseRequest(json: string): unknown {
+export function parseRequestJson(json: string): unknown {
   const request: unknown = JSON.parse(json);
   if (!isJsonObject(request)) return request;
   const names = VALUE_FIELDS.filter((name) => Object.hasOwn(request, name));
@@ -72,7 +72,7 @@ export function parseRequest(json: string): unknown {
   return request;
 }
 
-/** Rejects a body in which `oversizedNumbers` or `findLossyInteger` has found a number. */
+/** Rejects a body in which `unsafeJsonNumbers` or `findLossyInteger` has found a number. */
 export function rejectLargeNumbers(number: string | undefined): void {
   if (number === undefined) return;
   const reason = /^-?\d+$/.test(number)
@@ -113,20 +113,20 @@ export function text(value: unknown, path: string): string {
   return value;
 }
 
-export function boolean(value: unknown, path: string): boolean {
+export function asBoolean(value: unknown, path: string): boolean {
   if (typeof value !== "boolean") throw expected(path, "true or false");
   return value;
 }
 
-export function count(input: unknown, path: string): number {
-  const value = isExactNumber(input) ? Number(input.rawJSON) : input;
+export function asCount(input: unknown, path: string): number {
+  const value = isRawJsonNumber(input) ? Number(input.rawJSON) : input;
   if (typeof value !== "number" || !Number.isSafeInteger(value) || value < 0) {
     throw expected(path, "a non-negative integer");
   }
   return value;
 }
 
-export function instant(value: unknown, path: string): number {
+export function asTimestamp(value: unknown, path: string): number {
   const at = typeof value === "string" ? parseInstant(value) : undefined;
   if (at === undefined) throw expected(path, "a date such as 2026-11-23T10:00:00Z");
   return at;
@@ -144,7 +144,7 @@ export function oneOf<const T extends string>(...choices: readonly T[]): FieldPa
   };
 }
 
-export function list<T>(element: FieldParser<T>): FieldParser<readonly T[]> {
+export function arrayOf<T>(element: FieldParser<T>): FieldParser<readonly T[]> {
   return (value, path) => {
     if (!Array.isArray(value)) throw expected(path, "an array");
     return value.map((each, index) => element(each, `${path}[${index}]`));
@@ -152,17 +152,17 @@ export function list<T>(element: FieldParser<T>): FieldParser<readonly T[]> {
 }
 
 /** Returns a reader for an object with arbitrary keys. */
-export function record<T>(element: FieldParser<T>): FieldParser<ReadonlyMap<string, T>> {
+export function recordOf<T>(element: FieldParser<T>): FieldParser<ReadonlyMap<string, T>> {
   return (value, path) =>
     new Map(Object.entries(object(value, path)).map(([key, each]) => [key, element(each, join(path, key))]));
 }
 
-export function anyValue(value: unknown): unknown {
+export function anyValueField(value: unknown): unknown {
   return value;
 }
 
 /** Accepts any value that can be stored as JSON. A caller in this process can pass Infinity, which would be serialized as null. */
-export function storableValue(value: unknown, path: string): unknown {
+export function asStorableJson(value: unknown, path: string): unknown {
   if (hasInfinity(value))
     throw invalidRequest(`"${path}" contains a number that is too large`, { field: path });
   return value;
@@ -206,6 +206,6 @@ function join(path: string, name: string): string {
 }
 
 /** Reads only the fields in `shape` from an object, and ignores the rest. */
-export function knownFields<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
+export function looseObjectOf<S extends Shape>(shape: S): FieldParser<ParsedFields<S>> {
   return (value, path) => readFields(dropUnknownFields(value, shape), shape, path);
 }

@@ -7,14 +7,14 @@ import { until } from "@holdfast/testkit";
 
 import { listenOptions, send } from "../../ingress/testing/ingress-harness.ts";
 import { HttpServer } from "./http-server.ts";
-import { ReadinessGate } from "./readiness-gate.ts";
+import { HttpStartupGate } from "./readiness-gate.ts";
 import { sendJson } from "./response.ts";
 
 const STARTING = "it is loading its data";
 
 let notAlive: string | undefined;
 let notReady: string | undefined;
-let gate: ReadinessGate;
+let gate: HttpStartupGate;
 let server: HttpServer;
 const served: string[] = [];
 
@@ -22,7 +22,7 @@ async function start(t: TestContext): Promise<void> {
   notAlive = undefined;
   notReady = STARTING;
   served.length = 0;
-  gate = new ReadinessGate(
+  gate = new HttpStartupGate(
     "admin",
     { whyNotAlive: () => notAlive, whyNotReady: () => notReady },
     assert.fail,

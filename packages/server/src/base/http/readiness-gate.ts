@@ -34,7 +34,7 @@ export interface HealthProbes {
   whyNotReady(): string | undefined;
 }
 
-export class ReadinessGate {
+export class HttpStartupGate {
   readonly #source: ErrorSource;
   readonly #state: HealthProbes;
   readonly #onInternalError: (error: unknown) => void;

@@ -3,7 +3,7 @@
 import type { IncomingMessage } from "node:http";
 
 import { HoldfastError } from "@holdfast/protocol";
-import { COPY_SLICE_BYTES, copyInSlices } from "@holdfast/storage";
+import { COPY_BYTES_PER_TICK, concatWithoutBlocking } from "@holdfast/storage";
 
 import type { HttpRequest } from "./http-messages.ts";
 import { chunkMemoryBytes, type ReceiveBudget } from "./receive-budget.ts";
@@ -79,14 +79,14 @@ function collect(
     }
   });
   const joinLarge = async (chunks: readonly Uint8Array[], reserved: number): Promise<void> => {
-    const body = await copyInSlices(chunks);
+    const body = await concatWithoutBlocking(chunks);
     for (const chunk of chunks) free(chunk);
     limit.budget.release(reserved);
     done(body);
   };
   req.on("end", () => {
     if (isRejected) return;
-    if (rest !== undefined && size > COPY_SLICE_BYTES) {
+    if (rest !== undefined && size > COPY_BYTES_PER_TICK) {
       // The chunks count against the budget until they have been copied, even if the request closes first.
       void joinLarge(rest, reservedBytes);
       reservedBytes = 0;
@@ -105,8 +105,8 @@ function collect(
  * Frees a large body that `readBody` has collected. The body is empty afterwards, so nothing may refer to any part of it.
  * `req.body` is never freed, because a forwarded request may be sent again.
  */
-export function releaseBody(req: HttpRequest, body: Uint8Array): void {
-  if (body.length > COPY_SLICE_BYTES && !("body" in req)) free(body);
+export function freeRequestBody(req: HttpRequest, body: Uint8Array): void {
+  if (body.length > COPY_BYTES_PER_TICK && !("body" in req)) free(body);
 }
 
 /** Frees the memory now, unless other arrays may share it. Large unused buffers cause full garbage collections. */

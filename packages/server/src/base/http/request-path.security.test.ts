@@ -4,7 +4,7 @@ import { it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 import fc from "fast-check";
 
-import { readPath } from "./request-path.ts";
+import { parseUrlPath } from "./request-path.ts";
 
 it("round-trips every key that encodeURIComponent can encode, in any position", () => {
   const key = fc
@@ -13,7 +13,7 @@ it("round-trips every key that encodeURIComponent can encode, in any position", 
   fc.assert(
     fc.property(key, fc.string({ unit: "grapheme" }), (text, query) => {
       const path = `/Object/${encodeURIComponent(text)}/handler`;
-      const read = readPath(`${path}?${encodeURIComponent(query)}`);
+      const read = parseUrlPath(`${path}?${encodeURIComponent(query)}`);
       assert.deepEqual(read.segments, ["Object", text, "handler"]);
       assert.equal(decodeURIComponent(read.query), query);
     }),
@@ -26,12 +26,12 @@ it("round-trips every code point, and rejects the two that separate table keys",
   let input = "";
   for (let point = 0; point <= 0x10ffff; point++) {
     if (apart.has(point)) {
-      assert.throws(() => readPath(`/O/a${encodeURIComponent(String.fromCodePoint(point))}/h`), {
+      assert.throws(() => parseUrlPath(`/O/a${encodeURIComponent(String.fromCodePoint(point))}/h`), {
         code: "path-invalid",
       });
     } else if (point < 0xd800 || point > 0xdfff) input += String.fromCodePoint(point);
     if (input.length < inKey && point < 0x10ffff) continue;
-    assert.deepEqual(readPath(`/O/${encodeURIComponent(input)}/h`).segments, ["O", input, "h"]);
+    assert.deepEqual(parseUrlPath(`/O/${encodeURIComponent(input)}/h`).segments, ["O", input, "h"]);
     input = "";
   }
 });
@@ -40,7 +40,7 @@ it("rejects every lone surrogate, however it is encoded", () => {
   for (let unit = 0xd800; unit <= 0xdfff; unit++) {
     const bytes = [0xe0 | (unit >> 12), 0x80 | ((unit >> 6) & 0x3f), 0x80 | (unit & 0x3f)];
     const written = bytes.map((byte) => `%${byte.toString(16)}`).join("");
-    assert.throws(() => readPath(`/O/${written}/h`), { code: "path-invalid" });
+    assert.throws(() => parseUrlPath(`/O/${written}/h`), { code: "path-invalid" });
   }
 });
 
@@ -49,26 +49,26 @@ it("rejects every overlong encoding of a slash, a dot and NUL", () => {
     const low = 0x80 | (code & 0x3f);
     for (const lead of [[0xc0 | (code >> 6)], [0xe0, 0x80 | (code >> 6)], [0xf0, 0x80, 0x80 | (code >> 6)]]) {
       const written = [...lead, low].map((byte) => `%${byte.toString(16)}`).join("");
-      assert.throws(() => readPath(`/O/${written}/h`), { code: "path-invalid" }, written);
+      assert.throws(() => parseUrlPath(`/O/${written}/h`), { code: "path-invalid" }, written);
     }
   }
 });
 
 it("decodes only once, and does not interpret dots, slashes or backslashes in segments", () => {
-  assert.deepEqual(readPath("/O/%252f%2500/h").segments, ["O", "%2f%00", "h"]);
-  assert.deepEqual(readPath("/O/..%2f..%2fetc/h").segments, ["O", "../../etc", "h"]);
-  assert.deepEqual(readPath("/O/../h").segments, ["O", "..", "h"]);
-  assert.deepEqual(readPath("/O\\h").segments, ["O\\h"]);
-  assert.deepEqual(readPath("/O/%5c/h").segments, ["O", "\\", "h"]);
-  assert.deepEqual(readPath("/O;a=b/h").segments, ["O;a=b", "h"]);
-  assert.deepEqual(readPath("/O//h").segments, ["O", "", "h"]);
+  assert.deepEqual(parseUrlPath("/O/%252f%2500/h").segments, ["O", "%2f%00", "h"]);
+  assert.deepEqual(parseUrlPath("/O/..%2f..%2fetc/h").segments, ["O", "../../etc", "h"]);
+  assert.deepEqual(parseUrlPath("/O/../h").segments, ["O", "..", "h"]);
+  assert.deepEqual(parseUrlPath("/O\\h").segments, ["O\\h"]);
+  assert.deepEqual(parseUrlPath("/O/%5c/h").segments, ["O", "\\", "h"]);
+  assert.deepEqual(parseUrlPath("/O;a=b/h").segments, ["O;a=b", "h"]);
+  assert.deepEqual(parseUrlPath("/O//h").segments, ["O", "", "h"]);
 });
 
 it("either parses or rejects any path", () => {
   fc.assert(
     fc.property(fc.string({ unit: "binary-ascii" }), (text) => {
       try {
-        assert.ok(readPath(`/${text}`).segments.length > 0);
+        assert.ok(parseUrlPath(`/${text}`).segments.length > 0);
       } catch (error) {
         assert.ok(error instanceof HoldfastError && error.status === 400, String(error));
       }
@@ -77,24 +77,27 @@ it("either parses or rejects any path", () => {
 });
 
 it("splits before it decodes, and tolerates one trailing slash and several leading slashes", () => {
-  assert.deepEqual(readPath("/a%2Fb/c/").segments, ["a/b", "c"]);
-  assert.deepEqual(readPath("/a//c").segments, ["a", "", "c"]);
-  assert.deepEqual(readPath("/a/c//").segments, ["a", "c", ""]);
-  assert.deepEqual(readPath("///a/c").segments, ["a", "c"]);
-  assert.deepEqual(readPath("//").segments, [""]);
-  assert.deepEqual(readPath("/").segments, [""]);
-  assert.deepEqual(readPath("/a?b/c?d"), { segments: ["a"], query: "b/c?d" });
-  assert.deepEqual(readPath("/%2e%2e/a").segments, ["..", "a"]);
+  assert.deepEqual(parseUrlPath("/a%2Fb/c/").segments, ["a/b", "c"]);
+  assert.deepEqual(parseUrlPath("/a//c").segments, ["a", "", "c"]);
+  assert.deepEqual(parseUrlPath("/a/c//").segments, ["a", "c", ""]);
+  assert.deepEqual(parseUrlPath("///a/c").segments, ["a", "c"]);
+  assert.deepEqual(parseUrlPath("//").segments, [""]);
+  assert.deepEqual(parseUrlPath("/").segments, [""]);
+  assert.deepEqual(parseUrlPath("/a?b/c?d"), { segments: ["a"], query: "b/c?d" });
+  assert.deepEqual(parseUrlPath("/%2e%2e/a").segments, ["..", "a"]);
 });
 
 it("rejects overlong and surrogate encodings, NUL, and paths without a leading slash", () => {
   for (const path of ["/%c0%af", "/%ed%a0%80", "/%00", "/%ef%bf%bf", "/%", "/%e2%82", "*", ""]) {
-    assert.throws(() => readPath(path), { code: "path-invalid" }, path);
+    assert.throws(() => parseUrlPath(path), { code: "path-invalid" }, path);
   }
 });
 
 it("reads the path of an absolute URL", () => {
-  assert.deepEqual(readPath("http://localhost:8080/O/k/h?x=1"), { segments: ["O", "k", "h"], query: "x=1" });
-  assert.throws(() => readPath("ftp://localhost/O"), { code: "path-invalid" });
-  assert.throws(() => readPath("http://localhost"), { code: "path-invalid" });
+  assert.deepEqual(parseUrlPath("http://localhost:8080/O/k/h?x=1"), {
+    segments: ["O", "k", "h"],
+    query: "x=1",
+  });
+  assert.throws(() => parseUrlPath("ftp://localhost/O"), { code: "path-invalid" });
+  assert.throws(() => parseUrlPath("http://localhost"), { code: "path-invalid" });
 });

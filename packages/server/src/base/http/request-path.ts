@@ -18,7 +18,7 @@ const DISPLAY_LENGTH = 200;
  * Splits off the host of an absolute-form request target. Such targets are meant for proxies, but every server must accept
  * them (RFC 9112, section 3.2.2).
  */
-export function splitTarget(target: string): {
+export function splitAbsoluteTarget(target: string): {
   readonly authority: string | undefined;
   readonly url: string;
 } {
@@ -32,11 +32,11 @@ export function splitTarget(target: string): {
  * Parses a request target. Accepts one trailing slash and several leading slashes, because clients append paths to a base
  * URL that may end with a slash. Throws `path-invalid`.
  */
-export function readPath(target: string): RequestPath {
-  const { url } = splitTarget(target);
+export function parseUrlPath(target: string): RequestPath {
+  const { url } = splitAbsoluteTarget(target);
   const mark = url.indexOf("?");
   let path = mark === -1 ? url : url.slice(0, mark);
-  if (path.charCodeAt(0) !== SLASH) throw invalidPath(path, "it must start with a slash");
+  if (path.charCodeAt(0) !== SLASH) throw invalidPathError(path, "it must start with a slash");
   let start = 1;
   while (path.charCodeAt(start) === SLASH) start++;
   if (path.length > start && path.charCodeAt(path.length - 1) === SLASH) path = path.slice(0, -1);
@@ -55,7 +55,7 @@ export function pathNotFound(
   return new HoldfastError("not-found", { path: truncatePath(`/${segments.join("/")}`) }, options);
 }
 
-export function invalidPath(path: string, reason: string): HoldfastError {
+export function invalidPathError(path: string, reason: string): HoldfastError {
   const details = { path: truncatePath(path) };
   return new HoldfastError("path-invalid", details, {
     message: `The path "${details.path}" is invalid: ${reason}`,
@@ -67,10 +67,10 @@ function decodeSegment(segment: string, path: string): string {
   try {
     decoded = decodeURIComponent(segment);
   } catch {
-    throw invalidPath(path, "it is not valid percent-encoded UTF-8");
+    throw invalidPathError(path, "it is not valid percent-encoded UTF-8");
   }
   if (FORBIDDEN.some((character) => decoded.includes(character)))
-    throw invalidPath(path, "it contains a character that is not allowed in names and keys");
+    throw invalidPathError(path, "it contains a character that is not allowed in names and keys");
   return decoded;
 }
 
@@ -82,5 +82,5 @@ const STREAM_PATH = /^\/+restate\/(?:scope\/[^/?]+\/)?streams\//;
 
 /** Returns true if the response may be server-sent events, which neither a plain connection nor a call link can carry. */
 export function isEventStreamRequest(method: string | undefined, target = ""): boolean {
-  return method === "GET" && STREAM_PATH.test(splitTarget(target).url);
+  return method === "GET" && STREAM_PATH.test(splitAbsoluteTarget(target).url);
 }

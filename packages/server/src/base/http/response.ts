@@ -7,8 +7,8 @@ import {
   type ErrorSource,
   HoldfastError,
   IngressHeader,
-  problemJson,
-  type ProblemJson,
+  toErrorBody,
+  type ErrorBody,
 } from "@holdfast/protocol";
 
 import type { HttpResponse } from "./http-messages.ts";
@@ -81,17 +81,17 @@ export function sendError(
   if (error instanceof HoldfastError) {
     const { allow } = error.details;
     if (Array.isArray(allow)) headers.push("allow", allow.join(", "));
-    sendProblem(res, problemJson(error, source), headers);
+    sendProblem(res, toErrorBody(error, source), headers);
     return;
   }
   onInternalError(error);
-  sendProblem(res, problemJson(new HoldfastError("internal-error"), source), headers);
+  sendProblem(res, toErrorBody(new HoldfastError("internal-error"), source), headers);
 }
 
 /** `problem` determines the status and the headers. Pass `json` if the body has already been serialized. */
 export function sendProblem(
   res: HttpResponse,
-  problem: Pick<ProblemJson, "code" | "error" | "source">,
+  problem: Pick<ErrorBody, "code" | "error" | "source">,
   headers: RawHeaders = [],
   json: string | Uint8Array = JSON.stringify(problem),
 ): void {
@@ -108,7 +108,7 @@ export function sendProblem(
 
 /** Returns the problem document as a complete HTTP/1.1 response, for a connection without a parsed request. */
 export function rawProblemResponse(error: HoldfastError, source: ErrorSource, headers = ""): string {
-  const body = JSON.stringify(problemJson(error, source));
+  const body = JSON.stringify(toErrorBody(error, source));
   const sourceHeader = source === "admin" ? "" : `${IngressHeader.errorSource}: ${source}\r\n`;
   return (
     `HTTP/1.1 ${error.status} ${error.code}\r\ncontent-type: ${JSON_TYPE}\r\n${sourceHeader}${headers}` +

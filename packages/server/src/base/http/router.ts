@@ -31,7 +31,7 @@ export class Router<Handler> {
     this.#routes.push({
       methods: methods.split(" "),
       segments,
-      documented: documentedPath(pattern),
+      documented: toOpenApiPath(pattern),
       handler,
     });
     return this;
@@ -74,7 +74,7 @@ export class Router<Handler> {
 }
 
 /** Converts a pattern to the form used in the documentation, e.g. "/services/{name}". */
-export function documentedPath(pattern: string): string {
+export function toOpenApiPath(pattern: string): string {
   return pattern.replace(/\/[:*](\w+)/g, "/{$1}");
 }
 

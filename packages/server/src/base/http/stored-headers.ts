@@ -5,12 +5,12 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { HoldfastError, type Header } from "@holdfast/protocol";
+import { HoldfastError, type HeaderPair } from "@holdfast/protocol";
 
-import { HOP_BY_HOP } from "../header-names.ts";
+import { HOP_BY_HOP_HEADERS } from "../header-names.ts";
 
 /** Selects headers by name. Caches its decisions. */
-export type HeaderFilter = (headers: IncomingHttpHeaders) => Header[];
+export type HeaderFilter = (headers: IncomingHttpHeaders) => HeaderPair[];
 
 /** These headers are never stored, regardless of the configuration. */
 const SECRET = ["authorization", "proxy-authorization", "cookie", "set-cookie"];
@@ -43,12 +43,12 @@ export function headerFilter(patterns: readonly string[]): HeaderFilter {
   const decide = (name: string): boolean =>
     !SECRET.includes(name) &&
     // These headers only apply to the connection.
-    !HOP_BY_HOP.has(name) &&
+    !HOP_BY_HOP_HEADERS.has(name) &&
     !isReservedHeader(name) &&
     requested.some((matches) => matches(name)) &&
     !excluded.some((matches) => matches(name));
   return (headers) => {
-    const stored: Header[] = [];
+    const stored: HeaderPair[] = [];
     const { connection = "keep-alive" } = headers;
     // The Connection header can name additional hop-by-hop headers.
     const named = connection === "keep-alive" ? NONE : connection.toLowerCase().split(/[\s,]+/);

@@ -5,13 +5,13 @@ import { createServer, type SecureVersion, type Server, type TLSSocket } from "n
 
 import type { TlsKeyPair } from "./tls-key-pair.ts";
 
-export type TlsOptions = {
+export type ServerTlsOptions = {
   /** `current` may change at any time. New connections use the latest value. */
   readonly certificate: { readonly current: TlsKeyPair };
   readonly minVersion: SecureVersion;
 };
 
-export type TlsTerminatorOptions = TlsOptions & {
+export type TlsTerminatorOptions = ServerTlsOptions & {
   /** True if clients may choose HTTP/2. */
   readonly http2: boolean;
   readonly handshakeTimeoutMs: number;

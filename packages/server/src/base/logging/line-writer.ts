@@ -1,6 +1,6 @@
 /** Writes the server log to a stream whose reader may be slow or gone. */
 
-import { formatJsonLine, formatTextLine, type LogLine } from "./log-line.ts";
+import { formatJsonLogLine, formatTextLogLine, type LogLine } from "./log-line.ts";
 
 export type LogStream = {
   write(text: string): unknown;
@@ -16,7 +16,7 @@ const WAITING_MAX = 1024 * 1024;
  * Writes to stderr through `console`, which ignores stream errors. A direct write is not safe, because the host program
  * might have no listener for those errors.
  */
-export const standardError: LogStream = {
+export const stderrLogStream: LogStream = {
   write: (text) => console.error(text.trimEnd()),
   get isTTY() {
     return process.stderr.isTTY;
@@ -36,7 +36,9 @@ export function logTo(
   eventOf: (line: LogLine) => string | undefined = () => undefined,
 ): (line: LogLine) => void {
   const isText = format === "text" || (format === "auto" && stream.isTTY === true);
-  const formatted = isText ? formatTextLine : (line: LogLine): string => formatJsonLine(line, eventOf(line));
+  const formatted = isText
+    ? formatTextLogLine
+    : (line: LogLine): string => formatJsonLogLine(line, eventOf(line));
   let left = 0;
   return (line) => {
     if ((stream.writableLength ?? 0) > WAITING_MAX) {

@@ -27,7 +27,7 @@ export function truncateForLog(text: string): string {
   return truncateText(text, TEXT_LENGTH_MAX);
 }
 
-export function formatTextLine({ time, level, message }: LogLine): string {
+export function formatTextLogLine({ time, level, message }: LogLine): string {
   const at = new Date(time).toISOString().replace("T", " ").replace(/\.\d+/, "");
   return `${at} ${level.padEnd(5)} ${escapeLine(message)}`;
 }
@@ -36,7 +36,7 @@ export function formatTextLine({ time, level, message }: LogLine): string {
  * Formats a line as JSON. `event` is the line's event name in a command's output. `escapeLine` uses JSON escape sequences, so
  * the line remains valid JSON and is safe to print on a terminal.
  */
-export function formatJsonLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
+export function formatJsonLogLine({ time, level, kind, message, fields }: LogLine, event?: string): string {
   const line = { event, time: new Date(time).toISOString(), level, kind, message, ...fields };
   return escapeLine(JSON.stringify(line));
 }

@@ -6,7 +6,7 @@
 
 import type { LogLine } from "./log-line.ts";
 
-export const REPEAT_PERIOD_MS = 60_000;
+export const LOG_REPEAT_PERIOD_MS = 60_000;
 /**
  * The number of lines per group and period that are written immediately. If more than this many were suppressed in the
  * previous period, no lines are written immediately.
@@ -50,7 +50,7 @@ export class LogRepeatFilter {
     const group: Group = { left: PASSED_MAX, counted: 0, newest: undefined };
     this.#groups.set(own, group);
     // The timer runs only while there are groups.
-    this.#timer ??= setInterval(() => this.flush(), REPEAT_PERIOD_MS).unref();
+    this.#timer ??= setInterval(() => this.flush(), LOG_REPEAT_PERIOD_MS).unref();
     return group;
   }
 

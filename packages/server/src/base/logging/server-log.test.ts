@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { beforeEach, describe, it } from "node:test";
 
-import { logOperator } from "../../hosts/standalone/lifecycle-logging.ts";
+import { logAdminAction } from "../../hosts/standalone/lifecycle-logging.ts";
 import { logTo } from "./line-writer.ts";
-import { formatJsonLine, formatTextLine, type LogLine } from "./log-line.ts";
-import { REPEAT_PERIOD_MS } from "./repeat-filter.ts";
+import { formatJsonLogLine, formatTextLogLine, type LogLine } from "./log-line.ts";
+import { LOG_REPEAT_PERIOD_MS } from "./repeat-filter.ts";
 import { ServerLog } from "./server-log.ts";
 
 const HOSTILE = "a\nb\u001b[2J\u0085\u202e\u2028c";
@@ -41,14 +41,14 @@ describe("the server log", () => {
     };
     fail(1_000);
     assert.equal(lines.length, 5);
-    t.mock.timers.tick(REPEAT_PERIOD_MS);
+    t.mock.timers.tick(LOG_REPEAT_PERIOD_MS);
     assert.equal(lines.length, 6);
     assert.equal(lines.at(-1)?.fields["count"], 995);
     fail(1_000);
     assert.equal(lines.length, 6);
-    t.mock.timers.tick(REPEAT_PERIOD_MS);
+    t.mock.timers.tick(LOG_REPEAT_PERIOD_MS);
     assert.equal(lines.at(-1)?.fields["count"], 1_000);
-    t.mock.timers.tick(2 * REPEAT_PERIOD_MS);
+    t.mock.timers.tick(2 * LOG_REPEAT_PERIOD_MS);
     assert.equal(lines.length, 7);
     fail(1);
     assert.equal(lines.length, 8);
@@ -69,7 +69,7 @@ describe("the server log", () => {
     const log = logOf();
     const did = (outcome: string) => {
       for (let i = 0; i < 200; i++)
-        logOperator(log, { action: `POST /invocations/inv_${i}/kill`, from: "127.0.0.1", outcome });
+        logAdminAction(log, { action: `POST /invocations/inv_${i}/kill`, from: "127.0.0.1", outcome });
     };
     did("done");
     assert.equal(new Set(lines.map(({ fields }) => fields["action"])).size, 200);
@@ -81,7 +81,7 @@ describe("the server log", () => {
   it("describes a request as rejected only after a client error", () => {
     const log = logOf();
     const messageFor = (did: object) => {
-      logOperator(log, { action: "POST /deployments", from: "127.0.0.1", outcome: "done", ...did });
+      logAdminAction(log, { action: "POST /deployments", from: "127.0.0.1", outcome: "done", ...did });
       return lines.at(-1)?.message;
     };
     assert.equal(
@@ -115,11 +115,11 @@ describe("the server log", () => {
     log.write("warn", "warning", HOSTILE, { key: HOSTILE, reason: "x".repeat(1e6) });
     const [line] = lines;
     assert.ok(line !== undefined);
-    for (const shown of [formatTextLine(line), formatJsonLine(line)]) {
+    for (const shown of [formatTextLogLine(line), formatJsonLogLine(line)]) {
       assert.doesNotMatch(shown, /[\p{Cc}\u2028\u202e]/u);
       assert.ok(shown.length < 2_000);
     }
-    const { key, message } = JSON.parse(formatJsonLine(line)) as { key: string; message: string };
+    const { key, message } = JSON.parse(formatJsonLogLine(line)) as { key: string; message: string };
     assert.deepEqual([key, message], [HOSTILE, HOSTILE]);
   });
 });

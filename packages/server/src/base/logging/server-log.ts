@@ -6,7 +6,7 @@ import { truncateForLog, LOG_LEVELS, type LogFields, type LogLevel, type LogLine
 import { LogRepeatFilter } from "./repeat-filter.ts";
 
 /** The group for lines that are never suppressed as repeats. */
-export const NEVER_SUPPRESSED = "";
+export const UNSUPPRESSED_LOG_GROUP = "";
 
 export class ServerLog {
   readonly #levels: ReadonlySet<LogLevel>;
@@ -33,7 +33,7 @@ export class ServerLog {
     for (const [name, value] of Object.entries(fields))
       formatted[name] = typeof value === "string" ? truncateForLog(value) : value;
     const line = { time: Date.now(), level, kind, message: truncateForLog(message), fields: formatted };
-    if (group === NEVER_SUPPRESSED) this.#write(line);
+    if (group === UNSUPPRESSED_LOG_GROUP) this.#write(line);
     else this.#repeats.take(line, `${kind} ${group}`);
   }
 

@@ -6,7 +6,7 @@ import { test } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { metricFamilies, type MetricFamily } from "./metric-families.ts";
+import { metricFamilies, type MetricFamilySpec } from "./metric-families.ts";
 import { generateMetricsDocs } from "./testing/metrics-docs.ts";
 
 const ROOT = new URL("../../../../../", import.meta.url);
@@ -44,8 +44,8 @@ for (const file of [
   });
 }
 
-function familyOf(name: string): MetricFamily | undefined {
-  const all: Readonly<Record<string, MetricFamily>> = metricFamilies;
+function familyOf(name: string): MetricFamilySpec | undefined {
+  const all: Readonly<Record<string, MetricFamilySpec>> = metricFamilies;
   const histogram = all[name.replace(/_(bucket|sum|count)$/, "")];
   return all[name] ?? (histogram?.kind === "histogram" ? histogram : undefined);
 }

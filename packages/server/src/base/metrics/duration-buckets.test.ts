@@ -4,9 +4,9 @@ import { test } from "node:test";
 import { DAY } from "@holdfast/protocol";
 import { seededRandom } from "@holdfast/testkit";
 
-import { DurationBuckets, mergeBuckets, percentileOf, type BucketCounts } from "./duration-buckets.ts";
+import { DurationBuckets, mergeBuckets, bucketPercentile, type HistogramBins } from "./duration-buckets.ts";
 
-function bucketsOf(values: readonly number[]): BucketCounts {
+function bucketsOf(values: readonly number[]): HistogramBins {
   const buckets = new DurationBuckets();
   for (const ms of values) buckets.add(ms);
   return buckets.take();
@@ -17,7 +17,7 @@ test("durations map to fixed buckets, which stored history depends on", () => {
   assert.deepEqual(bucketsOf([0, 1, 1]), [0, 1, 2]);
   assert.deepEqual(bucketsOf([60, 40, 40]), [40, 2, 0, 0, 0, 1]);
   assert.deepEqual(bucketsOf([10_000 * DAY]), [255, 1]);
-  const medians = [0, 1, 40, 60].map((ms) => percentileOf(bucketsOf([ms]), 50));
+  const medians = [0, 1, 40, 60].map((ms) => bucketPercentile(bucketsOf([ms]), 50));
   assert.deepEqual(medians, [0, 1, 41.14, 60.24]);
 });
 
@@ -35,7 +35,7 @@ test("merged histograms equal the histogram of all values, and percentiles are w
     const sorted = values.toSorted((a, b) => a - b);
     for (const percent of [50, 99]) {
       const exact = sorted[Math.ceil((sorted.length * percent) / 100) - 1];
-      const estimate = percentileOf(merged, percent);
+      const estimate = bucketPercentile(merged, percent);
       assert.ok(Math.abs(estimate - exact) <= 0.05 * exact, `seed ${seed}: ${estimate} for ${exact}`);
     }
   }

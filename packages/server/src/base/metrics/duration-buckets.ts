@@ -9,7 +9,7 @@ const LOG_GROWTH = Math.log(GROWTH);
 const BUCKETS = 256;
 
 /** The index of the first non-empty bucket, followed by the counts up to the last non-empty bucket. Empty without values. */
-export type BucketCounts = readonly number[];
+export type HistogramBins = readonly number[];
 
 export class DurationBuckets {
   readonly #counts = new Float64Array(BUCKETS);
@@ -21,13 +21,13 @@ export class DurationBuckets {
     this.#addTo(ms < 1 ? 0 : Math.round(Math.log(ms) / LOG_GROWTH) + 1, 1);
   }
 
-  merge(buckets: BucketCounts): void {
+  merge(buckets: HistogramBins): void {
     const first = buckets[0] ?? 0;
     for (let at = 1; at < buckets.length; at++) this.#addTo(first + at - 1, buckets[at] as number);
   }
 
   /** Returns the counts and resets them. */
-  take(): BucketCounts {
+  take(): HistogramBins {
     if (this.#last < 0) return [];
     const buckets = [this.#first];
     for (let at = this.#first; at <= this.#last; at++) buckets.push(this.#counts[at] as number);
@@ -47,7 +47,7 @@ export class DurationBuckets {
 
 const scratch = new DurationBuckets();
 
-export function mergeBuckets(a: BucketCounts, b: BucketCounts): BucketCounts {
+export function mergeBuckets(a: HistogramBins, b: HistogramBins): HistogramBins {
   if (a.length === 0 || b.length === 0) return a.length === 0 ? b : a;
   scratch.merge(a);
   scratch.merge(b);
@@ -55,7 +55,7 @@ export function mergeBuckets(a: BucketCounts, b: BucketCounts): BucketCounts {
 }
 
 /** Returns the smallest duration, in ms, that at least `percent` of the values do not exceed. `buckets` must not be empty. */
-export function percentileOf(buckets: BucketCounts, percent: number): number {
+export function bucketPercentile(buckets: HistogramBins, percent: number): number {
   let total = 0;
   for (let at = 1; at < buckets.length; at++) total += buckets[at] as number;
   let [at, remaining] = [0, Math.ceil((total * percent) / 100)];

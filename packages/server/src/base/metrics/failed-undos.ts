@@ -3,7 +3,7 @@
  * retention could remove them before a search finds them.
  */
 
-import { isNamedUndoStep, newestFailure, type Invocation } from "@holdfast/engine";
+import { isNamedUndoStep, lastAttemptFailure, type Invocation } from "@holdfast/engine";
 import { truncateText, readSkippedUndos, UNDO_PREFIX, type Tags } from "@holdfast/protocol";
 
 /** The SDK lists the failed undo steps under this key in the metadata of the invocation's failure. */
@@ -32,7 +32,7 @@ export type HandlerFailedUndos = {
   lastAt: number;
 };
 
-export class FailedUndos {
+export class FailedUndoTracker {
   #byHandler = new Map<string, HandlerFailedUndos>();
 
   /** Records failed and skipped undos. Ignores invocations that have neither or are already listed. */
@@ -83,6 +83,6 @@ function causeOf(row: Readonly<Invocation>): string | undefined {
   const listed = row.result.failure.metadata?.findLast(([key]) => key === FAILED_UNDOS_KEY)?.[1];
   if (listed !== undefined) return listed;
   // An operator or `whenExhausted: "kill"` ended the invocation while an undo step was failing.
-  const { relatedCommandName: step = "", message = "" } = newestFailure(row) ?? {};
+  const { relatedCommandName: step = "", message = "" } = lastAttemptFailure(row) ?? {};
   return isNamedUndoStep(row, step) ? `${step.slice(UNDO_PREFIX.length)}: ${message}` : undefined;
 }

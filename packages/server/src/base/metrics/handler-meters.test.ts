@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { AdminHarness } from "../../admin/testing/admin-harness.ts";
-import { HandlerMeters, OTHER_LABEL } from "./handler-meters.ts";
-import { writeMetrics } from "./metrics-text.ts";
+import { HandlerMeters, OVERFLOW_LABEL } from "./handler-meters.ts";
+import { formatMetrics } from "./metrics-text.ts";
 import { readMetrics } from "./testing/read-metrics.ts";
 
 test("ten thousand handlers are aggregated into a few series without losing any invocation", () => {
   const group = { service: "wide", status: "queued", deployment: "d", result: "" };
   const counts = Array.from({ length: 10_000 }, (_, at) => ({ ...group, handler: `h${at}`, count: 1 }));
   const meters = new HandlerMeters([...counts, { ...group, handler: "busy", count: 500 }]);
-  const text = writeMetrics(meters.measure(), "prometheus");
+  const text = formatMetrics(meters.measure(), "prometheus");
   assert.ok(text.length < 1024 * 1024, `${text.length} bytes`);
   const values = readMetrics(text);
   const queued = [...values].filter(([name]) => name.endsWith('status="queued"}'));
@@ -21,7 +21,9 @@ test("ten thousand handlers are aggregated into a few series without losing any 
   );
   assert.equal(values.get('holdfast_invocations{service="wide",handler="busy",status="queued"}'), 500);
   assert.equal(
-    values.get(`holdfast_invocations{service="${OTHER_LABEL}",handler="${OTHER_LABEL}",status="queued"}`),
+    values.get(
+      `holdfast_invocations{service="${OVERFLOW_LABEL}",handler="${OVERFLOW_LABEL}",status="queued"}`,
+    ),
     9_901,
   );
   assert.equal(meters.count("queued"), 10_500);

@@ -4,22 +4,22 @@
  */
 
 import {
-  type ApplyObserver,
+  type StateMachineObserver,
   callGroupKey,
   type HandlerTarget,
   hasTimedOut,
   type Invocation,
   type InvocationStatus,
-  type NewEvent,
+  type EventInput,
 } from "@holdfast/engine";
 import { ABORT_REASON_KILLED, MessageType, type Result, type SdkMessage } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { DurationBuckets } from "./duration-buckets.ts";
-import { FailedUndos } from "./failed-undos.ts";
+import { FailedUndoTracker } from "./failed-undos.ts";
 import { Histogram, WAIT_BUCKETS_MS } from "./histogram.ts";
-import { addDuration } from "./latest-durations.ts";
-import { sample, type MetricSample } from "./metric-families.ts";
+import { addLatestDuration } from "./latest-durations.ts";
+import { toSample, type MetricSample } from "./metric-families.ts";
 import { ALL_HANDLERS, RejectedRequests } from "./rejected-requests.ts";
 
 /** The maximum number of groups that are counted. */
@@ -70,12 +70,12 @@ const HANDLERS_MAX = 100;
 /** The maximum number of services whose aggregated handlers are counted separately, for the history's totals by service. */
 const OVERFLOW_SERVICES_MAX = 200;
 /** The label for the aggregated series. No service, handler or deployment can have this name. */
-export const OTHER_LABEL = "(other)";
+export const OVERFLOW_LABEL = "(other)";
 
 /** The maximum number of step names per handler whose durations are tracked between two calls to `takeSteps`. */
 const STEP_NAMES_MAX = 50;
 
-export type StepTime = {
+export type StepDurationStats = {
   readonly service: string;
   readonly handler: string;
   readonly step: string;
@@ -87,7 +87,7 @@ export type StepTime = {
 
 const CANCELLED = /^cancell?ed$/i;
 
-export type AttemptOutcome = "completed" | "suspended" | "failed" | "lost" | "aborted";
+export type AttemptOutcomeLabel = "completed" | "suspended" | "failed" | "lost" | "aborted";
 type EventKind = "sleep" | "call" | "attach" | "promise" | "signal" | "step" | "any";
 
 export class HandlerMeter {
@@ -115,7 +115,7 @@ export class HandlerMeter {
   readonly durations: Histogram = new Histogram(WAIT_BUCKETS_MS);
   /** The same durations in finer buckets. `MetricsHistory` empties them when it takes a sample. */
   readonly recentDurations: DurationBuckets = new DurationBuckets();
-  readonly attempts: Record<AttemptOutcome, number> = {
+  readonly attempts: Record<AttemptOutcomeLabel, number> = {
     completed: 0,
     suspended: 0,
     failed: 0,
@@ -124,7 +124,7 @@ export class HandlerMeter {
   };
   readonly attemptDurations: Histogram = new Histogram(WAIT_BUCKETS_MS);
   readonly steps = { succeeded: 0, failed: 0, retried: 0 };
-  readonly stepTimes: Map<string, StepTime> = new Map();
+  readonly stepTimes: Map<string, StepDurationStats> = new Map();
   readonly #signal: ChangeSignal;
 
   constructor(service: string, handler: string, signal: ChangeSignal) {
@@ -144,7 +144,7 @@ export class HandlerMeter {
     }
   }
 
-  attemptEnded(outcome: AttemptOutcome, ms: number): void {
+  attemptEnded(outcome: AttemptOutcomeLabel, ms: number): void {
     this.#signal.changing();
     this.attempts[outcome] += 1;
     this.attemptDurations.add(ms);
@@ -175,8 +175,8 @@ function addCounts<Name extends string>(
   for (const name of Object.keys(from) as Name[]) to[name] += from[name];
 }
 
-export class HandlerMeters implements ApplyObserver {
-  readonly failedUndos: FailedUndos = new FailedUndos();
+export class HandlerMeters implements StateMachineObserver {
+  readonly failedUndos: FailedUndoTracker = new FailedUndoTracker();
   readonly dropped: DroppedCalls = new DroppedCalls();
   readonly rejected: RejectedRequests = new RejectedRequests(({ service, handler }) => {
     const handlers = this.#meters.get(service);
@@ -187,15 +187,15 @@ export class HandlerMeters implements ApplyObserver {
   /** Like `onCompleting`, for the record that creates an invocation. */
   onAccepted: ((row: Readonly<Invocation>) => void) | undefined;
   /** Like `onCompleting`, for the record that accepts an event. */
-  onEvent: ((event: NewEvent) => void) | undefined;
-  /** See `ApplyObserver.awaited`. */
+  onEvent: ((event: EventInput) => void) | undefined;
+  /** See `StateMachineObserver.awaited`. */
   onAwaited: ((target: Readonly<Invocation>) => void) | undefined;
   readonly signal: ChangeSignal = new ChangeSignal();
   readonly #meters = new Map<string, Map<string, HandlerMeter>>();
   /** One meter per service for its handlers beyond `HANDLERS_MAX`. */
   readonly #overflow = new Map<string, HandlerMeter>();
   /** Counts the services beyond `OVERFLOW_SERVICES_MAX`, and holds the step times and run times of all aggregated handlers. */
-  readonly #other = new HandlerMeter(OTHER_LABEL, OTHER_LABEL, this.signal);
+  readonly #other = new HandlerMeter(OVERFLOW_LABEL, OVERFLOW_LABEL, this.signal);
   readonly #suspensions: Record<EventKind, number> = {
     sleep: 0,
     call: 0,
@@ -237,13 +237,13 @@ export class HandlerMeters implements ApplyObserver {
 
   #addOverflow(service: string): HandlerMeter {
     if (this.#overflow.size >= OVERFLOW_SERVICES_MAX) return this.#other;
-    const meter = new HandlerMeter(service, OTHER_LABEL, this.signal);
+    const meter = new HandlerMeter(service, OVERFLOW_LABEL, this.signal);
     this.#overflow.set(service, meter);
     return meter;
   }
 
   #timesOf(meter: HandlerMeter): HandlerMeter {
-    return meter.handler === OTHER_LABEL ? this.#other : meter;
+    return meter.handler === OVERFLOW_LABEL ? this.#other : meter;
   }
 
   created(row: Readonly<Invocation>): void {
@@ -259,7 +259,7 @@ export class HandlerMeters implements ApplyObserver {
     this.onAwaited?.(target);
   }
 
-  eventAccepted(event: NewEvent): void {
+  eventAccepted(event: EventInput): void {
     if (this.#isLive) this.onEvent?.(event);
   }
 
@@ -275,9 +275,9 @@ export class HandlerMeters implements ApplyObserver {
       if (row.result !== undefined) meter.ended[hasTimedOut(row) ? "failed" : outcomeOf(row.result)] += 1;
       this.dropped.recordEnd(row);
       this.onCompleting?.(row);
-      if (hasExpired(row)) meter.expired += 1;
+      if (hasExpiredInQueue(row)) meter.expired += 1;
       if (row.attempt === 1 && row.result?.kind !== "failure")
-        addDuration(this.#timesOf(meter).latest, row.completedAt - row.startedAt);
+        addLatestDuration(this.#timesOf(meter).latest, row.completedAt - row.startedAt);
       // An invocation that is killed before it is due has a duration of 0, because histogram sums must not decrease.
       const ms = Math.max(0, row.completedAt - waitStartedAt(row));
       meter.durations.add(ms);
@@ -293,14 +293,14 @@ export class HandlerMeters implements ApplyObserver {
     if (time !== undefined) {
       time.count += 1;
       time.ms += ms;
-      addDuration(time.latest, ms);
+      addLatestDuration(time.latest, ms);
     } else if (stepTimes.size < STEP_NAMES_MAX)
       stepTimes.set(step, { service, handler, step, count: 1, ms, latest: [ms] });
   }
 
   /** Returns and resets the step durations collected since the last call. */
-  takeSteps(): StepTime[] {
-    const times: StepTime[] = [];
+  takeSteps(): StepDurationStats[] {
+    const times: StepDurationStats[] = [];
     for (const { stepTimes } of this.parts()) {
       times.push(...stepTimes.values());
       stepTimes.clear();
@@ -322,7 +322,7 @@ export class HandlerMeters implements ApplyObserver {
   *all(): IterableIterator<HandlerMeter> {
     for (const handlers of this.#meters.values()) yield* handlers.values();
     if (this.#size < HANDLERS_MAX) return;
-    const sum = new HandlerMeter(OTHER_LABEL, OTHER_LABEL, this.signal);
+    const sum = new HandlerMeter(OVERFLOW_LABEL, OVERFLOW_LABEL, this.signal);
     for (const meter of [...this.#overflow.values(), this.#other]) sum.merge(meter);
     yield sum;
   }
@@ -336,7 +336,7 @@ export class HandlerMeters implements ApplyObserver {
 
   measure(): MetricSample[] {
     const samples = Object.entries(this.#suspensions).map(([event, count]) =>
-      sample("holdfast_suspensions_total", count, event),
+      toSample("holdfast_suspensions_total", count, event),
     );
     for (const meter of this.all()) samples.push(...samplesOf(meter));
     return samples;
@@ -346,14 +346,14 @@ export class HandlerMeters implements ApplyObserver {
 function samplesOf(meter: HandlerMeter): MetricSample[] {
   const of = [meter.service, meter.handler];
   const each = (name: MetricSample["name"], counts: Readonly<Record<string, number>>): MetricSample[] =>
-    Object.entries(counts).map(([label, count]) => sample(name, count, ...of, label));
+    Object.entries(counts).map(([label, count]) => toSample(name, count, ...of, label));
   return [
     ...each("holdfast_invocations", meter.byStatus),
-    sample("holdfast_accepted_invocations_total", meter.accepted, ...of),
+    toSample("holdfast_accepted_invocations_total", meter.accepted, ...of),
     ...each("holdfast_ended_invocations_total", meter.ended),
-    sample("holdfast_invocation_duration_seconds", meter.durations.read(), ...of),
+    toSample("holdfast_invocation_duration_seconds", meter.durations.read(), ...of),
     ...each("holdfast_attempts_total", meter.attempts),
-    sample("holdfast_attempt_duration_seconds", meter.attemptDurations.read(), ...of),
+    toSample("holdfast_attempt_duration_seconds", meter.attemptDurations.read(), ...of),
     ...each("holdfast_steps_total", meter.steps),
   ];
 }
@@ -367,7 +367,7 @@ export function waitStartedAt({ createdAt, scheduledAt }: Readonly<Invocation>):
  * Returns true if the call waited in a queue until its `expireAfter`. With `expireAfter: 0`, a call is rejected by design
  * and never waits.
  */
-export function hasExpired({ result, attempt, extras }: Readonly<Invocation>): boolean {
+export function hasExpiredInQueue({ result, attempt, extras }: Readonly<Invocation>): boolean {
   if (result?.kind !== "failure" || attempt > 0 || extras?.queueing?.expireAfterMs === 0) return false;
   return result.failure.metadata?.some(([, value]) => value === "queue-expired") === true;
 }

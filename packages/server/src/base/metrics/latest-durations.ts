@@ -14,7 +14,7 @@ export type DurationSeries = Measured & {
   sumMs: number;
 };
 
-export function addDuration(latest: number[], ms: number): void {
+export function addLatestDuration(latest: number[], ms: number): void {
   if (latest.push(ms) > LATEST_DURATIONS_MAX) latest.shift();
 }
 
@@ -26,7 +26,7 @@ export class LatestDurations {
     const key = JSON.stringify([of.service, of.handler, of.step]);
     const series = this.#series.get(key) ?? { ...of, latest: [], count: 0, sumMs: 0 };
     for (const ms of values) {
-      addDuration(series.latest, ms);
+      addLatestDuration(series.latest, ms);
       series.count += 1;
       series.sumMs += ms;
     }

@@ -7,7 +7,7 @@ import type { HistogramReading } from "./histogram.ts";
 
 export type MetricKind = "counter" | "gauge" | "histogram";
 
-export type MetricFamily = {
+export type MetricFamilySpec = {
   readonly kind: MetricKind;
   readonly labels?: readonly string[];
   /** What the metric measures, as one sentence without a period. */
@@ -47,7 +47,7 @@ const cluster = {
     advice:
       "The value drops every 100,000 entries. If it does not, the shared log is not being trimmed; check the server log for the reason",
   },
-} as const satisfies Record<string, MetricFamily>;
+} as const satisfies Record<string, MetricFamilySpec>;
 
 const partitions = {
   holdfast_partition_up: {
@@ -70,7 +70,7 @@ const partitions = {
     advice:
       "Calls and results between the two partitions are delayed by this time. Run `holdfast health` to find the cause",
   },
-} as const satisfies Record<string, MetricFamily>;
+} as const satisfies Record<string, MetricFamilySpec>;
 
 const invocations = {
   holdfast_invocations: {
@@ -125,7 +125,7 @@ const invocations = {
       "Number of suspensions, by the awaited event: `sleep`, `call`, `attach`, `promise`, `signal`, `step`, or `any` of several",
     advice: "Use this metric to break down the waiting reason `event`",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const attempts = {
   holdfast_attempts_total: {
@@ -157,7 +157,7 @@ const attempts = {
     advice:
       "If `retried` grows, a dependency of the steps is failing. `holdfast invocations describe ID` shows the step and its error",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const handlers = {
   holdfast_deployment_reachable: {
@@ -191,7 +191,7 @@ const handlers = {
       "Expect one connection per process. A lower value means that the server is not reaching one of your " +
       "[replicas](../operations/deploying-handlers.md)",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const callers = {
   holdfast_waiting_callers: {
@@ -237,7 +237,7 @@ const callers = {
     meaning: "Number of open connections to the ingress",
     advice: "At `ingress.connectionsMax`, further connections are rejected",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const storage = {
   holdfast_disk_full: {
@@ -326,7 +326,7 @@ const storage = {
     meaning: "Number of checkpoints that failed and were retried",
     advice: "Check the server log for the error. The usual cause is a full disk",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const schedules = {
   holdfast_schedules: {
@@ -348,7 +348,7 @@ const schedules = {
       "`holdfast schedules list --missed` lists the affected schedules. Use `schedules describe` to see the reason and " +
       "`schedules backfill` to run the missed occurrences",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const rules = {
   holdfast_rule_invocations: {
@@ -364,7 +364,7 @@ const rules = {
     meaning: "Number of pauses, which are rules with a limit of 0",
     advice: "`holdfast health` shows what is paused and why. To end a pause, run `holdfast services resume`",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 const process = {
   holdfast_problems: {
@@ -485,7 +485,7 @@ const process = {
     advice:
       "Timers keep their duration, but displayed times are off by this amount. Correct the system clock and keep it synchronized with NTP",
   },
-} as const satisfies Readonly<Record<string, MetricFamily>>;
+} as const satisfies Readonly<Record<string, MetricFamilySpec>>;
 
 /** The metric families by heading, in the order in which the documentation lists them. */
 export const METRIC_GROUPS = {
@@ -499,7 +499,7 @@ export const METRIC_GROUPS = {
   Cluster: cluster,
   Partitions: partitions,
   Process: process,
-} as const satisfies Readonly<Record<string, Readonly<Record<string, MetricFamily>>>>;
+} as const satisfies Readonly<Record<string, Readonly<Record<string, MetricFamilySpec>>>>;
 
 const all = {
   ...invocations,
@@ -516,7 +516,7 @@ const all = {
 
 export type MetricName = keyof typeof all;
 
-export const metricFamilies: Readonly<Record<MetricName, MetricFamily>> = all;
+export const metricFamilies: Readonly<Record<MetricName, MetricFamilySpec>> = all;
 
 /** One measured value. `labels` holds the label values in the order that the family declares. */
 export type MetricSample = {
@@ -527,7 +527,7 @@ export type MetricSample = {
   readonly partition?: number;
 };
 
-export function sample(
+export function toSample(
   name: MetricName,
   value: number | HistogramReading,
   ...labels: readonly string[]

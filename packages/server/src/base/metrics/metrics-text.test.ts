@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { Histogram } from "./histogram.ts";
-import { sample } from "./metric-families.ts";
-import { negotiateMetricsFormat, writeMetrics } from "./metrics-text.ts";
+import { toSample } from "./metric-families.ts";
+import { negotiateMetricsFormat, formatMetrics } from "./metrics-text.ts";
 
 test("clients get OpenMetrics if they explicitly accept it, and the Prometheus format otherwise", () => {
   const prometheus =
@@ -15,11 +15,11 @@ test("clients get OpenMetrics if they explicitly accept it, and the Prometheus f
 
 test("samples are grouped by family with help and type, and counter names differ between the formats", () => {
   const samples = [
-    sample("holdfast_steps_total", 1, "s", "a", "failed"),
-    sample("holdfast_running_attempts", 3),
-    sample("holdfast_steps_total", 2, "s", "b", "failed"),
+    toSample("holdfast_steps_total", 1, "s", "a", "failed"),
+    toSample("holdfast_running_attempts", 3),
+    toSample("holdfast_steps_total", 2, "s", "b", "failed"),
   ];
-  const written = writeMetrics(samples, "prometheus").split("\n");
+  const written = formatMetrics(samples, "prometheus").split("\n");
   assert.deepEqual(
     written.map((line) => (line.startsWith("# HELP") ? "# HELP" : line)),
     [
@@ -33,20 +33,20 @@ test("samples are grouped by family with help and type, and counter names differ
       "",
     ],
   );
-  const open = writeMetrics(samples, "openmetrics");
+  const open = formatMetrics(samples, "openmetrics");
   assert.match(open, /^# TYPE holdfast_steps counter\nholdfast_steps_total\{/m);
   assert.match(open, /\n# EOF\n$/);
 });
 
 test("a label value is escaped, whatever it contains", () => {
-  const text = writeMetrics([sample("holdfast_suspensions_total", 1, 'a"} 5\n\\b')], "prometheus");
+  const text = formatMetrics([toSample("holdfast_suspensions_total", 1, 'a"} 5\n\\b')], "prometheus");
   assert.match(text, /^holdfast_suspensions_total\{event="a\\"\} 5\\n\\\\b"\} 1$/m);
 });
 
 test("a histogram has cumulative buckets in seconds with inclusive upper bounds", () => {
   const histogram = new Histogram([5, 1_000]);
   for (const ms of [1, 5, 6, 1_000, 1_001]) histogram.add(ms);
-  const text = writeMetrics([sample("holdfast_log_append_seconds", histogram.read())], "openmetrics");
+  const text = formatMetrics([toSample("holdfast_log_append_seconds", histogram.read())], "openmetrics");
   assert.deepEqual(text.split("\n").slice(2, -2), [
     'holdfast_log_append_seconds_bucket{le="0.005"} 2',
     'holdfast_log_append_seconds_bucket{le="1.0"} 4',

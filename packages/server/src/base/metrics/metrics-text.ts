@@ -22,7 +22,7 @@ export function negotiateMetricsFormat(accept: string | undefined): MetricsForma
 }
 
 /** Formats the samples, grouped by family as both formats require, in the order of `metricFamilies`. */
-export function writeMetrics(samples: readonly MetricSample[], format: MetricsFormat): string {
+export function formatMetrics(samples: readonly MetricSample[], format: MetricsFormat): string {
   const byName = Map.groupBy(samples, ({ name }) => name);
   const lines: string[] = [];
   for (const name of Object.keys(metricFamilies) as MetricName[]) {

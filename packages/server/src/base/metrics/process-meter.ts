@@ -4,12 +4,12 @@ import { getHeapStatistics } from "node:v8";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import { DELAY_BUCKETS_MS, Histogram } from "./histogram.ts";
-import { sample, type MetricSample } from "./metric-families.ts";
+import { toSample, type MetricSample } from "./metric-families.ts";
 
 /** The interval between measurements of the event-loop delay. */
 const INTERVAL_MS = 100;
 
-export class ProcessMeter {
+export class EventLoopLagMeter {
   readonly #delays = new Histogram(DELAY_BUCKETS_MS);
   readonly #timer: NodeJS.Timeout;
   #due = performance.now() + INTERVAL_MS;
@@ -28,13 +28,13 @@ export class ProcessMeter {
     const { user, system } = process.cpuUsage();
     const { used_heap_size: heapUsed, heap_size_limit: heapLimit } = getHeapStatistics();
     return [
-      sample("holdfast_info", 1, packageJson.version, process.versions.node),
-      sample("holdfast_start_time_seconds", performance.timeOrigin / 1_000),
-      sample("holdfast_cpu_seconds_total", (user + system) / 1_000_000),
-      sample("holdfast_memory_bytes", process.memoryUsage.rss()),
-      sample("holdfast_heap_used_bytes", heapUsed),
-      sample("holdfast_heap_limit_bytes", heapLimit),
-      sample("holdfast_event_loop_delay_seconds", this.#delays.read()),
+      toSample("holdfast_info", 1, packageJson.version, process.versions.node),
+      toSample("holdfast_start_time_seconds", performance.timeOrigin / 1_000),
+      toSample("holdfast_cpu_seconds_total", (user + system) / 1_000_000),
+      toSample("holdfast_memory_bytes", process.memoryUsage.rss()),
+      toSample("holdfast_heap_used_bytes", heapUsed),
+      toSample("holdfast_heap_limit_bytes", heapLimit),
+      toSample("holdfast_event_loop_delay_seconds", this.#delays.read()),
     ];
   }
 

@@ -5,7 +5,7 @@ import { HoldfastError, truncateText } from "@holdfast/protocol";
 type Handler = { readonly service: string; readonly handler: string };
 
 /** `handler` is `ALL_HANDLERS` if the service is not registered. */
-export type HandlerRejections = Handler & {
+export type RejectedRequestStats = Handler & {
   readonly count: number;
   readonly message: string;
   readonly samples: readonly RejectedBody[];
@@ -28,7 +28,7 @@ const MISMATCH_CODES = new Set(["input-invalid", "content-type-mismatch", "servi
 
 export class RejectedRequests {
   readonly #wasCalled: (name: Handler) => boolean;
-  #byHandler = new Map<string, HandlerRejections>();
+  #byHandler = new Map<string, RejectedRequestStats>();
 
   /** `wasCalled` filters out names that never existed, such as those that a scanner probes. */
   constructor(wasCalled: (name: Handler) => boolean) {
@@ -63,7 +63,7 @@ export class RejectedRequests {
   }
 
   /** Returns and resets the rejections since the last call, keyed by "service/handler". */
-  take(): ReadonlyMap<string, HandlerRejections> {
+  take(): ReadonlyMap<string, RejectedRequestStats> {
     const taken = this.#byHandler;
     this.#byHandler = new Map();
     return taken;

@@ -1,6 +1,6 @@
 import { errorCatalogue } from "@holdfast/protocol";
 
-import { sample, type MetricSample } from "./metric-families.ts";
+import { toSample, type MetricSample } from "./metric-families.ts";
 
 /** The rejection counters, initialized to zero because Prometheus misses the first increase of a new counter. */
 const REJECTIONS = Object.entries(errorCatalogue)
@@ -8,7 +8,7 @@ const REJECTIONS = Object.entries(errorCatalogue)
   .map(([code]) => [code, 0] as const);
 
 /** Counts the responses of an HTTP server. The keys are bounded: HTTP status codes and codes from the error catalog. */
-export class RequestMeter {
+export class HttpStatusCounter {
   readonly #statuses = new Map<number, number>();
   readonly #rejections = new Map<string, number>(REJECTIONS);
 
@@ -21,10 +21,10 @@ export class RequestMeter {
   measure(): MetricSample[] {
     return [
       ...[...this.#statuses].map(([status, count]) =>
-        sample("holdfast_ingress_requests_total", count, String(status)),
+        toSample("holdfast_ingress_requests_total", count, String(status)),
       ),
       ...[...this.#rejections].map(([error, count]) =>
-        sample("holdfast_ingress_refused_requests_total", count, error),
+        toSample("holdfast_ingress_refused_requests_total", count, error),
       ),
     ];
   }

@@ -8,7 +8,7 @@ import { DAY, HoldfastError, MINUTE, truncateText } from "@holdfast/protocol";
 type Handler = { readonly service: string; readonly handler: string };
 
 /** The consecutive rejections of one handler. Times are in epoch milliseconds. */
-export type RejectionStreak = Handler & {
+export type WebhookRejectionStreak = Handler & {
   readonly count: number;
   readonly firstAt: number;
   readonly lastAt: number;
@@ -24,7 +24,7 @@ const MESSAGE_LENGTH_MAX = 250;
 
 export class WebhookRejections {
   /** Keyed by "service/handler". Only registered handlers are counted, which bounds the size. */
-  readonly #series = new Map<string, RejectionStreak>();
+  readonly #series = new Map<string, WebhookRejectionStreak>();
 
   recordAccepted({ service, handler }: Handler): void {
     this.#series.delete(`${service}/${handler}`);
@@ -42,7 +42,7 @@ export class WebhookRejections {
   }
 
   /** Returns the series that must be reported. */
-  persistent(now: number): RejectionStreak[] {
+  persistent(now: number): WebhookRejectionStreak[] {
     return [...this.#series.values()].filter(
       ({ count, firstAt, lastAt }) =>
         count >= COUNT_MIN && now - firstAt >= AGE_MS_MIN && now - lastAt < IDLE_MS_MAX,

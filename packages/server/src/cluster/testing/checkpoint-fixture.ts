@@ -7,9 +7,9 @@ import { packBackup, unpackBackup } from "@holdfast/storage/backup";
 import { SharedLog } from "@holdfast/storage/shared";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
-import { LOG_MARK_KEY } from "../../runtime/processor/checkpointer.ts";
-import { checkpointOwner, verifyCheckpoint } from "../checkpoint-storage.ts";
-import { openReplica } from "../replica.ts";
+import { LOG_MARK_META_KEY } from "../../runtime/processor/checkpointer.ts";
+import { checkpointLogId, verifyCheckpoint } from "../checkpoint-storage.ts";
+import { openStoreReplica } from "../replica.ts";
 import { SharedCheckpoints } from "../shared-checkpoints.ts";
 
 export class Installation {
@@ -24,7 +24,7 @@ export class Installation {
   constructor(address = "postgres://db/shop", bucket = new EntryMemory()) {
     this.bucket = bucket;
     const { files } = new MemoryEntryStore(bucket);
-    this.storage = { backend: this.entries.files, bucket: { files, owner: checkpointOwner(address) } };
+    this.storage = { backend: this.entries.files, bucket: { files, owner: checkpointLogId(address) } };
   }
 
   /** Copies the database. The copy uses the same bucket. */
@@ -100,9 +100,9 @@ export class Installation {
       const sink = { onManifest() {}, onFile: () => (chunk) => void (value ??= chunk) };
       const { position } = await unpackBackup(contents, sink);
       remove();
-      await (await open()).commit([{ table: "meta", key: LOG_MARK_KEY, value }], position);
+      await (await open()).commit([{ table: "meta", key: LOG_MARK_META_KEY, value }], position);
     };
-    const store = await openReplica({
+    const store = await openStoreReplica({
       place: { name: "data", open, replace, remove },
       log: await this.#openLog(),
       storage: this.storage,

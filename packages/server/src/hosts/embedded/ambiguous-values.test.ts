@@ -9,7 +9,7 @@ import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import { handler, service } from "@holdfast/sdk";
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { createEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
+import { createInProcessEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
 import { Holdfast } from "./holdfast.ts";
 import { createTestEngine } from "./test-engine.ts";
 
@@ -25,7 +25,7 @@ async function storeUnchecked({ engine }, name: string, fields): Promise<void> {
 }
 
 async function registerUnchecked({ engine }, definition): Promise<void> {
-  for (const [name, { manifest }] of createEndpoints([definition], {})) {
+  for (const [name, { manifest }] of createInProcessEndpoints([definition], {})) {
     const deployment = { id: engine.deploymentId(), url: IN_PROCESS_SCHEME + name, manifest };
     const options = { metadata: {}, headers: {}, force: true, breaking: true, dryRun: false };
     assert.ok((await engine.propose({ kind: "register-deployment", ...deployment, ...options })).ok);

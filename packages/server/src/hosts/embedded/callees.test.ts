@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { hasTimedOut } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
-import { checkInvocations } from "../../admin/operations/check/compatibility-check.ts";
+import { runCompatCheck } from "../../admin/operations/check/compatibility-check.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { FROM_FAILED, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
@@ -176,7 +176,7 @@ for (const cancellation of ["once", "strict"])
     await engine.send(jobs.parent);
     await engine.advance("10m");
     const { tables } = engine.engine;
-    const report = await checkInvocations(
+    const report = await runCompatCheck(
       engine.engine,
       tables.deployments.get(tables.service("jobs").deployment),
     );

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, defaultApplySettings } from "@holdfast/engine";
+import { verifyTables, defaultApplySettings } from "@holdfast/engine";
 import { CancelledError, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -69,7 +69,7 @@ describe("cancelling", () => {
       await handle.cancel();
       await assert.rejects(handle.attach(), CANCELLED);
       assert.equal(cleanups, 1);
-      assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+      assert.deepEqual(verifyTables(engine.engine.tables).problems, []);
     });
   }
 
@@ -86,7 +86,7 @@ describe("cancelling", () => {
       await handle.cancel();
       await assert.rejects(handle.attach(), CANCELLED);
     }
-    assert.equal(checkTables(engine.engine.tables).timers, 0);
+    assert.equal(verifyTables(engine.engine.tables).timers, 0);
   });
 
   it("propagates to awaited callees and their callees, but not to one-way sends", async () => {

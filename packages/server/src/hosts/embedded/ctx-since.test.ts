@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { encodeMessage, MessageType, sinceSubject } from "@holdfast/protocol";
+import { encodeMessage, MessageType, versionMarkerKey } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 
-import { JournalView } from "../../admin/operations/journal/journal-view.ts";
-import { createEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
+import { JournalPageBuilder } from "../../admin/operations/journal/journal-view.ts";
+import { createInProcessEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
 
@@ -63,7 +63,7 @@ describe("ctx.since", () => {
     const late = await changed(twoSleeps, taxed, (engine) => engine.advance("90m"));
     assert.equal(await resultOf(late.engine, late.id), false);
     const row = rowOf(early.engine, early.id);
-    const view = new JournalView(row);
+    const view = new JournalPageBuilder(row);
     const shown = early.engine.engine.tables.journal(row).map((entry, index) => view.add(entry, index));
     assert.equal(shown.findLast(({ name }) => name === "since")?.detail, '"tax" is true');
   });
@@ -188,7 +188,7 @@ describe("ctx.since", () => {
       };
       first = await TestEngine.open(
         { services: [], log },
-        { endpoints: createEndpoints([shop(run)], { release, log }) },
+        { endpoints: createInProcessEndpoints([shop(run)], { release, log }) },
       );
       const { invocationId: id } = await first.send(shop(run).run);
       await crashed.promise;
@@ -210,7 +210,7 @@ describe("ctx.since", () => {
         return ctx.since("tax");
       },
       async (first, id) => {
-        const note = { subject: sinceSubject("tax"), schema: "known" };
+        const note = { subject: versionMarkerKey("tax"), schema: "known" };
         const body = encodeMessage({ type: MessageType.ProposeSchemaNote, note, result: { kind: "void" } });
         const messages = [{ type: MessageType.ProposeSchemaNote, body }];
         await first.engine.propose({ kind: "attempt-messages", id, attempt: 1, messages, childIds: [] });

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { endedByRequest } from "@holdfast/engine";
+import { wasTerminated } from "@holdfast/engine";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "./test-engine.ts";
@@ -32,7 +32,7 @@ test("a handler's timeout counts from the first attempt, survives a crash, and i
     ...TIMED_OUT,
     errorName: "CancelledError",
   });
-  assert.equal(endedByRequest(rowOf(engine, runs[1].invocationId)), false);
+  assert.equal(wasTerminated(rowOf(engine, runs[1].invocationId)), false);
 });
 
 test("a send's timeout starts when it is due and includes queueing, and the earlier deadline applies", async () => {
@@ -85,7 +85,7 @@ test("a shared callee continues until the timeout of its last caller", async () 
     assert.notEqual(statusOf(engine, callee), "completed");
     await endsAfter(engine, run.invocationId, 10);
     await assert.rejects(run.attach(), { cancelReason: "callee-timeout" });
-    assert.equal(endedByRequest(rowOf(engine, run.invocationId)), false);
+    assert.equal(wasTerminated(rowOf(engine, run.invocationId)), false);
   }
   await assert.rejects(engine.handle(callee).attach(), TIMED_OUT);
 });
@@ -103,7 +103,7 @@ test("a deadline does not interrupt ctx.cleanup", async () => {
   await run.engine.handle(run.id).cancel();
   await endsAfter(run.engine, run.id, 20);
   await assert.rejects(run.outcome(), { cancelReason: "request" });
-  assert.equal(endedByRequest(rowOf(run.engine, run.id)), true);
+  assert.equal(wasTerminated(rowOf(run.engine, run.id)), true);
 });
 
 test("a deadline does not interrupt an undo step or replace the failure", async () => {

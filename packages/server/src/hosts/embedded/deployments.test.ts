@@ -8,7 +8,7 @@ import { describe, it } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { createEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
+import { createInProcessEndpoints } from "../../runtime/invoker/in-process-endpoints.ts";
 import { TestEngine } from "./test-engine.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
 
@@ -30,7 +30,7 @@ async function open() {
   const endpoints = new Map();
   const engine = await TestEngine.open({ services: [], log: () => {} }, { endpoints });
   const deploy = async (name: string): Promise<string> => {
-    const endpoint = createEndpoints([version(name)], { clock: engine.clock }).get("embedded");
+    const endpoint = createInProcessEndpoints([version(name)], { clock: engine.clock }).get("embedded");
     endpoints.set(name, endpoint);
     const flags = { metadata: {}, headers: {}, force: false, breaking: false, dryRun: false };
     const { manifest } = endpoint;

@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, questionsOf, restart, restartFailures } from "./testing/bank.ts";
 import { rowOf, statusOf } from "./testing/semantics-harness.ts";
@@ -252,7 +252,7 @@ test("a delayed send that was cancelled before it ran is sent again with the edi
     beforeShipping(UNSAFE["a send with the old input is still to come"][0]),
   );
   const sent = [...engine.engine.tables.invocations.all()].find(([, { status }]) => status === "scheduled");
-  await performAction(engine.engine, sent[1], { action: "cancel" });
+  await runCallAction(engine.engine, sent[1], { action: "cancel" });
   assert.equal(await again(id, { ...OTHER_ACCOUNT, rerun: ["parts/charge"] }), "value");
   await engine.advance("2d");
   assert.deepEqual(bank.charged, ["bob"]);

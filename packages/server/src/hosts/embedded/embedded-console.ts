@@ -1,16 +1,16 @@
 /** The admin port of an embedded engine. It serves the same console and API as a server. There is no ingress port. */
 
-import { readAdminTokens, type VersionWatch } from "../../admin/index.ts";
+import { readAdminTokens, type InvocationUpgrader } from "../../admin/index.ts";
 import { configError, ServerLog } from "../../base/index.ts";
-import type { Kafka, Outbox, WebhookQueue } from "../../ingress/index.ts";
+import type { KafkaIngress, Outbox, WebhookQueue } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
-import { Listeners } from "../standalone/listeners.ts";
+import { HttpListeners } from "../standalone/listeners.ts";
 import { requireSafeNode } from "../standalone/node-version.ts";
 import { serveAdminApi, type ServeEngineDeps } from "../standalone/serve-engine.ts";
-import { requireAdminAuth } from "../standalone/server.ts";
+import { rejectOpenAdminApi } from "../standalone/server.ts";
 import type { SettingKey } from "../standalone/settings.ts";
-import { openTls } from "../standalone/tls-settings.ts";
+import { loadTls } from "../standalone/tls-settings.ts";
 
 /** The setting groups that apply to the embedded console. The engine has its own options. */
 const GROUPS = ["admin", "audit", "backup", "incidents", "query"] as const;
@@ -28,7 +28,7 @@ export type ConsoleOptions = {
   readonly settings?: { readonly [Key in ConsoleSetting]?: string | number | readonly string[] };
 };
 
-export type EmbeddedConsole = {
+export type InProcessConsoleServer = {
   readonly url: string;
   /**
    * Starts serving requests. Resources that this method opens are added to `opened`. When `opened` is disposed of, the port
@@ -39,25 +39,25 @@ export type EmbeddedConsole = {
 
 type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter"> & {
   readonly outbox: Outbox | undefined;
-  readonly kafka: Kafka;
+  readonly kafka: KafkaIngress;
   readonly webhookQueue: WebhookQueue;
-  readonly versions: VersionWatch;
+  readonly versions: InvocationUpgrader;
 };
 
 /**
  * Binds the port, and keeps it bound until `opened` is disposed of. Call this before opening the engine. Otherwise steps
  * could start in a program that then fails because the port is in use. Rejects with `config-invalid`.
  */
-export async function openConsole(
+export async function bindEmbeddedConsole(
   options: ConsoleOptions,
   { dir, onWarning }: { readonly dir: string; readonly onWarning: (message: string) => void },
   opened: AsyncDisposableStack,
-): Promise<EmbeddedConsole> {
+): Promise<InProcessConsoleServer> {
   const config = configOf(options, dir);
   const { values } = config;
   requireSafeNode(process.versions.node);
   readAdminTokens(values["admin.tokens"]);
-  requireAdminAuth(
+  rejectOpenAdminApi(
     values,
     onWarning,
     "Set console.token, or omit console.host. Environment variables are ignored.",
@@ -65,8 +65,8 @@ export async function openConsole(
   for (const warning of config.warnings) onWarning(warning);
   const log = new ServerLog("warn", ({ message }) => onWarning(message));
   opened.defer(() => log.close());
-  const tls = await openTls(values, opened);
-  const listeners = await Listeners.open(values, tls, log.internalError, ["admin"]);
+  const tls = await loadTls(values, opened);
+  const listeners = await HttpListeners.open(values, tls, log.internalError, ["admin"]);
   opened.defer(() => listeners.close(0));
   const { server, gate } = listeners.admin;
   return {

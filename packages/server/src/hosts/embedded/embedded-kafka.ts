@@ -5,12 +5,12 @@ import type { Subscriptions } from "@holdfast/protocol";
 import {
   type KafkaClusterConfig,
   defaultCallLimits,
-  Kafka,
+  KafkaIngress,
   readKafkaClusters,
   requireKafkaClient,
 } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { ProblemLog } from "../standalone/problem-log.ts";
+import { ServerProblemLog } from "../standalone/problem-log.ts";
 
 export type KafkaOptions = {
   /** The clusters that subscriptions can read from, such as `[{ name: "main", brokers: ["broker:9092"] }]`. */
@@ -18,18 +18,18 @@ export type KafkaOptions = {
 };
 
 /** Starts the stored subscriptions, which run until `opened` is disposed. A console reports problems itself. */
-export async function openKafka(
+export async function startEmbeddedKafka(
   engine: Engine,
   options: KafkaOptions | undefined,
   { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
   opened: AsyncDisposableStack,
-): Promise<Kafka> {
+): Promise<KafkaIngress> {
   const clusters = readKafkaClusters(options === undefined ? [] : options.clusters);
   if (clusters.size > 0) await requireKafkaClient();
-  const kafka = new Kafka(engine, { clusters, limits: defaultCallLimits, onWarning });
+  const kafka = new KafkaIngress(engine, { clusters, limits: defaultCallLimits, onWarning });
   opened.defer(() => kafka.close(true));
   if (!hasConsole) {
-    const log = new ProblemLog(
+    const log = new ServerProblemLog(
       // Each failed record already causes a warning.
       () => kafka.problems().filter(({ code }) => code !== "subscription-records-failed"),
       ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
@@ -40,7 +40,7 @@ export async function openKafka(
 }
 
 /** The program's own changes have no audit entries, because no operator makes them. */
-export function localSubscriptions(kafka: Kafka): Subscriptions {
+export function embeddedSubscriptionsApi(kafka: KafkaIngress): Subscriptions {
   return {
     create: (request) => kafka.createSubscription(request, () => []),
     list: async () => kafka.subscriptions(),

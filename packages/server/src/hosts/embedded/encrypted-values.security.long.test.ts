@@ -8,7 +8,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { test, type TestContext } from "node:test";
 
-import { objectKey } from "@holdfast/engine";
+import { objectRowKey } from "@holdfast/engine";
 import {
   aesGcmCodec,
   object,
@@ -228,7 +228,7 @@ test("state that was swapped between two object keys in the engine cannot be dec
   );
   await world.client.call(vault.keep, "mine", "my value");
   await world.client.call(vault.keep, "yours", "your value");
-  const stored = world.engine.tables.objects.get(objectKey("vault", "mine"))?.state.get("kept");
+  const stored = world.engine.tables.objects.get(objectRowKey("vault", "mine"))?.state.get("kept");
   assert.ok(stored);
   const outcome = await world.engine.propose({
     kind: "patch-state",

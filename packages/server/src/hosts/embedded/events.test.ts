@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { event, handler, object, raw, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { eventRecord } from "../../runtime/engine/send-events.ts";
+import { buildEmitEventRecord } from "../../runtime/engine/send-events.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { request, rowOf, start, statusOf } from "./testing/semantics-harness.ts";
 import { emit, leftovers } from "./testing/stream-harness.ts";
@@ -105,7 +105,7 @@ describe("subscribers", () => {
     const on = handler({ on: tick }, quiet);
     await using engine = await createTestEngine({ services: [service("a", { on }), object("b", { on })] });
     const outcome = await engine.engine.propose(
-      eventRecord(engine.engine, { name: "tick", key: "", value: new Uint8Array(0) }),
+      buildEmitEventRecord(engine.engine, { name: "tick", key: "", value: new Uint8Array(0) }),
     );
     assert.equal(!outcome.ok && outcome.code, "event-invalid");
     assert.deepEqual([leftovers(engine), [...engine.engine.tables.invocations.all()]], [[], []]);

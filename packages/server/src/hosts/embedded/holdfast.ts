@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import {
   escapeLine,
-  limitOption,
+  readLimitOption,
   warnOfUnknownOptions,
   type CompatibilityReport,
   type LogSink,
@@ -15,37 +15,37 @@ import {
   type OptionNames,
   type Interceptor,
 } from "@holdfast/protocol";
-import { directoryOwner, type PackedBackup } from "@holdfast/storage/backup";
+import { dataDirectoryFingerprint, type PackedBackup } from "@holdfast/storage/backup";
 import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
 import {
-  backUp,
-  checkUnstartedCall,
-  measureProblems,
+  createEngineBackup,
+  replayCheckUnstartedCall,
+  serverProblemMetrics,
   singleUseBackup,
   resumeRestarts,
   serverProblems,
   versionMarkerUsage,
-  VersionWatch,
+  InvocationUpgrader,
   webhookQueueProblems,
 } from "../../admin/index.ts";
 import {
   EXIT_SOFTWARE_ERROR,
   keepProcessAlive,
   type MetricsFormat,
-  ProcessMeter,
+  EventLoopLagMeter,
   systemClock,
-  writeMetrics,
+  formatMetrics,
 } from "../../base/index.ts";
 import {
-  type Kafka,
+  type KafkaIngress,
   type Outbox,
   defaultCallLimits,
   WebhookQueue,
   WebhookQueueWorker,
 } from "../../ingress/index.ts";
 import {
-  createEndpoints,
+  createInProcessEndpoints,
   embeddedLogOptions,
   Engine,
   type EngineLimits,
@@ -53,14 +53,14 @@ import {
   identityKeyPath,
   loadIdentityKey,
   readEngineSettings,
-  SETTING_NAMES,
+  ENGINE_SETTING_NAMES,
   type SettingOverrides,
   warnOfMissingUnits,
   warnOfStoredSchedules,
 } from "../../runtime/index.ts";
-import { ProblemLog } from "../standalone/problem-log.ts";
-import { openConsole, type ConsoleOptions } from "./embedded-console.ts";
-import { localSubscriptions, openKafka, type KafkaOptions } from "./embedded-kafka.ts";
+import { ServerProblemLog } from "../standalone/problem-log.ts";
+import { bindEmbeddedConsole, type ConsoleOptions } from "./embedded-console.ts";
+import { embeddedSubscriptionsApi, startEmbeddedKafka, type KafkaOptions } from "./embedded-kafka.ts";
 import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 
@@ -102,8 +102,8 @@ const OPTIONS: OptionNames<HoldfastOptions> = {
   dir: true,
   services: true,
   release: true,
-  settings: SETTING_NAMES.settings,
-  limits: SETTING_NAMES.limits,
+  settings: ENGINE_SETTING_NAMES.settings,
+  limits: ENGINE_SETTING_NAMES.limits,
   outbox: { url: true, table: true, interval: true, retention: true, largeIntegers: true },
   kafka: { clusters: true },
   drainTimeout: true,
@@ -120,10 +120,10 @@ type Parts = {
   readonly dir: string;
   /** All open resources. They are closed in reverse order. */
   readonly running: AsyncDisposableStack;
-  readonly processMeter: ProcessMeter;
+  readonly processMeter: EventLoopLagMeter;
   readonly outbox: Outbox | undefined;
-  readonly kafka: Kafka;
-  readonly versions: VersionWatch;
+  readonly kafka: KafkaIngress;
+  readonly versions: InvocationUpgrader;
   readonly consoleUrl: string | undefined;
   readonly onWarning: (message: string) => void;
 };
@@ -142,7 +142,7 @@ export class Holdfast extends LocalClient {
     super(engine, parts.onWarning);
     this.engine = engine;
     this.consoleUrl = parts.consoleUrl;
-    this.subscriptions = localSubscriptions(parts.kafka);
+    this.subscriptions = embeddedSubscriptionsApi(parts.kafka);
     this.#parts = parts;
   }
 
@@ -167,22 +167,22 @@ export class Holdfast extends LocalClient {
     // Validate first, so that an invalid setting leaves the directory untouched.
     const validated = {
       ...readEngineSettings({ settings: options.settings, limits: options.limits }),
-      drainMs: limitOption(options.drainTimeout, "drainTimeout", "ms", 0) ?? DRAIN_MS,
+      drainMs: readLimitOption(options.drainTimeout, "drainTimeout", "ms", 0) ?? DRAIN_MS,
     };
     const directory = await openDataDirectory(options.dir, { onWarning });
     opened.defer(() => directory.close());
     const own =
       options.console === undefined
         ? undefined
-        : await openConsole(options.console, { dir: options.dir, onWarning }, opened);
-    const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
+        : await bindEmbeddedConsole(options.console, { dir: options.dir, onWarning }, opened);
+    const processMeter = opened.adopt(new EventLoopLagMeter(), (part) => part.close());
     const engine = await Holdfast.#openEngine(options, validated, directory, onWarning);
     opened.defer(async () => {
       await engine.close();
       directory.recordShutdown(engine.health());
     });
     resumeRestarts(engine, (error) => onWarning(`A restart could not be resumed: ${String(error)}`));
-    const versions = new VersionWatch(engine, {
+    const versions = new InvocationUpgrader(engine, {
       listedBy: "engine.unserved()",
       onInternalError: (error) =>
         onWarning(`In-flight invocations could not be checked for compatibility: ${String(error)}`),
@@ -195,7 +195,7 @@ export class Holdfast extends LocalClient {
     const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
     opened.defer(() => outbox?.close());
     const reporting = { onWarning, hasConsole: own !== undefined };
-    const kafka = await openKafka(engine, options.kafka, reporting, opened);
+    const kafka = await startEmbeddedKafka(engine, options.kafka, reporting, opened);
     const webhookQueue = openWebhookQueue(engine, reporting, opened);
     const served = { store: directory.store, processMeter, outbox, kafka, versions, webhookQueue };
     await own?.serve(engine, served, opened);
@@ -225,10 +225,10 @@ export class Holdfast extends LocalClient {
       usesBodyThreads: true,
       log: directory.log,
       store: directory.store,
-      endpoints: createEndpoints(options.services, { release, interceptors, ...(log && { log }) }),
+      endpoints: createInProcessEndpoints(options.services, { release, interceptors, ...(log && { log }) }),
       release,
       failures: embeddedLogOptions(options.log),
-      checkStart: checkUnstartedCall,
+      checkStart: replayCheckUnstartedCall,
       hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
       wasCrash: directory.wasCrash,
       hasOutbox: options.outbox !== undefined,
@@ -251,7 +251,7 @@ export class Holdfast extends LocalClient {
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
     const { processMeter, outbox, kafka, versions } = this.#parts;
-    const problems = measureProblems([
+    const problems = serverProblemMetrics([
       ...serverProblems(this.engine),
       ...versions.problems(),
       ...(outbox?.problems() ?? []),
@@ -264,7 +264,7 @@ export class Holdfast extends LocalClient {
       ...(outbox?.measure() ?? []),
       ...kafka.measure(),
     ];
-    return writeMetrics([...(await this.engine.measure()), ...around], format);
+    return formatMetrics([...(await this.engine.measure()), ...around], format);
   }
 
   /**
@@ -305,9 +305,9 @@ export class Holdfast extends LocalClient {
     const rateMax = options.rateMax ?? Number.POSITIVE_INFINITY;
     if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
     const { dir } = this.#parts;
-    const installation = directoryOwner(dir);
+    const installation = dataDirectoryFingerprint(dir);
     return singleUseBackup(
-      await backUp(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }),
+      await createEngineBackup(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }),
     );
   }
 
@@ -361,7 +361,7 @@ function openWebhookQueue(
     new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onInternalError }),
   );
   if (hasConsole) return queue;
-  const log = new ProblemLog(
+  const log = new ServerProblemLog(
     () => webhookQueueProblems(queue, engine.now()),
     ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
   );

@@ -7,7 +7,7 @@ import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
 import { partitionedAdmin } from "../../admin/testing/partitioned-admin.ts";
-import { eventRecord } from "../../runtime/engine/send-events.ts";
+import { buildEmitEventRecord } from "../../runtime/engine/send-events.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
 import { restart } from "./testing/bank.ts";
 import { request } from "./testing/semantics-harness.ts";
@@ -89,7 +89,7 @@ test("a payload that is not JSON fails alone, and so does one that the input sch
   await send(engine, { a: 1, b: -2 });
   await request(
     engine,
-    eventRecord(engine.engine, { name: "used", key: "", id: "c", value: Uint8Array.of(0x7b) }),
+    buildEmitEventRecord(engine.engine, { name: "used", key: "", id: "c", value: Uint8Array.of(0x7b) }),
   );
   await engine.advance("1m");
   assert.deepEqual([booked, [...failures(engine).keys()].toSorted()], [["a=1"], ["b", "c"]]);

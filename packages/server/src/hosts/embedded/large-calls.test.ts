@@ -7,7 +7,7 @@ import { MessageType } from "@holdfast/protocol";
 import { handler, object, service } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { createAdmin } from "../../admin/admin.ts";
+import { createAdminApi } from "../../admin/admin.ts";
 import { adminSettings } from "../../admin/testing/admin-harness.ts";
 import { HttpServer } from "../../base/http/http-server.ts";
 import { listenOptions, send } from "../../ingress/testing/ingress-harness.ts";
@@ -111,7 +111,7 @@ test("an operator can complete a step with a result that has many values", async
   );
   const job = service("job", { go });
   await using holdfast = await Holdfast.open({ dir: temporaryDirectory(t), services: [job], log: () => {} });
-  const admin = createAdmin(holdfast.engine, { ...adminSettings, bodyBytesMax: 1024 * 1024 });
+  const admin = createAdminApi(holdfast.engine, { ...adminSettings, bodyBytesMax: 1024 * 1024 });
   const server = await HttpServer.listen(listenOptions(admin));
   t.after(() => server.close());
   const sent = await holdfast.send(job.go);

@@ -7,11 +7,11 @@ import { MessageType } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
-import { RECORD_MESSAGES_MAX } from "../../runtime/invoker/attempt-session.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { SDK_MESSAGES_PER_RECORD_MAX } from "../../runtime/invoker/attempt-session.ts";
 import { inProcess, overSocket, SessionWorld } from "../../runtime/invoker/testing/session-harness.ts";
 
-const WIDTH = 2 * RECORD_MESSAGES_MAX;
+const WIDTH = 2 * SDK_MESSAGES_PER_RECORD_MAX;
 
 for (const [name, reach] of Object.entries({ inProcess, overSocket })) {
   describe(`a fan-out that is cancelled while it is being recorded (${name})`, () => {
@@ -58,7 +58,7 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket })) {
         assert.ok(recorded < WIDTH && started.size <= recorded, `${started.size} callees started`);
 
         isRestarted = true;
-        const { newInvocationId } = await performAction(world.engine, world.row(id), {
+        const { newInvocationId } = await runCallAction(world.engine, world.row(id), {
           action: "restart",
           fromCommand: "all-failed",
         });
@@ -71,7 +71,7 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket })) {
 
 /** Cancels an invocation whose handler holds the log, after the first record of its fan-out. */
 async function cancelDuringFanOut(world, id) {
-  await until(() => world.row(id).commandCount > RECORD_MESSAGES_MAX / 2);
+  await until(() => world.row(id).commandCount > SDK_MESSAGES_PER_RECORD_MAX / 2);
   const cancelled = world.engine.propose({ kind: "cancel", id });
   world.log.resume();
   await cancelled;
@@ -116,7 +116,7 @@ it("a restart that keeps a cancellation starts its calls, and its own cancellati
   await world.engine.propose({ kind: "cancel", id });
   await until(() => world.status(id) === "completed");
   isRestarted = true;
-  const restart = await performAction(world.engine, world.row(id), { action: "restart", fromCommand: 2 });
+  const restart = await runCallAction(world.engine, world.row(id), { action: "restart", fromCommand: 2 });
   await cancelDuringFanOut(world, restart.newInvocationId);
   await until(() =>
     [...world.engine.tables.invocations.all()].every(([, row]) => row.status === "completed"),
@@ -139,7 +139,7 @@ it("a restart from the failed step repeats a step that was recorded after the ca
   await until(() => world.status(id) === "completed");
   const types = world.engine.tables.journal(world.row(id)).map(({ type }) => type);
   assert.deepEqual(types.slice(1, 3), [MessageType.Signal, MessageType.Run]);
-  const restart = await performAction(world.engine, world.row(id), {
+  const restart = await runCallAction(world.engine, world.row(id), {
     action: "restart",
     fromCommand: "failed",
   });

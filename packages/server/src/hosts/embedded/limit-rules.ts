@@ -3,7 +3,7 @@
 import type { LimitRuleChange } from "@holdfast/engine";
 import { HoldfastError, closestName, normalizeLimitRule, type LimitRuleOptions } from "@holdfast/protocol";
 
-import { ANY_RULE_VERSION, requirePattern, requireRule } from "../../runtime/index.ts";
+import { ANY_RULE_VERSION, requireLimitPattern, validateLimitRule } from "../../runtime/index.ts";
 
 /** Limit rules by pattern. A number sets the concurrency, and `null` removes the rule. */
 export type LimitRules = Readonly<
@@ -17,9 +17,9 @@ const NAMES = new Set(
 );
 
 /** Converts the rules to changes for the engine. Throws `limit-rule-invalid`. */
-export function toRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
+export function toLimitRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
   return Object.entries(rules).map(([text, input]) => {
-    const pattern = requirePattern(text);
+    const pattern = requireLimitPattern(text);
     const options = typeof input === "object" ? input : { concurrency: input ?? Number.NaN };
     // A misspelled option would otherwise create a rule without any limit.
     const unknown = Object.keys(options ?? {}).find((name) => !NAMES.has(name));
@@ -30,7 +30,7 @@ export function toRuleChanges(rules: LimitRules): readonly LimitRuleChange[] {
       const reason = `unknown option "${unknown}"; ${advice}`;
       throw new HoldfastError("limit-rule-invalid", { reason, pattern });
     }
-    const rule = options === null ? undefined : requireRule(pattern, normalizeLimitRule(options));
+    const rule = options === null ? undefined : validateLimitRule(pattern, normalizeLimitRule(options));
     return { pattern, rule, expectedVersion: ANY_RULE_VERSION };
   });
 }

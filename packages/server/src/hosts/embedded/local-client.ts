@@ -1,28 +1,28 @@
 /** Calls the handlers of an engine in the same process. It is the in-process equivalent of the HTTP client. */
 
-import { toObjectKey, latestWorkflowRun, type ObjectName, type RecordBody } from "@holdfast/engine";
+import { toObjectRowKey, latestWorkflowRun, type ObjectRef, type RecordBody } from "@holdfast/engine";
 import {
   type AnyHandlerRef,
   type AnyWorkflowRef,
-  type ArgsOf,
-  CANCEL_STREAM_OPTIONS,
+  type HandlerArgsOf,
+  CANCEL_STREAM_OPTION_KEYS,
   type CancelStreamOptions,
   decodeValue,
-  durationOption,
+  durationOptionToString,
   type EmitResponse,
   type EmitResult,
   encodeMessage,
   encodeValue,
-  EVENT_OPTIONS,
+  EVENT_OPTION_KEYS,
   type EventList,
   type EventRef,
-  FIRST_AWAKEABLE_SIGNAL,
-  FLOW_CONTROL_OPTIONS,
+  FIRST_AWAKEABLE_INDEX,
+  FLOW_CONTROL_OPTION_KEYS,
   type FlowControl,
   type HandlerKind,
-  headersOption,
+  readHeadersOption,
   HoldfastError,
-  idempotencyKeyOption,
+  readIdempotencyKeyOption,
   type InvocationAction,
   type InvocationActionRequest,
   type InvocationActionResponse,
@@ -31,75 +31,75 @@ import {
   isFirstWarning,
   MessageType,
   type OptionNames,
-  type OutputOfRef,
+  type HandlerOutputOf,
   parseAwakeableId,
   type PayloadOf,
   type PromiseNames,
   type QueueOptions,
-  READ_STREAM_OPTIONS,
+  READ_STREAM_OPTION_KEYS,
   readFlowOptions,
-  readQueueOptions,
+  parseQueueConfig,
   type ReadStreamOptions,
   reasonText,
   type Result,
   type Schedules,
   type SendEventOptions,
   type SendResponse,
-  STREAM_TOKEN_OPTIONS,
+  STREAM_TOKEN_OPTION_KEYS,
   type StreamEvent,
   type StreamTokenOptions,
-  type SubmitArgs,
+  type WorkflowSubmitArgs,
   warnOfUnknownOptions,
   readAbandonedSteps,
-  toStopDetails,
+  toCancellationDetails,
   type CancelReason,
   type Failure,
-  scheduleJson,
+  toScheduleJson,
   stringifyRequest,
   type ScheduleInfo,
 } from "@holdfast/protocol";
 
 import {
-  eachMatch,
+  matchingCalls,
   invocationSummary,
-  matchingRow,
-  performActionById,
-  readAction,
-  readFilter,
-  withWaitReasons,
+  rowIfMatching,
+  actOnInvocationById,
+  parseCallAction,
+  parseCallFilter,
+  filterWithWaitInfo,
   ScheduleOperations,
 } from "../../admin/index.ts";
-import { checkEncoded } from "../../base/index.ts";
+import { checkEncodedInput } from "../../base/index.ts";
 import {
-  awakeableInput,
+  awakeableInputCheck,
   defaultCallLimits,
-  invokeRecord,
-  joinRedelivery,
+  toInvokeRecord,
+  dedupeWebhook,
   type ParsedCall,
-  requireScope,
-  requireIngressRules,
+  validateScope,
+  requireIngressCallable,
   validateCall,
-  workflowNotStarted,
+  workflowNotFound,
 } from "../../ingress/index.ts";
 import {
   changeRules,
-  createStreamToken,
+  issueStreamToken,
   type Engine,
   type EngineAccess,
   newRuleWarning,
-  outcomeError,
-  pauseRule,
+  rejectedRecordError,
+  setPauseRule,
   rejectIfPaused,
-  requirePattern,
-  resumeRule,
+  requireLimitPattern,
+  liftPauseRule,
   sendEvent,
-  sendEvents,
-  withScheduleName,
+  proposeEvents,
+  prefixScheduleWarning,
 } from "../../runtime/index.ts";
-import { toRuleChanges, type LimitRules } from "./limit-rules.ts";
-import { prepareEvent, prepareEvents, prepareLocalInput, warnOfServerHeaders } from "./local-input.ts";
+import { toLimitRuleChanges, type LimitRules } from "./limit-rules.ts";
+import { prepareEvent, prepareEvents, prepareEmbeddedInput, warnOfServerHeaders } from "./local-input.ts";
 import { LocalPromise } from "./local-promise.ts";
-import { localStreamName, LocalStreams } from "./local-streams.ts";
+import { toValidStreamName, EmbeddedStreams } from "./local-streams.ts";
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
@@ -116,7 +116,7 @@ export type LocalSendOptions = LocalCallOptions & {
 };
 
 const SEND_OPTIONS: OptionNames<LocalSendOptions> = {
-  ...FLOW_CONTROL_OPTIONS,
+  ...FLOW_CONTROL_OPTION_KEYS,
   idempotencyKey: true,
   headers: true,
   url: true,
@@ -148,10 +148,13 @@ export type LocalHandle<Output> = {
 };
 
 /** A handle to one run of a workflow, identified by its key. */
-export type LocalWorkflow<Ref extends AnyHandlerRef> = Omit<LocalHandle<OutputOfRef<Ref>>, "invocationId"> & {
+export type LocalWorkflow<Ref extends AnyHandlerRef> = Omit<
+  LocalHandle<HandlerOutputOf<Ref>>,
+  "invocationId"
+> & {
   readonly key: string;
   /** Starts the workflow, unless a run already exists for this key. The response's `status` reports which case applied. */
-  submit(...args: SubmitArgs<Ref>): Promise<SendResponse>;
+  submit(...args: WorkflowSubmitArgs<Ref>): Promise<SendResponse>;
 };
 
 /** The input type of the promise's schema, or `unknown` if the types do not identify the promise. */
@@ -197,7 +200,7 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
 export class LocalClient {
   /** Creates, reads and updates schedules. Schedules declared in service definitions are managed automatically. */
   readonly schedules: Schedules;
-  protected readonly localStreams: LocalStreams;
+  protected readonly localStreams: EmbeddedStreams;
   readonly #engine: Engine;
   readonly #onWarning: (message: string) => void;
   #waiting = 0;
@@ -206,7 +209,7 @@ export class LocalClient {
     this.#engine = engine;
     this.#onWarning = onWarning;
     this.schedules = localSchedules(engine, onWarning);
-    this.localStreams = new LocalStreams(engine);
+    this.localStreams = new EmbeddedStreams(engine);
   }
 
   /** The number of results that are currently being awaited. */
@@ -217,17 +220,17 @@ export class LocalClient {
   /** Calls a handler and waits for its result. Throws `InvocationFailedError` if it fails. */
   async call<Ref extends AnyHandlerRef>(
     ref: Ref,
-    ...args: [...ArgsOf<Ref>, options?: LocalCallOptions]
-  ): Promise<OutputOfRef<Ref>> {
+    ...args: [...HandlerArgsOf<Ref>, options?: LocalCallOptions]
+  ): Promise<HandlerOutputOf<Ref>> {
     const id = await this.#start(ref, args, "call");
-    return this.handle<OutputOfRef<Ref>>(id).attach();
+    return this.handle<HandlerOutputOf<Ref>>(id).attach();
   }
 
   /** Starts an invocation, now or after a delay, without waiting for its result. Resolves once the invocation is durable. */
   async send<Ref extends AnyHandlerRef>(
     ref: Ref,
-    ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
-  ): Promise<LocalHandle<OutputOfRef<Ref>>> {
+    ...args: [...HandlerArgsOf<Ref>, options?: LocalSendOptions]
+  ): Promise<LocalHandle<HandlerOutputOf<Ref>>> {
     return this.handle(await this.#start(ref, args, "send"));
   }
 
@@ -253,17 +256,17 @@ export class LocalClient {
     }
     warnOfUnknownOptions(flow, SEND_OPTIONS, "workflow", this.#onWarning);
     const { service, handler } = workflow;
-    const run = { service, key: requireKey(workflow, key), ...requireScope(flow?.scope) };
-    const newest = (): LocalHandle<OutputOfRef<Ref>> => {
+    const run = { service, key: requireKey(workflow, key), ...validateScope(flow?.scope) };
+    const newest = (): LocalHandle<HandlerOutputOf<Ref>> => {
       const address = { ...run, key: this.#storedKey(run), handler, isRun: true };
       return this.handle(
         latestWorkflowRun(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address),
       );
     };
-    const started = (): LocalHandle<OutputOfRef<Ref>> => {
+    const started = (): LocalHandle<HandlerOutputOf<Ref>> => {
       const handle = newest();
       const { invocationId: id } = handle;
-      if (this.#engine.tables.invocations.get(id) === undefined) throw workflowNotStarted(id, run);
+      if (this.#engine.tables.invocations.get(id) === undefined) throw workflowNotFound(id, run);
       return handle;
     };
     return {
@@ -300,7 +303,7 @@ export class LocalClient {
       cancel: () => this.#propose({ kind: "cancel", id: invocationId }),
       resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
       act: async (action, request) =>
-        performActionById(this.#engine, invocationId, readAction(action, request)),
+        actOnInvocationById(this.#engine, invocationId, parseCallAction(action, request)),
     };
   }
 
@@ -331,19 +334,19 @@ export class LocalClient {
     name: string,
     options: ReadStreamOptions = {},
   ): AsyncGenerator<StreamEvent<Item>, void> {
-    warnOfUnknownOptions(options, READ_STREAM_OPTIONS, "stream", this.#onWarning);
+    warnOfUnknownOptions(options, READ_STREAM_OPTION_KEYS, "stream", this.#onWarning);
     return this.localStreams.read(name, options);
   }
 
   /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
   async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
-    warnOfUnknownOptions(options, STREAM_TOKEN_OPTIONS, "streamToken", this.#onWarning);
-    return (await createStreamToken(this.#engine, localStreamName(name, options.scope), options)).token;
+    warnOfUnknownOptions(options, STREAM_TOKEN_OPTION_KEYS, "streamToken", this.#onWarning);
+    return (await issueStreamToken(this.#engine, toValidStreamName(name, options.scope), options)).token;
   }
 
   /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
   cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
-    warnOfUnknownOptions(options, CANCEL_STREAM_OPTIONS, "cancelStream", this.#onWarning);
+    warnOfUnknownOptions(options, CANCEL_STREAM_OPTION_KEYS, "cancelStream", this.#onWarning);
     return this.localStreams.cancel(name, options);
   }
 
@@ -357,7 +360,7 @@ export class LocalClient {
     payload: NoInfer<Input>,
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
-    warnOfUnknownOptions(options, EVENT_OPTIONS, "emit", this.#onWarning);
+    warnOfUnknownOptions(options, EVENT_OPTION_KEYS, "emit", this.#onWarning);
     return sendEvent(this.#engine, await prepareEvent({ ...options, event, payload }));
   }
 
@@ -370,13 +373,13 @@ export class LocalClient {
   async emitAll<Inputs extends readonly unknown[]>(
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
-    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTIONS, "emitAll", this.#onWarning);
-    return sendEvents(this.#engine, await prepareEvents(events));
+    for (const event of events) warnOfUnknownOptions(event, EVENT_OPTION_KEYS, "emitAll", this.#onWarning);
+    return proposeEvents(this.#engine, await prepareEvents(events));
   }
 
   async #propose(action: RecordBody): Promise<void> {
     const outcome = await this.#engine.propose(action);
-    if (!outcome.ok) throw outcomeError(outcome);
+    if (!outcome.ok) throw rejectedRecordError(outcome);
   }
 
   /**
@@ -399,11 +402,11 @@ export class LocalClient {
   async #settleAwakeable(awakeableId: string, result: Result): Promise<boolean> {
     const address = parseAwakeableId(awakeableId);
     // Lower indexes are reserved for the engine's own signals, such as cancel.
-    if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_SIGNAL) {
+    if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_INDEX) {
       throw new HoldfastError("awakeable-id-invalid", { awakeableId });
     }
     if (result.kind === "value")
-      checkEncoded(result.value, awakeableInput(this.#engine.tables, awakeableId, address));
+      checkEncodedInput(result.value, awakeableInputCheck(this.#engine.tables, awakeableId, address));
     const { invocationId: id, signalIndex: index } = address;
     const outcome = await this.#engine.propose({
       kind: "signal",
@@ -418,7 +421,7 @@ export class LocalClient {
     if (this.#engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return false;
     throw outcome.code === "invocation-not-found"
       ? new HoldfastError("awakeable-not-found", { awakeableId })
-      : outcomeError(outcome);
+      : rejectedRecordError(outcome);
   }
 
   /** Returns a handle to a workflow's durable promise. `scope` is the scope in which the workflow was started, if any. */
@@ -433,7 +436,7 @@ export class LocalClient {
     const run = {
       service: workflow.service,
       key: requireKey(workflow, key),
-      ...requireScope(options?.scope),
+      ...validateScope(options?.scope),
     };
     return new LocalPromise(this.#engine, { ...run, key: this.#storedKey(run), name });
   }
@@ -443,9 +446,9 @@ export class LocalClient {
    * inside an emoji, cannot be encoded as UTF-8 and is replaced. If data is already stored under the original key, the
    * original key is used.
    */
-  #storedKey(name: ObjectName): string {
+  #storedKey(name: ObjectRef): string {
     const isKnown =
-      name.key.isWellFormed() || this.#engine.tables.objects.get(toObjectKey(name)) !== undefined;
+      name.key.isWellFormed() || this.#engine.tables.objects.get(toObjectRowKey(name)) !== undefined;
     return isKnown ? name.key : name.key.toWellFormed();
   }
 
@@ -461,7 +464,7 @@ export class LocalClient {
    * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
-    const changes = toRuleChanges(rules);
+    const changes = toLimitRuleChanges(rules);
     await changeRules(this.#engine, changes);
     for (const { pattern, rule } of changes) if (rule !== undefined) this.#warnAbout(pattern);
   }
@@ -483,13 +486,13 @@ export class LocalClient {
   ): Promise<void> {
     warnOfUnknownOptions(options, { because: true, refuse: true }, "pauseCalls", this.#onWarning);
     const { because, refuse = false } = options;
-    const rule = await pauseRule(this.#engine, requirePattern(pattern), { because, refuse });
+    const rule = await setPauseRule(this.#engine, requireLimitPattern(pattern), { because, refuse });
     this.#warnAbout(rule.pattern);
   }
 
   /** Lifts a pause, and restores the rule that applied before it. */
   async resumeCalls(pattern: string): Promise<void> {
-    await resumeRule(this.#engine, requirePattern(pattern));
+    await liftPauseRule(this.#engine, requireLimitPattern(pattern));
   }
 
   /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
@@ -512,12 +515,12 @@ export class LocalClient {
   ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
     const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
     const isDelivery = manifest?.verifies === true;
-    const prepared = prepareLocalInput(this.#engine, manifest, {
+    const prepared = prepareEmbeddedInput(this.#engine, manifest, {
       service,
       key: isDelivery ? rawKey.toWellFormed() : rawKey,
       input,
-      idempotencyKey: idempotencyKeyOption(options.idempotencyKey, this.#onWarning),
-      headers: headersOption(options.headers, this.#onWarning),
+      idempotencyKey: readIdempotencyKeyOption(options.idempotencyKey, this.#onWarning),
+      headers: readHeadersOption(options.headers, this.#onWarning),
       url: options.url,
     });
     // Await only if necessary, so that other calls are proposed in the order in which they were made.
@@ -531,24 +534,24 @@ export class LocalClient {
       mode,
       flow,
       idempotencyKey,
-      delay: durationOption(options.delay),
-      queueing: readQueueOptions(options),
+      delay: durationOptionToString(options.delay),
+      queueing: parseQueueConfig(options),
     };
     const call = validateCall(parsed, this.#engine.now());
     this.#warnIfServerRejects(parsed);
     if (!isDelivery) warnOfServerHeaders(headers, idempotencyKey !== undefined, this.#onWarning);
     const message = encodeMessage({ type: MessageType.Input, headers, value });
-    const record = invokeRecord(this.#engine, call, value, { input: message, digest: undefined });
+    const record = toInvokeRecord(this.#engine, call, value, { input: message, digest: undefined });
     rejectIfPaused(this.#engine.tables, record);
-    const outcome = await this.#engine.propose(isDelivery ? joinRedelivery(this.#engine, record) : record);
-    if (!outcome.ok) throw outcomeError(outcome);
+    const outcome = await this.#engine.propose(isDelivery ? dedupeWebhook(this.#engine, record) : record);
+    if (!outcome.ok) throw rejectedRecordError(outcome);
     return { id: outcome.detail?.id ?? record.id, isNew: outcome.detail?.existed !== true, isDelivery };
   }
 
   /** Without this warning, a call could pass its tests and fail in production. */
   #warnIfServerRejects(call: ParsedCall): void {
     try {
-      requireIngressRules(call, defaultCallLimits);
+      requireIngressCallable(call, defaultCallLimits);
     } catch (error) {
       if (!(error instanceof HoldfastError)) throw error;
       const subject = `A server would reject this call to ${call.service}/${call.handler} with ${error.code}`;
@@ -596,11 +599,11 @@ async function* eachInvocation(
   engine: EngineAccess,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const query = await withWaitReasons(engine, readFilter(filter, ""));
-  for await (const matches of eachMatch(engine, query)) {
+  const query = await filterWithWaitInfo(engine, parseCallFilter(filter, ""));
+  for await (const matches of matchingCalls(engine, query)) {
     for (const { id } of matches) {
       // Check the filter again, because the caller may have changed the invocation since the search.
-      const summary = (await matchingRow(engine, query, id)) && describeInvocation(engine, id);
+      const summary = (await rowIfMatching(engine, query, id)) && describeInvocation(engine, id);
       if (summary !== undefined) yield summary;
     }
   }
@@ -629,7 +632,7 @@ export class InvocationFailedError extends Error {
     const data = metadata.get("holdfast.data");
     this.code = metadata.get("holdfast.code") ?? failure.code;
     this.status = failure.code;
-    this.cancelReason = toStopDetails(failure).cancelReason;
+    this.cancelReason = toCancellationDetails(failure).cancelReason;
     this.abandonedSteps = readAbandonedSteps(failure);
     this.invocationId = invocationId;
     this.errorName = metadata.get("holdfast.name") ?? "TerminalError";
@@ -644,16 +647,16 @@ export class InvocationFailedError extends Error {
 function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
   const operations = new ScheduleOperations(engine);
   const reported = (info: ScheduleInfo): ScheduleInfo => {
-    for (const warning of info.warnings ?? []) warn(withScheduleName(info.name, warning));
+    for (const warning of info.warnings ?? []) warn(prefixScheduleWarning(info.name, warning));
     return cloneJson(info);
   };
   return {
     create: async (name, { service, handler }, options) =>
-      reported(await operations.create(cloneJson({ ...scheduleJson(options), name, service, handler }))),
+      reported(await operations.create(cloneJson({ ...toScheduleJson(options), name, service, handler }))),
     get: async (name) => cloneJson(await operations.get(name)),
     list: async (filter) => cloneJson(await operations.list(filter)),
     update: async (name, changes) =>
-      reported(await operations.update(name, cloneJson(scheduleJson(changes)))),
+      reported(await operations.update(name, cloneJson(toScheduleJson(changes)))),
     pause: async (name, reason) => cloneJson(await operations.pause(name, { reason })),
     resume: async (name) => cloneJson(await operations.resume(name, {})),
     run: (name, options) => operations.run(name, options),

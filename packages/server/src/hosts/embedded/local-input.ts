@@ -7,29 +7,32 @@ import {
   isFirstWarning,
   requireEventListLength,
   requireRawBytes,
-  throwEventListError,
+  rethrowWithEventIndex,
   validateEventPayload,
   type EncodedEvent,
   type EventToSend,
   type HandlerManifest,
-  type Header,
+  type HeaderPair,
 } from "@holdfast/protocol";
 
 import { headerFilter, isCredentialHeader } from "../../base/index.ts";
 import {
-  missingKeyHeader,
-  verificationLimits,
-  VERIFIED_MARKER,
-  verifierHeaders,
+  missingKeyHeaderError,
+  webhookVerifyLimits,
+  WEBHOOK_VERIFIED_HEADER_PAIR,
+  webhookVerifierHeaders,
   verifyWebhook,
-  withoutSecrets,
-  type WebhookKeys,
+  withoutSecretHeaders,
+  type WebhookDeliveryKeys,
 } from "../../ingress/index.ts";
-import { type EngineAccess, VERIFICATION_WAIT_MS } from "../../runtime/index.ts";
+import { type EngineAccess, WEBHOOK_VERIFY_WAIT_MS } from "../../runtime/index.ts";
 
-export type LocalInput = WebhookKeys & { readonly value: Uint8Array; readonly headers: readonly Header[] };
+export type PreparedInProcessInput = WebhookDeliveryKeys & {
+  readonly value: Uint8Array;
+  readonly headers: readonly HeaderPair[];
+};
 
-type LocalCall = WebhookKeys & {
+type LocalCall = WebhookDeliveryKeys & {
   readonly service: string;
   readonly input: unknown;
   readonly headers: Readonly<Record<string, string>> | undefined;
@@ -40,14 +43,14 @@ type LocalCall = WebhookKeys & {
 const storedHeaders = headerFilter(["*"]);
 
 /** Returns a promise only if the handler has a verifier. `handler` is undefined if it is not registered. */
-export function prepareLocalInput(
+export function prepareEmbeddedInput(
   engine: EngineAccess,
   handler: HandlerManifest | undefined,
   { service, key, idempotencyKey, input, url, headers: provided }: LocalCall,
-): LocalInput | Promise<LocalInput> {
+): PreparedInProcessInput | Promise<PreparedInProcessInput> {
   const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
   const value = encodeValue(bytes ?? input, "input");
-  const headers: Header[] = Object.entries(provided ?? {})
+  const headers: HeaderPair[] = Object.entries(provided ?? {})
     .filter(([, text]) => text !== undefined && text !== null)
     .map(([name, text]) => [name, String(text)]);
   if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
@@ -60,26 +63,26 @@ export function prepareLocalInput(
       handler: handler.name,
       key,
       url: String(url ?? "") || `/${path.map(encodeURIComponent).join("/")}`,
-      headers: verifierHeaders(byName),
+      headers: webhookVerifierHeaders(byName),
       body: bytes ?? value,
       receivedAt: engine.now(),
     };
-    return verifyWebhook(engine, handler, request, verificationLimits(VERIFICATION_WAIT_MS)).then(
+    return verifyWebhook(engine, handler, request, webhookVerifyLimits(WEBHOOK_VERIFY_WAIT_MS)).then(
       (delivery) => ({
         key: delivery.key,
         idempotencyKey: delivery.idempotencyKey ?? idempotencyKey,
         value,
         // The application usually forwards the headers of its own request, which may contain credentials.
         headers: [
-          ...withoutSecrets(engine.tables, { service, handler }, storedHeaders(byName)),
-          VERIFIED_MARKER,
+          ...withoutSecretHeaders(engine.tables, { service, handler }, storedHeaders(byName)),
+          WEBHOOK_VERIFIED_HEADER_PAIR,
         ],
       }),
     );
   }
   const { idempotencyHeader: name = "" } = handler;
   const named = byName[name] ?? idempotencyKey;
-  if (typeof named !== "string" || named === "") throw missingKeyHeader(name);
+  if (typeof named !== "string" || named === "") throw missingKeyHeaderError(name);
   return { key, idempotencyKey: named, value, headers };
 }
 
@@ -95,7 +98,7 @@ const OPTION_HEADERS: ReadonlyMap<string, string> = new Map([
  * programs depend on that when they forward the headers of one request to several calls.
  */
 export function warnOfServerHeaders(
-  headers: readonly Header[],
+  headers: readonly HeaderPair[],
   hasIdempotencyKey: boolean,
   warn: (message: string) => void,
 ): void {
@@ -127,7 +130,7 @@ export function prepareEvents(list: readonly EventToSend[]): Promise<EncodedEven
   requireEventListLength(list.length);
   return Promise.all(
     list.map((event, index) =>
-      prepareEvent(event).catch((error: unknown) => throwEventListError(error, index)),
+      prepareEvent(event).catch((error: unknown) => rethrowWithEventIndex(error, index)),
     ),
   );
 }

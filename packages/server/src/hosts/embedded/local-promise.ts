@@ -1,18 +1,18 @@
 /** Reads and settles the durable promises of an in-process engine. */
 
-import { declaredPromises, toObjectKey, type ObjectName } from "@holdfast/engine";
+import { declaredPromises, toObjectRowKey, type ObjectRef } from "@holdfast/engine";
 import { decodeValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
 
-import { checkEncoded } from "../../base/index.ts";
-import { schemaOfPromise } from "../../ingress/index.ts";
-import { outcomeError, type Engine } from "../../runtime/index.ts";
+import { checkEncodedInput } from "../../base/index.ts";
+import { workflowPromiseSchema } from "../../ingress/index.ts";
+import { rejectedRecordError, type Engine } from "../../runtime/index.ts";
 
 /** A handle to a workflow's durable promise, for use outside of handlers. */
 export class LocalPromise<Input = unknown> {
   readonly #engine: Engine;
-  readonly #address: ObjectName & { readonly name: string };
+  readonly #address: ObjectRef & { readonly name: string };
 
-  constructor(engine: Engine, promiseAddress: ObjectName & { readonly name: string }) {
+  constructor(engine: Engine, promiseAddress: ObjectRef & { readonly name: string }) {
     this.#engine = engine;
     this.#address = promiseAddress;
   }
@@ -25,7 +25,7 @@ export class LocalPromise<Input = unknown> {
     const value = encodeValue(input, "promise");
     const { service, name } = this.#address;
     const certain = declaredPromises(this.#engine.tables, this.#address)?.get(name);
-    checkEncoded(value, { what: { service, handler: name, promise: name }, certain });
+    checkEncodedInput(value, { what: { service, handler: name, promise: name }, certain });
     return this.#settle({ kind: "value", value });
   }
 
@@ -35,8 +35,8 @@ export class LocalPromise<Input = unknown> {
 
   /** Returns the promise's outcome, or undefined while it is pending. */
   peek(): { readonly value: unknown } | { readonly failure: Failure } | undefined {
-    schemaOfPromise(this.#engine.tables, this.#address);
-    const row = this.#engine.tables.objects.get(toObjectKey(this.#address));
+    workflowPromiseSchema(this.#engine.tables, this.#address);
+    const row = this.#engine.tables.objects.get(toObjectRowKey(this.#address));
     const result = row?.promises.get(this.#address.name)?.result;
     if (result === undefined) return undefined;
     if (result.kind === "failure") return { failure: result.failure };
@@ -45,7 +45,7 @@ export class LocalPromise<Input = unknown> {
 
   async #settle(result: Result): Promise<boolean> {
     const outcome = await this.#engine.propose({ kind: "complete-promise", ...this.#address, result });
-    if (!outcome.ok) throw outcomeError(outcome);
+    if (!outcome.ok) throw rejectedRecordError(outcome);
     return outcome.detail?.existed !== true;
   }
 }

@@ -11,8 +11,8 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { writeBackupFile } from "../../admin/operations/backup/backup-location.ts";
 import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
-import { CANCELS_PER_SLICE, cancelWriters } from "../../runtime/engine/cancel-stream-writers.ts";
-import { FULL_GRANT } from "../../runtime/engine/stream-tokens.ts";
+import { WRITER_CANCELS_PER_TICK, cancelStreamWriters } from "../../runtime/engine/cancel-stream-writers.ts";
+import { FULL_STREAM_GRANT } from "../../runtime/engine/stream-tokens.ts";
 import { Holdfast } from "./holdfast.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { leftovers, formatEvents } from "./testing/stream-harness.ts";
@@ -92,12 +92,12 @@ describe("readers of the test engine", () => {
 
   it("cancels many writers in slices", async (t) => {
     await using engine = await createTestEngine({ services: [clock], log: () => {} });
-    const count = 2 * CANCELS_PER_SLICE + 1;
+    const count = 2 * WRITER_CANCELS_PER_TICK + 1;
     await Promise.all(Array.from({ length: count }, () => engine.send(clock.tick)));
     await engine.settle();
     const { mock } = t.mock.method(engine.engine, "propose");
-    const cancelling = cancelWriters(engine.engine, { name: "out" }, FULL_GRANT, undefined);
-    assert.equal(mock.callCount(), CANCELS_PER_SLICE);
+    const cancelling = cancelStreamWriters(engine.engine, { name: "out" }, FULL_STREAM_GRANT, undefined);
+    assert.equal(mock.callCount(), WRITER_CANCELS_PER_TICK);
     assert.equal(await cancelling, count);
     await engine.settle();
     assert.equal(await engine.cancelStream("out"), 0);

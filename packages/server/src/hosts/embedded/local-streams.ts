@@ -8,43 +8,43 @@ import {
   type CancelStreamOptions,
   type ReadStreamOptions,
   type StreamEvent,
-  type StreamName,
+  type StreamRef,
 } from "@holdfast/protocol";
 
-import { requireScope } from "../../ingress/index.ts";
+import { validateScope } from "../../ingress/index.ts";
 import {
-  cancelWriters,
+  cancelStreamWriters,
   type EngineAccess,
-  FULL_GRANT,
-  grantedInvocation,
+  FULL_STREAM_GRANT,
+  grantedCallId,
   requireStreamName,
   StreamFeed,
   type StreamGrant,
   verifyStreamToken,
 } from "../../runtime/index.ts";
 
-export function localStreamName(name: string, scope: string | undefined): StreamName {
-  return { name: requireStreamName(name), ...requireScope(scope || undefined) };
+export function toValidStreamName(name: string, scope: string | undefined): StreamRef {
+  return { name: requireStreamName(name), ...validateScope(scope || undefined) };
 }
 
-export class LocalStreams {
+export class EmbeddedStreams {
   readonly #engine: EngineAccess;
   readonly #wakes = new Set<() => void>();
   /** Set when the engine stops. Resolves with the streams of the engine that replaces it, if any. */
-  #successor: Promise<LocalStreams | undefined> | undefined;
+  #successor: Promise<EmbeddedStreams | undefined> | undefined;
 
   constructor(engine: EngineAccess) {
     this.#engine = engine;
   }
 
   /** Moves the readers to `successor`. Without one, they throw `shutting-down`. */
-  stop(successor: Promise<LocalStreams | undefined> = Promise.resolve(undefined)): void {
+  stop(successor: Promise<EmbeddedStreams | undefined> = Promise.resolve(undefined)): void {
     this.#successor ??= successor;
     for (const wake of this.#wakes) wake();
   }
 
   async *read<Item>(name: string, options: ReadStreamOptions): AsyncGenerator<StreamEvent<Item>, void> {
-    const stream = localStreamName(name, options.scope);
+    const stream = toValidStreamName(name, options.scope);
     const cursor = { after: options.after, isOver: false };
     for (let source = await this.#running(); ; source = await source.#running()) {
       yield* source.#follow<Item>(stream, options, cursor);
@@ -53,25 +53,25 @@ export class LocalStreams {
   }
 
   async cancel(name: string, { scope, token, invocationId }: CancelStreamOptions): Promise<number> {
-    const stream = localStreamName(name, scope);
-    return cancelWriters(this.#engine, stream, await this.#grant(stream, token), invocationId);
+    const stream = toValidStreamName(name, scope);
+    return cancelStreamWriters(this.#engine, stream, await this.#grant(stream, token), invocationId);
   }
 
-  async #running(): Promise<LocalStreams> {
+  async #running(): Promise<EmbeddedStreams> {
     if (this.#successor === undefined) return this;
     const successor = await this.#successor;
     if (successor === undefined) throw new HoldfastError("shutting-down");
     return successor.#running();
   }
 
-  async #grant(stream: StreamName, token: CancelStreamOptions["token"]): Promise<StreamGrant> {
-    if (token === undefined) return FULL_GRANT;
+  async #grant(stream: StreamRef, token: CancelStreamOptions["token"]): Promise<StreamGrant> {
+    if (token === undefined) return FULL_STREAM_GRANT;
     return verifyStreamToken(this.#engine, stream, typeof token === "function" ? await token() : token);
   }
 
   /** Yields events until the feed is over, the engine stops or the token expires. */
   async *#follow<Item>(
-    stream: StreamName,
+    stream: StreamRef,
     { from, signal, codec, token, invocationId: requested }: ReadStreamOptions,
     cursor: { after: string | undefined; isOver: boolean },
   ): AsyncGenerator<StreamEvent<Item>, void> {
@@ -80,7 +80,7 @@ export class LocalStreams {
       ...stream,
       after: cursor.after,
       from,
-      invocationId: grantedInvocation(grant, requested),
+      invocationId: grantedCallId(grant, requested),
     };
     let resume = (): void => {};
     const wake = (): void => resume();

@@ -7,8 +7,8 @@
 import { AsyncLocalStorage } from "node:async_hooks";
 
 import {
-  JOURNAL_MISMATCH,
-  endsAttempt,
+  JOURNAL_MISMATCH_CODE,
+  isFinalAttemptMessage,
   ABORT_REASON_SHUTDOWN,
   isCommandType,
   MessageType,
@@ -40,7 +40,7 @@ class ReplayError extends Error {
   override readonly name = "ReplayError";
 }
 
-export class ReplayAlways {
+export class AlwaysReplayTestMode {
   /** Rejects with the first detected problem (a finding). */
   readonly #found = Promise.withResolvers<never>();
   #finding: ReplayError | undefined;
@@ -108,7 +108,7 @@ export class ReplayAlways {
     let isOver = false;
     const sdk = endpoint.open(start, {
       receive: this.apart((message) => {
-        isOver ||= endsAttempt(message);
+        isOver ||= isFinalAttemptMessage(message);
         if (message.type === MessageType.Error) this.#onError(start, message);
         engine.receive(message);
       }),
@@ -168,7 +168,7 @@ export class ReplayAlways {
   #onError(start: StartMessage, { code, message, relatedCommandIndex = 0 }: ErrorMessage): void {
     const known = this.#invocations.get(start.invocationId);
     // Ignore mismatches in commands that an earlier engine recorded. A test may deliberately restart with different code.
-    if (code !== JOURNAL_MISMATCH || known === undefined || relatedCommandIndex < known.commandsBefore)
+    if (code !== JOURNAL_MISMATCH_CODE || known === undefined || relatedCommandIndex < known.commandsBefore)
       return;
     const cause =
       known.foreignRead === undefined

@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { service, TerminalError, transaction } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
@@ -77,7 +77,7 @@ async function paidAfterRestart({ styles, outcome, names, isForward }) {
     assert.match((await questionsOf(restart(engine, invocationId)))[0], /^after-failure: undo pay/);
   for (const [at, style] of styles.entries())
     if (style === "handler" && (at === 0 || outcome !== "rejected"))
-      await performAction(engine.engine, rowOf(engine, invocationId), {
+      await runCallAction(engine.engine, rowOf(engine, invocationId), {
         action: "record-outcome",
         step: at + 1,
         outcome: "undone",
@@ -118,7 +118,7 @@ test("the plan of a restart gives the outcome of each step's undo", async () => 
   await engine.advance("1m");
   const request = { action: "restart", fromCommand: 3, dryRun: true };
   const preview = (more) =>
-    performAction(engine.engine, rowOf(engine, invocationId), { ...request, ...more });
+    runCallAction(engine.engine, rowOf(engine, invocationId), { ...request, ...more });
   assert.deepEqual(await questionsOf(preview({ others: "rerun" })), ["undone: reserve"]);
   const { plan } = await preview({ keep: ["reserve"] });
   assert.deepEqual(
@@ -135,7 +135,7 @@ async function cancelAndRestart(place, request) {
   const { invocationId } = await engine.send(orders.place);
   await engine.advance("1s");
   const row = rowOf(engine, invocationId);
-  if (row.status !== "completed") await performAction(engine.engine, row, { action: "cancel" });
+  if (row.status !== "completed") await runCallAction(engine.engine, row, { action: "cancel" });
   await engine.advance("1m");
   provider.isBroken = false;
   const code = await restart(engine, invocationId, request).then(

@@ -12,7 +12,7 @@ import {
   type Context,
 } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
 import { rowOf } from "./testing/semantics-harness.ts";
@@ -215,7 +215,7 @@ describe("a restart from the start", () => {
     await site.engine.advance("1m");
     const request = { action: "restart", fromCommand: 0 } as const;
     const row = rowOf(site.engine, site.id);
-    const { plan } = await performAction(site.engine.engine, row, { ...request, dryRun: true });
+    const { plan } = await runCallAction(site.engine.engine, row, { ...request, dryRun: true });
     assert.deepEqual(
       plan?.again.map(({ type }) => type),
       ["WriteStream", "AppendList", "EmitEvent", "RequestEvent", "Run"],

@@ -6,7 +6,7 @@ import { describe, it } from "node:test";
 import { service, TerminalError, workflow, type WorkflowContext } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import type { ActionRequest } from "../../admin/operations/invocations/action-request.ts";
 import { createTestEngine, type TestEngine } from "./test-engine.ts";
 import { Gate, rowOf } from "./testing/semantics-harness.ts";
@@ -53,7 +53,7 @@ class Site {
 type Step = (name: string, options?: { readonly undo: () => void }) => Promise<string>;
 
 function again(engine: TestEngine, id: string, request: ActionRequest = FAILED) {
-  return performAction(engine.engine, rowOf(engine, id), request);
+  return runCallAction(engine.engine, rowOf(engine, id), request);
 }
 
 describe("restarting from the failed step", () => {
@@ -269,7 +269,7 @@ describe("restarting with a different result", () => {
       await engine.handle(newInvocationId).attach();
     }
     assert.deepEqual(seen, [1, { cents: 5, at: new Date("2030-01-01") }, null]);
-    const { plan } = await performAction(engine.engine, rowOf(engine, first.invocationId), {
+    const { plan } = await runCallAction(engine.engine, rowOf(engine, first.invocationId), {
       action: "restart",
       result: { command: 1, value: 2 },
       dryRun: true,

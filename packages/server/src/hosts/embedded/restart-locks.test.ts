@@ -2,11 +2,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { toObjectKey } from "@holdfast/engine";
-import { stepKey } from "@holdfast/protocol";
+import { toObjectRowKey } from "@holdfast/engine";
+import { stepIdempotencyKey } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, restart } from "./testing/bank.ts";
 import { request, rowOf } from "./testing/semantics-harness.ts";
@@ -45,7 +45,7 @@ for (const isNested of [false, true]) {
       const { invocationId } = await engine.send(shop.run);
       await engine.advance("1m");
       bank.clearFailures();
-      await performAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
+      await runCallAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
       await engine.advance("1m");
       assert.deepEqual(bank.charged.toSorted(), ["a", "b"]);
       assert.deepEqual(shipped, ["a", "b"]);
@@ -71,7 +71,7 @@ test("a callee that waits for its lock keeps a signal that it has received", asy
   await engine.advance("1m");
   const result = { kind: "value", value: Buffer.from("1") };
   for (const _ of ["a", "b"]) {
-    const id = engine.engine.tables.objects.get(toObjectKey({ service: "depot", key: "k" })).holder;
+    const id = engine.engine.tables.objects.get(toObjectRowKey({ service: "depot", key: "k" })).holder;
     await request(engine, { kind: "signal", id, index: undefined, name: "approval", result, cause: "admin" });
     await engine.advance("1m");
   }
@@ -178,13 +178,13 @@ test("a killed callee that waits for its lock keeps the key of a step that may h
   await using engine = await createTestEngine({ services: [depot, shop], log: () => {} });
   const { invocationId } = await engine.send(shop.run);
   await engine.advance("1m");
-  const id = engine.engine.tables.objects.get(toObjectKey({ service: "depot", key: "k" })).holder;
+  const id = engine.engine.tables.objects.get(toObjectRowKey({ service: "depot", key: "k" })).holder;
   await request(engine, { kind: "kill", id });
   await engine.advance("1m");
   await engine.send(depot.hold, "k");
   await restart(engine, invocationId);
   await engine.advance("2h");
-  assert.deepEqual(keys, [stepKey(id, 2)]);
+  assert.deepEqual(keys, [stepIdempotencyKey(id, 2)]);
 });
 
 test("a restart that waits for its lock sees the write of the lock holder", async () => {
@@ -204,7 +204,7 @@ test("a restart that waits for its lock sees the write of the lock holder", asyn
   await engine.advance("1m");
   bank.clearFailures();
   await engine.send(wallet.pay, "k", "b");
-  const { reason } = await performAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
+  const { reason } = await runCallAction(engine.engine, rowOf(engine, invocationId), FROM_FAILED);
   await engine.advance("1m");
   assert.deepEqual(bank.charged, ["b", "a"]);
   assert.equal(await engine.call(wallet.total, "k"), 2);

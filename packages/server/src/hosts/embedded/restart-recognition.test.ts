@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { event, object, service } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { createTestEngine } from "./test-engine.ts";
 import { Bank, FROM_FAILED, questionsOf, restart } from "./testing/bank.ts";
 import { request, rowOf, statusOf } from "./testing/semantics-harness.ts";
@@ -124,7 +124,7 @@ test("a restart warns if a repeatable step keeps a result that followed an undon
     const payers = await ctx.run("list payers", () => ["x", "y"], { repeatable: true });
     for (const who of payers) await pay({ who });
   });
-  const { reason } = await performAction(engine.engine, rowOf(engine, id), FROM_FAILED);
+  const { reason } = await runCallAction(engine.engine, rowOf(engine, id), FROM_FAILED);
   assert.match(reason, /step `list payers` is kept, although it followed a step that runs again/);
 });
 

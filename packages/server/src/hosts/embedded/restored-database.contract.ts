@@ -10,7 +10,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { restoreBackup } from "../../admin/operations/backup/directory-backup.ts";
 import { defaultCallLimits } from "../../ingress/ingress-settings.ts";
 import { OutboxHistoryTable } from "../../ingress/outbox/history-table.ts";
-import { outboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
+import { createOutboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { OutboxConsumer } from "../../ingress/outbox/outbox-consumer.ts";
 import { OutboxTable } from "../../ingress/outbox/outbox-table.ts";
 import { Holdfast } from "./holdfast.ts";
@@ -207,7 +207,7 @@ export function restoredDatabaseContract(kind) {
     async function manualOutbox(t) {
       const { url, run } = await openShop(t, server);
       const address = readOutboxAddress(url, "jobs");
-      const direct = await outboxConnection(address);
+      const direct = await createOutboxConnection(address);
       t.after(() => direct.close());
       const take = async ({ engine }, around = (_, send) => send()) => {
         const connection = { query: (text) => around(text, () => direct.query(text)) };

@@ -2,12 +2,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { object, service, TerminalError, workflow } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { AuditLog } from "../../admin/operations/audit/audit-log.ts";
 import { auditedEngine } from "../../admin/operations/audit/audited-engine.ts";
 import { createTestEngine } from "./test-engine.ts";
@@ -75,7 +75,7 @@ async function failed({ items = NESTED, root = "shop", sliceSize = 2, body } = {
     engine,
     id,
     restart: (which = id, more = {}) =>
-      performAction(site.engine.engine, rowOf(site.engine, which), { ...FROM_FAILED, ...more }),
+      runCallAction(site.engine.engine, rowOf(site.engine, which), { ...FROM_FAILED, ...more }),
     /** Returns the invocations of one wallet, oldest first. */
     paymentsOf: (key: string) =>
       [...site.engine.engine.tables.invocations.all()]
@@ -87,7 +87,7 @@ async function failed({ items = NESTED, root = "shop", sliceSize = 2, body } = {
       const { tables } = site.engine.engine;
       await until(() => tables.restarts.ids.length === 0);
       await site.engine.advance("1m");
-      assert.deepEqual(checkTables(tables).problems, []);
+      assert.deepEqual(verifyTables(tables).problems, []);
       assert.deepEqual(tables.restarts.table.scan("restarts/", "restarts0", 1), []);
     },
     assertPaid: async (newId: string, accounts = ACCOUNTS) => {
@@ -134,7 +134,7 @@ for (const hasCheckpoint of [false, true]) {
       const seen = beforeSlice(site, at, async () => {
         await site.engine.settle();
         if (hasCheckpoint) await site.engine.engine.checkpoint();
-        assert.deepEqual(checkTables(site.engine.engine.tables).problems, []);
+        assert.deepEqual(verifyTables(site.engine.engine.tables).problems, []);
         site.engine = await site.engine.restart();
       });
       await assert.rejects(site.restart(), { code: "outcome-unknown" });
@@ -157,7 +157,7 @@ for (const [kind, root] of [
       beforeSlice(site, at, (id) => request(site.engine, { kind, id }));
       const { newInvocationId: stopped } = await site.restart();
       await site.engine.settle();
-      assert.deepEqual(Object.keys(checkTables(site.engine.engine.tables).byStatus), ["completed"]);
+      assert.deepEqual(Object.keys(verifyTables(site.engine.engine.tables).byStatus), ["completed"]);
       const { newInvocationId } = await site.restart(at % 2 === 0 ? stopped : site.id);
       await site.assertPaid(newInvocationId);
     }));
@@ -377,7 +377,7 @@ test("one request is one audit entry, with and without slices", async () => {
     const audited = auditedEngine(engine, audit, { role: "admin" }, (entry) =>
       entries.push([entry.action, entry.invocationId]),
     );
-    await performAction(audited, rowOf(site.engine, site.id), FROM_FAILED);
+    await runCallAction(audited, rowOf(site.engine, site.id), FROM_FAILED);
     assert.deepEqual(entries, [["restart", site.id]]);
   }
 });
@@ -503,7 +503,7 @@ test("a payment is not repeated if its callee fails while the restart is being p
     await engine.advance("1m");
     pauses = 0;
     engine.engine.pause = () => (pauses++ === at ? engine.advance("1h") : undefined);
-    await performAction(engine.engine, rowOf(engine, invocationId), { action: "restart" });
+    await runCallAction(engine.engine, rowOf(engine, invocationId), { action: "restart" });
     await engine.advance("2h");
     assert.deepEqual(bank.charged, ["a"], `pause ${at}`);
   }

@@ -6,17 +6,17 @@
 import { setTimeout } from "node:timers";
 
 import type { Invocation } from "@holdfast/engine";
-import { formatDuration, type LogSink, type WaitInfo } from "@holdfast/protocol";
+import { formatDuration, type LogSink, type CallWaitInfo } from "@holdfast/protocol";
 
 import type { VirtualClock } from "../../base/index.ts";
-import { type Engine, logForInvocation, waitingFor } from "../../runtime/index.ts";
+import { type Engine, logInvocationEntry, listCallWaits } from "../../runtime/index.ts";
 
 /** The idle time before the warning, in real milliseconds. */
 const IDLE_MS = 1_000;
 
-type Blocker = { readonly row: Readonly<Invocation>; readonly wait: WaitInfo };
+type Blocker = { readonly row: Readonly<Invocation>; readonly wait: CallWaitInfo };
 
-export class StallWarning {
+export class TestStallWarning {
   readonly #engine: Engine;
   readonly #clock: VirtualClock;
   readonly #log: LogSink;
@@ -74,7 +74,7 @@ export class StallWarning {
       if (blocker === undefined) continue;
       this.#awaited.delete(awaited);
       const { row } = blocker;
-      logForInvocation(this.#log, row, {
+      logInvocationEntry(this.#log, row, {
         level: "warn",
         attempt: row.attempt,
         message: this.#textOf(blocker),
@@ -89,7 +89,7 @@ export class StallWarning {
     if (row === undefined || seen.has(id)) return undefined;
     seen.add(id);
     const context = { tables, now: this.#clock.now(), unreachable: new Set<string>(), awaited: new Map() };
-    for (const wait of waitingFor(context, row)) {
+    for (const wait of listCallWaits(context, row)) {
       if (wait.until !== undefined || wait.kind === "operator") return { row, wait };
       const further =
         wait.invocationId === undefined ? undefined : this.#findBlocker(wait.invocationId, seen);

@@ -11,15 +11,15 @@ import {
   parseDuration,
   escapeLine,
   formatInvalidValue,
-  readNumber,
+  parseNumberOption,
   warnOfUnknownOptions,
   type AnyHandlerRef,
-  type ArgsOf,
+  type HandlerArgsOf,
   type FlowControl,
   type QueueOptions,
   type HandlerEndpoint,
   type LogSink,
-  type OutputOfRef,
+  type HandlerOutputOf,
   type Servable,
   type OptionNames,
   type Interceptor,
@@ -27,22 +27,22 @@ import {
 import { type PartitionLog, MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { resumeRestarts } from "../../admin/index.ts";
-import { TIME_MAX, VirtualClock } from "../../base/index.ts";
+import { EPOCH_MS_MAX, VirtualClock } from "../../base/index.ts";
 import {
   type CheckpointThresholds,
-  createEndpoints,
+  createInProcessEndpoints,
   lintDeclaredSchedules,
   embeddedLogOptions,
   Engine,
   type EngineLimits,
   readEngineSettings,
-  SETTING_NAMES,
+  ENGINE_SETTING_NAMES,
   type SettingOverrides,
   warnOfMissingUnits,
 } from "../../runtime/index.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
-import { ReplayAlways } from "./replay-always.ts";
-import { StallWarning } from "./stall-warning.ts";
+import { AlwaysReplayTestMode } from "./replay-always.ts";
+import { TestStallWarning } from "./stall-warning.ts";
 
 /** 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
 const DEFAULT_START = 1_893_456_000_000;
@@ -77,7 +77,7 @@ export type TestEngineOptions = {
 };
 
 const OPTIONS: OptionNames<TestEngineOptions> = {
-  ...SETTING_NAMES,
+  ...ENGINE_SETTING_NAMES,
   services: true,
   startTime: true,
   log: true,
@@ -122,8 +122,8 @@ export class TestEngine extends LocalClient {
   readonly engine: Engine;
   readonly clock: VirtualClock;
   readonly #parts: Parts;
-  readonly #stallWarning: StallWarning;
-  readonly #replays: ReplayAlways | undefined;
+  readonly #stallWarning: TestStallWarning;
+  readonly #replays: AlwaysReplayTestMode | undefined;
   readonly #awaitedSchemas: ReadonlySet<unknown>;
   /**
    * The value of `progress` when this engine last stopped waiting for running steps. Those steps are assumed to be waiting
@@ -136,7 +136,7 @@ export class TestEngine extends LocalClient {
     engine: Engine,
     parts: Parts,
     awaitedSchemas: ReadonlySet<unknown>,
-    replays: ReplayAlways | undefined,
+    replays: AlwaysReplayTestMode | undefined,
   ) {
     super(engine, printWarning);
     this.#replays = replays;
@@ -144,7 +144,7 @@ export class TestEngine extends LocalClient {
     this.engine = engine;
     this.clock = parts.clock;
     this.#parts = parts;
-    this.#stallWarning = new StallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
+    this.#stallWarning = new TestStallWarning(engine, parts.clock, embeddedLogOptions(parts.options.log).log);
   }
 
   /** Starts a test engine. `internals` is only for Holdfast's own tests. */
@@ -152,8 +152,8 @@ export class TestEngine extends LocalClient {
     warnOfUnknownOptions(options, OPTIONS, "createTestEngine", printWarning);
     warnOfMissingUnits(options, "createTestEngine", printWarning);
     const start: unknown = options.startTime ?? DEFAULT_START;
-    const startTime = readNumber(
-      { unit: "count", min: 0, max: TIME_MAX },
+    const startTime = parseNumberOption(
+      { unit: "count", min: 0, max: EPOCH_MS_MAX },
       start instanceof Date ? start.getTime() : start,
     );
     if (startTime === undefined)
@@ -211,10 +211,10 @@ export class TestEngine extends LocalClient {
    */
   override async send<Ref extends AnyHandlerRef>(
     ref: Ref,
-    ...args: [...ArgsOf<Ref>, options?: LocalSendOptions]
-  ): Promise<LocalHandle<OutputOfRef<Ref>>> {
-    const handle = await super.send(ref, ...(args as unknown as ArgsOf<Ref>));
-    const retained = this.#keepResult<OutputOfRef<Ref>>(handle.invocationId);
+    ...args: [...HandlerArgsOf<Ref>, options?: LocalSendOptions]
+  ): Promise<LocalHandle<HandlerOutputOf<Ref>>> {
+    const handle = await super.send(ref, ...(args as unknown as HandlerArgsOf<Ref>));
+    const retained = this.#keepResult<HandlerOutputOf<Ref>>(handle.invocationId);
     return { ...handle, ...orRetained(handle, retained) };
   }
 
@@ -228,7 +228,7 @@ export class TestEngine extends LocalClient {
     flow?: FlowControl & QueueOptions,
   ): LocalWorkflow<Ref> {
     const run = super.workflow(workflow, key, flow);
-    let retained: RetainedResult<OutputOfRef<Ref>> | undefined;
+    let retained: RetainedResult<HandlerOutputOf<Ref>> | undefined;
     return {
       ...run,
       ...orRetained(run, () => retained?.()),
@@ -336,16 +336,16 @@ export class TestEngine extends LocalClient {
   }
 }
 
-function replaysOf({ replay }: { readonly replay?: unknown }): ReplayAlways | undefined {
+function replaysOf({ replay }: { readonly replay?: unknown }): AlwaysReplayTestMode | undefined {
   if (replay === undefined) return undefined;
-  if (replay === "always") return new ReplayAlways();
+  if (replay === "always") return new AlwaysReplayTestMode();
   throw new TypeError('replay must be "always" or omitted.');
 }
 
 function endpointsFor(
   { clock, options }: Parts,
   awaitedSchemas: Set<unknown>,
-  replays: ReplayAlways | undefined,
+  replays: AlwaysReplayTestMode | undefined,
 ): ReadonlyMap<string, HandlerEndpoint> {
   const { services, log, interceptors } = options;
   const host = {
@@ -354,8 +354,8 @@ function endpointsFor(
     interceptors,
     ...(log === undefined ? {} : { log: replays?.apart(log) ?? log }),
   };
-  if (replays === undefined) return createEndpoints(services, host);
-  const endpoints = createEndpoints(services, { ...host, isWatched: true });
+  if (replays === undefined) return createInProcessEndpoints(services, host);
+  const endpoints = createInProcessEndpoints(services, { ...host, isWatched: true });
   return new Map(Array.from(endpoints, ([name, endpoint]) => [name, replays.wrap(endpoint)]));
 }
 

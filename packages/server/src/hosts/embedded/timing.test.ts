@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
-import { FIRST_AWAKEABLE_SIGNAL } from "@holdfast/protocol";
+import { verifyTables } from "@holdfast/engine";
+import { FIRST_AWAKEABLE_INDEX } from "@holdfast/protocol";
 import { handler, service, workflow, type Context } from "@holdfast/sdk";
 import { z } from "zod";
 
@@ -112,7 +112,7 @@ describe("a send", () => {
     assert.equal(rowOf(engine, id).attempt, 0);
     await assert.rejects(engine.handle(id).attach(), { status: 409, message: "cancelled" });
     await engine.advance("1h");
-    assert.deepEqual(checkTables(engine.engine.tables).timers, 0);
+    assert.deepEqual(verifyTables(engine.engine.tables).timers, 0);
   });
 
   for (const [delay, isEarlier] of [
@@ -150,7 +150,7 @@ describe("a send", () => {
     await using engine = await createTestEngine({ services: [mail] });
     for (const delay of ["soon", -1, Number.NaN, Number.MAX_SAFE_INTEGER, Number.POSITIVE_INFINITY])
       await assert.rejects(engine.send(mail.send, "kim", { delay }), { code: "delay-invalid" });
-    assert.equal(checkTables(engine.engine.tables).invocations, 0);
+    assert.equal(verifyTables(engine.engine.tables).invocations, 0);
     const handle = await engine.send(mail.send, "kim", { delay: 0.5 });
     await engine.advance("1s");
     assert.match(await handle.attach(), /^sent to kim/);
@@ -188,7 +188,7 @@ describe("a handler that waits for an external event", () => {
   /** The signal that resolves the waiter's awakeable. */
   const outcome = {
     kind: "signal",
-    index: FIRST_AWAKEABLE_SIGNAL,
+    index: FIRST_AWAKEABLE_INDEX,
     name: undefined,
     result: { kind: "value", value: new TextEncoder().encode('"now"') },
     cause: "test",

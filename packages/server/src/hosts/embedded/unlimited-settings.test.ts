@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { service } from "@holdfast/sdk";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { SETTING_NAMES } from "../../runtime/engine/engine-settings.ts";
+import { ENGINE_SETTING_NAMES } from "../../runtime/engine/engine-settings.ts";
 import { Holdfast } from "./holdfast.ts";
 
 for (const value of [Infinity, null]) {
@@ -12,7 +12,7 @@ for (const value of [Infinity, null]) {
     using folder = new TemporaryDirectory();
     const fill = (names) => Object.fromEntries(Object.keys(names).map((name) => [name, value]));
     const retryPolicy = { initialIntervalMs: 1, factor: value, maxIntervalMs: value, maxAttempts: value };
-    const settings = { ...fill(SETTING_NAMES.settings), edition: undefined, retryPolicy };
+    const settings = { ...fill(ENGINE_SETTING_NAMES.settings), edition: undefined, retryPolicy };
     const flaky = service("flaky", {
       run: async (ctx) => {
         if (ctx.attempt === 1) throw new Error("down");
@@ -27,7 +27,7 @@ for (const value of [Infinity, null]) {
       dir: folder.path,
       services: [flaky],
       settings,
-      limits: fill(SETTING_NAMES.limits),
+      limits: fill(ENGINE_SETTING_NAMES.limits),
       drainTimeout: value,
     };
     for (let start = 0; start < 2; start++) {

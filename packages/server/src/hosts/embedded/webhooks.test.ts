@@ -15,7 +15,7 @@ import {
   workflow,
 } from "@holdfast/sdk";
 
-import { checkInvocations } from "../../admin/operations/check/compatibility-check.ts";
+import { runCompatCheck } from "../../admin/operations/check/compatibility-check.ts";
 import { createTestEngine, TestEngine } from "./test-engine.ts";
 
 const quiet = { log: () => {} };
@@ -74,7 +74,7 @@ test("an accepted delivery survives a delay, a retry, a crash and a secret rotat
   await using engine = await first.restart();
   const { tables } = engine.engine;
   const deployment = tables.deployments.get(tables.service("hooks").deployment);
-  const report = await checkInvocations(engine.engine, deployment);
+  const report = await runCompatCheck(engine.engine, deployment);
   assert.deepEqual([report.total, report.goOn], [1, 1]);
   await engine.advance("1h");
   assert.deepEqual(await engine.handle(invocationId).attach(), ["evt_1", false]);

@@ -1,21 +1,21 @@
 /** Summarizes the work that a server would resume from its tables. */
 
-import { timerDue, type Tables } from "@holdfast/engine";
-import { redactAddress } from "@holdfast/protocol";
+import { timerDueAt, type Tables } from "@holdfast/engine";
+import { redactUrl } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
 import {
-  KAFKA_CLUSTERS,
+  KAFKA_CLUSTER_STORE,
   type KafkaClusters,
-  sinkUri,
-  sourceUri,
+  kafkaSinkUri,
+  kafkaSourceUri,
   storedOffsets,
-  SUBSCRIPTIONS,
+  SUBSCRIPTION_DOCUMENTS,
 } from "../../ingress/index.ts";
 
 type InvocationCount = { readonly handler: string; readonly status: string; readonly count: number };
 
-export type PendingWork = {
+export type RehearsalBacklog = {
   /** The time of the newest record. Undefined if the data has no records. */
   readonly lastRecordAt: string | undefined;
   /** The invocations that have not completed. */
@@ -33,34 +33,39 @@ export type PendingWork = {
   }>;
 };
 
-export function findPendingWork(tables: Tables, clusters: KafkaClusters, now: number): PendingWork {
+export function findRehearsalPendingWork(
+  tables: Tables,
+  clusters: KafkaClusters,
+  now: number,
+): RehearsalBacklog {
   let overdueTimers = 0;
-  for (const [key] of tables.timers.all()) if (timerDue(key) <= now) overdueTimers += 1;
+  for (const [key] of tables.timers.all()) if (timerDueAt(key) <= now) overdueTimers += 1;
   return {
     lastRecordAt: tables.meta.now === 0 ? undefined : toIso(tables.meta.now),
     invocations: sumCounts(inFlight(tables)),
     overdueTimers,
     deployments: Array.from(tables.deployments.all(), ([, { url, revisions }]) => ({
-      url: redactAddress(url),
+      url: redactUrl(url),
       services: Object.keys(revisions),
     })),
     schedules: [...tables.schedules.all()]
       .filter(({ timer, paused }) => timer !== "" && paused === undefined)
-      .map(({ name, timer }) => ({ name, dueAt: toIso(timerDue(timer)) })),
-    subscriptions: SUBSCRIPTIONS.names(tables).flatMap((id) => {
-      const stored = SUBSCRIPTIONS.get(tables, id);
+      .map(({ name, timer }) => ({ name, dueAt: toIso(timerDueAt(timer)) })),
+    subscriptions: SUBSCRIPTION_DOCUMENTS.names(tables).flatMap((id) => {
+      const stored = SUBSCRIPTION_DOCUMENTS.get(tables, id);
       if (stored === undefined) return [];
-      const cluster = clusters.get(stored.cluster) ?? KAFKA_CLUSTERS.get(tables, stored.cluster)?.properties;
+      const cluster =
+        clusters.get(stored.cluster) ?? KAFKA_CLUSTER_STORE.get(tables, stored.cluster)?.properties;
       const groupId =
         (cluster === undefined ? stored.groupId : { ...cluster, ...stored.options }["group.id"]) ?? id;
       const offsets = storedOffsets(tables, id)?.offsets ?? [];
-      return [{ source: sourceUri(stored), sink: sinkUri(stored), groupId, offsets }];
+      return [{ source: kafkaSourceUri(stored), sink: kafkaSinkUri(stored), groupId, offsets }];
     }),
   };
 }
 
 /** Partition 0 owns the deployments, schedules and subscriptions. */
-export function mergePendingWork(partitions: readonly PendingWork[]): PendingWork {
+export function mergeResumableWork(partitions: readonly RehearsalBacklog[]): RehearsalBacklog {
   const { deployments = [], schedules = [], subscriptions = [] } = partitions[0] ?? {};
   return {
     lastRecordAt: partitions

@@ -7,21 +7,21 @@ import { existsSync } from "node:fs";
 import { join } from "node:path";
 
 import type { Tables } from "@holdfast/engine";
-import { HoldfastError, redactAddress } from "@holdfast/protocol";
-import { DirectoryLockedError, readLayout } from "@holdfast/storage/data-directory";
-import { inspectTables } from "@holdfast/storage/doctor";
+import { HoldfastError, redactUrl } from "@holdfast/protocol";
+import { DirectoryLockedError, readLayoutFile } from "@holdfast/storage/data-directory";
+import { inspectDirectoryWithTables } from "@holdfast/storage/doctor";
 
-import { checkOutbox, parseKafkaClusters } from "../../ingress/index.ts";
+import { checkOutboxConfig, parseKafkaClusters } from "../../ingress/index.ts";
 import { readAlertReceivers } from "../../monitoring/index.ts";
-import { IdSecret } from "../../runtime/index.ts";
+import { InvocationIdSecret } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
 import { hasPartitions, configuredLayout } from "../standalone/partition-layout.ts";
-import { mergePendingWork, findPendingWork, type PendingWork } from "./pending-work.ts";
-import { replaySharedLog, type LogReplayResult } from "./replay-shared-log.ts";
+import { mergeResumableWork, findRehearsalPendingWork, type RehearsalBacklog } from "./pending-work.ts";
+import { replaySharedLog, type SharedLogRehearsalResult } from "./replay-shared-log.ts";
 
-export type Rehearsal = PendingWork &
-  LogReplayResult & {
+export type Rehearsal = RehearsalBacklog &
+  SharedLogRehearsalResult & {
     /** The configured systems that a start would write to, without their credentials. */
     readonly destinations: ReadonlyArray<{ readonly setting: string; readonly address: string }>;
   };
@@ -38,16 +38,16 @@ const ADDRESS_SETTINGS = [
 export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
   const { values } = config;
   if (values["outbox.url"] !== "")
-    await checkOutbox({ url: values["outbox.url"], table: values["outbox.table"] });
+    await checkOutboxConfig({ url: values["outbox.url"], table: values["outbox.table"] });
   const destinations = destinationsOf(values);
   const clusters = parseKafkaClusters(values["kafka.clusters"]);
-  const secret = new IdSecret(values["ids.secret"], values["ids.formerSecret"]);
-  const work: PendingWork[] = [];
+  const secret = new InvocationIdSecret(values["ids.secret"], values["ids.formerSecret"]);
+  const work: RehearsalBacklog[] = [];
   const failures: HoldfastError[] = [];
   const onTables = (tables: Tables): void => {
     try {
       secret.requireFor(tables);
-      work.push(findPendingWork(tables, clusters, Date.now()));
+      work.push(findRehearsalPendingWork(tables, clusters, Date.now()));
     } catch (error) {
       // The inspection of a directory would report a wrong setting as damage.
       if (!(error instanceof HoldfastError)) throw error;
@@ -57,22 +57,22 @@ export async function rehearse(config: LoadedConfig): Promise<Rehearsal> {
   const replayed = await (values["log.url"] === "" ? replayDirectory : replaySharedLog)(config, onTables);
   if (failures[0] !== undefined) throw failures[0];
   const warnings = [...config.warnings, ...replayed.warnings];
-  return { ...replayed, warnings, ...mergePendingWork(work), destinations };
+  return { ...replayed, warnings, ...mergeResumableWork(work), destinations };
 }
 
 async function replayDirectory(
   config: LoadedConfig,
   onTables: (tables: Tables) => void,
-): Promise<LogReplayResult> {
+): Promise<SharedLogRehearsalResult> {
   const { data } = config.values;
   if (
-    readLayout(data) === undefined &&
+    readLayoutFile(data) === undefined &&
     !["log", "checkpoint.db"].some((name) => existsSync(join(data, name)))
   )
     throw invalidLogCopy(`There is no data in ${data}`, "Restore a backup into the directory first.");
   // With existing data, this only compares the layout with the settings.
   if (hasPartitions(config)) configuredLayout(config);
-  const { inUseBy, problems, partitions } = await inspectTables(data, onTables);
+  const { inUseBy, problems, partitions } = await inspectDirectoryWithTables(data, onTables);
   if (inUseBy !== undefined) throw new DirectoryLockedError(data, undefined);
   return { partitions: partitions?.length ?? 1, problems, warnings: [] };
 }
@@ -82,7 +82,7 @@ function destinationsOf(values: Config): Rehearsal["destinations"] {
   return [
     ...ADDRESS_SETTINGS.filter((setting) => values[setting] !== "").map((setting) => ({
       setting,
-      address: redactAddress(values[setting]),
+      address: redactUrl(values[setting]),
     })),
     // Any part of a receiver's URL can be a secret.
     ...receivers.map(({ name, format }) => ({

@@ -5,39 +5,39 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import {
-  checkPartitionLinks,
-  checkTables,
+  checkLinkInvariants,
+  verifyTables,
   decodeRecords,
   readPartitionLinks,
   StateMachine,
   Tables,
-  type PartitionLinkEnds,
+  type PartitionLinkSnapshot,
 } from "@holdfast/engine";
-import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { describeError } from "@holdfast/protocol";
 import {
-  type EntryStore,
+  type SharedLogStore,
   LogMovedError,
-  readPartitionMarker,
+  readLogPartitionMarker,
   type SharedFiles,
   SharedLog,
 } from "@holdfast/storage/shared";
 
-import { openCheckpointFiles } from "../../admin/index.ts";
+import { openS3Checkpoints } from "../../admin/index.ts";
 import {
-  checkpointOwner,
+  checkpointLogId,
   type CheckpointStorage,
   CheckpointsUnavailableError,
-  openReplica,
-  replicaDirectory,
+  openStoreReplica,
+  storeReplicaLocation,
 } from "../../cluster/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { invalidLogCopy } from "../standalone/log-copy.ts";
 import { partitionConfig } from "../standalone/partition-config.ts";
-import { LogUnreachableError, openEntryStore, wrapBackendErrors } from "../standalone/shared-log-backend.ts";
-import { partitionCountError, requireMatchingLayout } from "../standalone/shared-log-setup.ts";
+import { LogUnreachableError, openSharedLog, wrapBackendErrors } from "../standalone/shared-log-backend.ts";
+import { partitionCountError, requirePartitionLayout } from "../standalone/shared-log-setup.ts";
 
-export type LogReplayResult = {
+export type SharedLogRehearsalResult = {
   readonly partitions: number;
   /** Damage and inconsistencies in the data. */
   readonly problems: readonly string[];
@@ -48,21 +48,21 @@ export type LogReplayResult = {
 export async function replaySharedLog(
   config: LoadedConfig,
   onTables: (tables: Tables) => void,
-): Promise<LogReplayResult> {
+): Promise<SharedLogRehearsalResult> {
   const { "log.url": url, "partitions.count": count } = config.values;
   await using opened = new AsyncDisposableStack();
-  const open = async (partition?: number): Promise<EntryStore> => {
-    const entries = await openEntryStore(url, partition, { mustExist: true });
+  const open = async (partition?: number): Promise<SharedLogStore> => {
+    const entries = await openSharedLog(url, partition, { mustExist: true });
     return opened.adopt(readOnlyEntries(wrapBackendErrors(entries)), (each) => each.close());
   };
   const main = await open();
-  const marker = await readPartitionMarker(main);
-  if (marker !== undefined) await requireMatchingLayout(main, marker, config);
+  const marker = await readLogPartitionMarker(main);
+  if (marker !== undefined) await requirePartitionLayout(main, marker, config);
   else if (count > 1) throw partitionCountError(1, count);
   const problems: string[] = [];
   const warnings: string[] = [];
-  const links = new Map<number, PartitionLinkEnds>();
-  const tails = new Map<EntryStore, number>();
+  const links = new Map<number, PartitionLinkSnapshot>();
+  const tails = new Map<SharedLogStore, number>();
   for (let partition = 0; partition < count; partition++) {
     await using replica = new AsyncDisposableStack();
     const entries = marker === undefined ? main : await open(partition);
@@ -70,7 +70,7 @@ export async function replaySharedLog(
       marker === undefined ? config : partitionConfig(config, { ...marker.layout, partition }, {});
     const { tables, tail } = await replay(entries, values, (text) => warnings.push(text), replica);
     onTables(tables);
-    problems.push(...checkTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
+    problems.push(...verifyTables(tables).problems.map(({ subject, problem }) => `${subject} ${problem}`));
     links.set(partition, readPartitionLinks(tables));
     tails.set(entries, tail);
   }
@@ -80,29 +80,31 @@ export async function replaySharedLog(
   // The partitions of a live log were read at different times, so their messages cannot be compared.
   if (grown.includes(true))
     warnings.push("A running server is writing to this log. A start would join its cluster");
-  else if (marker !== undefined) problems.push(...checkPartitionLinks(marker.layout, links));
+  else if (marker !== undefined) problems.push(...checkLinkInvariants(marker.layout, links));
   return { partitions: count, problems, warnings };
 }
 
 async function replay(
-  entries: EntryStore,
+  entries: SharedLogStore,
   values: Config,
   onNotice: (message: string) => void,
   opened: AsyncDisposableStack,
 ): Promise<{ readonly tables: Tables; readonly tail: number }> {
-  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_EDITION });
+  const log = await SharedLog.open({ store: entries, writer: "rehearsal", edition: SHARED_LOG_VERSION });
   if (log.end.kind === "moved") throw new LogMovedError(`The log has moved to ${log.end.writer}`);
   if (log.tail() === 0) throw invalidLogCopy("The shared log at this address is empty");
   const directory = mkdtempSync(join(tmpdir(), "holdfast-rehearsal-"));
   opened.defer(() => rmSync(directory, { recursive: true, force: true }));
-  const location = replicaDirectory(directory, onNotice);
+  const location = storeReplicaLocation(directory, onNotice);
   const storage = { backend: entries.files, bucket: bucketOf(values) };
-  const store = await openReplica({ place: location, log, storage, onNotice }).catch((error: unknown) => {
-    if (!(error instanceof CheckpointsUnavailableError)) throw error;
-    throw new LogUnreachableError(`The shared checkpoints cannot be read: ${describeError(error.cause)}`, {
-      cause: error,
-    });
-  });
+  const store = await openStoreReplica({ place: location, log, storage, onNotice }).catch(
+    (error: unknown) => {
+      if (!(error instanceof CheckpointsUnavailableError)) throw error;
+      throw new LogUnreachableError(`The shared checkpoints cannot be read: ${describeError(error.cause)}`, {
+        cause: error,
+      });
+    },
+  );
   opened.defer(() => store.close());
   const tables = new Tables(store);
   const partition = new StateMachine(tables);
@@ -114,13 +116,13 @@ async function replay(
 function bucketOf(values: Config): CheckpointStorage["bucket"] {
   const { "cluster.checkpoints": address, "backup.endpoint": endpoint, "backup.region": region } = values;
   if (address === "") return undefined;
-  const files = readOnlyFiles(openCheckpointFiles(address, { endpoint, region, environment: process.env }));
-  return { files, owner: checkpointOwner(values["log.url"]) };
+  const files = readOnlyFiles(openS3Checkpoints(address, { endpoint, region, environment: process.env }));
+  return { files, owner: checkpointLogId(values["log.url"]) };
 }
 
 // Views of shared storage that cannot change it, whatever the code that uses them attempts.
 
-function readOnlyEntries(entries: EntryStore): EntryStore {
+function readOnlyEntries(entries: SharedLogStore): SharedLogStore {
   return {
     location: entries.location,
     localAddress: entries.localAddress,

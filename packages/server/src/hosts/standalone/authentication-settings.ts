@@ -5,9 +5,9 @@ import {
   type Authenticate,
   clientIpResolver,
   createAuthenticator,
-  createRejectionLog,
+  createTokenRejectionLog,
   fetchJson,
-  jwtAlgorithm,
+  parseJwtAlgorithm,
   type JwtAlgorithm,
   jwtAlgorithms,
   type JwtRules,
@@ -16,7 +16,7 @@ import {
   StaticTokens,
   type TokenVerifier,
 } from "../../ingress/index.ts";
-import { networkCheck } from "../../runtime/index.ts";
+import { cidrMatcher } from "../../runtime/index.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
 /** Returns undefined if authentication is off. Throws `config-invalid`. */
@@ -26,7 +26,7 @@ export function createAuthentication(
   onWarning: (message: string) => void,
 ): Authenticate | undefined {
   if (values["ingress.auth"] === "off") return undefined;
-  const onRejected = createRejectionLog(() => clock.elapsed(), onWarning);
+  const onRejected = createTokenRejectionLog(() => clock.elapsed(), onWarning);
   const verifier: TokenVerifier =
     values["ingress.auth"] === "token"
       ? new StaticTokens(values["ingress.tokens"], onRejected)
@@ -35,13 +35,13 @@ export function createAuthentication(
     verifier,
     principalRateMax: values["ingress.principalRateMax"],
     failuresMax: values["ingress.authFailuresMax"],
-    addressOf: clientIpResolver(networkCheck(values["ingress.trustedProxies"], "ingress.trustedProxies")),
+    addressOf: clientIpResolver(cidrMatcher(values["ingress.trustedProxies"], "ingress.trustedProxies")),
     now: () => clock.now(),
   });
 }
 
 /** Static tokens belong to the operator's own programs by default, whereas an issuer also gives JWTs to end users. */
-export function trustedBackends(values: Config): (principal: string) => boolean {
+export function trustedPrincipalMatcher(values: Config): (principal: string) => boolean {
   const listed = values["ingress.backends"];
   return (principal) =>
     listed.length === 0 ? values["ingress.auth"] === "token" : listed.includes(principal);
@@ -89,7 +89,7 @@ function keysUrl(text: string): URL {
 }
 
 function algorithm(name: string): JwtAlgorithm {
-  const known = jwtAlgorithm(name);
+  const known = parseJwtAlgorithm(name);
   if (known !== undefined) return known;
   throw invalidSetting("ingress.jwt.algorithms", `"${name}" is not one of ${jwtAlgorithms.join(", ")}`);
 }

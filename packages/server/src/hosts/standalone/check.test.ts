@@ -6,7 +6,7 @@ import type { AddressInfo } from "node:net";
 import { after, before, describe, it } from "node:test";
 
 import {
-  formatFindingGroup,
+  formatIncompatibleGroup,
   decodeMessage,
   encodeMessage,
   MANIFEST_MEDIA_TYPE,
@@ -15,7 +15,7 @@ import {
 import { fetchHandler, serve, service, toNodeHandler, type Context } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 
-import { checkInvocations } from "../../admin/operations/check/compatibility-check.ts";
+import { runCompatCheck } from "../../admin/operations/check/compatibility-check.ts";
 import { LocalClient } from "../embedded/local-client.ts";
 import { createTestEngine } from "../embedded/test-engine.ts";
 import { loadConfig } from "./config.ts";
@@ -41,7 +41,7 @@ function assertReport(report) {
   assert.deepEqual([report.total, report.goOn, report.stop, report.cannotTell], [30, 20, 10, 0]);
   const [group] = report.groups;
   assert.match(
-    formatFindingGroup(group),
+    formatIncompatibleGroup(group),
     /^10 incompatible at `migrate` \(check\.test\.ts:\d+\): the new code calls `backup` instead of `migrate`\.$/,
   );
   assert.equal(group.invocations.length, 10);
@@ -120,7 +120,7 @@ describe("POST /check", () => {
   it("reports a removed handler by name and counts other services separately", async () => {
     const renamed = await post("/check", { url: await served([service("apps", { ship: async () => {} })]) });
     assert.equal(
-      formatFindingGroup(renamed.groups[0]),
+      formatIncompatibleGroup(renamed.groups[0]),
       "30 incompatible: the new code has no handler apps/deploy.",
     );
     const other = await post("/check", { url: await served([service("mail", { send: async () => {} })]) });
@@ -156,7 +156,7 @@ it("in-process handlers run replay checks even while a test has stopped the cloc
   await using second = await first.restart([version(true)]);
   const { tables } = second.engine;
   assertReport(
-    await checkInvocations(second.engine, tables.deployments.get(tables.service("apps").deployment)),
+    await runCompatCheck(second.engine, tables.deployments.get(tables.service("apps").deployment)),
   );
 });
 

@@ -4,13 +4,13 @@ import { test } from "node:test";
 import { SharedLog } from "@holdfast/storage/shared";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
-import { ClusterPartition } from "./cluster-partition.ts";
+import { ClusterPartitionHost } from "./cluster-partition.ts";
 
 test("a follower is no rebalancing target while the leader has an older edition", async () => {
   const memory = new EntryMemory();
   const open = (edition) => SharedLog.open({ store: new MemoryEntryStore(memory), writer: "", edition });
   const log = await open(5);
-  using partition = ClusterPartition.of(
+  using partition = ClusterPartitionHost.of(
     { peers: { placement: { partition: 1 } }, shared: { onRest() {}, tell() {} } },
     { member: { log, isStandingBy: true, state: { role: "following" }, whyBehind() {} }, takeOverMs: 1_000 },
   );

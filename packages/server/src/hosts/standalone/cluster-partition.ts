@@ -18,8 +18,8 @@ import {
   planLeaderMoves,
   FOLLOWER_REPORT_HEADER,
 } from "../../cluster/index.ts";
-import type { Engine, Procedure } from "../../runtime/index.ts";
-import type { PartitionHost, SharedLogHost } from "./partition-host.ts";
+import type { Engine, Rpc } from "../../runtime/index.ts";
+import type { PartitionHostHooks, SharedLogServerInfo } from "./partition-host.ts";
 
 const LEADERS_HEADER = "x-holdfast-leaders";
 const BALANCE_MS = 250;
@@ -32,11 +32,11 @@ const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
 const [POSTPONE_MS_MIN, POSTPONE_MS_MAX] = [2_000, MINUTE];
 const INFO_MS = 2_000;
-const INFO: Procedure<undefined, ClusterInfo> = { name: "cluster-info" };
+const INFO: Rpc<undefined, ClusterInfo> = { name: "cluster-info" };
 
 export type ClusterPartitionDeps = {
-  readonly host: PartitionHost;
-  readonly shared: SharedLogHost;
+  readonly host: PartitionHostHooks;
+  readonly shared: SharedLogServerInfo;
   readonly node: ClusterNode;
   readonly member: ClusterMember;
   readonly roster: FollowerRoster;
@@ -45,7 +45,7 @@ export type ClusterPartitionDeps = {
   readonly log: ServerLog;
 };
 
-export class ClusterPartition implements Disposable {
+export class ClusterPartitionHost implements Disposable {
   readonly #parts: ClusterPartitionDeps;
   readonly number: number;
   readonly #move: LeaderMoveDebounce;
@@ -58,10 +58,10 @@ export class ClusterPartition implements Disposable {
 
   /** Returns undefined if the server has one partition. */
   static of(
-    host: PartitionHost | undefined,
+    host: PartitionHostHooks | undefined,
     parts: Omit<ClusterPartitionDeps, "host" | "shared">,
-  ): ClusterPartition | undefined {
-    return host?.shared && new ClusterPartition({ ...parts, host, shared: host.shared });
+  ): ClusterPartitionHost | undefined {
+    return host?.shared && new ClusterPartitionHost({ ...parts, host, shared: host.shared });
   }
 
   private constructor(parts: ClusterPartitionDeps) {

@@ -3,34 +3,34 @@
  * forwards requests to the leader.
  */
 
-import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
-import { type EntryStore, SharedLog } from "@holdfast/storage/shared";
+import { type SharedLogStore, SharedLog } from "@holdfast/storage/shared";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import {
   adminAuthenticator,
-  backUp,
-  type ClusterAccess,
-  inProcessFetch,
+  createEngineBackup,
+  type ClusterAdmin,
+  inProcessAdminFetch,
   isConsoleRequest,
-  openCheckpointFiles,
-  READ_METRICS,
+  openS3Checkpoints,
+  METRICS_RPC,
   readAdminTokens,
-  sendConsole,
+  sendConsolePage,
   sendMetrics,
   throttleChunks,
 } from "../../admin/index.ts";
 import {
   BUILD_ID,
-  checkAccess,
+  verifyOrigin,
   diskSpace,
   type HttpHandler,
   type HttpRequest,
   type HttpResponse,
   type MetricSample,
-  ProcessMeter,
-  sample,
+  EventLoopLagMeter,
+  toSample,
   sendError,
   type ServerProblem,
   systemClock,
@@ -38,8 +38,8 @@ import {
 } from "../../base/index.ts";
 import {
   S3Health,
-  checkBeforeHandover,
-  checkpointOwner,
+  checkLogBeforeHandover,
+  checkpointLogId,
   type CheckpointStorage,
   ClusterMember,
   type ClusterNode,
@@ -51,59 +51,59 @@ import {
   type FollowerReport,
   FollowerRoster,
   type HandoverRisk,
-  ineligibleProblem,
+  ineligibleLeaderProblem,
   isLogDamage,
   LeaderEligibility,
   LeaderWatch,
   LOG_DAMAGE_ADVICE,
   LogRepair,
-  memberHealth,
-  openReplica,
+  clusterMemberHealth,
+  openStoreReplica,
   type PartitionPeers,
   PeerClient,
   type PeerHandler,
   PeerServer,
   acceptForwardingLinks,
-  receiveForwarded,
+  serveForwardedRequests,
   receiveFollowerReports,
-  recordLastEntry,
-  replicaDirectory,
-  requireLastEntry,
+  saveLastSeenLogEntry,
+  storeReplicaLocation,
+  verifyLastSeenLogEntry,
   routePeerRequests,
   serveAppendProbe,
   SharedCheckpoints,
-  type Standby,
+  type StandbyEngine,
   startFollowerReports,
-  toWriterId,
+  toLogWriterId,
   unreachableLeaderText,
   verifyCheckpoint,
 } from "../../cluster/index.ts";
 import { CompletionWaiters, Engine } from "../../runtime/index.ts";
-import { ClusterPartition } from "./cluster-partition.ts";
-import { isNearlyFull } from "./disk-watch.ts";
+import { ClusterPartitionHost } from "./cluster-partition.ts";
+import { isDiskNearlyFull } from "./disk-watch.ts";
 import { handleEngineFailure, engineOptions } from "./engine-options.ts";
-import { logStarted, roleChangeLogger } from "./lifecycle-logging.ts";
-import { Listeners } from "./listeners.ts";
+import { logServerStarted, roleChangeLogger } from "./lifecycle-logging.ts";
+import { HttpListeners } from "./listeners.ts";
 import { openMemberDirectory, type MemberDataDirectory } from "./member-data-directory.ts";
-import { drainWithSiblings } from "./partition-host.ts";
+import { drainWithOtherPartitions } from "./partition-host.ts";
 import {
-  closeServer,
+  shutDownServer,
   type ClusterPart,
-  type PreparedServer,
+  type StartupContext,
   type RunningServer,
   type ServerOptions,
 } from "./running-server.ts";
-import { accessRules, adminHosts, serveEngine, type ApiHandlers } from "./serve-engine.ts";
+import { originRules, allowedAdminHosts, createApiHandlers, type ApiHttpHandlers } from "./serve-engine.ts";
 import {
   sharedLogMetadata,
-  agreeOnSecret,
-  fencingIdOf,
-  joinUnpartitioned,
+  agreeOnClusterSecret,
+  logFencingId,
+  joinUnpartitionedLog,
   openLogWithRetries,
-  partitionConflict,
+  partitionedLogError,
 } from "./shared-log-setup.ts";
-import { collectServerMetrics, serveProcessMetrics } from "./sibling-metrics.ts";
-import { type ListenerTls, openTls } from "./tls-settings.ts";
+import { collectPartitionMetrics, serveProcessMetrics } from "./sibling-metrics.ts";
+import { type ListenerTls, loadTls } from "./tls-settings.ts";
 import { createSpanExporter } from "./tracing-settings.ts";
 
 /** How often a server records how far it has read the log. */
@@ -111,13 +111,13 @@ const RECORD_ENTRY_MS = 1_000;
 /** How long a starting server waits to learn who the leader is. */
 const LEADER_MS = 5_000;
 
-export async function startInCluster(options: ServerOptions, input: PreparedServer): Promise<RunningServer> {
+export async function startInCluster(options: ServerOptions, input: StartupContext): Promise<RunningServer> {
   const startedAt = performance.now();
   const { log } = input;
   const { values } = input.config;
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const tls = await openTls(values, opened);
+  const tls = await loadTls(values, opened);
   const { partition } = options;
   const directory = await openMemberDirectory(input.config, partition?.shared?.name);
   opened.defer(() => directory.lock.release());
@@ -128,47 +128,47 @@ export async function startInCluster(options: ServerOptions, input: PreparedServ
   // The supervisor of a partition has already checked the layout and agreed on the keys.
   const [entries] = await openLogWithRetries(
     address,
-    async (store) => partition ?? joinUnpartitioned(store, directory.path),
+    async (store) => partition ?? joinUnpartitionedLog(store, directory.path),
   );
   opened.defer(() => entries.close());
   const listeners = await openListeners(prepared, tls, partition?.peers);
   opened.defer(() => listeners.close(0));
   partition?.onListening(listeners);
   const server = await ClusterServer.open({ options, prepared, tls, directory, entries, listeners }, opened);
-  if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => server.engine));
+  if (partition !== undefined) opened.defer(() => drainWithOtherPartitions(partition, () => server.engine));
   // Close the listeners before this server gives up leadership, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   opened.defer(() => server.retire());
   const running = opened.move();
   const { ingress, admin } = listeners;
   const where = { ingressUrl: ingress.server.url, adminUrl: admin.server.url, data: directory.path };
-  logStarted(log, { ...server.engine.recovery, ...where, ms: performance.now() - startedAt });
+  logServerStarted(log, { ...server.engine.recovery, ...where, ms: performance.now() - startedAt });
   return {
     ...where,
     get cluster() {
       return server.part;
     },
-    adminFetch: inProcessFetch(admin.gate.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessAdminFetch(admin.gate.handle, allowedAdminHosts(values)[0] ?? "localhost"),
     get engine() {
       return server.engine;
     },
-    close: () => closeServer(log, running),
+    close: () => shutDownServer(log, running),
   };
 }
 
 type Parts = {
   readonly options: ServerOptions;
-  readonly prepared: PreparedServer;
+  readonly prepared: StartupContext;
   readonly tls: ListenerTls;
   readonly directory: MemberDataDirectory;
-  readonly entries: EntryStore;
-  readonly listeners: Listeners;
+  readonly entries: SharedLogStore;
+  readonly listeners: HttpListeners;
 };
 
 /** What this server has agreed on with the other servers. */
 type Agreed = { readonly logId: string; readonly agreed: ReadonlyMap<string, Uint8Array> };
 
-class ClusterServer implements ClusterAccess {
+class ClusterServer implements ClusterAdmin {
   readonly #parts: Parts & Agreed;
   readonly #node: ClusterNode;
   readonly fencingId: string;
@@ -180,21 +180,21 @@ class ClusterServer implements ClusterAccess {
   readonly #completions = new CompletionWaiters();
   readonly roster: FollowerRoster = new FollowerRoster(systemClock, () => this.#member.state.position);
   readonly #watch = new LeaderWatch(systemClock);
-  readonly #processMeter = new ProcessMeter();
+  readonly #processMeter = new EventLoopLagMeter();
   readonly #spans: ReturnType<typeof createSpanExporter>;
   readonly #member: ClusterMember;
   readonly #eligibility: LeaderEligibility;
   /** Set if this server is one partition of several. */
-  readonly partition: ClusterPartition | undefined;
+  readonly partition: ClusterPartitionHost | undefined;
   /** The HTTP handlers that are used while this server is the leader. */
-  #serving: ApiHandlers | undefined;
-  #forwarding: ApiHandlers | undefined;
+  #serving: ApiHttpHandlers | undefined;
+  #forwarding: ApiHttpHandlers | undefined;
   #engine: Engine | undefined;
   /** Belongs to this server's most recent term as the leader. */
   #repair: LogRepair | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
   #unreachableLeader: ClusterNode | undefined;
-  /** The last log position that `#recordLastEntry` recorded. */
+  /** The last log position that `#saveLastSeenLogEntry` recorded. */
   #recordedPosition = 0;
   /** The backend's warning when `#logBackendWarning` last ran. */
   #backendWarning: string | undefined;
@@ -205,7 +205,7 @@ class ClusterServer implements ClusterAccess {
   static async open(parts: Parts, opened: AsyncDisposableStack): Promise<ClusterServer> {
     const { prepared, entries, directory } = parts;
     const { values } = prepared.config;
-    const { secret, logId } = await agreeOnSecret(entries, directory.path);
+    const { secret, logId } = await agreeOnClusterSecret(entries, directory.path);
     const agreed = await sharedLogMetadata(entries, secret);
     const { peers, shared } = parts.options.partition ?? {};
     const number = peers?.placement.partition;
@@ -213,7 +213,7 @@ class ClusterServer implements ClusterAccess {
     /** Set once the server's address is known. */
     const holder: { server?: ClusterServer } = {};
     const onInternalError = prepared.log.internalError;
-    const forwarded = receiveForwarded(
+    const forwarded = serveForwardedRequests(
       (source) => holder.server?.handlerFor(source),
       onInternalError,
       number,
@@ -273,14 +273,14 @@ class ClusterServer implements ClusterAccess {
   private constructor(parts: Parts & Agreed, node: ClusterNode, client: PeerClient) {
     this.#parts = parts;
     this.#node = node;
-    this.fencingId = fencingIdOf(parts.logId, parts.entries);
+    this.fencingId = logFencingId(parts.logId, parts.entries);
     const { prepared, entries, options } = parts;
     const { values } = prepared.config;
     const { log } = prepared;
     const { "cluster.checkpoints": location, "backup.endpoint": endpoint, "backup.region": region } = values;
     const s3 = { endpoint, region, environment: process.env, signal: this.#closing.signal };
-    const owner = checkpointOwner(values["log.url"]);
-    this.#bucket = location === "" ? undefined : new S3Health(systemClock, openCheckpointFiles(location, s3));
+    const owner = checkpointLogId(values["log.url"]);
+    this.#bucket = location === "" ? undefined : new S3Health(systemClock, openS3Checkpoints(location, s3));
     this.#storage = { backend: entries.files, bucket: this.#bucket && { files: this.#bucket.files, owner } };
     this.#checkpoints = new SharedCheckpoints({
       clock: systemClock,
@@ -306,8 +306,8 @@ class ClusterServer implements ClusterAccess {
       openLog: () =>
         SharedLog.open({
           store: entries,
-          writer: toWriterId(node),
-          edition: SHARED_LOG_EDITION,
+          writer: toLogWriterId(node),
+          edition: SHARED_LOG_VERSION,
           trimMax: () => this.#checkpoints.trimMax,
         }),
       openStandby: (shared) => this.#openStandby(shared),
@@ -327,9 +327,9 @@ class ClusterServer implements ClusterAccess {
     });
     const isFit = (): boolean => this.#eligibility.whyIneligible() === undefined;
     const own = { node, member: this.#member, roster: this.roster, isFit, takeOverMs, log };
-    this.partition = ClusterPartition.of(options.partition, own);
+    this.partition = ClusterPartitionHost.of(options.partition, own);
     parts.listeners.engine = {
-      health: () => memberHealth(this.#member, this.#engine, this.#unreachableLeader),
+      health: () => clusterMemberHealth(this.#member, this.#engine, this.#unreachableLeader),
     };
   }
 
@@ -338,7 +338,7 @@ class ClusterServer implements ClusterAccess {
    * `SharedLog` reports that entry as one from a newer version.
    */
   async #lostRace(): Promise<Error | undefined> {
-    return await partitionConflict(this.#parts.entries).catch(() => undefined);
+    return await partitionedLogError(this.#parts.entries).catch(() => undefined);
   }
 
   async #fail(reason: Error): Promise<void> {
@@ -365,7 +365,7 @@ class ClusterServer implements ClusterAccess {
     const { partition } = this;
     if (partition === undefined) return others;
     const measure = async (): Promise<readonly MetricSample[]> =>
-      (this.#serving && (await this.#engine?.partitions?.call(partition.number, READ_METRICS, undefined))) ??
+      (this.#serving && (await this.#engine?.partitions?.call(partition.number, METRICS_RPC, undefined))) ??
       this.#followerSamples();
     return serveProcessMetrics(partition.number, measure, partition.requests(others));
   }
@@ -384,7 +384,7 @@ class ClusterServer implements ClusterAccess {
       build: BUILD_ID,
       ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
       ...(unfit === undefined ? {} : { unfit }),
-      ...(disk !== undefined && isNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
+      ...(disk !== undefined && isDiskNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
     };
   }
 
@@ -399,7 +399,7 @@ class ClusterServer implements ClusterAccess {
     const { log } = this.#member;
     if (log === undefined || log.tail() === this.#recordedPosition) return;
     try {
-      recordLastEntry(this.#parts.directory.path, log);
+      saveLastSeenLogEntry(this.#parts.directory.path, log);
       this.#recordedPosition = log.tail();
     } catch {
       // Ignore the error: the disk might be full, and the write is retried in a second. The recorded entry is used only to
@@ -417,7 +417,7 @@ class ClusterServer implements ClusterAccess {
     const { prepared, listeners } = this.#parts;
     const { values } = prepared.config;
     const { internalError: onInternalError } = prepared.log;
-    const rules = accessRules(values);
+    const rules = originRules(values);
     const handlerFor = (source: "ingress" | "admin"): HttpHandler =>
       createForwarder({
         source,
@@ -440,7 +440,7 @@ class ClusterServer implements ClusterAccess {
       admin: (req, res) => {
         if (isMetricsRequest(req)) void this.#sendMetrics(req, res);
         else if (isConsoleRequest(req))
-          sendConsole(rules.admin, req, res).catch((error: unknown) =>
+          sendConsolePage(rules.admin, req, res).catch((error: unknown) =>
             sendError(res, error, "admin", onInternalError),
           );
         else admin(req, res);
@@ -454,7 +454,7 @@ class ClusterServer implements ClusterAccess {
     const { config, log } = this.#parts.prepared;
     const { values } = config;
     try {
-      checkAccess(accessRules(values).admin, req);
+      verifyOrigin(originRules(values).admin, req);
       const identify = adminAuthenticator(
         values["admin.token"] || undefined,
         readAdminTokens(values["admin.tokens"]),
@@ -464,7 +464,7 @@ class ClusterServer implements ClusterAccess {
       sendMetrics(
         req,
         res,
-        partition === undefined ? this.#followerSamples() : await collectServerMetrics(partition),
+        partition === undefined ? this.#followerSamples() : await collectPartitionMetrics(partition),
       );
     } catch (error) {
       sendError(res, error, "admin", log.internalError);
@@ -475,7 +475,7 @@ class ClusterServer implements ClusterAccess {
     return [this, this.#parts.listeners, this.#processMeter].flatMap((meter) => meter.measure());
   }
 
-  #receive(handlers: ApiHandlers | undefined): void {
+  #receive(handlers: ApiHttpHandlers | undefined): void {
     const { listeners } = this.#parts;
     // Do not install handlers during shutdown, because the ports are closed first.
     if (handlers === undefined || listeners.closing.aborted) return;
@@ -487,14 +487,14 @@ class ClusterServer implements ClusterAccess {
     admin.gate.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
   }
 
-  async #openStandby(log: SharedLog): Promise<Standby> {
+  async #openStandby(log: SharedLog): Promise<StandbyEngine> {
     const { options, prepared, directory } = this.#parts;
     const { log: serverLog } = prepared;
     await using opened = new AsyncDisposableStack();
     const onNotice = serverLog.warn;
-    const location = replicaDirectory(directory.path, onNotice);
-    await requireLastEntry(directory.path, log);
-    const store = await openReplica({ place: location, log, storage: this.#storage, onNotice });
+    const location = storeReplicaLocation(directory.path, onNotice);
+    await verifyLastSeenLogEntry(directory.path, log);
+    const store = await openStoreReplica({ place: location, log, storage: this.#storage, onNotice });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
@@ -532,10 +532,10 @@ class ClusterServer implements ClusterAccess {
     });
   }
 
-  #serve(engine: Engine, store: Engine["store"], opened: AsyncDisposableStack): Promise<ApiHandlers> {
+  #serve(engine: Engine, store: Engine["store"], opened: AsyncDisposableStack): Promise<ApiHttpHandlers> {
     const { prepared, listeners, tls, options } = this.#parts;
     const parts = { ...prepared, store, listeners, tls, processMeter: this.#processMeter, cluster: this };
-    return serveEngine(engine, { ...parts, peers: options.partition?.peers }, opened);
+    return createApiHandlers(engine, { ...parts, peers: options.partition?.peers }, opened);
   }
 
   #keepCheckpoints(engine: Engine, log: SharedLog): () => void {
@@ -558,7 +558,7 @@ class ClusterServer implements ClusterAccess {
       get loggedBytes() {
         return engine.loggedBytes;
       },
-      backUp: () => backUp(engine, { rateMax: values["backup.rateMax"] }),
+      backUp: () => createEngineBackup(engine, { rateMax: values["backup.rateMax"] }),
     };
     const stops = [this.#bucket?.watch(), this.#checkpoints.keep(subject, this.#repair)];
     return () => stops.forEach((stop) => stop?.());
@@ -569,7 +569,7 @@ class ClusterServer implements ClusterAccess {
     const { log } = this.#member;
     if (repair === undefined || log === undefined) return undefined;
     const check = (): Promise<void> => repair.checkNow(() => this.#checkpoints.findNewest(log));
-    return checkBeforeHandover(systemClock, repair, check, isUrgent, async () => this.engine.checkpoint());
+    return checkLogBeforeHandover(systemClock, repair, check, isUrgent, async () => this.engine.checkpoint());
   }
 
   info(): ClusterInfo {
@@ -610,7 +610,7 @@ class ClusterServer implements ClusterAccess {
     const { name } = this.#node;
     const ineligibility = this.#eligibility.whyIneligible();
     return [
-      ...(ineligibility === undefined ? [] : [ineligibleProblem(name, ineligibility)]),
+      ...(ineligibility === undefined ? [] : [ineligibleLeaderProblem(name, ineligibility)]),
       ...this.roster.problems(name),
       ...(this.#bucket?.problems() ?? []),
       ...(this.#repair?.problems() ?? []),
@@ -618,14 +618,14 @@ class ClusterServer implements ClusterAccess {
   }
 
   measure(): readonly MetricSample[] {
-    if (this.#serving === undefined) return [sample("holdfast_cluster_leading", 0)];
+    if (this.#serving === undefined) return [toSample("holdfast_cluster_leading", 0)];
     const { servers, epoch, position, checkpointPosition } = this.info();
     return [
-      sample("holdfast_cluster_leading", 1),
-      sample("holdfast_cluster_epoch", epoch),
-      sample("holdfast_cluster_servers", servers.length),
-      sample("holdfast_cluster_behind_entries", Math.max(...servers.map(({ behind }) => behind))),
-      sample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
+      toSample("holdfast_cluster_leading", 1),
+      toSample("holdfast_cluster_epoch", epoch),
+      toSample("holdfast_cluster_servers", servers.length),
+      toSample("holdfast_cluster_behind_entries", Math.max(...servers.map(({ behind }) => behind))),
+      toSample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
     ];
   }
 }
@@ -641,15 +641,15 @@ function isMetricsRequest({ method, url = "" }: HttpRequest): boolean {
  * instead.
  */
 async function openListeners(
-  { config, log }: PreparedServer,
+  { config, log }: StartupContext,
   tls: ListenerTls,
   peers: PartitionPeers | undefined,
-): Promise<Listeners> {
+): Promise<HttpListeners> {
   const { sources } = config;
   let { values } = config;
   for (;;) {
     try {
-      return await Listeners.open(values, tls, log.internalError, undefined, peers);
+      return await HttpListeners.open(values, tls, log.internalError, undefined, peers);
     } catch (error) {
       const { code, port } = error as NodeJS.ErrnoException & { readonly port?: number };
       const taken = (["ingress.port", "admin.port"] as const).find(

@@ -14,13 +14,13 @@ import {
   HoldfastError,
   describeNumberRule,
   formatInvalidValue,
-  readNumber,
+  parseNumberOption,
   warnOfUnknownOptions,
   type LimitInfo,
   type OptionNames,
 } from "@holdfast/protocol";
 
-import { AUTHORITY_PATTERN, jsonLimitReason } from "../../base/index.ts";
+import { HOST_PORT_PATTERN, jsonLimitReason } from "../../base/index.ts";
 import { readHttpUrl, readAlertReceivers } from "../../monitoring/index.ts";
 import { missingUnitWarning } from "../../runtime/index.ts";
 import { readRestateEnvironment } from "./restate-environment.ts";
@@ -42,7 +42,7 @@ function normalizeHost(written: string): string | undefined {
   const url = parsed(written);
   if (url === null || url.pathname !== "/" || url.search !== "" || url.hash !== "") return undefined;
   const host = DEFAULT_PORTS.has(url.port) ? url.hostname : url.host;
-  return AUTHORITY_PATTERN.test(host) ? host : undefined;
+  return HOST_PORT_PATTERN.test(host) ? host : undefined;
 }
 
 /** Normalizes an origin. For example, "https://App.example.com/" becomes "https://app.example.com". */
@@ -275,7 +275,7 @@ function readValue(setting: Setting, key: string, raw: unknown, where: string): 
       return list.map((item) => read(item) ?? item);
     }
     case "number": {
-      const value = readNumber(setting, raw);
+      const value = parseNumberOption(setting, raw);
       if (value !== undefined) return value;
       throw expected(describeNumberRule(setting, raw));
     }
@@ -314,7 +314,7 @@ function valueWarning(setting: Setting, raw: unknown): string | undefined {
 }
 
 /** Returns the response of `GET /limits`: every setting that imposes a limit. */
-export function configuredLimits(config: LoadedConfig): LimitInfo[] {
+export function listLimitSettings(config: LoadedConfig): LimitInfo[] {
   const limits: LimitInfo[] = [];
   for (const [key, setting] of settingEntries()) {
     if (setting.type !== "number" || setting.code === undefined) continue;

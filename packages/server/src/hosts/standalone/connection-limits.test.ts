@@ -3,9 +3,9 @@ import { describe, it } from "node:test";
 
 import { needsLinux } from "@holdfast/testkit";
 
-import { overflowConnections } from "../../base/http/http-server.ts";
+import { overflowConnectionsMax } from "../../base/http/http-server.ts";
 import { loadConfig, type LoadedConfig } from "./config.ts";
-import { capConnections, openFilesMax, parseOpenFilesMax } from "./server.ts";
+import { capConnectionsByFdLimit, openFilesMax, parseOpenFilesMax } from "./server.ts";
 
 function connectionsOf({ values }: LoadedConfig): readonly [ingress: number, admin: number] {
   return [values["ingress.connectionsMax"], values["admin.connectionsMax"]];
@@ -16,7 +16,7 @@ describe("the connection limits of a process", () => {
 
   it("stay as configured if the open file limit is high enough or unknown", () => {
     for (const filesMax of [undefined, 1_048_576, 20_000]) {
-      const fitted = capConnections(config, filesMax);
+      const fitted = capConnectionsByFdLimit(config, filesMax);
       assert.equal(fitted.config, config);
       assert.equal(fitted.warning, undefined);
     }
@@ -24,9 +24,9 @@ describe("the connection limits of a process", () => {
 
   it("leave descriptors for other uses and a share for the admin API, at any open file limit", () => {
     for (let filesMax = 80; filesMax < 11_300; filesMax += 7) {
-      const { config: fitted, warning } = capConnections(config, filesMax);
+      const { config: fitted, warning } = capConnectionsByFdLimit(config, filesMax);
       const [ingress, admin] = connectionsOf(fitted);
-      const accepted = ingress + overflowConnections(ingress) + admin + overflowConnections(admin);
+      const accepted = ingress + overflowConnectionsMax(ingress) + admin + overflowConnectionsMax(admin);
       assert.ok(accepted <= filesMax - 64, `${accepted} of ${filesMax}`);
       assert.ok(ingress > 0 && admin > 0 && ingress <= 10_000 && admin <= 1_000);
       if (accepted < filesMax - 64 - 80) assert.deepEqual([ingress, admin], [10_000, 1_000]);
@@ -35,7 +35,7 @@ describe("the connection limits of a process", () => {
   });
 
   it("are lowered with a warning that gives the new values and how to raise them", () => {
-    const { config: fitted, warning } = capConnections(config, 96);
+    const { config: fitted, warning } = capConnectionsByFdLimit(config, 96);
     assert.deepEqual(connectionsOf(fitted), [18, 6]);
     assert.equal(
       warning,
@@ -44,12 +44,12 @@ describe("the connection limits of a process", () => {
   });
 
   it("never drop below a minimum, however low the open file limit is", () => {
-    assert.deepEqual(connectionsOf(capConnections(config, 10).config), [9, 3]);
+    assert.deepEqual(connectionsOf(capConnectionsByFdLimit(config, 10).config), [9, 3]);
   });
 
   it("never exceed small configured values", () => {
     const small = loadConfig({ arguments: { "ingress.connectionsMax": 500, "admin.connectionsMax": 2 } });
-    assert.deepEqual(connectionsOf(capConnections(small, 400).config), [269, 2]);
+    assert.deepEqual(connectionsOf(capConnectionsByFdLimit(small, 400).config), [269, 2]);
   });
 });
 

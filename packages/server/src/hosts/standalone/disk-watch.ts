@@ -35,7 +35,7 @@ export class DiskWatch {
 
   problems(): readonly ServerProblem[] {
     const usage = this.#usage;
-    return usage === undefined || !isNearlyFull(usage) ? [] : [nearlyFull(this.#directory, usage)];
+    return usage === undefined || !isDiskNearlyFull(usage) ? [] : [nearlyFull(this.#directory, usage)];
   }
 
   close(): void {
@@ -47,7 +47,7 @@ export class DiskWatch {
   }
 }
 
-export function isNearlyFull({ totalBytes, freeBytes }: DiskSpace): boolean {
+export function isDiskNearlyFull({ totalBytes, freeBytes }: DiskSpace): boolean {
   return freeBytes < Math.min(FREE_BYTES_MIN, totalBytes * FREE_PART_MIN);
 }
 

@@ -2,13 +2,13 @@
 
 import { RETENTION_NAMES } from "@holdfast/engine";
 
-import { checkUnstartedCall } from "../../admin/index.ts";
+import { replayCheckUnstartedCall } from "../../admin/index.ts";
 import { EXIT_SOFTWARE_ERROR, type ServerLog, systemClock } from "../../base/index.ts";
 import {
-  createEndpoints,
+  createInProcessEndpoints,
   type EngineOptions,
   identityKeyPath,
-  IdSecret,
+  InvocationIdSecret,
   loadIdentityKey,
   readEngineSettings,
   SERVER_SETTING_KEYS,
@@ -18,7 +18,10 @@ import type { Config } from "./config.ts";
 import { attemptFailureLogger } from "./lifecycle-logging.ts";
 import type { ServerOptions } from "./running-server.ts";
 
-export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "completions" | "sharedLogId"> & {
+export type StandaloneEngineDeps = Pick<
+  EngineOptions,
+  "log" | "store" | "wasCrash" | "completions" | "sharedLogId"
+> & {
   /** The directory that contains the key for signing requests to handlers. */
   readonly directory: string;
   readonly spans: SpanSink | undefined;
@@ -27,7 +30,7 @@ export type EngineDeps = Pick<EngineOptions, "log" | "store" | "wasCrash" | "com
 
 export function engineOptions(
   options: ServerOptions,
-  { directory, spans, serverLog, ...parts }: EngineDeps,
+  { directory, spans, serverLog, ...parts }: StandaloneEngineDeps,
 ): EngineOptions {
   const { values, sources } = options.config;
   const input = lookUp(SERVER_SETTING_KEYS, values) as { readonly settings: object };
@@ -42,19 +45,19 @@ export function engineOptions(
     ...readEngineSettings({ ...input, settings: { ...input.settings, explicitRetentions } }),
     placement: options.partition?.peers.placement,
     drainMs: values["session.drainTimeout"],
-    idSecret: new IdSecret(values["ids.secret"], values["ids.formerSecret"]),
+    idSecret: new InvocationIdSecret(values["ids.secret"], values["ids.formerSecret"]),
     networks: {
       allowed: values["deployments.allowedNetworks"],
       denied: values["deployments.deniedNetworks"],
     },
     retentionIntervalMs: values["retention.interval"],
     hasOutbox: values["outbox.url"] !== "",
-    endpoints: createEndpoints(options.services ?? []),
+    endpoints: createInProcessEndpoints(options.services ?? []),
     ...(values["identity.sign"] === "on"
       ? { identity: loadIdentityKey(values["identity.keyFile"] || identityKeyPath(directory)) }
       : {}),
     ...(spans === undefined ? {} : { spans }),
-    checkStart: checkUnstartedCall,
+    checkStart: replayCheckUnstartedCall,
     hadOtherCode: options.hadOtherCode,
     failures: attemptFailureLogger(serverLog),
     onFailed: (reason) => handleEngineFailure(options, serverLog, reason),

@@ -11,7 +11,7 @@ import { temporaryDirectory } from "@holdfast/testkit";
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { systemClock } from "../../base/clock.ts";
 import { Engine } from "../../runtime/engine/engine.ts";
-import { IdSecret } from "../../runtime/processor/id-secret.ts";
+import { InvocationIdSecret } from "../../runtime/processor/id-secret.ts";
 import { Holdfast } from "../embedded/holdfast.ts";
 import { loadConfig } from "./config.ts";
 import { startServer } from "./server.ts";
@@ -96,7 +96,7 @@ test("a follower stops when it discovers that the leader uses a different secret
       clock: systemClock,
       log,
       store: await MemoryStore.open(),
-      idSecret: new IdSecret(secret),
+      idSecret: new InvocationIdSecret(secret),
     };
     return { log, engine: await Engine.recover({ ...parts, onFailed: assert.fail, onWarning: assert.fail }) };
   };

@@ -7,7 +7,7 @@ import { freePort, makeCertificate, TemporaryDirectory, until } from "@holdfast/
 import { KafkaBroker, lacksKafka } from "@holdfast/testkit/kafka";
 
 import { OFFSET_HANDOVERS_MAX } from "../../ingress/kafka/offset-handover.ts";
-import { OFFSET_HANDOVERS, storedOffsets } from "../../ingress/kafka/stored-documents.ts";
+import { OFFSET_HANDOVER_DOCUMENTS, storedOffsets } from "../../ingress/kafka/stored-documents.ts";
 import { GroupAheadError, SubscriptionReader } from "../../ingress/kafka/subscription-reader.ts";
 import { serveKafka } from "./testing/kafka-server.ts";
 
@@ -388,7 +388,7 @@ describe("the start of a Kafka subscription", { skip: lacksKafka() }, () => {
     const { server, subscribe, remove, setReachable, begin } = await prepare(t);
     const leave = async (n: number) => remove(await subscribe(`own/t${n}`, "cart/add", {}));
     const topics = () =>
-      new Set(OFFSET_HANDOVERS.names(server.engine.tables).map((name) => name.split("/")[1]));
+      new Set(OFFSET_HANDOVER_DOCUMENTS.names(server.engine.tables).map((name) => name.split("/")[1]));
     await leave(0);
     await remove(await begin());
     await setReachable(false);

@@ -9,14 +9,19 @@ import {
 } from "@holdfast/protocol";
 
 import packageJson from "../../../package.json" with { type: "json" };
-import { type OperatorAction, problemKey } from "../../admin/index.ts";
-import { NEVER_SUPPRESSED, type ServerLog, type ServerProblem, truncateForLog } from "../../base/index.ts";
-import type { MemberState } from "../../cluster/index.ts";
-import type { AttemptFailure, FailureListener, Recovery } from "../../runtime/index.ts";
+import { type OperatorLogEntry, serverProblemKey } from "../../admin/index.ts";
+import {
+  UNSUPPRESSED_LOG_GROUP,
+  type ServerLog,
+  type ServerProblem,
+  truncateForLog,
+} from "../../base/index.ts";
+import type { ClusterMemberState } from "../../cluster/index.ts";
+import type { FailureLogEntry, AttemptFailureSink, RecoveryStats } from "../../runtime/index.ts";
 
-export function logStarted(
+export function logServerStarted(
   log: ServerLog,
-  details: Recovery & {
+  details: RecoveryStats & {
     readonly ms: number;
     /** True if the previous run crashed. Undefined in a cluster, where another server might have continued the work. */
     readonly wasCrash?: boolean;
@@ -39,7 +44,7 @@ export function logStarted(
 }
 
 /** Returns a listener that logs a line when the leader changes and when the shared log becomes reachable again. */
-export function roleChangeLogger(log: ServerLog): (state: MemberState) => void {
+export function roleChangeLogger(log: ServerLog): (state: ClusterMemberState) => void {
   let known = "";
   let wasFailing = false;
   return ({ role, leader, epoch, trouble }) => {
@@ -55,15 +60,15 @@ export function roleChangeLogger(log: ServerLog): (state: MemberState) => void {
       ? "This server is now the leader"
       : `${leader.name} is now the leader, and this server is a follower`;
     const message = isOver ? `The shared log is reachable again. ${who}` : who;
-    log.write("info", "cluster", message, { role, leader: leader.name, epoch }, NEVER_SUPPRESSED);
+    log.write("info", "cluster", message, { role, leader: leader.name, epoch }, UNSUPPRESSED_LOG_GROUP);
   };
 }
 
 /** Logs the start or the resolution of a problem. `lastedMs` is its duration if it has been resolved. */
-export function logProblem(log: ServerLog, problem: ServerProblem, lastedMs: number | undefined): void {
+export function logServerProblem(log: ServerLog, problem: ServerProblem, lastedMs: number | undefined): void {
   const { code, message, deployment, certificate } = problem;
   const fields = { code, deployment, certificate };
-  const group = problemKey(problem);
+  const group = serverProblemKey(problem);
   if (lastedMs === undefined)
     log.write(code === "failed" ? "error" : "warn", "problem", message, fields, group);
   else
@@ -76,17 +81,17 @@ export function logProblem(log: ServerLog, problem: ServerProblem, lastedMs: num
     );
 }
 
-export function logOperator(log: ServerLog, entry: OperatorAction): void {
+export function logAdminAction(log: ServerLog, entry: OperatorLogEntry): void {
   const { from, outcome, reason, filter } = entry;
   const isDone = outcome === "done";
   // Suppress repeats of rejected actions, because any client can send any number of them. Log every completed action,
   // because operators need the ID of each affected invocation.
-  const group = isDone || filter !== undefined ? NEVER_SUPPRESSED : `${from} ${outcome}`;
+  const group = isDone || filter !== undefined ? UNSUPPRESSED_LOG_GROUP : `${from} ${outcome}`;
   const why = reason === undefined ? "" : `, reason: ${reason}`;
   log.write("info", "operator", `${operatorText(entry)}${isDone ? "" : ` (${outcome})`}${why}`, entry, group);
 }
 
-function operatorText(entry: OperatorAction): string {
+function operatorText(entry: OperatorLogEntry): string {
   const { name, role, from, action, target, invocationId, outcome, filter, done, refused, leftOut } = entry;
   const person = name === undefined ? undefined : `${name} (${role})`;
   const who = from === undefined ? "The server process" : `${person ?? "An operator"} at ${from}`;
@@ -107,7 +112,7 @@ const HOW_TO_SERVE =
   "Export it from the file that holdfast dev runs, or register its deployment: holdfast deployments register <url>";
 
 /** Writes a line to the server log for each failed attempt and each failed step. */
-export function attemptFailureLogger(log: ServerLog): FailureListener {
+export function attemptFailureLogger(log: ServerLog): AttemptFailureSink {
   return {
     write(failure) {
       const { invocation, attempt, by, code, step, executions, nextTryMs } = failure;
@@ -143,14 +148,14 @@ export function attemptFailureLogger(log: ServerLog): FailureListener {
   };
 }
 
-function describeFailure({ attempt, step, executions }: AttemptFailure, reason: string): string {
+function describeFailure({ attempt, step, executions }: FailureLogEntry, reason: string): string {
   const name = JSON.stringify(truncateForLog(step));
   if (executions !== undefined) return `step ${name} failed on execution ${executions}`;
   // Messages from Holdfast's SDK already start with the step name.
   return `attempt ${attempt} failed${step === "" || reason.includes(name) ? "" : ` in step ${name}`}`;
 }
 
-function describeNextStep({ invocation: { id, status }, nextTryMs }: AttemptFailure): string {
+function describeNextStep({ invocation: { id, status }, nextTryMs }: FailureLogEntry): string {
   if (nextTryMs !== undefined)
     return nextTryMs <= 0 ? "retrying immediately" : `retrying in ${formatDuration(nextTryMs, 1)}`;
   return status === "paused"

@@ -5,13 +5,13 @@ import { test } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import { DiskWatch, isNearlyFull } from "./disk-watch.ts";
-import { diskBudgetProblem, connectionLimitProblem, waitingCallersProblem } from "./problem-watch.ts";
+import { DiskWatch, isDiskNearlyFull } from "./disk-watch.ts";
+import { diskBudgetProblem, connectionLimitProblem, waitingCallerLimitProblem } from "./problem-watch.ts";
 
 const GIB = 1024 ** 3;
 
 test("a small disk is nearly full by percentage, and a large disk by absolute free space", () => {
-  const free = (totalBytes: number, freeBytes: number) => isNearlyFull({ totalBytes, freeBytes });
+  const free = (totalBytes: number, freeBytes: number) => isDiskNearlyFull({ totalBytes, freeBytes });
   assert.deepEqual([free(GIB, 0.2 * GIB), free(GIB, 0.09 * GIB)], [false, true]);
   assert.deepEqual([free(1_000 * GIB, 6 * GIB), free(1_000 * GIB, 4 * GIB)], [false, true]);
 });
@@ -34,8 +34,8 @@ test("connections, waiting callers and the disk budget are reported before they 
     connectionLimitProblem({ ...use, connections: 90 })[0]?.message ?? "",
     /ingress\.connectionsMax/,
   );
-  assert.deepEqual(waitingCallersProblem(89, 100), []);
-  assert.match(waitingCallersProblem(90, 100)[0]?.message ?? "", /ingress\.waitingCallsMax/);
+  assert.deepEqual(waitingCallerLimitProblem(89, 100), []);
+  assert.match(waitingCallerLimitProblem(90, 100)[0]?.message ?? "", /ingress\.waitingCallsMax/);
   const usage = (invocations: number, lists = 0) => ({
     invocationBytes: invocations * GIB,
     stateBytes: 0,

@@ -2,15 +2,15 @@
 
 import type { Socket } from "node:net";
 
-import { STREAMED_PATHS } from "../../admin/index.ts";
+import { STREAMED_RESPONSE_PATHS } from "../../admin/index.ts";
 import {
   HttpServer,
   type HttpServerOptions,
   type MetricSample,
-  ReadinessGate,
+  HttpStartupGate,
   ReceiveBudget,
-  RequestMeter,
-  sample,
+  HttpStatusCounter,
+  toSample,
   type HealthProbes,
 } from "../../base/index.ts";
 import type { PartitionPeers } from "../../cluster/index.ts";
@@ -23,16 +23,16 @@ const CLOSE_GRACE_MS = 1_000;
 
 type Source = "ingress" | "admin";
 
-export type Listener = { readonly server: HttpServer; readonly gate: ReadinessGate };
+export type HttpListener = { readonly server: HttpServer; readonly gate: HttpStartupGate };
 
-export class Listeners implements HealthProbes {
+export class HttpListeners implements HealthProbes {
   /** Set once the data has been loaded. */
   engine: { health(): Pick<EngineHealth, "status" | "reason" | "refusal"> } | undefined;
   readonly budget: ReceiveBudget;
-  readonly #requests = new RequestMeter();
+  readonly #requests = new HttpStatusCounter();
   readonly #onInternalError: (error: unknown) => void;
   readonly #closing = new AbortController();
-  readonly #open = new Map<Source, Listener>();
+  readonly #open = new Map<Source, HttpListener>();
   readonly #peers: PartitionPeers | undefined;
 
   private constructor(
@@ -46,7 +46,7 @@ export class Listeners implements HealthProbes {
   }
 
   /**
-   * Opens the ports. Requests wait until a handler is installed in their port's `ReadinessGate`. With `peers`, the supervisor
+   * Opens the ports. Requests wait until a handler is installed in their port's `HttpStartupGate`. With `peers`, the supervisor
    * owns the ports, and the connections arrive through `adopt`.
    */
   static async open(
@@ -55,8 +55,8 @@ export class Listeners implements HealthProbes {
     onInternalError: (error: unknown) => void,
     sources: readonly Source[] = ["ingress", "admin"],
     peers?: PartitionPeers,
-  ): Promise<Listeners> {
-    const listeners = new Listeners(values, onInternalError, peers);
+  ): Promise<HttpListeners> {
+    const listeners = new HttpListeners(values, onInternalError, peers);
     try {
       for (const source of sources) listeners.#open.set(source, await listeners.#listen(source, values, tls));
     } catch (error) {
@@ -77,15 +77,15 @@ export class Listeners implements HealthProbes {
     return this.#closing.signal;
   }
 
-  get ingress(): Listener {
+  get ingress(): HttpListener {
     return this.#at("ingress");
   }
 
-  get admin(): Listener {
+  get admin(): HttpListener {
     return this.#at("admin");
   }
 
-  get all(): readonly Listener[] {
+  get all(): readonly HttpListener[] {
     return [...this.#open.values()];
   }
 
@@ -94,7 +94,7 @@ export class Listeners implements HealthProbes {
     return this.#open.get("ingress")?.server.url ?? "";
   }
 
-  #at(source: Source): Listener {
+  #at(source: Source): HttpListener {
     const listener = this.#open.get(source);
     if (listener === undefined) throw new Error("The server is not listening");
     return listener;
@@ -115,8 +115,8 @@ export class Listeners implements HealthProbes {
     );
   }
 
-  async #listen(source: Source, values: Config, tls: ListenerTls): Promise<Listener> {
-    const gate = new ReadinessGate(source, this, this.#onInternalError);
+  async #listen(source: Source, values: Config, tls: ListenerTls): Promise<HttpListener> {
+    const gate = new HttpStartupGate(source, this, this.#onInternalError);
     const options: HttpServerOptions = {
       handler: gate.handle,
       source,
@@ -125,7 +125,7 @@ export class Listeners implements HealthProbes {
       connectionsMax: values[`${source}.connectionsMax`],
       bodyBytesMax: values[`${source}.bodyBytesMax`],
       http2: source === "admin" && values["admin.http2"] === "on",
-      streamedPaths: source === "admin" ? STREAMED_PATHS : [],
+      streamedPaths: source === "admin" ? STREAMED_RESPONSE_PATHS : [],
       tls: tls[source],
       meter: source === "ingress" ? this.#requests : undefined,
       budget: this.budget,
@@ -143,7 +143,7 @@ export class Listeners implements HealthProbes {
 
   measure(): MetricSample[] {
     const connections = this.#open.get("ingress")?.server.use.connections ?? 0;
-    return [sample("holdfast_ingress_connections", connections), ...this.#requests.measure()];
+    return [toSample("holdfast_ingress_connections", connections), ...this.#requests.measure()];
   }
 
   /** Closes the ports and gives in-flight requests `graceMs` to finish. A second call does nothing. */

@@ -10,9 +10,9 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-import type { Placement } from "@holdfast/engine";
-import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
-import { HoldfastError, redactAddress } from "@holdfast/protocol";
+import type { OwnPartition } from "@holdfast/engine";
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
+import { HoldfastError, redactUrl } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 import {
   createEmptyLog,
@@ -22,20 +22,20 @@ import {
 } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
-import { type EntryStore, LogMovedError, NO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
+import { type SharedLogStore, LogMovedError, ZERO_HASH_BYTES, SharedLog } from "@holdfast/storage/shared";
 
-import { backUp, openCheckpointFiles, type S3Options } from "../../admin/index.ts";
+import { createEngineBackup, openS3Checkpoints, type S3Options } from "../../admin/index.ts";
 import { configError, systemClock } from "../../base/index.ts";
 import {
   checkpointName,
-  checkpointOwner,
+  checkpointLogId,
   type CheckpointStorage,
-  openReplica,
-  partitionCheckpoints,
-  replicaDirectory,
+  openStoreReplica,
+  partitionCheckpointUrl,
+  storeReplicaLocation,
 } from "../../cluster/index.ts";
-import { Engine, identityKeyPath, LOG_MARK_KEY } from "../../runtime/index.ts";
-import { openEntryStore, wrapBackendErrors } from "./shared-log-backend.ts";
+import { Engine, identityKeyPath, LOG_MARK_META_KEY } from "../../runtime/index.ts";
+import { openSharedLog, wrapBackendErrors } from "./shared-log-backend.ts";
 import { IDENTITY_KEY_NAME } from "./shared-log-setup.ts";
 
 const FILE_MODE = 0o600;
@@ -64,12 +64,12 @@ export type CopyOptions = {
   /** The `cluster.checkpoints` of the source. The copy only reads from it. */
   readonly checkpoints?: (S3Options & { readonly address: string }) | undefined;
   /** Replaces the connection to the backend in tests. */
-  readonly open?: typeof openEntryStore;
+  readonly open?: typeof openSharedLog;
 };
 
 /** The additional fields are set if the log is one partition of several. */
 type LogCopyOptions = CopyOptions & {
-  readonly placement?: Placement;
+  readonly placement?: OwnPartition;
   /** Identifies a copy into a shared log across its attempts. */
   readonly copyId?: string;
   /** The directory on which the server is to be started. The `moved` entry names it. */
@@ -85,7 +85,7 @@ export async function copyLogToShared({
   onNotice,
   placement,
   copyId,
-  open = openEntryStore,
+  open = openSharedLog,
 }: LogCopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalidLogCopy(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
@@ -97,26 +97,26 @@ export async function copyLogToShared({
   const engine = await recover(data.log, data.store, placement, opened);
   await engine.checkpoint();
   const position = data.store.appliedPosition();
-  await data.store.commit([{ table: "meta", key: LOG_MARK_KEY, value: NO_HASH_BYTES }], position);
+  await data.store.commit([{ table: "meta", key: LOG_MARK_META_KEY, value: ZERO_HASH_BYTES }], position);
   await entries.beginAt(position + 1);
   const key = identityKeyPath(directory);
   if (existsSync(key)) await entries.agree(IDENTITY_KEY_NAME, readFileSync(key));
-  await using backup = await backUp(engine, { rateMax: RATE_MAX });
+  await using backup = await createEngineBackup(engine, { rateMax: RATE_MAX });
   // The log becomes usable after the last byte. The directory is marked before that, so the two are never both usable.
   const contents = async function* (): AsyncGenerator<Uint8Array> {
     let remaining = backup.bytes;
     for await (const chunk of backup.contents) {
       remaining -= chunk.length;
-      if (remaining <= 0 && placement === undefined) markDirectoryMoved(directory, redactAddress(url));
+      if (remaining <= 0 && placement === undefined) markDirectoryMoved(directory, redactUrl(url));
       yield chunk;
     }
   };
-  await entries.files.write(checkpointName(position, NO_HASH_BYTES), contents(), backup.bytes);
+  await entries.files.write(checkpointName(position, ZERO_HASH_BYTES), contents(), backup.bytes);
   return { position, bytes: backup.bytes };
 }
 
 /** Removes the checkpoint of an earlier attempt, because a server may have changed the directory since then. */
-async function claimEmpty(entries: EntryStore, copyId: string | undefined): Promise<void> {
+async function claimEmpty(entries: SharedLogStore, copyId: string | undefined): Promise<void> {
   const { first, last } = await entries.range();
   const files = await entries.files.list();
   const isResumed =
@@ -136,7 +136,7 @@ export function logExistsError(): HoldfastError {
 /** Copies one log while its servers keep running, and then marks it as moved. */
 export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copied> {
   const { directory, url, onNotice, placement, beforeMove } = options;
-  const { destination = directory, force = false, open = openEntryStore } = options;
+  const { destination = directory, force = false, open = openSharedLog } = options;
   const bucket = bucketOf(options);
   await using opened = new AsyncDisposableStack();
   const entries = wrapBackendErrors(await open(url, placement?.partition));
@@ -147,7 +147,7 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   const log = await SharedLog.open({
     store: entries,
     writer: `copy ${directory}`,
-    edition: SHARED_LOG_EDITION,
+    edition: SHARED_LOG_VERSION,
   });
   if (log.tail() < log.head()) throw invalidLogCopy("No log exists at this address");
   // A second copy would repeat the work that was in flight. The path alone could be that of another machine.
@@ -161,10 +161,10 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
   requireUnmoved();
   // The interrupted copy may have created the local log. It is empty, because no server starts on a marked directory.
   if (isResumed && isMarkedMoved(directory)) rmSync(join(directory, "log"), { recursive: true, force: true });
-  const location = replicaDirectory(directory, onNotice);
+  const location = storeReplicaLocation(directory, onNotice);
   // Until the copy is complete, a server must not start on this directory.
-  if (!isMarkedMoved(directory)) markDirectoryMoved(directory, redactAddress(url));
-  const store = await openReplica({
+  if (!isMarkedMoved(directory)) markDirectoryMoved(directory, redactUrl(url));
+  const store = await openStoreReplica({
     place: location,
     log,
     storage: { backend: entries.files, bucket },
@@ -199,8 +199,8 @@ export async function copyLogToDirectory(options: LogCopyOptions): Promise<Copie
 function bucketOf({ checkpoints, placement, url }: LogCopyOptions): CheckpointStorage["bucket"] {
   if (checkpoints === undefined) return undefined;
   const { address, ...s3 } = checkpoints;
-  const location = placement === undefined ? address : partitionCheckpoints(address, placement.partition);
-  return { files: openCheckpointFiles(location, s3), owner: checkpointOwner(url) };
+  const location = placement === undefined ? address : partitionCheckpointUrl(address, placement.partition);
+  return { files: openS3Checkpoints(location, s3), owner: checkpointLogId(url) };
 }
 
 function hasMoved({ end }: SharedLog): boolean {
@@ -211,7 +211,7 @@ function hasMoved({ end }: SharedLog): boolean {
 async function recover(
   log: PartitionLog,
   store: CheckpointStore,
-  placement: Placement | undefined,
+  placement: OwnPartition | undefined,
   opened: AsyncDisposableStack,
 ): Promise<Engine> {
   const onFailed = (reason: Error): void => {

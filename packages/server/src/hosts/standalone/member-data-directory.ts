@@ -8,9 +8,9 @@ import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 
-import { redactAddress } from "@holdfast/protocol";
+import { redactUrl } from "@holdfast/protocol";
 import { isDirectoryMoved, markDirectoryMoved } from "@holdfast/storage/backup";
-import { DirectoryLockedError, readLayout, validateDataPaths } from "@holdfast/storage/data-directory";
+import { DirectoryLockedError, readLayoutFile, validateDataPaths } from "@holdfast/storage/data-directory";
 import { lockDirectory, type DirectoryLock, NodeDisk } from "@holdfast/storage/internals";
 
 import { configError } from "../../base/index.ts";
@@ -45,12 +45,12 @@ export async function openMemberDirectory(
     new NodeDisk().makeDirectory(path);
     try {
       const lock = await lockDirectory(path);
-      const hasOwnLog = existsSync(join(path, "log")) || readLayout(path) !== undefined;
+      const hasOwnLog = existsSync(join(path, "log")) || readLayoutFile(path) !== undefined;
       if (hasOwnLog && isDirectoryMoved(path) && isDefault) {
         await lock.release();
         continue;
       }
-      if (!hasOwnLog) markDirectoryMoved(path, redactAddress(values["log.url"]));
+      if (!hasOwnLog) markDirectoryMoved(path, redactUrl(values["log.url"]));
       return { path, lock, name: name ?? nameOf(path, values["cluster.name"]) };
     } catch (error) {
       const mayMove = error instanceof DirectoryLockedError && isDefault;

@@ -5,7 +5,7 @@ import { it } from "node:test";
 
 import { makeCertificate, PgBouncer, pgBouncerProgram, temporaryDirectory, until } from "@holdfast/testkit";
 
-import { outboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
+import { createOutboxConnection, readOutboxAddress } from "../../ingress/outbox/outbox-connection.ts";
 import { MARIADB, POSTGRES, SQLITE } from "../embedded/testing/user-databases.ts";
 import { openOutbox, outboxContract, serveOutbox } from "./outbox.contract.ts";
 
@@ -68,7 +68,9 @@ it("the outbox changes no session variable of MariaDB", { skip: MARIADB.skip }, 
   const database = await MARIADB.start(["--autocommit=0", "--transaction-isolation=SERIALIZABLE"]);
   t.after(database.stop);
   const url = await database.create();
-  const [writer, reader] = await Promise.all([1, 2].map(() => outboxConnection(readOutboxAddress(url, "t"))));
+  const [writer, reader] = await Promise.all(
+    [1, 2].map(() => createOutboxConnection(readOutboxAddress(url, "t"))),
+  );
   t.after(() => Promise.all([writer.close(), reader.close()]));
   await writer.query("CREATE TABLE t (id int PRIMARY KEY)");
   await writer.query("INSERT INTO t VALUES (1)");
@@ -108,7 +110,7 @@ it("verifies the certificate of MariaDB", { skip: MARIADB.skip }, async (t) => {
   t.after(database.stop);
   const url = await database.create();
   const cipherAt = async (address) => {
-    const connection = await outboxConnection(readOutboxAddress(address, "t"));
+    const connection = await createOutboxConnection(readOutboxAddress(address, "t"));
     t.after(() => connection.close());
     return (await connection.query("SHOW STATUS LIKE 'Ssl_cipher'"))[0][1];
   };

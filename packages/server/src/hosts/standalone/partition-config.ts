@@ -1,8 +1,8 @@
 /** Derives the settings of one partition's process from those of the server. */
 
-import type { Placement } from "@holdfast/engine";
+import type { OwnPartition } from "@holdfast/engine";
 
-import { partitionCheckpoints } from "../../cluster/index.ts";
+import { partitionCheckpointUrl } from "../../cluster/index.ts";
 import { identityKeyPath } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 
@@ -18,7 +18,7 @@ const DIVIDED = [
 /** `own` has the values that the supervisor determines, such as the partition's directory. */
 export function partitionConfig(
   config: LoadedConfig,
-  { count, partition }: Placement,
+  { count, partition }: OwnPartition,
   own: Partial<Config>,
 ): LoadedConfig {
   const { values } = config;
@@ -33,7 +33,7 @@ export function partitionConfig(
       "identity.keyFile": values["identity.keyFile"] || identityKeyPath(values.data),
       "cluster.port": values["cluster.port"] && values["cluster.port"] + partition,
       "cluster.checkpoints":
-        values["cluster.checkpoints"] && partitionCheckpoints(values["cluster.checkpoints"], partition),
+        values["cluster.checkpoints"] && partitionCheckpointUrl(values["cluster.checkpoints"], partition),
       ...own,
     },
   };

@@ -7,29 +7,29 @@ import {
   type PartitionPeers,
   PeerServer,
   acceptForwardingLinks,
-  receiveForwarded,
+  serveForwardedRequests,
   routePeerRequests,
 } from "../../cluster/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import type { Listeners } from "./listeners.ts";
-import type { ApiHandlers } from "./serve-engine.ts";
+import type { HttpListeners } from "./listeners.ts";
+import type { ApiHttpHandlers } from "./serve-engine.ts";
 
-export type PartitionHost = {
+export type PartitionHostHooks = {
   /** Ends a phase of the shutdown. Resolves when the server's other partitions have also ended it, or after `ms`. */
   readonly waitForSiblings?: (ms: number) => Promise<void>;
   readonly peers: PartitionPeers;
   /** The epoch of this process if it has its own log. It is higher than that of every earlier process of the partition. */
   readonly epoch: number;
   /** Called when the listeners can adopt connections. */
-  readonly onListening: (listeners: Listeners) => void;
+  readonly onListening: (listeners: HttpListeners) => void;
   /** Called whenever this process learns who leads its partition. */
   readonly onLeader: (leader: PartitionLeader) => void;
   /** Set if the partitions have shared logs. */
-  readonly shared?: SharedLogHost | undefined;
+  readonly shared?: SharedLogServerInfo | undefined;
 };
 
 /** What a process on a shared log tells the other processes of its server. */
-export type SiblingNotice =
+export type SiblingProcessMessage =
   /** The address of this process. */
   | { readonly kind: "address"; readonly node: ClusterNode }
   /** Another server has named the leader of a partition. */
@@ -41,26 +41,26 @@ export type SiblingNotice =
   /** An operator has asked this server to hand over its partitions. */
   | { readonly kind: "rest" };
 
-export type SharedLogHost = {
+export type SharedLogServerInfo = {
   /** The name of the server, which all of its processes use. */
   readonly name: string;
   /** The addresses of the server's processes, by partition. */
   readonly siblings: ReadonlyMap<number, ClusterNode>;
-  readonly tell: (notice: SiblingNotice) => void;
+  readonly tell: (notice: SiblingProcessMessage) => void;
   readonly onRest: (listener: () => void) => void;
 };
 
 /** Opens the port and the socket on which a partition that has its own log serves the other processes of this machine. */
-export async function servePeers(
-  { peers, epoch, onLeader }: PartitionHost,
-  handlers: ApiHandlers,
+export async function servePartitionPeers(
+  { peers, epoch, onLeader }: PartitionHostHooks,
+  handlers: ApiHttpHandlers,
   onInternalError: (error: unknown) => void,
   opened: AsyncDisposableStack,
 ): Promise<void> {
   const host = "127.0.0.1";
   const { partition } = peers.placement;
   const upgrades = peers.upgrades(acceptForwardingLinks(() => handlers.ingress, onInternalError, partition));
-  const forwarded = receiveForwarded((source) => handlers[source], onInternalError, partition);
+  const forwarded = serveForwardedRequests((source) => handlers[source], onInternalError, partition);
   const server = await PeerServer.listen(
     { host, port: 0, secret: peers.secret },
     routePeerRequests(forwarded, peers.requests(forwarded)),
@@ -84,7 +84,10 @@ const REQUESTS_MS = 2_000;
 const EVENTS_MS = 1_000;
 
 /** Call this after the listeners have closed. Longer steps get their time when the engine closes. */
-export async function drainWithSiblings(host: PartitionHost, engine: () => Engine): Promise<void> {
+export async function drainWithOtherPartitions(
+  host: PartitionHostHooks,
+  engine: () => Engine,
+): Promise<void> {
   await host.waitForSiblings?.(REQUESTS_MS);
   // A follower has no links and no attempts.
   if (engine().links !== undefined) await engine().drain(EVENTS_MS);

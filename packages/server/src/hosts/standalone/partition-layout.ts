@@ -7,13 +7,13 @@ import { isDeepStrictEqual } from "node:util";
 import { evenLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import {
-  createLayout,
+  createPartitionLayout,
   partitionDirectories,
-  readLayout,
-  requireLayoutFile,
+  readLayoutFile,
+  requirePartitionLayoutFile,
   requirePartitionData,
   writePlaceholderStore,
-  type StoredLayout,
+  type LayoutFileData,
 } from "@holdfast/storage/data-directory";
 
 import { configError } from "../../base/index.ts";
@@ -22,29 +22,29 @@ import type { LoadedConfig } from "./config.ts";
 /** Returns true if the settings or the data directory call for several partitions. */
 export function hasPartitions({ values }: LoadedConfig): boolean {
   return (
-    values["partitions.count"] > 1 || (values["log.url"] === "" && readLayout(values.data) !== undefined)
+    values["partitions.count"] > 1 || (values["log.url"] === "" && readLayoutFile(values.data) !== undefined)
   );
 }
 
 /** The caller must hold the directory's lock. A setting that has its default accepts any stored value. */
-export function openPartitionLayout(config: LoadedConfig): StoredLayout {
+export function openPartitionLayout(config: LoadedConfig): LayoutFileData {
   const { data } = config.values;
-  requireLayoutFile(data);
+  requirePartitionLayoutFile(data);
   const layout = configuredLayout(config);
   for (const path of partitionDirectories(data, layout)) requirePartitionData(path);
   if (!existsSync(join(data, "checkpoint.db"))) writePlaceholderStore(data);
   return layout;
 }
 
-export function configuredLayout({ values, sources }: LoadedConfig): StoredLayout {
+export function configuredLayout({ values, sources }: LoadedConfig): LayoutFileData {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
-  const stored = readLayout(data);
+  const stored = readLayoutFile(data);
   if (stored === undefined) {
     if (["log", "checkpoint.db"].some((name) => existsSync(join(data, name))))
       throw layoutMismatchError(data, "1 partition", `${count}`);
     const layout = { ...evenLayout(count, pinned), generation: 1 };
-    createLayout(data, layout);
+    createPartitionLayout(data, layout);
     return layout;
   }
   if (sources["partitions.count"] !== "default" && stored.count !== count)

@@ -2,13 +2,13 @@
 
 import { formatDuration } from "@holdfast/protocol";
 
-import { type MetricSample, sample, type ServerProblem } from "../../base/index.ts";
-import type { Engine, LinkState } from "../../runtime/index.ts";
+import { type MetricSample, toSample, type ServerProblem } from "../../base/index.ts";
+import type { Engine, PartitionLinkState } from "../../runtime/index.ts";
 
 /** An outbox is stuck if its oldest message has waited this long, in ms. A restart or failover takes less time. */
 const STUCK_MS = 30_000;
 
-export function linkProblems(engine: Engine): readonly ServerProblem[] {
+export function partitionLinkProblems(engine: Engine): readonly ServerProblem[] {
   const from = engine.tables.partitions.placement?.partition;
   return (engine.links?.outboxes() ?? []).flatMap((outbox): ServerProblem[] => {
     const { to: partition, hasDiverged } = outbox;
@@ -27,13 +27,13 @@ export function linkProblems(engine: Engine): readonly ServerProblem[] {
   });
 }
 
-export function measureLinks(engine: Engine): readonly MetricSample[] {
+export function linkMetrics(engine: Engine): readonly MetricSample[] {
   return (engine.links?.outboxes() ?? []).flatMap((outbox) => [
-    sample("holdfast_partition_outbox_messages", outbox.messages, String(outbox.to)),
-    sample("holdfast_partition_outbox_oldest_seconds", waitOf(engine, outbox) / 1_000, String(outbox.to)),
+    toSample("holdfast_partition_outbox_messages", outbox.messages, String(outbox.to)),
+    toSample("holdfast_partition_outbox_oldest_seconds", waitOf(engine, outbox) / 1_000, String(outbox.to)),
   ]);
 }
 
-function waitOf(engine: Engine, { oldestSentAt }: LinkState): number {
+function waitOf(engine: Engine, { oldestSentAt }: PartitionLinkState): number {
   return oldestSentAt === 0 ? 0 : Math.max(0, engine.now() - oldestSentAt);
 }

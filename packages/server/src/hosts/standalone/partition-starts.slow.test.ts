@@ -8,8 +8,8 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { defaultCallLimits } from "../../ingress/ingress-settings.ts";
 import { consumerConfig } from "../../ingress/kafka/properties.ts";
-import { KafkaDelivery } from "../../ingress/kafka/record-delivery.ts";
-import { subscriptionRemoval } from "../../ingress/kafka/stored-documents.ts";
+import { KafkaDispatcher } from "../../ingress/kafka/record-delivery.ts";
+import { subscriptionRemovalChanges } from "../../ingress/kafka/stored-documents.ts";
 import { listDocuments } from "../../runtime/engine/documents.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
@@ -111,7 +111,7 @@ it("delivers Kafka records in order, with back-pressure, and records conflicts",
   const subscribe = (name: string, sink: string, consumption) => {
     const subscription = { id: `sub_${name}`, topic: "t", service: name, handler: sink };
     const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
-    const delivery = new KafkaDelivery(
+    const delivery = new KafkaDispatcher(
       { ...parts, onFailure: (one) => failures.push(one) },
       { ...consumerConfig({}), ...consumption },
     );
@@ -154,7 +154,7 @@ it("does not let an invalid Kafka record take the key of a workflow in another p
   const failures = [];
   const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
   const parts = { engine: servers[0].engine, limits: defaultCallLimits, subscription };
-  const delivery = new KafkaDelivery(
+  const delivery = new KafkaDispatcher(
     { ...parts, onFailure: (one) => failures.push(one) },
     consumerConfig({}),
   );
@@ -180,12 +180,15 @@ it("discards a conflict that arrives after its subscription was deleted", async 
   const { engine } = servers[0];
   const subscription = { id: "sub_1", topic: "t", service: "order", handler: "run" };
   const parts = { engine, limits: defaultCallLimits, subscription, onFailure: () => {} };
-  const delivery = new KafkaDelivery(parts, consumerConfig({}));
+  const delivery = new KafkaDispatcher(parts, consumerConfig({}));
   const record = { partition: 0, timestamp: 0n, key: Buffer.from(keyIn(1)), value: Buffer.from("1") };
   await stop(1);
   for (const offset of [0n, 1n])
     await delivery.deliver("topic", { ...record, offset, headers: [] }, t.signal, {});
-  await engine.propose({ kind: "keep-documents" }, subscriptionRemoval(engine.tables, subscription.id));
+  await engine.propose(
+    { kind: "keep-documents" },
+    subscriptionRemovalChanges(engine.tables, subscription.id),
+  );
   const { received } = engine.tables.partitions.link(1);
   await start(1);
   await until(() => engine.tables.partitions.link(1).received > received);

@@ -5,18 +5,18 @@ import { it } from "node:test";
 import { evenLayout } from "@holdfast/engine";
 import { service } from "@holdfast/sdk";
 import { isDirectoryMoved } from "@holdfast/storage/backup";
-import { createLayout } from "@holdfast/storage/data-directory";
+import { createPartitionLayout } from "@holdfast/storage/data-directory";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { copyToShared } from "./partitioned-copy.ts";
-import { COPY_COMPLETE_NAME } from "./shared-log-setup.ts";
+import { LOG_COPY_COMPLETE_KEY } from "./shared-log-setup.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 it("completes a copy into a shared log that crashed before or after any request", async (t) => {
   using folder = new TemporaryDirectory();
   const source = folder.file("source");
-  createLayout(source, { ...evenLayout(2), generation: 1 });
+  createPartitionLayout(source, { ...evenLayout(2), generation: 1 });
   const served = await servePartitions(t, [service("mail", { send: async () => "sent" })], {
     data: source,
     "partitions.count": 2,
@@ -45,7 +45,11 @@ it("completes a copy into a shared log that crashed before or after any request"
     hasCrashed = remaining < 0;
     if (hasCrashed) await assert.doesNotReject(copyToShared(options()), `step ${step}`);
     assert.deepEqual(
-      [isDirectoryMoved(directory), base.values.has(COPY_COMPLETE_NAME), logs.map(({ files }) => files.size)],
+      [
+        isDirectoryMoved(directory),
+        base.values.has(LOG_COPY_COMPLETE_KEY),
+        logs.map(({ files }) => files.size),
+      ],
       [true, true, [1, 1]],
     );
     rmSync(directory, { recursive: true });

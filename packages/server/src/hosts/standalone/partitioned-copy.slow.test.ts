@@ -6,10 +6,10 @@ import { join } from "node:path";
 import { it } from "node:test";
 
 import { evenLayout } from "@holdfast/engine";
-import { SHARED_LOG_EDITION } from "@holdfast/engine/versions";
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
 import { object } from "@holdfast/sdk";
-import { isDirectoryMoved, markDirectoryMoved, replaceStore } from "@holdfast/storage/backup";
-import { createLayout, partitionDirectory } from "@holdfast/storage/data-directory";
+import { isDirectoryMoved, markDirectoryMoved, restoreStore } from "@holdfast/storage/backup";
+import { createPartitionLayout, partitionDirectory } from "@holdfast/storage/data-directory";
 import { SharedLog } from "@holdfast/storage/shared";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
@@ -17,7 +17,7 @@ import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/m
 import { copyLogToDirectory } from "./log-copy.ts";
 import { copyToDirectory, copyToShared } from "./partitioned-copy.ts";
 import { openMainLog } from "./shared-log-backend.ts";
-import { SHARED_GENERATION } from "./shared-log-setup.ts";
+import { SHARED_LOG_DIR_GENERATION } from "./shared-log-setup.ts";
 import { servePartitions } from "./testing/partitions.ts";
 
 const counter = object("counter", {
@@ -50,7 +50,7 @@ async function prepare(t) {
   const folder = new TemporaryDirectory();
   t.after(() => folder[Symbol.dispose]());
   const source = folder.file("source");
-  createLayout(source, { ...evenLayout(2), generation: 1 });
+  createPartitionLayout(source, { ...evenLayout(2), generation: 1 });
   await increment(t, source);
   const [base, logs] = [new EntryMemory(), [new EntryMemory(), new EntryMemory()]];
   const open = async (_url: string, partition?: number) => new MemoryEntryStore(logs[partition] ?? base);
@@ -58,7 +58,7 @@ async function prepare(t) {
   const openLogs = () =>
     Promise.all(
       logs.map((log) =>
-        SharedLog.open({ store: new MemoryEntryStore(log), writer: "server", edition: SHARED_LOG_EDITION }),
+        SharedLog.open({ store: new MemoryEntryStore(log), writer: "server", edition: SHARED_LOG_VERSION }),
       ),
     );
   const lead = async (): Promise<void> => {
@@ -130,9 +130,9 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   await lead();
   const server = folder.file("server");
   for (const [partition, log] of logs.entries()) {
-    const path = partitionDirectory(server, SHARED_GENERATION, partition);
+    const path = partitionDirectory(server, SHARED_LOG_DIR_GENERATION, partition);
     mkdirSync(path, { recursive: true });
-    await replaceStore(new MemoryEntryStore(log).files.read([...log.files.keys()][0]), path);
+    await restoreStore(new MemoryEntryStore(log).files.read([...log.files.keys()][0]), path);
   }
   // With `cluster.checkpoints`, the backend has no checkpoints.
   logs[1].files.clear();
@@ -184,7 +184,7 @@ it("repeats a copy that was interrupted after it had created the local log", asy
   await copyToShared(options(source));
   await lead();
   const back = folder.file("back");
-  createLayout(back, { ...evenLayout(2), generation: 1 });
+  createPartitionLayout(back, { ...evenLayout(2), generation: 1 });
   for (const partition of [0, 1]) {
     const directory = partitionDirectory(back, 1, partition);
     rmSync(directory, { recursive: true });

@@ -8,27 +8,27 @@ import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 
 import type { PartitionLayout } from "@holdfast/engine";
-import { redactAddress } from "@holdfast/protocol";
+import { redactUrl } from "@holdfast/protocol";
 import {
   clearMovedMarker,
   isDirectoryMoved,
   markDirectoryMoved,
-  requireNotMoved,
+  requireDirectoryNotMoved,
 } from "@holdfast/storage/backup";
 import {
   partitionDirectories,
   partitionDirectory,
-  readLayout,
-  writeLayout,
-  type StoredLayout,
+  readLayoutFile,
+  writeLayoutFile,
+  type LayoutFileData,
 } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 import {
-  type EntryStore,
+  type SharedLogStore,
   newPartitionMarkerId,
-  type PartitionMarker,
+  type PartitionLayoutMarker,
   putPartitionMarker,
-  readPartitionMarker,
+  readLogPartitionMarker,
 } from "@holdfast/storage/shared";
 
 import { identityKeyPath } from "../../runtime/index.ts";
@@ -40,12 +40,12 @@ import {
   type Copied,
   type CopyOptions,
 } from "./log-copy.ts";
-import { openEntryStore, wrapBackendErrors } from "./shared-log-backend.ts";
+import { openSharedLog, wrapBackendErrors } from "./shared-log-backend.ts";
 import {
-  COPY_COMPLETE_NAME,
+  LOG_COPY_COMPLETE_KEY,
   IDENTITY_KEY_NAME,
   requirePartitionLogs,
-  SHARED_GENERATION,
+  SHARED_LOG_DIR_GENERATION,
 } from "./shared-log-setup.ts";
 
 export type { Copied, CopyOptions };
@@ -63,11 +63,11 @@ const GENERATION = 1;
  * and with `config-invalid` if a log already exists at the address.
  */
 export async function copyToShared(options: CopyOptions): Promise<Copied> {
-  const { directory, url, open = openEntryStore } = options;
-  if (readLayout(directory) === undefined) return await copyLogToShared(options);
+  const { directory, url, open = openSharedLog } = options;
+  if (readLayoutFile(directory) === undefined) return await copyLogToShared(options);
   await using opened = new AsyncDisposableStack();
   opened.adopt(await lockDirectory(directory), (lock) => lock.release());
-  const { generation, ...layout } = readLayout(directory) as StoredLayout;
+  const { generation, ...layout } = readLayoutFile(directory) as LayoutFileData;
   const base = opened.adopt(wrapBackendErrors(await open(url)), (entries) => entries.close());
   const sources = Array.from({ length: layout.count }, (_, partition) => ({
     directory: partitionDirectory(directory, generation, partition),
@@ -77,17 +77,17 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
   // The directory is marked only when all partitions have arrived, so a copy that finds the mark has only to finish.
   if (
     !isDirectoryMoved(directory) ||
-    !isClaimed(join(directory, EXPORT_FILE), await readPartitionMarker(base))
+    !isClaimed(join(directory, EXPORT_FILE), await readLogPartitionMarker(base))
   ) {
-    requireNotMoved(directory);
+    requireDirectoryNotMoved(directory);
     const copyId = await claimAddress(base, directory, layout);
     for (const source of sources) copies.push(await copyLogToShared({ ...options, ...source, copyId }));
     await requirePartitionLogs(base, options, layout.count);
     const key = identityKeyPath(directory);
     if (existsSync(key)) await base.agree(IDENTITY_KEY_NAME, readFileSync(key));
   }
-  for (const each of [{ directory }, ...sources]) markDirectoryMoved(each.directory, redactAddress(url));
-  await base.agree(COPY_COMPLETE_NAME, Buffer.from("yes"));
+  for (const each of [{ directory }, ...sources]) markDirectoryMoved(each.directory, redactUrl(url));
+  await base.agree(LOG_COPY_COMPLETE_KEY, Buffer.from("yes"));
   rmSync(join(directory, EXPORT_FILE));
   return sumOf(copies, layout.count);
 }
@@ -96,7 +96,11 @@ export async function copyToShared(options: CopyOptions): Promise<Copied> {
  * Returns the ID of the new shared log, or of the one that an interrupted copy of this directory has left incomplete. The ID
  * is recorded in the directory before the backend can store it, so a repeated copy always recognizes its own marker.
  */
-async function claimAddress(base: EntryStore, directory: string, layout: PartitionLayout): Promise<string> {
+async function claimAddress(
+  base: SharedLogStore,
+  directory: string,
+  layout: PartitionLayout,
+): Promise<string> {
   const path = join(directory, EXPORT_FILE);
   const record = (id: string): string => {
     appendFileSync(path, `\n${id}`, FILE);
@@ -104,14 +108,14 @@ async function claimAddress(base: EntryStore, directory: string, layout: Partiti
     return id;
   };
   const marker =
-    (await readPartitionMarker(base)) ??
+    (await readLogPartitionMarker(base)) ??
     (await putPartitionMarker(base, layout, true, record(newPartitionMarkerId()))) ??
-    (await readPartitionMarker(base));
+    (await readLogPartitionMarker(base));
   if (
     marker?.isCopy !== true ||
     !claimsIn(path).includes(marker.id) ||
     !isDeepStrictEqual(marker.layout, layout) ||
-    (await base.recall(COPY_COMPLETE_NAME)) !== undefined
+    (await base.recall(LOG_COPY_COMPLETE_KEY)) !== undefined
   )
     throw logExistsError();
   return record(marker.id);
@@ -124,12 +128,12 @@ async function claimAddress(base: EntryStore, directory: string, layout: Partiti
 export async function copyToDirectory(options: CopyOptions): Promise<Copied> {
   await using opened = new AsyncDisposableStack();
   const base = opened.adopt(
-    wrapBackendErrors(await (options.open ?? openEntryStore)(options.url)),
+    wrapBackendErrors(await (options.open ?? openSharedLog)(options.url)),
     (entries) => entries.close(),
   );
-  const marker = await readPartitionMarker(base);
+  const marker = await readLogPartitionMarker(base);
   if (marker === undefined) return await copyLogToDirectory(options);
-  if (marker.isCopy && (await base.recall(COPY_COMPLETE_NAME)) === undefined)
+  if (marker.isCopy && (await base.recall(LOG_COPY_COMPLETE_KEY)) === undefined)
     throw invalidLogCopy(
       "The copy into this shared log is incomplete",
       "Use the directory from which it was copied.",
@@ -142,18 +146,18 @@ export async function copyToDirectory(options: CopyOptions): Promise<Copied> {
 
 async function copyPartitions(
   options: CopyOptions,
-  base: EntryStore,
-  marker: PartitionMarker,
+  base: SharedLogStore,
+  marker: PartitionLayoutMarker,
 ): Promise<Copied> {
   const { directory, url } = options;
   const { layout } = marker;
   // A stopped server's replicas are reused, so that the copy needs no shared checkpoint.
-  const generation = existsSync(partitionDirectory(directory, SHARED_GENERATION, 0))
-    ? SHARED_GENERATION
+  const generation = existsSync(partitionDirectory(directory, SHARED_LOG_DIR_GENERATION, 0))
+    ? SHARED_LOG_DIR_GENERATION
     : GENERATION;
   const paths = partitionDirectories(directory, { ...layout, generation });
   const hasData =
-    readLayout(directory) !== undefined ||
+    readLayoutFile(directory) !== undefined ||
     [
       join(directory, "log"),
       join(directory, "checkpoint.db"),
@@ -163,7 +167,7 @@ async function copyPartitions(
   if (hasData && !isClaimed(join(directory, IMPORT_FILE), marker))
     throw invalidLogCopy(`${directory} already contains data`, "Choose an empty directory.");
   writeFileSync(join(directory, IMPORT_FILE), marker.id, FILE);
-  markDirectoryMoved(directory, redactAddress(url));
+  markDirectoryMoved(directory, redactUrl(url));
   const remaining = [...paths.entries()].filter(
     ([, path]) => !existsSync(join(path, "log")) || isDirectoryMoved(path),
   );
@@ -195,7 +199,7 @@ async function copyPartitions(
   });
   const key = await base.recall(IDENTITY_KEY_NAME);
   if (key !== undefined) writeFileSync(identityKeyPath(directory), key, FILE);
-  writeLayout(directory, { ...layout, generation });
+  writeLayoutFile(directory, { ...layout, generation });
   clearMovedMarker(directory);
   rmSync(join(directory, IMPORT_FILE));
   return sumOf(copies, layout.count);
@@ -206,7 +210,7 @@ function claimsIn(path: string): readonly string[] {
 }
 
 /** Returns true if the most recent attempt used the log with this marker. */
-function isClaimed(path: string, marker: PartitionMarker | undefined): boolean {
+function isClaimed(path: string, marker: PartitionLayoutMarker | undefined): boolean {
   return marker !== undefined && claimsIn(path).at(-1) === marker.id;
 }
 

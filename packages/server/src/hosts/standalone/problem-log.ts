@@ -1,17 +1,17 @@
 /** Logs each server problem once when it starts and once when it is resolved. */
 
-import { problemKey } from "../../admin/index.ts";
+import { serverProblemKey } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
 
 const INTERVAL_MS = 1_000;
 
 type ProblemListener = (problem: ServerProblem, lastedMs: number | undefined) => void;
 
-export class ProblemLog {
+export class ServerProblemLog {
   readonly #find: () => readonly ServerProblem[];
   readonly #notify: ProblemListener;
   readonly #timer: NodeJS.Timeout;
-  /** The problems found by the last check and when each was first seen, keyed by `problemKey`. */
+  /** The problems found by the last check and when each was first seen, keyed by `serverProblemKey`. */
   readonly #known = new Map<string, { readonly problem: ServerProblem; readonly since: number }>();
 
   /** `notify` is called when a problem starts, and again with its duration when it is resolved. */
@@ -23,7 +23,7 @@ export class ProblemLog {
 
   poll(): void {
     const now = performance.now();
-    const found = new Map(this.#find().map((problem) => [problemKey(problem), problem]));
+    const found = new Map(this.#find().map((problem) => [serverProblemKey(problem), problem]));
     for (const [identity, problem] of found) {
       const since = this.#known.get(identity)?.since;
       if (since === undefined) this.#notify(problem, undefined);

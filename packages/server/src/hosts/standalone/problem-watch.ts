@@ -1,66 +1,66 @@
 /** Collects all problems of a server and its environment. The health endpoint, the log and the metrics report them. */
 
-import { formatBytes, type DataUsage } from "@holdfast/protocol";
+import { formatBytes, type StorageUsage } from "@holdfast/protocol";
 
 import {
-  type ClusterAccess,
+  type ClusterAdmin,
   serverProblems,
-  type VersionWatch,
+  type InvocationUpgrader,
   webhookQueueProblems,
 } from "../../admin/index.ts";
 import type { ServerLog, ServerProblem } from "../../base/index.ts";
-import type { Kafka, Outbox, WebhookQueue } from "../../ingress/index.ts";
+import type { KafkaIngress, Outbox, WebhookQueue } from "../../ingress/index.ts";
 import type { Alerts } from "../../monitoring/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import type { Config } from "./config.ts";
 import { DiskWatch } from "./disk-watch.ts";
-import { logProblem } from "./lifecycle-logging.ts";
-import type { Listeners } from "./listeners.ts";
-import { linkProblems } from "./partition-link-health.ts";
-import { ProblemLog } from "./problem-log.ts";
+import { logServerProblem } from "./lifecycle-logging.ts";
+import type { HttpListeners } from "./listeners.ts";
+import { partitionLinkProblems } from "./partition-link-health.ts";
+import { ServerProblemLog } from "./problem-log.ts";
 import type { ServerBackups } from "./server-backups.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 /** The interval between reconnection checks for unreachable handlers. */
 const POLL_MS = 5_000;
 
-export type ProblemWatchDeps = {
+export type ServerProblemWatchDeps = {
   readonly values: Config;
   readonly log: ServerLog;
   readonly engine: Engine;
-  readonly listeners: Listeners;
+  readonly listeners: HttpListeners;
   readonly tls: ListenerTls;
   readonly backups: ServerBackups;
   readonly outbox: Outbox | undefined;
-  readonly kafka: Kafka;
+  readonly kafka: KafkaIngress;
   readonly webhookQueue: WebhookQueue;
-  readonly versions: VersionWatch;
+  readonly versions: InvocationUpgrader;
   readonly alerts: Alerts;
-  readonly cluster: ClusterAccess | undefined;
+  readonly cluster: ClusterAdmin | undefined;
 };
 
-export type ProblemWatch = {
+export type ServerProblemWatch = {
   readonly problems: () => readonly ServerProblem[];
   readonly disk: () => DiskWatch["use"];
 };
 
 /** Watches for problems until `opened` is disposed. */
-export async function watchProblems(
-  deps: ProblemWatchDeps,
+export async function watchServerProblems(
+  deps: ServerProblemWatchDeps,
   opened: AsyncDisposableStack,
-): Promise<ProblemWatch> {
+): Promise<ServerProblemWatch> {
   const { engine, listeners, tls, webhookQueue, values, log } = deps;
   const disk = await DiskWatch.start(values.data);
   opened.defer(() => disk.close());
   // Every component that can report problems is listed here.
   const problems = (): readonly ServerProblem[] => [
     ...serverProblems(engine, tls.certificates),
-    ...linkProblems(engine),
+    ...partitionLinkProblems(engine),
     ...deps.versions.problems(),
     ...disk.problems(),
     ...diskBudgetProblem(engine.diskBudget.usage, values["retention.diskBudgetBytes"]),
     ...listeners.all.flatMap(({ server }) => connectionLimitProblem(server.use)),
-    ...waitingCallersProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
+    ...waitingCallerLimitProblem(engine.health().waitingCallers, values["ingress.waitingCallsMax"]),
     ...deps.backups.problems(),
     ...(deps.outbox?.problems() ?? []),
     ...deps.kafka.problems(),
@@ -68,7 +68,9 @@ export async function watchProblems(
     ...deps.alerts.problems(),
     ...(deps.cluster?.problems() ?? []),
   ];
-  const problemLog = new ProblemLog(problems, (problem, lastedMs) => logProblem(log, problem, lastedMs));
+  const problemLog = new ServerProblemLog(problems, (problem, lastedMs) =>
+    logServerProblem(log, problem, lastedMs),
+  );
   opened.defer(() => problemLog.close());
   const probes = setInterval(() => engine.probeDeployments(), POLL_MS).unref();
   opened.defer(() => clearInterval(probes));
@@ -93,7 +95,7 @@ export function connectionLimitProblem(usage: ConnectionUsage): readonly ServerP
   return [{ code: `${source}-connections-nearly-used`, message }];
 }
 
-export function waitingCallersProblem(waiting: number, max: number): readonly ServerProblem[] {
+export function waitingCallerLimitProblem(waiting: number, max: number): readonly ServerProblem[] {
   if (waiting < max * NEARLY) return [];
   const message =
     `${waiting} callers are waiting for results. Calls beyond ${max} are rejected: increase ingress.waitingCallsMax, or start ` +
@@ -101,7 +103,7 @@ export function waitingCallersProblem(waiting: number, max: number): readonly Se
   return [{ code: "waiting-callers-nearly-used", message }];
 }
 
-export function diskBudgetProblem(usage: DataUsage, budgetBytes: number): readonly ServerProblem[] {
+export function diskBudgetProblem(usage: StorageUsage, budgetBytes: number): readonly ServerProblem[] {
   const { invocationBytes, stateBytes, listBytes, streamBytes, eventBytes, protectedBytes } = usage;
   const total = invocationBytes + stateBytes + listBytes + streamBytes + eventBytes;
   if (budgetBytes === 0 || total < budgetBytes * NEARLY) return [];

@@ -30,7 +30,7 @@ const TRANSLATIONS = new Map<string, Translation>([
   ["RESTATE_EXPERIMENTAL_ENABLE_PROTOCOL_V7", newestProtocol],
 ]);
 
-export type RestateEnvironment = {
+export type ParsedRestateEnvVars = {
   readonly found: ReadonlyArray<readonly [name: string, key: SettingKey, text: string]>;
   /** The names of the variables that have no equivalent. */
   readonly ignored: readonly string[];
@@ -38,7 +38,7 @@ export type RestateEnvironment = {
 
 export function readRestateEnvironment(
   environment: Readonly<Record<string, string | undefined>>,
-): RestateEnvironment {
+): ParsedRestateEnvVars {
   const found: Array<readonly [string, SettingKey, string]> = [];
   const ignored: string[] = [];
   for (const [name, text] of Object.entries(environment)) {

@@ -6,7 +6,7 @@ import { keepProcessAlive, type LogLine, type ServerLog } from "../../base/index
 import type { Authenticate } from "../../ingress/index.ts";
 import type { Engine, WasCodeReplaced } from "../../runtime/index.ts";
 import type { LoadedConfig } from "./config.ts";
-import type { PartitionHost } from "./partition-host.ts";
+import type { PartitionHostHooks } from "./partition-host.ts";
 
 export type ServerOptions = {
   readonly config: LoadedConfig;
@@ -18,7 +18,7 @@ export type ServerOptions = {
    */
   readonly hadOtherCode?: WasCodeReplaced;
   /** Set in the processes that a supervisor starts. @internal */
-  readonly partition?: PartitionHost;
+  readonly partition?: PartitionHostHooks;
   /** Called after the engine's failure has been logged. The default is to exit with status 70. */
   readonly onFailed?: (reason: Error) => void;
   /**
@@ -53,7 +53,7 @@ export type RunningServer = {
 };
 
 /** Shuts down a server. `running` holds all of its open resources. */
-export async function closeServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
+export async function shutDownServer(log: ServerLog, running: AsyncDisposableStack): Promise<void> {
   const message = "Stopping: waiting up to a second for in-flight requests, and flushing accepted work";
   log.write("info", "stopping", message);
   // Keep the process alive after the ports are closed. Without this call, it would exit before the last records are durable.
@@ -63,7 +63,7 @@ export async function closeServer(log: ServerLog, running: AsyncDisposableStack)
 }
 
 /** The results of the validation that runs before anything is opened. */
-export type PreparedServer = {
+export type StartupContext = {
   readonly config: LoadedConfig;
   readonly log: ServerLog;
   readonly authenticate: Authenticate | undefined;

@@ -2,25 +2,25 @@
 
 import { addAbortListener } from "node:events";
 
-import { HOUR, redactAddresses, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
+import { HOUR, redactUrlsInText, type ConfigEntryInfo, type VersionInfo } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import packageJson from "../../../package.json" with { type: "json" };
 import {
   type AdminSettings,
-  createAdmin,
+  createAdminApi,
   MetricsHistory,
-  longestQueuesOf,
-  measureWebhookQueue,
+  longestInboxes,
+  webhookQueueMetrics,
   readAdminTokens,
-  VersionWatch,
+  InvocationUpgrader,
 } from "../../admin/index.ts";
 import {
-  type AccessRules,
+  type OriginRules,
   allowedHosts,
   type HttpHandler,
   isLoopbackAddress,
-  type ProcessMeter,
+  type EventLoopLagMeter,
   type ServerLog,
   systemClock,
 } from "../../base/index.ts";
@@ -29,8 +29,8 @@ import {
   AdmissionControl,
   type Authenticate,
   createIngress,
-  followOutbox,
-  Kafka,
+  serveOutboxToPartitions,
+  KafkaIngress,
   Outbox,
   parseKafkaClusters,
   StreamReaders,
@@ -40,63 +40,63 @@ import {
 import {
   Alerts,
   DeadlockWatch,
-  type IncidentSources,
+  type IncidentWatchDeps,
   IncidentWatch,
   PartitionDetectors,
   readAlertReceivers,
 } from "../../monitoring/index.ts";
 import {
   type Engine,
-  PROTOCOL_VERSION_DEFAULT,
-  protocolVersions,
+  RESTATE_PROTOCOL_DEFAULT,
+  restateProtocolVersions,
   serveStreamProcedures,
   warnOfStoredSchedules,
 } from "../../runtime/index.ts";
 import { QueryPool } from "../../sql/index.ts";
-import { trustedBackends } from "./authentication-settings.ts";
-import { configuredLimits, type Config, type LoadedConfig, settingEntries } from "./config.ts";
-import { logOperator } from "./lifecycle-logging.ts";
-import type { Listeners } from "./listeners.ts";
+import { trustedPrincipalMatcher } from "./authentication-settings.ts";
+import { listLimitSettings, type Config, type LoadedConfig, settingEntries } from "./config.ts";
+import { logAdminAction } from "./lifecycle-logging.ts";
+import type { HttpListeners } from "./listeners.ts";
 import { serverWideConfig } from "./partition-config.ts";
-import { measureLinks } from "./partition-link-health.ts";
-import { watchProblems } from "./problem-watch.ts";
+import { linkMetrics } from "./partition-link-health.ts";
+import { watchServerProblems } from "./problem-watch.ts";
 import { ServerBackups } from "./server-backups.ts";
 import type { ListenerTls } from "./tls-settings.ts";
 
 export type ServeEngineDeps = {
   readonly config: LoadedConfig;
   readonly store: CheckpointStore;
-  readonly listeners: Listeners;
+  readonly listeners: HttpListeners;
   readonly tls: ListenerTls;
   readonly log: ServerLog;
   readonly authenticate: Authenticate | undefined;
-  readonly processMeter: ProcessMeter;
+  readonly processMeter: EventLoopLagMeter;
   /** Set if the engine is one partition of several. */
   readonly peers?: PartitionPeers | undefined;
 } & Pick<AdminSettings, "cluster">;
 
 type AdminApiDeps = Omit<ServeEngineDeps, "authenticate"> & {
   readonly outbox: Outbox | undefined;
-  readonly kafka: Kafka;
-  readonly versions: VersionWatch;
+  readonly kafka: KafkaIngress;
+  readonly versions: InvocationUpgrader;
   readonly webhookQueue: WebhookQueue;
   readonly streamReaders?: StreamReaders;
 };
 
-export type ApiHandlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
+export type ApiHttpHandlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 
 /** Creates the ingress and admin handlers. Disposing `opened` closes all of their resources. */
-export async function serveEngine(
+export async function createApiHandlers(
   engine: Engine,
   parts: ServeEngineDeps,
   opened: AsyncDisposableStack,
-): Promise<ApiHandlers> {
+): Promise<ApiHttpHandlers> {
   const { config, listeners, log, authenticate, peers } = parts;
   if (peers !== undefined && engine.links !== undefined)
     engine.partitions = opened.use(peers.lead(engine.links, log.internalError)).calls;
   if (engine.partitions !== undefined) opened.use(new DeadlockWatch(engine, log.internalError));
   serveStreamProcedures(engine);
-  const versions = new VersionWatch(engine, {
+  const versions = new InvocationUpgrader(engine, {
     listedBy: "holdfast deployments unserved",
     onInternalError: log.internalError,
   });
@@ -104,7 +104,7 @@ export async function serveEngine(
   opened.use(warnOfStoredSchedules(engine, log.warn));
   const outbox = await outboxOf(engine, parts, opened);
   opened.defer(() => outbox?.close());
-  const kafka = new Kafka(engine, {
+  const kafka = new KafkaIngress(engine, {
     clusters: parseKafkaClusters(config.values["kafka.clusters"]),
     limits: ingressSettings(config.values),
     onWarning: log.warn,
@@ -140,7 +140,7 @@ export async function serveEngine(
       admission,
       streamReaders,
       webhookQueue,
-      isBackend: trustedBackends(config.values),
+      isBackend: trustedPrincipalMatcher(config.values),
       partitions: forwardersOf(parts, "ingress"),
       hasLeader: (partition) => parts.peers?.watchOf(partition).lead !== undefined,
     },
@@ -174,12 +174,12 @@ export async function serveAdminApi(
     new Alerts(engine, { receivers, consoleUrl, clock: engine.clock, onInternalError: log.internalError }),
     (part) => part.close(),
   );
-  const watch = await watchProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
+  const watch = await watchServerProblems({ ...parts, engine, backups, alerts, cluster, values }, opened);
   const history = opened.adopt(
     new MetricsHistory(engine, {
       clock: systemClock,
       disk: watch.disk,
-      longestQueues: (most) => longestQueuesOf(engine, most),
+      longestQueues: (most) => longestInboxes(engine, most),
       onUnreadable: log.internalError,
     }),
     (part) => part.close(),
@@ -194,11 +194,11 @@ export async function serveAdminApi(
     onInternalError: log.internalError,
   });
 
-  return createAdmin(
+  return createAdminApi(
     engine,
     {
       ...adminSettings(engine, config, listeners.ingressUrl),
-      limits: configuredLimits(serverWideConfig(config)).filter(({ configKey }) => shows(configKey)),
+      limits: listLimitSettings(serverWideConfig(config)).filter(({ configKey }) => shows(configKey)),
       config: configEntries(serverWideConfig(config)).filter(({ key }) => shows(key)),
       forwarders: forwardersOf(parts, "admin"),
       budget,
@@ -211,8 +211,8 @@ export async function serveAdminApi(
       ...watch,
       versions,
       backup: () => backups.make(),
-      meters: [...metersOf(parts), backups, incidents ?? [], { measure: () => measureLinks(engine) }].flat(),
-      onAction: (action) => logOperator(log, action),
+      meters: [...metersOf(parts), backups, incidents ?? [], { measure: () => linkMetrics(engine) }].flat(),
+      onAction: (action) => logAdminAction(log, action),
       closing: listeners.closing,
       hourly: (run) => opened.adopt(startHourly(run), clearInterval),
       ...(cluster === undefined ? {} : { cluster }),
@@ -225,7 +225,7 @@ export async function serveAdminApi(
 function watchIncidents(
   engine: Engine,
   opened: AsyncDisposableStack,
-  sources: IncidentSources,
+  sources: IncidentWatchDeps,
 ): IncidentWatch | undefined {
   if (engine.partitions !== undefined) opened.use(new PartitionDetectors(engine, sources));
   if (!engine.tables.partitions.isCoordinator) return undefined;
@@ -235,13 +235,13 @@ function watchIncidents(
 /** Returns the handlers that forward a request to each partition, or undefined if there is only one. */
 function forwardersOf(
   { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServeEngineDeps, "authenticate">,
-  source: keyof ApiHandlers,
+  source: keyof ApiHttpHandlers,
 ): readonly HttpHandler[] | undefined {
   const name = `${source}.bodyBytesMax` as const;
   const limit = { bytesMax: values[name], name, budget };
   return peers?.forwarders({
     source,
-    rules: accessRules(values)[source],
+    rules: originRules(values)[source],
     closing,
     limit,
     onInternalError: log.internalError,
@@ -250,7 +250,7 @@ function forwardersOf(
 
 function metersOf(deps: AdminApiDeps) {
   const { listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhookQueue } = deps;
-  const webhooks = { measure: () => measureWebhookQueue(webhookQueue) };
+  const webhooks = { measure: () => webhookQueueMetrics(webhookQueue) };
   return [listeners, processMeter, outbox, kafka, versions, cluster, streamReaders, webhooks].filter(
     (part) => part !== undefined,
   );
@@ -264,7 +264,7 @@ async function outboxOf(
   const { "outbox.url": url, "outbox.table": table, "outbox.interval": intervalMs } = values;
   if (url === "") return undefined;
   if (engine.partitions !== undefined && !engine.tables.partitions.isCoordinator)
-    return void opened.use(followOutbox(engine, engine.partitions, log.internalError));
+    return void opened.use(serveOutboxToPartitions(engine, engine.partitions, log.internalError));
   const acceptsLargeIntegers = values["outbox.largeIntegers"] === "accept";
   const limits = { ...ingressSettings(values), acceptsLargeIntegers };
   const retentionMs = values["outbox.retention"];
@@ -280,7 +280,7 @@ function startHourly(run: () => Promise<void>): NodeJS.Timeout {
 }
 
 /** Returns the host and origin rules that apply before a client is authenticated. */
-export function accessRules(values: Config): { readonly ingress: AccessRules; readonly admin: AccessRules } {
+export function originRules(values: Config): { readonly ingress: OriginRules; readonly admin: OriginRules } {
   const host = values["ingress.host"];
   return {
     ingress: {
@@ -288,12 +288,12 @@ export function accessRules(values: Config): { readonly ingress: AccessRules; re
       refuseCrossSite: isLoopbackAddress(host),
       origins: values["ingress.corsOrigins"],
     },
-    admin: { hosts: adminHosts(values), refuseCrossSite: true, origins: [] },
+    admin: { hosts: allowedAdminHosts(values), refuseCrossSite: true, origins: [] },
   };
 }
 
 function ingressSettings(values: Config) {
-  const rules = accessRules(values).ingress;
+  const rules = originRules(values).ingress;
   return {
     bodyBytesMax: values["ingress.bodyBytesMax"],
     keyBytesMax: values["ingress.keyBytesMax"],
@@ -321,7 +321,7 @@ function queryHost(values: Config): QueryPool {
   });
 }
 
-export function adminHosts(values: Config): readonly string[] {
+export function allowedAdminHosts(values: Config): readonly string[] {
   return allowedHosts(values["admin.host"], values["admin.hosts"]);
 }
 
@@ -331,7 +331,7 @@ function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string)
     token: values["admin.token"] === "" ? undefined : values["admin.token"],
     tokens: readAdminTokens(values["admin.tokens"]),
     audit: { keptMs: values["audit.keptFor"], entriesMax: values["audit.entriesMax"] },
-    hosts: adminHosts(values),
+    hosts: allowedAdminHosts(values),
     bodyBytesMax: values["admin.bodyBytesMax"],
     keyBytesMax: values["ingress.keyBytesMax"],
     idempotencyKeyBytesMax: values["ingress.idempotencyKeyBytesMax"],
@@ -347,13 +347,13 @@ function adminSettings(engine: Engine, config: LoadedConfig, ingressUrl: string)
 
 export function versionInfo(
   ingressUrl: string,
-  restateVersionMax: number = PROTOCOL_VERSION_DEFAULT,
+  restateVersionMax: number = RESTATE_PROTOCOL_DEFAULT,
 ): VersionInfo {
   return {
     version: packageJson.version,
     runtime: `node/${process.versions.node}`,
     nativeWire: [1],
-    restateProtocol: protocolVersions(restateVersionMax),
+    restateProtocol: restateProtocolVersions(restateVersionMax),
     adminApi: 1,
     ingressUrl,
   };
@@ -362,7 +362,7 @@ export function versionInfo(
 function configEntries({ values, sources }: LoadedConfig): ConfigEntryInfo[] {
   return settingEntries().map(([key, setting]) => ({
     key,
-    value: setting.isSecret === true ? "(secret)" : redactAddresses(String(values[key])),
+    value: setting.isSecret === true ? "(secret)" : redactUrlsInText(String(values[key])),
     default: String(setting.default),
     ...(setting.type === "number" ? { unit: setting.unit } : {}),
     source: sources[key],

@@ -1,25 +1,25 @@
 /** Creates a server's backups, both for the admin API and on a schedule. */
 
-import { COORDINATOR } from "@holdfast/engine";
+import { COORDINATOR_ID } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { directoryOwner, type PackedBackup } from "@holdfast/storage/backup";
+import { dataDirectoryFingerprint, type PackedBackup } from "@holdfast/storage/backup";
 
 import {
-  type BackedUpPartition,
-  backUp,
-  type BackupState,
+  type PartitionBackupSource,
+  createEngineBackup,
+  type LastBackupStatus,
   openBackupLocation,
-  ownedBackups,
+  ownedBackupRegistry,
   PartitionBackups,
   type BackupOwnerEngine,
   ScheduledBackups,
 } from "../../admin/index.ts";
-import { type Clock, type MetricSample, sample, type ServerProblem } from "../../base/index.ts";
+import { type Clock, type MetricSample, toSample, type ServerProblem } from "../../base/index.ts";
 import { identityKeyPath } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 
 export class ServerBackups {
-  readonly #engine: BackedUpPartition;
+  readonly #engine: PartitionBackupSource;
   readonly #partitions: PartitionBackups | undefined;
   readonly #keyPath: string | undefined;
   readonly #values: Config;
@@ -30,14 +30,14 @@ export class ServerBackups {
 
   /** Throws `config-invalid` if the destination for scheduled backups is invalid. */
   constructor(
-    engine: BackedUpPartition & BackupOwnerEngine,
+    engine: PartitionBackupSource & BackupOwnerEngine,
     { values, sources }: LoadedConfig,
     clock: Clock,
     fencingId?: string,
   ) {
     this.#engine = engine;
     this.#values = values;
-    this.#getOwner = () => fencingId ?? directoryOwner(values.data);
+    this.#getOwner = () => fencingId ?? dataDirectoryFingerprint(values.data);
     const { partitions } = engine;
     this.#partitions = partitions && new PartitionBackups(engine, partitions, clock);
     // A key that is stored elsewhere is not part of the data directory, so it is not backed up. The supervisor sets the
@@ -46,7 +46,7 @@ export class ServerBackups {
     if (keyFile === "") this.#keyPath = identityKeyPath(values.data);
     else if (partitions !== undefined && sources["identity.keyFile"] === "default") this.#keyPath = keyFile;
     const { "backup.to": address, "backup.endpoint": endpoint, "backup.region": region } = values;
-    if (address === "" || (partitions?.placement.partition ?? COORDINATOR) !== COORDINATOR) return;
+    if (address === "" || (partitions?.placement.partition ?? COORDINATOR_ID) !== COORDINATOR_ID) return;
     const { signal } = this.#closing;
     const location = openBackupLocation(address, { endpoint, region, environment: process.env, signal });
     this.#scheduled = new ScheduledBackups({
@@ -55,7 +55,7 @@ export class ServerBackups {
       address,
       intervalMs: values["backup.interval"],
       keep: values["backup.keep"],
-      owned: ownedBackups(engine, this.#getOwner),
+      owned: ownedBackupRegistry(engine, this.#getOwner),
       make: () => this.make(),
     });
   }
@@ -71,7 +71,7 @@ export class ServerBackups {
     try {
       const installation = this.#getOwner();
       const options = { keyPath: this.#keyPath, rateMax: this.#values["backup.rateMax"], installation };
-      const backup = await (this.#partitions?.make(options) ?? backUp(this.#engine, options));
+      const backup = await (this.#partitions?.make(options) ?? createEngineBackup(this.#engine, options));
       const dispose = async (): Promise<void> => {
         await backup[Symbol.asyncDispose]();
         this.#isMaking = false;
@@ -84,13 +84,13 @@ export class ServerBackups {
   }
 
   /** The state of scheduled backups. Undefined if they are not configured. */
-  get state(): BackupState | undefined {
+  get state(): LastBackupStatus | undefined {
     return this.#scheduled?.state;
   }
 
   measure(): MetricSample[] {
     const lastAt = this.state?.lastAt;
-    return lastAt === undefined ? [] : [sample("holdfast_backup_time_seconds", lastAt / 1_000)];
+    return lastAt === undefined ? [] : [toSample("holdfast_backup_time_seconds", lastAt / 1_000)];
   }
 
   problems(): readonly ServerProblem[] {

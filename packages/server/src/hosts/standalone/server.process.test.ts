@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { test } from "node:test";
 
-import { ENDPOINT_FACTORY, type Servable } from "@holdfast/protocol";
+import { ENDPOINT_FACTORY_KEY, type Servable } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
@@ -47,8 +47,8 @@ test("a server whose port is in use releases the directory and closes the engine
 /** Simulates handlers from an SDK that does not know the engine's reserved names. */
 function endpointNamed(name: string): Servable {
   return {
-    [ENDPOINT_FACTORY]: (_definitions, host) => {
-      const endpoint = napper[ENDPOINT_FACTORY]([napper], host);
+    [ENDPOINT_FACTORY_KEY]: (_definitions, host) => {
+      const endpoint = napper[ENDPOINT_FACTORY_KEY]([napper], host);
       const services = endpoint.manifest.services.map((manifest) => ({ ...manifest, name }));
       return {
         manifest: { ...endpoint.manifest, services },

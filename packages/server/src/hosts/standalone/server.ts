@@ -6,38 +6,38 @@ import { type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { measureSyncLatency } from "@holdfast/storage/internals";
 
-import { inProcessFetch, readAdminTokens } from "../../admin/index.ts";
+import { inProcessAdminFetch, readAdminTokens } from "../../admin/index.ts";
 import {
   configError,
   isLoopbackAddress,
   type LogLevel,
   type LogLine,
   logTo,
-  ProcessMeter,
+  EventLoopLagMeter,
   ServerLog,
-  standardError,
+  stderrLogStream,
   systemClock,
   OVERFLOW_CONNECTIONS_MAX,
-  overflowConnections,
+  overflowConnectionsMax,
 } from "../../base/index.ts";
-import { checkOutbox, parseKafkaClusters, requireKafkaClient } from "../../ingress/index.ts";
+import { checkOutboxConfig, parseKafkaClusters, requireKafkaClient } from "../../ingress/index.ts";
 import { Engine } from "../../runtime/index.ts";
 import { createAuthentication } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 import { engineOptions } from "./engine-options.ts";
-import { logStarted } from "./lifecycle-logging.ts";
-import { Listeners } from "./listeners.ts";
+import { logServerStarted } from "./lifecycle-logging.ts";
+import { HttpListeners } from "./listeners.ts";
 import { requireSafeNode } from "./node-version.ts";
-import { drainWithSiblings, servePeers } from "./partition-host.ts";
+import { drainWithOtherPartitions, servePartitionPeers } from "./partition-host.ts";
 import {
-  closeServer,
-  type PreparedServer,
+  shutDownServer,
+  type StartupContext,
   type RunningServer,
   type ServerOptions,
 } from "./running-server.ts";
-import { adminHosts, serveEngine } from "./serve-engine.ts";
-import { openTls } from "./tls-settings.ts";
+import { allowedAdminHosts, createApiHandlers } from "./serve-engine.ts";
+import { loadTls } from "./tls-settings.ts";
 import { createSpanExporter } from "./tracing-settings.ts";
 
 const SERVER_OPTIONS: OptionNames<ServerOptions> = {
@@ -62,7 +62,7 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   }
   // Check the outbox address at startup. Otherwise a follower would notice an invalid address only when it becomes the
   // leader.
-  if (url !== "") await checkOutbox({ url, table });
+  if (url !== "") await checkOutboxConfig({ url, table });
   if (parseKafkaClusters(options.config.values["kafka.clusters"]).size > 0) await requireKafkaClient();
   return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
 }
@@ -74,7 +74,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
   // Resources are closed in reverse order, both on shutdown and if a later component fails to start.
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const tls = await openTls(values, opened);
+  const tls = await loadTls(values, opened);
   const spans = createSpanExporter(values, systemClock, log.warn);
   // The span exporter is closed after the data directory, so that releasing the directory does not wait for a trace
   // collector.
@@ -86,7 +86,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
   opened.defer(() => directory.close());
   for (const warning of measureSyncLatency({ dir: values.data }).warnings) log.warn(warning);
   const { partition } = options;
-  const listeners = await Listeners.open(values, tls, log.internalError, undefined, partition?.peers);
+  const listeners = await HttpListeners.open(values, tls, log.internalError, undefined, partition?.peers);
   const { ingress, admin } = listeners;
   opened.defer(() => listeners.close(0));
   partition?.onListening(listeners);
@@ -106,21 +106,21 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     await engine.close();
     directory.recordShutdown(engine.health());
   });
-  const processMeter = opened.adopt(new ProcessMeter(), (part) => part.close());
-  const handlers = await serveEngine(
+  const processMeter = opened.adopt(new EventLoopLagMeter(), (part) => part.close());
+  const handlers = await createApiHandlers(
     engine,
     { config, store, listeners, tls, log, authenticate, processMeter, peers: partition?.peers },
     opened,
   );
-  if (partition !== undefined) await servePeers(partition, handlers, log.internalError, opened);
+  if (partition !== undefined) await servePartitionPeers(partition, handlers, log.internalError, opened);
   ingress.gate.open(handlers.ingress);
   admin.gate.open(handlers.admin);
-  if (partition !== undefined) opened.defer(() => drainWithSiblings(partition, () => engine));
+  if (partition !== undefined) opened.defer(() => drainWithOtherPartitions(partition, () => engine));
   // Close the listeners before the engine, so that in-flight requests get a response.
   opened.defer(() => listeners.close());
   const running = opened.move();
   const where = { ingressUrl: ingress.server.url, adminUrl: admin.server.url };
-  logStarted(log, {
+  logServerStarted(log, {
     ...engine.recovery,
     ...where,
     wasCrash,
@@ -131,22 +131,22 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
     ...where,
     data: values.data,
     cluster: undefined,
-    adminFetch: inProcessFetch(admin.gate.handle, adminHosts(values)[0] ?? "localhost"),
+    adminFetch: inProcessAdminFetch(admin.gate.handle, allowedAdminHosts(values)[0] ?? "localhost"),
     engine,
-    close: () => closeServer(log, running),
+    close: () => shutDownServer(log, running),
   };
 }
 
 /** Runs every check that is possible before anything is opened. */
-export function prepareServer(options: ServerOptions): PreparedServer {
-  const { config, warning } = capConnections(options.config, openFilesMax());
+export function prepareServer(options: ServerOptions): StartupContext {
+  const { config, warning } = capConnectionsByFdLimit(options.config, openFilesMax());
   const { values } = config;
   requireSafeNode(process.versions.node);
   const log = new ServerLog(values["logging.level"] as LogLevel, createLogSink(options));
   readAdminTokens(values["admin.tokens"]);
   // The supervisor of a partition has logged the warnings about the settings.
   const warn = options.partition === undefined ? log.warn : (): void => undefined;
-  requireAdminAuth(values, warn);
+  rejectOpenAdminApi(values, warn);
   warnOfUnknownOptions(options, SERVER_OPTIONS, "startServer", warn);
   for (const text of config.warnings) warn(text);
   if (warning !== undefined) warn(warning);
@@ -157,14 +157,14 @@ export function prepareServer(options: ServerOptions): PreparedServer {
 
 export function createLogSink({ onLog, onWarning, config }: ServerOptions): (line: LogLine) => void {
   if (onLog !== undefined) return onLog;
-  if (onWarning === undefined) return logTo(standardError, config.values["logging.format"]);
+  if (onWarning === undefined) return logTo(stderrLogStream, config.values["logging.format"]);
   return ({ level, message }) => {
     if (level !== "info") onWarning(message);
   };
 }
 
 /** Rejects an unauthenticated admin API on a network address, because its clients can register code and read every journal. */
-export function requireAdminAuth(
+export function rejectOpenAdminApi(
   values: Config,
   onWarning: (message: string) => void,
   hint = "Set admin.token (HOLDFAST_ADMIN_TOKEN) or admin.tokens, or bind the admin API to 127.0.0.1.",
@@ -227,11 +227,14 @@ type ConnectionLimits = {
   readonly warning: string | undefined;
 };
 
-export function capConnections(config: LoadedConfig, filesMax: number | undefined): ConnectionLimits {
+export function capConnectionsByFdLimit(
+  config: LoadedConfig,
+  filesMax: number | undefined,
+): ConnectionLimits {
   const { "ingress.connectionsMax": ingress, "admin.connectionsMax": admin } = config.values;
   const capacity = Math.max(CONNECTIONS_MIN, (filesMax ?? Number.POSITIVE_INFINITY) - RESERVED_FILES);
-  const adminRequested = admin + overflowConnections(admin);
-  if (capacity >= ingress + overflowConnections(ingress) + adminRequested)
+  const adminRequested = admin + overflowConnectionsMax(admin);
+  if (capacity >= ingress + overflowConnectionsMax(ingress) + adminRequested)
     return { config, warning: undefined };
   const adminCapacity = Math.min(adminRequested, Math.floor(capacity * ADMIN_PART));
   const fitted = {

@@ -40,7 +40,7 @@ export const MIB = 1024 * KIB;
 export const GIB = 1024 * MIB;
 export const YEAR = 365 * DAY;
 
-export function text(defaultValue: string, meaning: string): TextSetting {
+export function stringSetting(defaultValue: string, meaning: string): TextSetting {
   return { type: "text", default: defaultValue, meaning };
 }
 
@@ -48,16 +48,20 @@ export function list(defaultValue: readonly string[], meaning: string, of?: List
   return { type: "list", default: defaultValue, meaning, ...(of && { of }) };
 }
 
-export function choice(defaultValue: string, choices: readonly string[], meaning: string): ChoiceSetting {
+export function choiceSetting(
+  defaultValue: string,
+  choices: readonly string[],
+  meaning: string,
+): ChoiceSetting {
   return { type: "choice", default: defaultValue, choices, meaning };
 }
 
-export function secret<Kind extends Setting>(setting: Kind): Kind {
+export function secretSetting<Kind extends Setting>(setting: Kind): Kind {
   return { ...setting, isSecret: true };
 }
 
 /** Lets a setting accept `Infinity`. */
-export function orUnlimited(setting: NumberSetting): NumberSetting {
+export function allowInfinity(setting: NumberSetting): NumberSetting {
   return { ...setting, unlimited: UNLIMITED };
 }
 
@@ -72,7 +76,7 @@ export function count(defaultValue: number, meaning: string, code?: ErrorCode): 
 }
 
 /** Defines a time or size limit. Its minimum excludes values that are too small to work at all. */
-export function limit(
+export function limitSetting(
   unit: "bytes" | "ms",
   defaultValue: number,
   meaning: string,
@@ -83,10 +87,10 @@ export function limit(
 }
 
 /** Defines a duration setting. Its value may be written with a unit, such as "10m". */
-export function duration(defaultMs: number, meaning: string, min = 0): NumberSetting {
+export function durationSetting(defaultMs: number, meaning: string, min = 0): NumberSetting {
   return { type: "number", unit: "ms", default: defaultMs, meaning, min, max: 100 * YEAR };
 }
 
-export function port(defaultPort: number, meaning: string): NumberSetting {
+export function portSetting(defaultPort: number, meaning: string): NumberSetting {
   return { type: "number", unit: "count", default: defaultPort, meaning, min: 0, max: 65_535 };
 }

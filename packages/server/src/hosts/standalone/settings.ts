@@ -20,53 +20,53 @@ import {
 import {
   checkpointDefaults as checkpoint,
   defaultEngineLimits as engine,
-  PROTOCOL_VERSION_DEFAULT,
-  PROTOCOL_VERSION_MAX,
-  PROTOCOL_VERSION_MIN,
+  RESTATE_PROTOCOL_DEFAULT,
+  RESTATE_PROTOCOL_MAX,
+  RESTATE_PROTOCOL_MIN,
   RETENTION_INTERVAL_MS,
-  VERIFICATION_WAIT_MS,
+  WEBHOOK_VERIFY_WAIT_MS,
 } from "../../runtime/index.ts";
 import {
   KIB,
   MIB,
-  text,
+  stringSetting,
   list,
-  choice,
-  secret,
+  choiceSetting,
+  secretSetting,
   bytes,
   count,
-  limit,
-  duration,
-  port,
-  orUnlimited,
+  limitSetting,
+  durationSetting,
+  portSetting,
+  allowInfinity,
   type Setting,
 } from "./setting-kinds.ts";
 
 const retry = defaults.retryPolicy;
 
 export const settings = {
-  data: text(
+  data: stringSetting(
     "holdfast-data",
     "Directory for the log and the checkpoints. Only one process can use it at a time",
   ),
 
-  "ingress.host": text("127.0.0.1", "Address that the ingress listens on"),
-  "ingress.port": port(8080, "Port of the ingress. 0 selects a free port"),
+  "ingress.host": stringSetting("127.0.0.1", "Address that the ingress listens on"),
+  "ingress.port": portSetting(8080, "Port of the ingress. 0 selects a free port"),
   "ingress.hosts": list(
     [],
     "Additional host names to accept in the Host header. If the list is empty and ingress.host is not a loopback address, " +
       "any name is accepted",
     "host",
   ),
-  "ingress.tls.certFile": text(
+  "ingress.tls.certFile": stringSetting(
     "",
     "PEM file with the TLS certificate of the ingress, followed by its intermediate certificates. If set, the port accepts only HTTPS",
   ),
-  "ingress.tls.keyFile": text(
+  "ingress.tls.keyFile": stringSetting(
     "",
     "PEM file with the private key of the ingress, without a passphrase. If empty, the key is read from the certificate file",
   ),
-  "ingress.tls.minVersion": choice(
+  "ingress.tls.minVersion": choiceSetting(
     "tlsv1.2",
     ["tlsv1.2", "tlsv1.3"],
     "Minimum TLS version that clients of the ingress may use",
@@ -121,14 +121,21 @@ export const settings = {
     "Maximum number of open stream readers. Each also counts toward ingress.connectionsMax",
     "overloaded",
   ),
-  "ingress.verificationWait": duration(VERIFICATION_WAIT_MS, "Time that a webhook waits for its verifier"),
+  "ingress.verificationWait": durationSetting(
+    WEBHOOK_VERIFY_WAIT_MS,
+    "Time that a webhook waits for its verifier",
+  ),
   "ingress.webhookQueueBytesMax": bytes(WEBHOOK_QUEUE_BYTES_MAX, "Maximum size of the webhook queue"),
-  "ingress.requestTimeout": duration(
+  "ingress.requestTimeout": durationSetting(
     60 * SECOND,
     "Timeout for receiving the headers and body of a request",
     SECOND,
   ),
-  "ingress.idleTimeout": duration(75 * SECOND, "Time after which an idle connection is closed", SECOND),
+  "ingress.idleTimeout": durationSetting(
+    75 * SECOND,
+    "Time after which an idle connection is closed",
+    SECOND,
+  ),
   "ingress.corsOrigins": list(
     [],
     'Origins that may send cross-origin (CORS) requests. "*" allows all origins',
@@ -151,12 +158,12 @@ export const settings = {
     "Request headers that are stored in the journal and passed to handlers. Never includes authorization, cookies or the secretHeaders of a verifier",
   ),
 
-  "ingress.auth": choice(
+  "ingress.auth": choiceSetting(
     "off",
     ["off", "token", "jwt"],
     "Authentication of callers: none (off), a token from ingress.tokens (token), or a signed JWT (jwt)",
   ),
-  "ingress.tokens": secret(
+  "ingress.tokens": secretSetting(
     list([], "Tokens of callers, each as NAME=SHA256, where SHA256 is the hash of the token in hex"),
   ),
   "ingress.backends": list(
@@ -164,14 +171,14 @@ export const settings = {
     "Callers that may send events, access all streams and create stream tokens. If the list is empty, all callers in " +
       "ingress.tokens may, and no caller with a JWT may. Applies only with ingress.auth",
   ),
-  "ingress.jwt.jwksUrl": text(
+  "ingress.jwt.jwksUrl": stringSetting(
     "",
     "URL of the issuer's public keys (JWKS). It must use https, unless it points to this machine",
   ),
-  "ingress.jwt.issuer": text("", "Required value of the iss claim"),
+  "ingress.jwt.issuer": stringSetting("", "Required value of the iss claim"),
   "ingress.jwt.audiences": list([], "Accepted values of the aud claim"),
   "ingress.jwt.algorithms": list(jwtAlgorithms, "Accepted signature algorithms"),
-  "ingress.jwt.clockSkew": duration(
+  "ingress.jwt.clockSkew": durationSetting(
     60 * SECOND,
     "Tolerated difference between the server's clock and the issuer's clock",
   ),
@@ -191,46 +198,46 @@ export const settings = {
       "blocks such as 10.1.0.0/16",
   ),
 
-  "admin.host": text(
+  "admin.host": stringSetting(
     "127.0.0.1",
     "Address that the admin API listens on. A non-loopback address requires a token (admin.token or admin.tokens) or admin.open",
   ),
-  "admin.port": port(9070, "Port of the admin API. 0 selects a free port"),
+  "admin.port": portSetting(9070, "Port of the admin API. 0 selects a free port"),
   "admin.hosts": list([], "Additional host names to accept in the Host header", "host"),
-  "admin.token": secret(
-    text(
+  "admin.token": secretSetting(
+    stringSetting(
       "",
       "Bearer token with the role admin. If neither this setting nor admin.tokens is set, the admin API requires no token and " +
         "listens only on a loopback address",
     ),
   ),
-  "admin.tokens": secret(
+  "admin.tokens": secretSetting(
     list(
       [],
       "Named tokens for people and programs, each as NAME:ROLE=SHA256, where SHA256 is the hash of the token in hex. The roles " +
         "are viewer, operator and admin (docs/operations/security.md#roles)",
     ),
   ),
-  "admin.open": choice(
+  "admin.open": choiceSetting(
     "off",
     ["off", "on"],
     "Allows other machines to use the admin API without a token. Any client can then register code and read all data, so use " +
       "this only for tests",
   ),
-  "admin.tls.certFile": text(
+  "admin.tls.certFile": stringSetting(
     "",
     "PEM file with the TLS certificate of the admin API. It may be the same file as ingress.tls.certFile",
   ),
-  "admin.tls.keyFile": text(
+  "admin.tls.keyFile": stringSetting(
     "",
     "PEM file with the private key of the admin API, without a passphrase. If empty, the key is read from the certificate file",
   ),
-  "admin.tls.minVersion": choice(
+  "admin.tls.minVersion": choiceSetting(
     "tlsv1.2",
     ["tlsv1.2", "tlsv1.3"],
     "Minimum TLS version that clients of the admin API may use",
   ),
-  "admin.http2": choice(
+  "admin.http2": choiceSetting(
     "off",
     ["off", "on"],
     "Also accepts HTTP/2, both over TLS and in cleartext with prior knowledge. Restate's test harness for Rust requires this",
@@ -238,7 +245,7 @@ export const settings = {
   "admin.bodyBytesMax": bytes(10 * MIB, "Maximum size of the body of an admin request", "body-too-large"),
   "admin.connectionsMax": count(1_000, "Maximum number of open connections to the admin API", "overloaded"),
 
-  "audit.keptFor": duration(
+  "audit.keptFor": durationSetting(
     365 * DAY,
     "Retention period of the audit log (docs/operations/security.md#audit-log)",
   ),
@@ -247,25 +254,25 @@ export const settings = {
     "Maximum number of entries in the audit log. The oldest entries are removed first",
   ),
 
-  "incidents.receivers": secret(
+  "incidents.receivers": secretSetting(
     list(
       [],
       "Alert receivers, each as NAME=URL followed by options: Slack, Discord, Teams, Google Chat, PagerDuty or a webhook " +
         "(docs/operations/alerts.md)",
     ),
   ),
-  "incidents.webhook": secret(
-    text("", "URL and options of an additional alert receiver, which is named webhook"),
+  "incidents.webhook": secretSetting(
+    stringSetting("", "URL and options of an additional alert receiver, which is named webhook"),
   ),
-  "incidents.consoleUrl": text(
+  "incidents.consoleUrl": stringSetting(
     "",
     "Public URL of the console, used for links in alerts and metrics. If empty, the URL of the admin port is used",
   ),
 
-  "query.timeLimit": limit("ms", 30 * SECOND, "Timeout of a SQL query", "query-limit-exceeded"),
+  "query.timeLimit": limitSetting("ms", 30 * SECOND, "Timeout of a SQL query", "query-limit-exceeded"),
   "query.rowsMax": count(100_000, "Maximum number of rows in a query result", "query-limit-exceeded"),
   "query.resultBytesMax": bytes(32 * MIB, "Maximum size of a query result", "query-limit-exceeded"),
-  "query.memoryBytesMax": limit(
+  "query.memoryBytesMax": limitSetting(
     "bytes",
     512 * MIB,
     "Memory limit of the process that runs a query. The minimum is 128 MiB",
@@ -274,15 +281,15 @@ export const settings = {
   "query.runningMax": count(2, "Maximum number of concurrent queries. Each query runs in its own process"),
   "query.waitingMax": count(16, "Maximum number of queries that wait to run", "overloaded"),
 
-  "ids.secret": secret(
-    text(
+  "ids.secret": secretSetting(
+    stringSetting(
       "",
       "Secret that makes ids derived from idempotency keys unguessable. The server does not start if its data was written with " +
         "a different secret",
     ),
   ),
-  "ids.formerSecret": secret(
-    text(
+  "ids.formerSecret": secretSetting(
+    stringSetting(
       "",
       "Previous value of ids.secret during a rotation, or none if no secret was set. Idempotency keys used before the rotation " +
         "remain valid (docs/operations/security.md#rotate-the-id-secret)",
@@ -299,38 +306,38 @@ export const settings = {
     'Networks in which deployments are not allowed. In production, deny "loopback" and "private", or set deployments.allowedNetworks',
   ),
 
-  "identity.sign": choice(
+  "identity.sign": choiceSetting(
     "on",
     ["on", "off"],
     "Signs requests to handlers, so that handlers can accept requests only from this engine (see the identityKeys option of serve)",
   ),
-  "identity.keyFile": text(
+  "identity.keyFile": stringSetting(
     "",
     "Path of the PEM file (mode 0600) that contains the Ed25519 signing key. The file is created if it is missing. Defaults " +
       "to identity.pem in the data directory",
   ),
 
-  "tracing.endpoint": text(
+  "tracing.endpoint": stringSetting(
     "",
     "OpenTelemetry collector that receives spans over OTLP: http://host:4317 for gRPC, or http://host:4318/v1/traces (or " +
       "otlp+http://host:4318) for HTTP. If empty, no spans are exported",
   ),
-  "tracing.headers": secret(list([], "Headers to send to the collector, each as NAME=VALUE")),
-  "tracing.serviceName": text("holdfast", "Name of the server in traces (service.name)"),
+  "tracing.headers": secretSetting(list([], "Headers to send to the collector, each as NAME=VALUE")),
+  "tracing.serviceName": stringSetting("holdfast", "Name of the server in traces (service.name)"),
 
-  "logging.level": choice(
+  "logging.level": choiceSetting(
     "info",
     LOG_LEVELS,
     "Minimum severity of the messages that the server logs to stderr",
   ),
-  "logging.format": choice(
+  "logging.format": choiceSetting(
     "auto",
     ["auto", "text", "json"],
     "Format of log messages. auto selects text on a terminal and JSON otherwise",
   ),
 
-  "log.url": secret(
-    text(
+  "log.url": secretSetting(
+    stringSetting(
       "",
       "URL of a log that several servers share for failover: postgres://…, mysql://… or nats://… (docs/operations/high-availability.md). " +
         "If empty, the log is stored in the data directory",
@@ -351,7 +358,7 @@ export const settings = {
     checkpoint.logBytes,
     "Growth of the log since the last checkpoint that triggers a new checkpoint",
   ),
-  "checkpoint.interval": duration(
+  "checkpoint.interval": durationSetting(
     checkpoint.intervalMs,
     "Maximum time between a change and the next checkpoint",
     100,
@@ -365,24 +372,24 @@ export const settings = {
     max: PARTITIONS_MAX,
   },
   "partitions.pinned": list([], "Services whose calls all run in one partition, unless they have a scope"),
-  "cluster.name": text(
+  "cluster.name": stringSetting(
     "",
     "Name of this server among the servers with the same log.url. If empty, the host name is used",
   ),
-  "cluster.host": text(
+  "cluster.host": stringSetting(
     "",
     "Address at which the other servers reach this server. If empty, the local address of the connection to the shared log is used",
   ),
-  "cluster.port": port(
+  "cluster.port": portSetting(
     0,
     "Port on which the other servers reach this server. Partition n uses this port plus n. 0 selects a free port",
   ),
-  "cluster.takeOverAfter": duration(
+  "cluster.takeOverAfter": durationSetting(
     1_500,
     "Time without a heartbeat from the leader after which another server takes over",
     SECOND,
   ),
-  "cluster.checkpoints": text(
+  "cluster.checkpoints": stringSetting(
     "",
     "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +
       "stored in the system that holds the shared log",
@@ -392,54 +399,54 @@ export const settings = {
     "Number of entries in the shared log that triggers a shared checkpoint. A lower value shortens the log that a new server reads",
   ),
 
-  "kafka.clusters": secret(
-    text(
+  "kafka.clusters": secretSetting(
+    stringSetting(
       "",
       'Kafka clusters that subscriptions can read from, such as `[{"name": "main", "brokers": ["broker:9092"]}]` (docs/guides/kafka.md)',
     ),
   ),
 
-  "outbox.url": secret(
-    text(
+  "outbox.url": secretSetting(
+    stringSetting(
       "",
       "URL of the database that holds the outbox table: postgres://…, mysql://… or sqlite:PATH (docs/guides/outbox.md). If " +
         "empty, the outbox is disabled",
     ),
   ),
-  "outbox.table": text(
+  "outbox.table": stringSetting(
     OUTBOX_DEFAULTS.table,
     "Name of the outbox table, as NAME or SCHEMA.NAME. The table is created if it is missing",
   ),
-  "outbox.interval": duration(
+  "outbox.interval": durationSetting(
     OUTBOX_DEFAULTS.intervalMs,
     "Polling interval while the outbox table is empty",
     1,
   ),
-  "outbox.retention": duration(
+  "outbox.retention": durationSetting(
     0,
     "How long copies of started rows are kept, so that a restored server can start the rows that its backup lacks. If 0, no copies are kept",
   ),
-  "outbox.largeIntegers": choice(
+  "outbox.largeIntegers": choiceSetting(
     "reject",
     ["reject", "accept"],
     "Whether to reject or accept a row whose input contains an integer that a JavaScript handler would round",
   ),
 
-  "backup.to": text(
+  "backup.to": stringSetting(
     "",
     "Destination of scheduled backups: s3://bucket/prefix or a directory. If empty, scheduled backups are disabled",
   ),
-  "backup.interval": duration(
+  "backup.interval": durationSetting(
     1 * DAY,
     "Interval between scheduled backups. The minimum is one minute",
     MINUTE,
   ),
   "backup.keep": count(7, "Number of scheduled backups to keep. Older backups are removed"),
-  "backup.endpoint": text(
+  "backup.endpoint": stringSetting(
     "",
     "URL of the S3-compatible store. If empty, AWS_ENDPOINT_URL is used, or else AWS",
   ),
-  "backup.region": text(
+  "backup.region": stringSetting(
     "",
     "Region of the S3-compatible store. If empty, AWS_REGION is used, or else us-east-1",
   ),
@@ -453,22 +460,22 @@ export const settings = {
     "Maximum size of a message between the engine and a handler",
     "message-too-large",
   ),
-  "session.attemptsMax": orUnlimited(
+  "session.attemptsMax": allowInfinity(
     count(engine.attemptsMax, "Maximum number of concurrent attempts. Further attempts wait"),
   ),
-  "session.inactivityTimeout": orUnlimited(
-    duration(
+  "session.inactivityTimeout": allowInfinity(
+    durationSetting(
       defaults.inactivityTimeoutMs,
       "Time without a message after which the engine asks a handler to suspend",
     ),
   ),
-  "session.abortTimeout": orUnlimited(
-    duration(
+  "session.abortTimeout": allowInfinity(
+    durationSetting(
       defaults.abortTimeoutMs,
       "How long the server waits after the inactivity timeout before it aborts the attempt. Unless you change this setting, a running step is not aborted",
     ),
   ),
-  "session.drainTimeout": duration(
+  "session.drainTimeout": durationSetting(
     5_000,
     "Time that the server waits for running steps during shutdown. 0 aborts them immediately",
   ),
@@ -476,99 +483,99 @@ export const settings = {
   "restate.protocolVersionMax": {
     type: "number",
     unit: "count",
-    default: PROTOCOL_VERSION_DEFAULT,
-    min: PROTOCOL_VERSION_MIN,
-    max: PROTOCOL_VERSION_MAX,
+    default: RESTATE_PROTOCOL_DEFAULT,
+    min: RESTATE_PROTOCOL_MIN,
+    max: RESTATE_PROTOCOL_MAX,
     meaning:
       "Highest version of Restate's service protocol to use with Restate's SDKs, from 5 to 7. An invocation keeps the version " +
       "that it started with",
   },
-  "restate.environment": choice(
+  "restate.environment": choiceSetting(
     "off",
     ["off", "on"],
     "Reads the environment variables that Restate's test harnesses set (docs/reference/restate-test-harnesses.md)",
   ),
 
-  "retry.initialInterval": duration(retry.initialIntervalMs, "Delay before the first retry"),
+  "retry.initialInterval": durationSetting(retry.initialIntervalMs, "Delay before the first retry"),
   "retry.factor": {
     ...count(retry.factor, "Factor by which the delay grows with each retry (exponential backoff)"),
     max: 100,
   },
-  "retry.maxInterval": orUnlimited(duration(retry.maxIntervalMs, "Maximum delay between attempts")),
-  "retry.maxAttempts": orUnlimited(
+  "retry.maxInterval": allowInfinity(durationSetting(retry.maxIntervalMs, "Maximum delay between attempts")),
+  "retry.maxAttempts": allowInfinity(
     count(retry.maxAttempts, "Number of attempts without progress after which retry.onMaxAttempts applies"),
   ),
-  "retry.crashesMax": orUnlimited(
+  "retry.crashesMax": allowInfinity(
     count(
       engine.crashesMax,
       "Number of consecutive engine crashes after which an invocation is suspected of causing them, if it was running in each " +
         "crash and finished no step",
     ),
   ),
-  "retry.onMaxAttempts": choice(
+  "retry.onMaxAttempts": choiceSetting(
     retry.onMaxAttempts,
     ["pause", "kill"],
     "Action after the last attempt: pause the invocation until it is resumed (pause), or fail it (kill)",
   ),
 
-  "retention.journal": orUnlimited(
-    duration(
+  "retention.journal": allowInfinity(
+    durationSetting(
       defaults.journalRetentionMs,
       "Retention period of a completed invocation and its journal. Unless it is set, failures are kept for seven days",
     ),
   ),
-  "retention.idempotency": orUnlimited(
-    duration(
+  "retention.idempotency": allowInfinity(
+    durationSetting(
       defaults.idempotencyRetentionMs,
       "Retention period of the result of a call with an idempotency key",
     ),
   ),
-  "retention.workflow": orUnlimited(
-    duration(
+  "retention.workflow": allowInfinity(
+    durationSetting(
       defaults.workflowRetentionMs,
       "Retention period of a workflow's result, state and promises. Also applies to promises that are settled before the workflow starts",
     ),
   ),
-  "retention.streams": orUnlimited(
-    duration(
+  "retention.streams": allowInfinity(
+    durationSetting(
       defaults.streamRetentionMs,
       "Retention period of a stream's items, unless a writer sets its own",
       STREAM_RETENTION_MS_MIN,
     ),
   ),
-  "retention.events": orUnlimited(
-    duration(
+  "retention.events": allowInfinity(
+    durationSetting(
       defaults.eventRetentionMs,
       "Period in which a later wait can receive an event, and in which an event with the same ID is a duplicate",
       1_000,
     ),
   ),
-  "retention.diskBudgetBytes": orUnlimited(
+  "retention.diskBudgetBytes": allowInfinity(
     bytes(
       engine.diskBudgetBytes,
       "Disk space for completed invocations, state, lists, streams and events. Above it, the oldest invocations and the oldest streams with the default retention are removed. Other data is never removed, and raises an incident instead",
     ),
   ),
-  "retention.interval": duration(
+  "retention.interval": durationSetting(
     RETENTION_INTERVAL_MS,
     "Interval between scans for expired invocations",
     100,
   ),
 
-  "limits.journalEntriesMax": orUnlimited(
+  "limits.journalEntriesMax": allowInfinity(
     count(
       defaults.journalEntriesMax,
       "Maximum number of entries in a journal. An invocation that exceeds it is paused",
       "journal-too-long",
     ),
   ),
-  "limits.journalBytesMax": orUnlimited(
+  "limits.journalBytesMax": allowInfinity(
     bytes(defaults.journalBytesMax, "Maximum size of a journal", "journal-too-long"),
   ),
-  "limits.stateValueBytesMax": orUnlimited(
+  "limits.stateValueBytesMax": allowInfinity(
     bytes(defaults.stateValueBytesMax, "Maximum size of a state value", "message-too-large"),
   ),
-  "limits.stateBytesMax": orUnlimited(
+  "limits.stateBytesMax": allowInfinity(
     bytes(defaults.stateBytesMax, "Maximum total size of the state of one key", "message-too-large"),
   ),
   "limits.streamBytesMax": {
@@ -578,7 +585,7 @@ export const settings = {
     ),
     max: STREAM_BYTES_MAX,
   },
-  "limits.inboxMax": orUnlimited(
+  "limits.inboxMax": allowInfinity(
     count(defaults.inboxMax, "Maximum number of invocations that wait for one object key", "overloaded"),
   ),
 } as const satisfies Record<string, Setting>;

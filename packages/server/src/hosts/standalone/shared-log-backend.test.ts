@@ -8,9 +8,9 @@ import { PgBouncer, pgBouncerProgram } from "@holdfast/testkit";
 
 import {
   backendErrorHint,
-  isUnreachable,
+  isLogBackendUnreachable,
   LogUnreachableError,
-  openEntryStore,
+  openSharedLog,
 } from "./shared-log-backend.ts";
 
 test("a rejection by the log's backend comes with a suggested fix", () => {
@@ -28,15 +28,18 @@ test("a rejection by the log's backend comes with a suggested fix", () => {
 test("an address with an unknown scheme is rejected without being shown", async () => {
   for (const address of ["me:secret@db/holdfast", "redis://me:secret@db/holdfast", "./data"])
     await assert.rejects(
-      openEntryStore(address),
+      openSharedLog(address),
       ({ message }: HoldfastError) => message === "log.url must start with postgres://, mysql:// or nats://",
     );
 });
 
 test("the words in an error do not make a backend unreachable", async () => {
-  assert.equal(isUnreachable({ code: "3D000", message: 'database "standby" does not exist' }), false);
-  assert.equal(isUnreachable({ name: "ConnectionError", cause: { code: "ENOENT" } }), false);
-  assert.equal(isUnreachable({ code: "55P03", message: "Zeitüberschreitung" }), true);
+  assert.equal(
+    isLogBackendUnreachable({ code: "3D000", message: 'database "standby" does not exist' }),
+    false,
+  );
+  assert.equal(isLogBackendUnreachable({ name: "ConnectionError", cause: { code: "ENOENT" } }), false);
+  assert.equal(isLogBackendUnreachable({ code: "55P03", message: "Zeitüberschreitung" }), true);
 });
 
 test("a backend that closes, ignores or rejects connections is unreachable", async (t) => {
@@ -50,7 +53,7 @@ test("a backend that closes, ignores or rejects connections is unreachable", asy
     await once(server, "listening");
     const address = `${scheme}://user:password@127.0.0.1:${server.address().port}/log`;
     if (fault === "rejects") server.close();
-    await assert.rejects(openEntryStore(address), LogUnreachableError, `${scheme} ${fault}`);
+    await assert.rejects(openSharedLog(address), LogUnreachableError, `${scheme} ${fault}`);
   };
   await Promise.all(
     ["postgres", "mysql", "nats"].flatMap((scheme) =>
@@ -68,7 +71,7 @@ test(
     await once(database, "listening");
     const pooler = await PgBouncer.start(database.address().port, 1, "correct");
     t.after(() => pooler.stop());
-    await assert.rejects(openEntryStore(pooler.url("postgres://postgres:wrong@127.0.0.1/log")), {
+    await assert.rejects(openSharedLog(pooler.url("postgres://postgres:wrong@127.0.0.1/log")), {
       code: "config-invalid",
       hint: /password/,
     });

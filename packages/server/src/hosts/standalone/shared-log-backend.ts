@@ -1,7 +1,7 @@
 /** Connects to the backend that stores the shared log of a cluster. */
 
 import { HoldfastError, describeError } from "@holdfast/protocol";
-import type { EntryStore, BeforeLogOpenHook } from "@holdfast/storage/shared";
+import type { SharedLogStore, BeforeLogOpenHook } from "@holdfast/storage/shared";
 
 import { configError } from "../../base/index.ts";
 
@@ -11,7 +11,7 @@ type Backend = {
   readonly name: string;
   /** The npm packages that must be installed in addition to Holdfast. */
   readonly packages: string;
-  readonly open: (address: string, suffix: string, inspect?: BeforeLogOpenHook) => Promise<EntryStore>;
+  readonly open: (address: string, suffix: string, inspect?: BeforeLogOpenHook) => Promise<SharedLogStore>;
 };
 
 const BACKENDS: readonly Backend[] = [
@@ -19,19 +19,19 @@ const BACKENDS: readonly Backend[] = [
     schemes: ["postgres:", "postgresql:"],
     name: "PostgreSQL",
     packages: "pg",
-    open: async (...where) => (await import("@holdfast/log-postgres")).openPostgresEntries(...where),
+    open: async (...where) => (await import("@holdfast/log-postgres")).openPostgresLogStore(...where),
   },
   {
     schemes: ["mysql:", "mariadb:"],
     name: "MySQL",
     packages: "mysql2",
-    open: async (...where) => (await import("@holdfast/log-mysql")).openMysqlEntries(...where),
+    open: async (...where) => (await import("@holdfast/log-mysql")).openMysqlLogStore(...where),
   },
   {
     schemes: ["nats:", "tls:"],
     name: "NATS JetStream",
     packages: "@nats-io/transport-node @nats-io/jetstream",
-    open: async (...where) => (await import("@holdfast/log-nats")).openNatsEntries(...where),
+    open: async (...where) => (await import("@holdfast/log-nats")).openNatsLogStore(...where),
   },
 ];
 
@@ -43,7 +43,7 @@ export class LogUnreachableError extends Error {
   override readonly name = "LogUnreachableError";
 }
 
-export const RESTORE_HINT =
+export const LOG_RESTORE_HINT =
   "Replace the main log and the logs of all partitions with a backup from one point in time, or restore a Holdfast backup.";
 
 /** The name of the error that Holdfast's own backend packages throw for a temporary failure. */
@@ -65,11 +65,11 @@ const UNREACHABLE: ReadonlySet<unknown> = new Set(
   }).flat(),
 );
 
-export function isUnreachable(error: unknown): boolean {
+export function isLogBackendUnreachable(error: unknown): boolean {
   const { code, name, cause } = Object(error) as NodeJS.ErrnoException;
   // The NATS client also wraps permanent failures, such as an unreadable certificate, in these errors.
   if (name === "ConnectionError" || name === "RequestError")
-    return cause === undefined || isUnreachable(cause);
+    return cause === undefined || isLogBackendUnreachable(cause);
   return UNREACHABLE.has(code) || UNREACHABLE.has(name);
 }
 
@@ -102,7 +102,7 @@ export function backendErrorHint(error: unknown): string {
 }
 
 /** Awaits a backend request during startup and converts any failure to a `LogUnreachableError`. */
-export async function awaitLogBackend<Result>(request: Promise<Result>): Promise<Result> {
+export async function awaitLogRequest<Result>(request: Promise<Result>): Promise<Result> {
   try {
     return await request;
   } catch (error) {
@@ -112,25 +112,25 @@ export async function awaitLogBackend<Result>(request: Promise<Result>): Promise
 }
 
 /** Returns a store whose failures are `LogUnreachableError`s, for a command that does not retry. */
-export function wrapBackendErrors(entries: EntryStore): EntryStore {
+export function wrapBackendErrors(entries: SharedLogStore): SharedLogStore {
   const { files } = entries;
   return {
     localAddress: entries.localAddress,
     location: entries.location,
-    range: () => awaitLogBackend(entries.range()),
-    hasGaps: () => awaitLogBackend(entries.hasGaps()),
-    beginAt: (position) => awaitLogBackend(entries.beginAt(position)),
-    put: (position, bytes) => awaitLogBackend(entries.put(position, bytes)),
-    read: (from) => awaitLogBackend(entries.read(from)),
+    range: () => awaitLogRequest(entries.range()),
+    hasGaps: () => awaitLogRequest(entries.hasGaps()),
+    beginAt: (position) => awaitLogRequest(entries.beginAt(position)),
+    put: (position, bytes) => awaitLogRequest(entries.put(position, bytes)),
+    read: (from) => awaitLogRequest(entries.read(from)),
     ...(entries.readElsewhere && { readElsewhere: entries.readElsewhere.bind(entries) }),
-    trim: (upTo) => awaitLogBackend(entries.trim(upTo)),
-    agree: (name, value) => awaitLogBackend(entries.agree(name, value)),
-    recall: (name) => awaitLogBackend(entries.recall(name)),
+    trim: (upTo) => awaitLogRequest(entries.trim(upTo)),
+    agree: (name, value) => awaitLogRequest(entries.agree(name, value)),
+    recall: (name) => awaitLogRequest(entries.recall(name)),
     files: {
-      list: () => awaitLogBackend(files.list()),
-      write: (...file) => awaitLogBackend(files.write(...file)),
+      list: () => awaitLogRequest(files.list()),
+      write: (...file) => awaitLogRequest(files.write(...file)),
       read: (name) => files.read(name),
-      remove: (name) => awaitLogBackend(files.remove(name)),
+      remove: (name) => awaitLogRequest(files.remove(name)),
     },
     close: () => entries.close(),
   };
@@ -140,11 +140,11 @@ export function wrapBackendErrors(entries: EntryStore): EntryStore {
  * Connects to the shared log at `address`, or to the log of one of its partitions. Rejects with `LogUnreachableError`, or
  * with `config-invalid` and a suggested fix. A missing log is created unless `mustExist` is set.
  */
-export async function openEntryStore(
+export async function openSharedLog(
   address: string,
   partition?: number,
   { mustExist = false }: { readonly mustExist?: boolean } = {},
-): Promise<EntryStore> {
+): Promise<SharedLogStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
   const backend = BACKENDS.find(({ schemes }) => schemes.includes(scheme));
   if (backend === undefined) {
@@ -174,7 +174,7 @@ export async function openEntryStore(
     const { name, hint = "" } = error as NodeJS.ErrnoException & { readonly hint?: string };
     const message = `The shared log in ${backend.name} cannot be opened: ${reason}`;
     if (name === SETUP) throw configError(message, hint);
-    if (isUnreachable(error))
+    if (isLogBackendUnreachable(error))
       throw new LogUnreachableError(`The shared log in ${backend.name} is unreachable: ${reason}`, {
         cause: error,
       });
@@ -187,15 +187,15 @@ export async function openEntryStore(
  * server would then start a new, empty installation. The logs of partitions are created only after the main log has its entry.
  */
 export async function openMainLog(
-  open: (inspect: BeforeLogOpenHook) => Promise<EntryStore>,
-): Promise<EntryStore> {
+  open: (inspect: BeforeLogOpenHook) => Promise<SharedLogStore>,
+): Promise<SharedLogStore> {
   let orphaned: HoldfastError | undefined;
   const entries = await open((suffixes) => {
     const suffix = suffixes.toSorted().find((each) => /^_p\d+$/.test(each));
     if (suffix === undefined) return;
     orphaned = configError(
       `The shared log of partition ${suffix.slice(2)} exists, but the main log at this address is missing`,
-      `${RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
+      `${LOG_RESTORE_HINT} To start without the old data, use a different schema, prefix or name in the address.`,
     );
     if (!suffixes.includes("")) throw orphaned;
   });
@@ -209,6 +209,6 @@ export async function openMainLog(
 }
 
 /** The range of a purged stream still contains the position of its only entry, so that entry must be read. */
-async function hasNoEntry(entries: EntryStore): Promise<boolean> {
+async function hasNoEntry(entries: SharedLogStore): Promise<boolean> {
   return (await entries.range()).last <= 1 && (await entries.read(1)).length === 0;
 }

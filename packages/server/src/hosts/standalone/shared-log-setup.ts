@@ -7,10 +7,10 @@ import { isDeepStrictEqual } from "node:util";
 import { evenLayout, type PartitionLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import {
-  type EntryStore,
-  type PartitionMarker,
+  type SharedLogStore,
+  type PartitionLayoutMarker,
   putPartitionMarker,
-  readPartitionMarker,
+  readLogPartitionMarker,
   LOG_NONEMPTY_KEY,
 } from "@holdfast/storage/shared";
 
@@ -20,10 +20,10 @@ import type { LoadedConfig } from "./config.ts";
 import { requireSameLog } from "./member-data-directory.ts";
 import {
   LogUnreachableError,
-  openEntryStore,
-  awaitLogBackend,
+  openSharedLog,
+  awaitLogRequest,
   wrapBackendErrors,
-  RESTORE_HINT,
+  LOG_RESTORE_HINT,
 } from "./shared-log-backend.ts";
 
 const FILE_MODE = 0o600;
@@ -31,15 +31,15 @@ const FILE_MODE = 0o600;
 const RETRY_TIMEOUT_MS = 10_000;
 const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
-export const COPY_COMPLETE_NAME = "is copied";
+export const LOG_COPY_COMPLETE_KEY = "is copied";
 const SECRET = "secret of the servers";
 /** The name of the agreed value that contains the identity key. */
 export const IDENTITY_KEY_NAME = "identity.pem";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
-export const SHARED_GENERATION = 0;
+export const SHARED_LOG_DIR_GENERATION = 0;
 
 /** `open` replaces the connection to the backend in tests. */
-type LogAddress = { readonly url: string; readonly open?: typeof openEntryStore };
+type LogAddress = { readonly url: string; readonly open?: typeof openSharedLog };
 
 /**
  * Opens a shared log and runs `check`, retrying briefly if the backend is unreachable. The backend may still be starting, or
@@ -51,13 +51,13 @@ export async function openLogWithRetries<Result>(
     partition,
     log,
   }: { readonly url: string; readonly partition?: number | undefined; readonly log: ServerLog },
-  check: (entries: EntryStore) => Promise<Result>,
-): Promise<readonly [EntryStore, Result]> {
+  check: (entries: SharedLogStore) => Promise<Result>,
+): Promise<readonly [SharedLogStore, Result]> {
   const until = performance.now() + RETRY_TIMEOUT_MS;
   for (let isReported = false; ;) {
-    let entries: EntryStore | undefined;
+    let entries: SharedLogStore | undefined;
     try {
-      entries = await openEntryStore(url, partition);
+      entries = await openSharedLog(url, partition);
       return [entries, await check(wrapBackendErrors(entries))];
     } catch (error) {
       await entries?.close();
@@ -70,7 +70,7 @@ export async function openLogWithRetries<Result>(
 }
 
 /** Ensures that all servers sign their requests to handlers with the same key. */
-async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<void> {
+async function agreeOnIdentity(entries: SharedLogStore, directory: string): Promise<void> {
   const path = identityKeyPath(directory);
   loadIdentityKey(path); // Creates the key if it is missing.
   const own = readFileSync(path);
@@ -79,11 +79,11 @@ async function agreeOnIdentity(entries: EntryStore, directory: string): Promise<
 }
 
 /** Returns the secret and the ID of a log. Rejects if the directory has a copy of another log. */
-export async function agreeOnSecret(
-  entries: EntryStore,
+export async function agreeOnClusterSecret(
+  entries: SharedLogStore,
   directory: string,
 ): Promise<{ readonly secret: Uint8Array; readonly logId: string }> {
-  const secret = await awaitLogBackend(entries.agree(SECRET, randomBytes(32)));
+  const secret = await awaitLogRequest(entries.agree(SECRET, randomBytes(32)));
   const logId = idOf(secret);
   requireSameLog(logId, directory);
   return { secret, logId };
@@ -91,11 +91,11 @@ export async function agreeOnSecret(
 
 /** Returns the agreed values that the log must have once it has a leader. The log of a partition has no identity key. */
 export async function sharedLogMetadata(
-  entries: EntryStore,
+  entries: SharedLogStore,
   secret: Uint8Array,
 ): Promise<Map<string, Uint8Array>> {
   const values = new Map([[SECRET, secret]]).set(LOG_NONEMPTY_KEY, new Uint8Array(0));
-  const identity = await awaitLogBackend(entries.recall(IDENTITY_KEY_NAME));
+  const identity = await awaitLogRequest(entries.recall(IDENTITY_KEY_NAME));
   return identity === undefined ? values : values.set(IDENTITY_KEY_NAME, identity);
 }
 
@@ -103,7 +103,7 @@ export async function sharedLogMetadata(
  * Returns the ID under which handlers compare the epochs of leaders. A copy of a log has the same `logId`, and soon a higher
  * epoch, which must not fence the leader of the original.
  */
-export function fencingIdOf(logId: string, { location }: EntryStore): string {
+export function logFencingId(logId: string, { location }: SharedLogStore): string {
   return idOf(Buffer.from(`${logId} ${location}`));
 }
 
@@ -116,8 +116,8 @@ function idOf(secret: Uint8Array): string {
  * A missing log would otherwise be created again, and its partition would serve empty state.
  */
 export async function requirePartitionLogs(
-  base: EntryStore,
-  { url, open = openEntryStore }: LogAddress,
+  base: SharedLogStore,
+  { url, open = openSharedLog }: LogAddress,
   count: number,
 ): Promise<void> {
   for (let partition = 0; partition < count; partition++) {
@@ -127,26 +127,26 @@ export async function requirePartitionLogs(
     if (!id.equals(await base.agree(`log of partition ${partition}`, id)))
       throw configError(
         `The shared log of partition ${partition} is missing, or belongs to another installation`,
-        `Its name in the backend contains _p${partition}. ${RESTORE_HINT}`,
+        `Its name in the backend contains _p${partition}. ${LOG_RESTORE_HINT}`,
       );
   }
 }
 
 /** Prepares a server that has one partition. */
-export async function joinUnpartitioned(entries: EntryStore, directory: string): Promise<void> {
-  const conflict = await partitionConflict(entries);
+export async function joinUnpartitionedLog(entries: SharedLogStore, directory: string): Promise<void> {
+  const conflict = await partitionedLogError(entries);
   if (conflict !== undefined) throw conflict;
   await agreeOnIdentity(entries, directory);
 }
 
 /** Returns the error for a server with one partition, if the log has several. */
-export async function partitionConflict(entries: EntryStore): Promise<HoldfastError | undefined> {
-  const marker = await readPartitionMarker(entries);
+export async function partitionedLogError(entries: SharedLogStore): Promise<HoldfastError | undefined> {
+  const marker = await readLogPartitionMarker(entries);
   return marker && partitionCountError(marker.layout.count, 1);
 }
 
 /** Prepares a server that has several partitions. The first server determines the layout. */
-export async function joinPartitioned(
+export async function joinPartitionedLog(
   { values, sources }: LoadedConfig,
   log: ServerLog,
 ): Promise<{ readonly layout: PartitionLayout; readonly secret: Uint8Array }> {
@@ -155,13 +155,13 @@ export async function joinPartitioned(
   const address = { url: values["log.url"], log };
   const [opened, joined] = await openLogWithRetries(address, async (entries) => {
     const marker =
-      (await readPartitionMarker(entries)) ??
+      (await readLogPartitionMarker(entries)) ??
       (await putPartitionMarker(entries, evenLayout(count, pinned), false)) ??
-      (await readPartitionMarker(entries));
+      (await readLogPartitionMarker(entries));
     if (marker === undefined) throw partitionCountError(1, count);
     const { layout } = marker;
-    await requireMatchingLayout(entries, marker, { values, sources });
-    const { secret } = await agreeOnSecret(entries, data);
+    await requirePartitionLayout(entries, marker, { values, sources });
+    const { secret } = await agreeOnClusterSecret(entries, data);
     await requirePartitionLogs(entries, address, count);
     await agreeOnIdentity(entries, data);
     return { layout, secret };
@@ -171,9 +171,9 @@ export async function joinPartitioned(
 }
 
 /** Rejects unless the partitions are complete and have the layout that the settings specify. */
-export async function requireMatchingLayout(
-  entries: EntryStore,
-  { layout, isCopy }: PartitionMarker,
+export async function requirePartitionLayout(
+  entries: SharedLogStore,
+  { layout, isCopy }: PartitionLayoutMarker,
   { values, sources }: Pick<LoadedConfig, "values" | "sources">,
 ): Promise<void> {
   const count = values["partitions.count"];
@@ -184,7 +184,7 @@ export async function requireMatchingLayout(
       `The shared log has the pinned services [${layout.pinned.join(", ")}], but the settings specify [${pinned.join(", ")}]`,
       "Remove partitions.pinned.",
     );
-  if (isCopy && (await entries.recall(COPY_COMPLETE_NAME)) === undefined)
+  if (isCopy && (await entries.recall(LOG_COPY_COMPLETE_KEY)) === undefined)
     throw configError(
       "The copy into this shared log is incomplete",
       "Wait for holdfast log copy, or repeat it.",

@@ -4,7 +4,7 @@ import type { IncomingMessage } from "node:http";
 import { buffer } from "node:stream/consumers";
 import { deserialize, serialize } from "node:v8";
 
-import { sample, type MetricSample } from "../../base/index.ts";
+import { toSample, type MetricSample } from "../../base/index.ts";
 import {
   type ClusterNode,
   isForPartition,
@@ -12,20 +12,20 @@ import {
   type PeerClient,
   type PeerHandler,
 } from "../../cluster/index.ts";
-import type { PartitionHost } from "./partition-host.ts";
+import type { PartitionHostHooks } from "./partition-host.ts";
 
 const SAMPLES_HEADER = "x-holdfast-samples";
 const SAMPLES_MS = 2_000;
 
 /** Omits the metrics of a process that does not respond. */
-export async function collectServerMetrics({
+export async function collectPartitionMetrics({
   peers,
   shared,
-}: PartitionHost): Promise<readonly MetricSample[]> {
+}: PartitionHostHooks): Promise<readonly MetricSample[]> {
   const all = Array.from({ length: peers.placement.count }, async (_, partition) => {
     const node = shared?.siblings.get(partition);
     const own = node && (await samplesOf(peers.client, node, partition).catch(() => undefined));
-    return [...(own ?? []), sample("holdfast_partition_up", Number(own !== undefined))].map((each) => ({
+    return [...(own ?? []), toSample("holdfast_partition_up", Number(own !== undefined))].map((each) => ({
       ...each,
       partition,
     }));

@@ -2,21 +2,21 @@
 
 import type { SecureVersion } from "node:tls";
 
-import { ReloadingCertificate, type TlsOptions } from "../../base/index.ts";
+import { ReloadingCertificate, type ServerTlsOptions } from "../../base/index.ts";
 import { invalidSetting, type Config } from "./config.ts";
 
 export type ListenerTls = {
   /** Undefined if TLS is off. */
-  readonly ingress: TlsOptions | undefined;
-  readonly admin: TlsOptions | undefined;
+  readonly ingress: ServerTlsOptions | undefined;
+  readonly admin: ServerTlsOptions | undefined;
   /** One entry per certificate file, even if both listeners use it. */
   readonly certificates: readonly ReloadingCertificate[];
 };
 
 /** Opens the certificates and keeps reloading them until `opened` is disposed. Rejects with `config-invalid`. */
-export async function openTls(values: Config, opened: AsyncDisposableStack): Promise<ListenerTls> {
+export async function loadTls(values: Config, opened: AsyncDisposableStack): Promise<ListenerTls> {
   const certificates: ReloadingCertificate[] = [];
-  const tlsOf = async (listener: "ingress" | "admin"): Promise<TlsOptions | undefined> => {
+  const tlsOf = async (listener: "ingress" | "admin"): Promise<ServerTlsOptions | undefined> => {
     const [certKey, keyKey] = [`${listener}.tls.certFile`, `${listener}.tls.keyFile`] as const;
     const files = { certFile: values[certKey], keyFile: values[keyKey] };
     if (files.certFile === "") {

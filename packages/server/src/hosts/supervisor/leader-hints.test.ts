@@ -4,13 +4,13 @@ import { it } from "node:test";
 import { SharedLog } from "@holdfast/storage/shared";
 
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
-import { LeaderHints } from "./leader-hints.ts";
+import { LeaderHintVerifier } from "./leader-hints.ts";
 
 it("a reported leader counts only if the log names it, and its address comes from the log", async () => {
   const store = new MemoryEntryStore(new EntryMemory());
   await (await SharedLog.open({ store, writer: "live 10.0.0.1:1", edition: 1 })).lead();
   const confirmed = [];
-  const hints = new LeaderHints({
+  const hints = new LeaderHintVerifier({
     clock: { after: (_ms, wake) => wake() },
     openLog: async () => store,
     knownEpoch: () => 0,

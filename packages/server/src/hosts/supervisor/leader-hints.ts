@@ -4,7 +4,7 @@
  * may be running on a copy of the log.
  */
 
-import { decodeEntry, type EntryStore } from "@holdfast/storage/shared";
+import { decodeLogEntry, type SharedLogStore } from "@holdfast/storage/shared";
 
 import type { Clock } from "../../base/index.ts";
 import { leaderAfterEntry, type PartitionLeader } from "../../cluster/index.ts";
@@ -14,12 +14,12 @@ const DELAY_MS = 300;
 
 export type LeaderHintsOptions = {
   readonly clock: Clock;
-  readonly openLog: () => Promise<EntryStore>;
+  readonly openLog: () => Promise<SharedLogStore>;
   readonly knownEpoch: () => number;
   readonly onConfirmed: (leader: PartitionLeader) => void;
 };
 
-export class LeaderHints {
+export class LeaderHintVerifier {
   readonly #options: LeaderHintsOptions;
   #isChecking = false;
 
@@ -38,7 +38,7 @@ export class LeaderHints {
       await using opened = new AsyncDisposableStack();
       const entries = opened.adopt(await openLog(), (each) => each.close());
       const stored = (await entries.read((await entries.range()).last)).at(-1);
-      const entry = stored && decodeEntry(stored.bytes, stored.position);
+      const entry = stored && decodeLogEntry(stored.bytes, stored.position);
       const leader = entry?.epoch === epoch ? leaderAfterEntry(entry) : undefined;
       if (leader !== undefined && leader.name === hinted?.name && epoch > knownEpoch())
         onConfirmed({ leader, epoch });

@@ -7,32 +7,32 @@ import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/da
 
 import { systemClock } from "../../base/index.ts";
 import { type ClusterNode, PartitionPeers } from "../../cluster/index.ts";
-import type { Listeners } from "../standalone/listeners.ts";
-import type { SiblingNotice } from "../standalone/partition-host.ts";
+import type { HttpListeners } from "../standalone/listeners.ts";
+import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
 import { startServer } from "../standalone/server.ts";
 import type {
-  MessageFromProcess,
-  ProcessFailure,
-  StartMessage,
-  MessageToProcess,
+  PartitionToSupervisor,
+  PartitionExitError,
+  PartitionStartMessage,
+  MessageFromSupervisor,
 } from "./process-messages.ts";
 
 /** How long a start waits for the process of a previous supervisor to exit, and the retry interval, in ms. */
 const [LOCKED_MS, LOCKED_RETRY_MS] = [5_000, 50];
 
 /** Runs until the supervisor stops the process. `describe` prepares an error for the supervisor's report. */
-export function runPartitionProcess(describe: (error: unknown, data: string) => ProcessFailure): void {
+export function runPartitionProcess(describe: (error: unknown, data: string) => PartitionExitError): void {
   let peers: PartitionPeers | undefined;
-  let listeners: Listeners | undefined;
+  let listeners: HttpListeners | undefined;
   let rest: (() => void) | undefined;
   const siblings = new Map<number, ClusterNode>();
   const onRest = (listener: () => void): void => void (rest = listener);
-  const notify = (notice: SiblingNotice): void => sendToSupervisor({ kind: "notice", notice });
+  const notify = (notice: SiblingProcessMessage): void => sendToSupervisor({ kind: "notice", notice });
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
-  const run = async ({ config, placement, secret, epoch, name }: StartMessage): Promise<void> => {
+  const run = async ({ config, placement, secret, epoch, name }: PartitionStartMessage): Promise<void> => {
     const fail = (error: unknown): void => exitWith(describe(error, config.values.data));
     peers = new PartitionPeers(placement, secret, systemClock);
     try {
@@ -63,7 +63,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
     }
   };
 
-  process.on("message", (message: MessageToProcess, handle) => {
+  process.on("message", (message: MessageFromSupervisor, handle) => {
     switch (message.kind) {
       case "start":
         return void run(message);
@@ -93,7 +93,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   sendToSupervisor({ kind: "loaded" });
 }
 
-function exitWith(failure: ProcessFailure): never {
+function exitWith(failure: PartitionExitError): never {
   sendToSupervisor({ kind: "failed", failure });
   process.exit(failure.exitCode);
 }
@@ -121,7 +121,7 @@ async function startWhenUnlocked(options: ServerOptions): Promise<RunningServer>
   }
 }
 
-function sendToSupervisor(message: MessageFromProcess): void {
+function sendToSupervisor(message: PartitionToSupervisor): void {
   // The send fails only if the supervisor has exited, in which case "disconnect" follows.
   process.send?.(message, undefined, {}, () => undefined);
 }

@@ -1,10 +1,10 @@
-import type { ProcessFailure } from "./process-messages.ts";
+import type { PartitionExitError } from "./process-messages.ts";
 
 export class PartitionStartError extends Error {
   override readonly name = "PartitionStartError";
-  readonly failure: ProcessFailure;
+  readonly failure: PartitionExitError;
 
-  constructor(partition: number, failure: ProcessFailure) {
+  constructor(partition: number, failure: PartitionExitError) {
     super(`Partition ${partition}: ${failure.message}`);
     this.failure = failure;
   }

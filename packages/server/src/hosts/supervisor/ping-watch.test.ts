@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { MISSED_PINGS_MAX, PingWatch } from "./ping-watch.ts";
+import { MISSED_PINGS_MAX, SupervisorPingWatch } from "./ping-watch.ts";
 
 it("reports a process only after consecutive missed pings, however late the supervisor's timers fire", (t) => {
   const timers = new Set<() => void>();
@@ -20,13 +20,13 @@ it("reports a process only after consecutive missed pings, however late the supe
     }
   };
   const [ping, onUnresponsive] = [t.mock.fn(), t.mock.fn()];
-  const watch = new PingWatch(clock, ping, onUnresponsive);
+  const watch = new SupervisorPingWatch(clock, ping, onUnresponsive);
   tick(MISSED_PINGS_MAX);
   watch.onResponse();
   tick(MISSED_PINGS_MAX);
   assert.deepEqual([ping.mock.callCount(), onUnresponsive.mock.callCount()], [2 * MISSED_PINGS_MAX, 0]);
   tick(1);
   assert.deepEqual([onUnresponsive.mock.callCount(), timers.size], [1, 0]);
-  new PingWatch(clock, ping, onUnresponsive).close();
+  new SupervisorPingWatch(clock, ping, onUnresponsive).close();
   assert.equal(timers.size, 0);
 });

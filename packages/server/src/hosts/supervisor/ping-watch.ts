@@ -14,7 +14,7 @@ export const MISSED_PINGS_MAX = 15;
 const LATE_PINGS = 5;
 
 /** Counts pings and not elapsed time, so that a pause of the supervisor or of the whole machine counts as only one ping. */
-export class PingWatch {
+export class SupervisorPingWatch {
   #missed = 0;
   #cancel: () => void;
 

@@ -1,19 +1,19 @@
 /** The messages between the supervisor and the process of a partition. */
 
-import type { Placement } from "@holdfast/engine";
+import type { OwnPartition } from "@holdfast/engine";
 
 import type { LogLine } from "../../base/index.ts";
 import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
-import type { Recovery } from "../../runtime/index.ts";
+import type { RecoveryStats } from "../../runtime/index.ts";
 import type { LoadedConfig } from "../standalone/config.ts";
-import type { SiblingNotice } from "../standalone/partition-host.ts";
+import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 
-export type Port = "ingress" | "admin";
+export type ListenerName = "ingress" | "admin";
 
-export type StartMessage = {
+export type PartitionStartMessage = {
   readonly kind: "start";
   readonly config: LoadedConfig;
-  readonly placement: Placement;
+  readonly placement: OwnPartition;
   readonly secret: Uint8Array;
   /** The name of the server, if its log is shared. */
   readonly name?: string | undefined;
@@ -21,10 +21,10 @@ export type StartMessage = {
   readonly epoch: number;
 };
 
-export type MessageToProcess =
-  | StartMessage
+export type MessageFromSupervisor =
+  | PartitionStartMessage
   /** Comes with a socket. The process responds with `accepted`. */
-  | { readonly kind: "connection"; readonly port: Port }
+  | { readonly kind: "connection"; readonly port: ListenerName }
   | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
   | { readonly kind: "address"; readonly partition: number; readonly node: ClusterNode }
   | { readonly kind: "silent"; readonly partition: number }
@@ -38,23 +38,23 @@ export type MessageToProcess =
   | { readonly kind: "stop" };
 
 /** The reason why a process could not start or continue, as the command line reports it. */
-export type ProcessFailure = {
+export type PartitionExitError = {
   readonly error: string;
   readonly message: string;
   readonly hint?: string | undefined;
   readonly exitCode: number;
 };
 
-export type MessageFromProcess =
+export type PartitionToSupervisor =
   /** The process can receive messages. */
   | { readonly kind: "loaded" }
   /** The process can take connections. It holds their requests until it is ready. */
   | { readonly kind: "listening" }
-  | { readonly kind: "ready"; readonly recovery: Recovery }
+  | { readonly kind: "ready"; readonly recovery: RecoveryStats }
   | { readonly kind: "accepted" }
   | { readonly kind: "pong" }
   | { readonly kind: "stop-phase-ended" }
   | ({ readonly kind: "leader" } & PartitionLeader)
-  | { readonly kind: "notice"; readonly notice: SiblingNotice }
+  | { readonly kind: "notice"; readonly notice: SiblingProcessMessage }
   | { readonly kind: "log"; readonly line: LogLine }
-  | { readonly kind: "failed"; readonly failure: ProcessFailure };
+  | { readonly kind: "failed"; readonly failure: PartitionExitError };

@@ -3,14 +3,14 @@
 import { once } from "node:events";
 import { createServer, type AddressInfo, type Server, type Socket } from "node:net";
 
-import type { Port } from "./process-messages.ts";
+import type { ListenerName } from "./process-messages.ts";
 import type { SupervisedPartition } from "./supervised-partition.ts";
 
 /** The number of connections that can wait for a process. Further ones are closed. */
 const WAITING_MAX = 10_000;
 
 export class SharedPort {
-  readonly #name: Port;
+  readonly #name: ListenerName;
   readonly #server: Server;
   /** Returns the processes that may serve a new connection. */
   readonly #candidates: () => readonly SupervisedPartition[];
@@ -18,7 +18,7 @@ export class SharedPort {
   /** The partition that got the previous connection. */
   #previous = -1;
 
-  private constructor(name: Port, candidates: () => readonly SupervisedPartition[]) {
+  private constructor(name: ListenerName, candidates: () => readonly SupervisedPartition[]) {
     this.#name = name;
     this.#candidates = candidates;
     this.#server = createServer({ pauseOnConnect: true }, (socket) => {
@@ -29,7 +29,7 @@ export class SharedPort {
 
   /** Rejects with Node's error if the address cannot be bound. */
   static async listen(
-    name: Port,
+    name: ListenerName,
     { host, port }: { readonly host: string; readonly port: number },
     candidates: () => readonly SupervisedPartition[],
     onInternalError: (error: unknown) => void,

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 
 import type { PartitionLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
-import { requireNotMoved } from "@holdfast/storage/backup";
+import { requireDirectoryNotMoved } from "@holdfast/storage/backup";
 import { validateDataPaths } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
 
@@ -14,11 +14,11 @@ import { loadIdentityKey, identityKeyPath } from "../../runtime/index.ts";
 import type { LoadedConfig } from "../standalone/config.ts";
 import { openMemberDirectory } from "../standalone/member-data-directory.ts";
 import { openPartitionLayout } from "../standalone/partition-layout.ts";
-import { joinPartitioned, SHARED_GENERATION } from "../standalone/shared-log-setup.ts";
+import { joinPartitionedLog, SHARED_LOG_DIR_GENERATION } from "../standalone/shared-log-setup.ts";
 
 const PORT_MAX = 65_535;
 
-export type ServerResources = {
+export type SupervisorResources = {
   /** Names the directory that was actually opened. */
   readonly config: LoadedConfig;
   readonly layout: PartitionLayout;
@@ -29,20 +29,20 @@ export type ServerResources = {
   readonly name?: string;
 };
 
-export function openServerResources(
+export function openSharedResources(
   config: LoadedConfig,
   log: ServerLog,
   opened: AsyncDisposableStack,
-): Promise<ServerResources> {
+): Promise<SupervisorResources> {
   return config.values["log.url"] === "" ? openLocal(config, opened) : openShared(config, log, opened);
 }
 
-async function openLocal(config: LoadedConfig, opened: AsyncDisposableStack): Promise<ServerResources> {
+async function openLocal(config: LoadedConfig, opened: AsyncDisposableStack): Promise<SupervisorResources> {
   const { values } = config;
   validateDataPaths(values.data);
   new NodeDisk().makeDirectory(values.data);
   opened.adopt(await lockDirectory(values.data), (lock) => lock.release());
-  requireNotMoved(values.data);
+  requireDirectoryNotMoved(values.data);
   const { generation, ...layout } = openPartitionLayout(config);
   // Create the key now, because the processes would race to create different ones.
   if (values["identity.sign"] === "on")
@@ -54,7 +54,7 @@ async function openShared(
   input: LoadedConfig,
   log: ServerLog,
   opened: AsyncDisposableStack,
-): Promise<ServerResources> {
+): Promise<SupervisorResources> {
   const { "cluster.port": port, "partitions.count": count } = input.values;
   if (port + count - 1 > PORT_MAX) {
     const message = `${count} partitions need the ports ${port} to ${port + count - 1}`;
@@ -64,5 +64,5 @@ async function openShared(
   opened.defer(() => lock.release());
   requireNoOwnLog(path);
   const config = { ...input, values: { ...input.values, data: path } };
-  return { config, name, generation: SHARED_GENERATION, ...(await joinPartitioned(config, log)) };
+  return { config, name, generation: SHARED_LOG_DIR_GENERATION, ...(await joinPartitionedLog(config, log)) };
 }

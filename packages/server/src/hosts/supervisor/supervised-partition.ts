@@ -5,16 +5,16 @@ import type { Socket } from "node:net";
 
 import { EXIT_SOFTWARE_ERROR, type LogLine, type ServerLog, systemClock } from "../../base/index.ts";
 import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
-import type { Recovery } from "../../runtime/index.ts";
-import type { SiblingNotice } from "../standalone/partition-host.ts";
+import type { RecoveryStats } from "../../runtime/index.ts";
+import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 import { PartitionStartError } from "./partition-start-error.ts";
-import { MISSED_PINGS_MAX, PingWatch, watchCpuActivity } from "./ping-watch.ts";
+import { MISSED_PINGS_MAX, SupervisorPingWatch, watchCpuActivity } from "./ping-watch.ts";
 import type {
-  MessageFromProcess,
-  Port,
-  ProcessFailure,
-  StartMessage,
-  MessageToProcess,
+  PartitionToSupervisor,
+  ListenerName,
+  PartitionExitError,
+  PartitionStartMessage,
+  MessageFromSupervisor,
 } from "./process-messages.ts";
 
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
@@ -23,11 +23,11 @@ const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
 const LOADING = "it is loading its data";
 
 /** The command that calls `runPartitionProcess`. */
-export type PartitionProgram = { readonly file: string; readonly args: readonly string[] };
+export type PartitionSpawnCommand = { readonly file: string; readonly args: readonly string[] };
 
-export type SupervisionDeps = {
-  readonly program: PartitionProgram;
-  readonly start: Omit<StartMessage, "kind" | "epoch">;
+export type PartitionRunnerDeps = {
+  readonly program: PartitionSpawnCommand;
+  readonly start: Omit<PartitionStartMessage, "kind" | "epoch">;
   readonly log: ServerLog;
   readonly onLog: (line: LogLine) => void;
   /** Called when the process needs the leaders of all partitions. */
@@ -35,7 +35,7 @@ export type SupervisionDeps = {
   readonly onLeader: () => void;
   /** Called when `whyNotReady` has changed. */
   readonly onReadiness: () => void;
-  readonly onNotice: (notice: SiblingNotice) => void;
+  readonly onNotice: (notice: SiblingProcessMessage) => void;
   /** Called instead of a restart if the shared log has moved to a directory. */
   readonly onMoved: (error: PartitionStartError) => void;
   /** Called when `canAccept` has become true. */
@@ -45,15 +45,15 @@ export type SupervisionDeps = {
 export class SupervisedPartition {
   readonly number: number;
   /** Resolves when the first process is ready, and rejects if it exits before that. A frozen one is replaced. */
-  readonly started: Promise<Recovery>;
+  readonly started: Promise<RecoveryStats>;
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
   /** The address of the process, if its log is shared. */
   address: ClusterNode | undefined;
   /** The reason why the process is not ready, as a sentence fragment. */
   whyNotReady: string | undefined = LOADING;
   #whyBehind: string | undefined;
-  readonly #parts: SupervisionDeps;
-  readonly #starting = Promise.withResolvers<Recovery>();
+  readonly #parts: PartitionRunnerDeps;
+  readonly #starting = Promise.withResolvers<RecoveryStats>();
   #child: ChildProcess | undefined;
   #exited: Promise<void> = Promise.resolve();
   #phase: "spawned" | "loaded" | "listening" | "ready" = "spawned";
@@ -66,12 +66,12 @@ export class SupervisedPartition {
   #restartMs = RESTART_MS_MIN;
   #restart: NodeJS.Timeout | undefined;
   /** Runs until the process exits, which includes a graceful stop. */
-  #pings: PingWatch | undefined;
+  #pings: SupervisorPingWatch | undefined;
   #isUnresponsive = false;
   /** Ends the handover of a connection. Only one is in progress, so that a frozen process holds up only one client. */
   #endHandover: ((isAccepted: boolean) => void) | undefined;
 
-  constructor(parts: SupervisionDeps) {
+  constructor(parts: PartitionRunnerDeps) {
     this.#parts = parts;
     this.number = parts.start.placement.partition;
     this.started = this.#starting.promise;
@@ -105,7 +105,7 @@ export class SupervisedPartition {
   }
 
   /** Passes a connection to the process. Calls `giveBack` if the process exits before it has taken the connection. */
-  accept(port: Port, socket: Socket, giveBack: () => void): void {
+  accept(port: ListenerName, socket: Socket, giveBack: () => void): void {
     this.#endHandover = (isAccepted) => {
       this.#endHandover = undefined;
       // This closes only the supervisor's descriptor.
@@ -113,19 +113,19 @@ export class SupervisedPartition {
       else giveBack();
     };
     this.#child?.send(
-      { kind: "connection", port } satisfies MessageToProcess,
+      { kind: "connection", port } satisfies MessageFromSupervisor,
       socket,
       { keepOpen: true },
       () => undefined,
     );
   }
 
-  tell(message: MessageToProcess): void {
+  tell(message: MessageFromSupervisor): void {
     // The send fails only if the process has exited.
     if (this.#phase !== "spawned") this.#child?.send(message, () => undefined);
   }
 
-  /** Stops all partitions, and keeps them in the same phase. See `drainWithSiblings`. */
+  /** Stops all partitions, and keeps them in the same phase. See `drainWithOtherPartitions`. */
   static async stopAll(partitions: readonly SupervisedPartition[], ms: number): Promise<void> {
     const announce = (): void => {
       const count = Math.min(...partitions.map((each) => each.#stopPhases));
@@ -156,7 +156,7 @@ export class SupervisedPartition {
     });
     const spawnedAt = performance.now();
     const exited = Promise.withResolvers<void>();
-    let failure: ProcessFailure | undefined;
+    let failure: PartitionExitError | undefined;
     this.#child = child;
     this.#exited = exited.promise;
     this.#isUnresponsive = false;
@@ -166,8 +166,8 @@ export class SupervisedPartition {
       this.tell({ kind: "ping" });
       this.#updateReadiness();
     };
-    this.#pings = new PingWatch(systemClock, ping, () => this.#killUnresponsive());
-    child.on("message", (message: MessageFromProcess) => {
+    this.#pings = new SupervisorPingWatch(systemClock, ping, () => this.#killUnresponsive());
+    child.on("message", (message: PartitionToSupervisor) => {
       if (message.kind === "failed") failure = message.failure;
       else this.#receive(message);
     });
@@ -179,7 +179,7 @@ export class SupervisedPartition {
     });
   }
 
-  #receive(message: Exclude<MessageFromProcess, { readonly kind: "failed" }>): void {
+  #receive(message: Exclude<PartitionToSupervisor, { readonly kind: "failed" }>): void {
     const parts = this.#parts;
     switch (message.kind) {
       case "loaded":
@@ -232,7 +232,7 @@ export class SupervisedPartition {
     this.#child?.kill("SIGKILL");
   }
 
-  #onExit(failure: ProcessFailure): void {
+  #onExit(failure: PartitionExitError): void {
     this.#pings?.close();
     this.#child = undefined;
     this.#phase = "spawned";
@@ -255,6 +255,6 @@ export class SupervisedPartition {
   }
 }
 
-function exitFailure(what: string): ProcessFailure {
+function exitFailure(what: string): PartitionExitError {
   return { error: "partition-failed", message: `Its process ${what}`, exitCode: EXIT_SOFTWARE_ERROR };
 }

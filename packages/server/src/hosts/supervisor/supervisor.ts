@@ -1,38 +1,42 @@
 /** Runs a server with several partitions. Each partition is a process, and the supervisor only owns the ports. */
 
-import { COORDINATOR } from "@holdfast/engine";
+import { COORDINATOR_ID } from "@holdfast/engine";
 import { HoldfastError, MINUTE } from "@holdfast/protocol";
 import { partitionDirectory } from "@holdfast/storage/data-directory";
 
-import { inProcessFetch } from "../../admin/index.ts";
+import { inProcessAdminFetch } from "../../admin/index.ts";
 import { listenerUrl, type LogLine, ReceiveBudget, systemClock } from "../../base/index.ts";
 import { createForwarder, LeaderWatch, PeerClient } from "../../cluster/index.ts";
-import type { Recovery } from "../../runtime/index.ts";
+import type { RecoveryStats } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
 import { handleEngineFailure } from "../standalone/engine-options.ts";
-import { logStarted } from "../standalone/lifecycle-logging.ts";
+import { logServerStarted } from "../standalone/lifecycle-logging.ts";
 import { partitionConfig } from "../standalone/partition-config.ts";
-import type { SiblingNotice } from "../standalone/partition-host.ts";
-import { closeServer, type RunningServer, type ServerOptions } from "../standalone/running-server.ts";
-import { accessRules, adminHosts } from "../standalone/serve-engine.ts";
+import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
+import { shutDownServer, type RunningServer, type ServerOptions } from "../standalone/running-server.ts";
+import { originRules, allowedAdminHosts } from "../standalone/serve-engine.ts";
 import { prepareServer, createLogSink } from "../standalone/server.ts";
-import { openEntryStore } from "../standalone/shared-log-backend.ts";
-import { LeaderHints } from "./leader-hints.ts";
-import type { Port, MessageToProcess } from "./process-messages.ts";
+import { openSharedLog } from "../standalone/shared-log-backend.ts";
+import { LeaderHintVerifier } from "./leader-hints.ts";
+import type { ListenerName, MessageFromSupervisor } from "./process-messages.ts";
 import { SharedPort } from "./shared-port.ts";
-import { openServerResources } from "./shared-resources.ts";
-import { SupervisedPartition, type PartitionProgram, type SupervisionDeps } from "./supervised-partition.ts";
+import { openSharedResources } from "./shared-resources.ts";
+import {
+  SupervisedPartition,
+  type PartitionSpawnCommand,
+  type PartitionRunnerDeps,
+} from "./supervised-partition.ts";
 
 /** The supervisor logs these events once for the whole server. */
 const SERVER_EVENTS: ReadonlySet<string> = new Set(["started", "stopping", "stopped"]);
 
 export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarning" | "onFailed"> & {
-  readonly program: PartitionProgram;
+  readonly program: PartitionSpawnCommand;
 };
 
 export type RunningSupervisor = Omit<RunningServer, "engine"> & {
   /** The sum over all partitions. */
-  readonly recovery: Recovery;
+  readonly recovery: RecoveryStats;
   /** The process ID of each partition. It is undefined while the process is being replaced. */
   readonly pids: ReadonlyArray<number | undefined>;
 };
@@ -47,14 +51,17 @@ export async function startSupervisor({
   rejectUnsupported(input.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const { config, layout, generation, secret, name } = await openServerResources(input, log, opened);
+  const { config, layout, generation, secret, name } = await openSharedResources(input, log, opened);
   const { values } = config;
   const partitions: SupervisedPartition[] = [];
   opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));
-  const listen = async (port: Port, candidates: () => readonly SupervisedPartition[]): Promise<SharedPort> =>
+  const listen = async (
+    port: ListenerName,
+    candidates: () => readonly SupervisedPartition[],
+  ): Promise<SharedPort> =>
     opened.adopt(await openPort(config, port, candidates, log.internalError), (each) => each.close());
   const ingress = await listen("ingress", () => preferLeading(partitions));
-  const admin = await listen("admin", () => partitions.slice(COORDINATOR, COORDINATOR + 1));
+  const admin = await listen("admin", () => partitions.slice(COORDINATOR_ID, COORDINATOR_ID + 1));
   const coordinator = new LeaderWatch(systemClock);
   const write = createLogSink(options);
   const onMoved = (error: Error): void => handleEngineFailure(options, log, error);
@@ -64,7 +71,7 @@ export async function startSupervisor({
     write,
     onMoved,
     partitions,
-    hints: new Map<number, LeaderHints>(),
+    hints: new Map<number, LeaderHintVerifier>(),
     coordinator,
     ports: [admin, ingress],
   };
@@ -77,18 +84,19 @@ export async function startSupervisor({
     );
   }
   const recoveries = await Promise.all(partitions.map(({ started }) => started));
-  const sum = (field: keyof Recovery): number => recoveries.reduce((total, each) => total + each[field], 0);
+  const sum = (field: keyof RecoveryStats): number =>
+    recoveries.reduce((total, each) => total + each[field], 0);
   const recovery = { records: sum("records"), continued: sum("continued") };
   const client = opened.adopt(new PeerClient(secret), (part) => part.close());
   const running = opened.move();
-  const urlFor = (api: Port, { port }: SharedPort): string =>
+  const urlFor = (api: ListenerName, { port }: SharedPort): string =>
     listenerUrl(values[`${api}.host`], port, values[`${api}.tls.certFile`] !== "");
   const where = {
     ingressUrl: urlFor("ingress", ingress),
     adminUrl: urlFor("admin", admin),
     data: values.data,
   };
-  logStarted(log, { ...recovery, ...where, ms: performance.now() - startedAt });
+  logServerStarted(log, { ...recovery, ...where, ms: performance.now() - startedAt });
   return {
     ...where,
     recovery,
@@ -100,19 +108,19 @@ export async function startSupervisor({
       return partitions.map(({ pid }) => pid);
     },
     adminFetch: coordinatorFetch(values, { watch: coordinator, client, onInternalError: log.internalError }),
-    close: () => closeServer(log, running),
+    close: () => shutDownServer(log, running),
   };
 }
 
-type Server = Pick<SupervisionDeps, "program" | "log" | "onMoved"> & {
+type Server = Pick<PartitionRunnerDeps, "program" | "log" | "onMoved"> & {
   readonly write: (line: LogLine) => void;
   readonly partitions: readonly SupervisedPartition[];
-  readonly hints: Map<number, LeaderHints>;
+  readonly hints: Map<number, LeaderHintVerifier>;
   readonly coordinator: LeaderWatch;
   readonly ports: readonly SharedPort[];
 };
 
-function supervise(start: SupervisionDeps["start"], server: Server): SupervisedPartition {
+function supervise(start: PartitionRunnerDeps["start"], server: Server): SupervisedPartition {
   const { program, log, partitions } = server;
   const number = start.placement.partition;
   const partition: SupervisedPartition = new SupervisedPartition({
@@ -133,16 +141,16 @@ function supervise(start: SupervisionDeps["start"], server: Server): SupervisedP
       }
     },
     onLeader: () => {
-      if (number === COORDINATOR) server.coordinator.update(partition.leader);
+      if (number === COORDINATOR_ID) server.coordinator.update(partition.leader);
       for (const other of partitions) other.tell({ kind: "leader", partition: number, ...partition.leader });
     },
     onFree: () => {
       for (const port of server.ports) port.distribute();
     },
   });
-  const hints = new LeaderHints({
+  const hints = new LeaderHintVerifier({
     clock: systemClock,
-    openLog: () => openEntryStore(start.config.values["log.url"], number),
+    openLog: () => openSharedLog(start.config.values["log.url"], number),
     knownEpoch: () => partition.leader.epoch,
     onConfirmed: (leader) => partition.learn(leader),
   });
@@ -158,20 +166,20 @@ function shareReadiness(partitions: readonly SupervisedPartition[]): void {
 }
 
 function relay(
-  notice: SiblingNotice,
+  notice: SiblingProcessMessage,
   from: SupervisedPartition,
   { partitions, hints, coordinator }: Server,
 ): void {
   if (notice.kind === "heard") return void hints.get(notice.partition)?.check(notice);
   if (notice.kind === "address") from.address = notice.node;
-  if (notice.kind === "silent" && from.number === COORDINATOR) coordinator.interrupt();
-  for (const other of partitions) other.tell({ ...notice, partition: from.number } as MessageToProcess);
+  if (notice.kind === "silent" && from.number === COORDINATOR_ID) coordinator.interrupt();
+  for (const other of partitions) other.tell({ ...notice, partition: from.number } as MessageFromSupervisor);
 }
 
 /** On a shared log, a default port that is in use is replaced by a free one, as it is with one partition. */
 function openPort(
   { values, sources }: LoadedConfig,
-  name: Port,
+  name: ListenerName,
   candidates: () => readonly SupervisedPartition[],
   onInternalError: (error: unknown) => void,
 ): Promise<SharedPort> {
@@ -215,14 +223,14 @@ function coordinatorFetch(
 ): typeof fetch {
   const name = "admin.bodyBytesMax";
   const limit = { bytesMax: values[name], name, budget: new ReceiveBudget(values[name], name) };
-  const rules = accessRules(values).admin;
+  const rules = originRules(values).admin;
   const forward = createForwarder({
     ...parts,
     source: "admin",
-    partition: COORDINATOR,
+    partition: COORDINATOR_ID,
     clock: systemClock,
     rules,
     limit,
   });
-  return inProcessFetch(forward, adminHosts(values)[0] ?? "localhost");
+  return inProcessAdminFetch(forward, allowedAdminHosts(values)[0] ?? "localhost");
 }

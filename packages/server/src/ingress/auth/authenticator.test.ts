@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { createAuthenticator, TOKEN_CHECKS_MAX } from "./authenticator.ts";
+import { createAuthenticator, CONCURRENT_AUTH_PER_IP_MAX } from "./authenticator.ts";
 
 function start() {
   const verified = [];
@@ -28,7 +28,7 @@ test("a burst of invalid tokens causes a bounded number of verifications, and af
   const burst = Array.from({ length: 1_000 }, (_, n) => send(`forged${n}`));
   assert.equal(await send("valid", "other"), "valid");
   const codes = await Promise.all(burst);
-  assert.ok(verified.length <= 20 + TOKEN_CHECKS_MAX, `${verified.length} verifications`);
+  assert.ok(verified.length <= 20 + CONCURRENT_AUTH_PER_IP_MAX, `${verified.length} verifications`);
   assert.equal(codes.at(-1), "rate-limited");
 });
 
@@ -44,7 +44,7 @@ test("a burst of valid tokens from one address is accepted, in order", async () 
 test("concurrent requests with one token share a verification, even while it waits for a slot", async () => {
   const { verified, send } = start();
   const order = [];
-  const others = Array.from({ length: 2 * TOKEN_CHECKS_MAX }, (_, n) => send(`valid${n}`));
+  const others = Array.from({ length: 2 * CONCURRENT_AUTH_PER_IP_MAX }, (_, n) => send(`valid${n}`));
   await Promise.all([...others, ...[1, 2, 3].map((n) => send("valid-shared").then(() => order.push(n)))]);
   assert.deepEqual(order, [1, 2, 3]);
   assert.equal(verified.filter((token) => token === "valid-shared").length, 1);

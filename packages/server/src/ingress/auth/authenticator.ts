@@ -23,7 +23,7 @@ export type AuthenticatorOptions = {
  * The maximum number of concurrent verifications for one address. A failure is counted only when its verification ends, so
  * without this cap a burst of requests could bypass the failure limit.
  */
-export const TOKEN_CHECKS_MAX = 8;
+export const CONCURRENT_AUTH_PER_IP_MAX = 8;
 const BEARER = /^bearer +(\S+)$/i;
 
 /** Returns the principal, nearly always synchronously. Throws or rejects with a HoldfastError. */
@@ -39,7 +39,7 @@ export function createAuthenticator(options: AuthenticatorOptions): Authenticate
   const { verifier, now } = options;
   const rates = new RateLimiter(options.principalRateMax, SECOND, now);
   const failures = new RateLimiter(options.failuresMax, MINUTE, now);
-  const slots = new PerIpSemaphore(TOKEN_CHECKS_MAX);
+  const slots = new PerIpSemaphore(CONCURRENT_AUTH_PER_IP_MAX);
   /**
    * The verifications that are waiting or in flight, by address and token. Later requests join them, which preserves request
    * order.

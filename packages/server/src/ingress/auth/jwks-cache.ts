@@ -13,7 +13,7 @@ import { HoldfastError, describeError } from "@holdfast/protocol";
 import type { CryptoKey } from "jose";
 import { createLocalJWKSet } from "jose/jwks/local";
 
-import { jwtAlgorithm, jwtAlgorithms, type JwtAlgorithm, type UnverifiedJwt } from "./jwt.ts";
+import { parseJwtAlgorithm, jwtAlgorithms, type JwtAlgorithm, type UnverifiedJwt } from "./jwt.ts";
 
 export type JwksOptions = {
   /** Fetches and parses the document at the configured URL. Rejects if that fails. */
@@ -128,7 +128,7 @@ async function importKey(value: unknown): Promise<readonly Key[]> {
   const id = typeof kid === "string" ? kid : undefined;
   const keys: Key[] = [];
   for (const algorithm of jwtAlgorithms) {
-    if (alg !== undefined && jwtAlgorithm(alg) !== algorithm) continue;
+    if (alg !== undefined && parseJwtAlgorithm(alg) !== algorithm) continue;
     const key = await keyFor({ alg: algorithm }).catch(() => undefined);
     if (key !== undefined && !isWeak(key)) keys.push({ id, algorithm, key });
   }

@@ -110,7 +110,7 @@ function digestOf(token: string): string {
 const LOG_PERIOD_MS = 60_000;
 
 /** `elapsed` is a monotonic clock, in ms. The reasons come from a short list, and never quote the token. */
-export function createRejectionLog(
+export function createTokenRejectionLog(
   elapsed: () => number,
   onWarning: (message: string) => void,
 ): (reason: string) => void {

@@ -27,7 +27,7 @@ export const jwtAlgorithms = [
 export type JwtAlgorithm = (typeof jwtAlgorithms)[number];
 
 /** Returns the supported algorithm with this name. "Ed25519" is the name that RFC 9864 uses for EdDSA. */
-export function jwtAlgorithm(name: unknown): JwtAlgorithm | undefined {
+export function parseJwtAlgorithm(name: unknown): JwtAlgorithm | undefined {
   return name === "Ed25519" ? "EdDSA" : jwtAlgorithms.find((known) => known === name);
 }
 
@@ -114,7 +114,7 @@ function isCanonical(part: string): boolean {
 
 function checkHeader(header: Fields, rules: JwtRules): Pick<UnverifiedJwt, "algorithm" | "keyId"> {
   const { alg, kid, typ } = header;
-  const algorithm = jwtAlgorithm(alg);
+  const algorithm = parseJwtAlgorithm(alg);
   if (algorithm === undefined) throw new TokenRefused("the alg header is not supported");
   if (!rules.algorithms.includes(algorithm))
     throw new TokenRefused(`the algorithm ${algorithm} is not listed in ingress.jwt.algorithms`);

@@ -27,7 +27,7 @@ export class StaticTokens implements TokenVerifier {
         reason: "at least one token is required when ingress.auth is token",
       });
     }
-    this.#tokens = lines.map((line) => readTokenLine(line, KEY, "NAME=SHA256"));
+    this.#tokens = lines.map((line) => parseStaticToken(line, KEY, "NAME=SHA256"));
     this.#onRejected = onRejected;
   }
 
@@ -64,7 +64,7 @@ export function findToken<Token extends StaticToken>(
  * Parses one token line. Throws `config-invalid`, without including the digest in the message. `form` describes the expected
  * syntax, for the error.
  */
-export function readTokenLine(line: string, key: string, form: string): StaticToken {
+export function parseStaticToken(line: string, key: string, form: string): StaticToken {
   const at = line.lastIndexOf("=");
   const name = line.slice(0, at);
   const digest = line.slice(at + 1);

@@ -2,7 +2,7 @@
 
 import { type EngineAccess, readRemoteInvocations } from "../../runtime/index.ts";
 
-export class SubscriptionBacklog {
+export class KafkaBacklogLimiter {
   readonly #engine: EngineAccess;
   readonly #max: number;
   /**

@@ -5,10 +5,10 @@
 
 import type { Tables } from "@holdfast/engine";
 
-import { kafkaProgress, START_OFFSETS_KEY } from "./stored-documents.ts";
+import { kafkaProgressDocs, START_OFFSETS_KEY } from "./stored-documents.ts";
 import type { OffsetCommit } from "./topic-client.ts";
 
-export type OffsetMetadata = {
+export type KafkaCommitMetadata = {
   readonly subscriptionId: string;
   /** The offset at which the subscription started to read the partition, or -1 for the partition's start. */
   readonly origin: bigint;
@@ -22,7 +22,7 @@ export function buildOffsetCommits(
   topicId: string,
   offsets: readonly bigint[],
 ): OffsetCommit[] {
-  const { origin } = kafkaProgress(id).start.tryGet(tables, START_OFFSETS_KEY) ?? {};
+  const { origin } = kafkaProgressDocs(id).start.tryGet(tables, START_OFFSETS_KEY) ?? {};
   const origins = origin?.topicId === topicId ? origin.offsets : [];
   return offsets.map((offset, partition) => ({
     offset,
@@ -31,7 +31,7 @@ export function buildOffsetCommits(
 }
 
 /** Returns undefined if another consumer, or a reset of the group, has set the offset. */
-export function readOffsetMetadata({ metadata }: OffsetCommit): OffsetMetadata | undefined {
+export function readKafkaCommitMetadata({ metadata }: OffsetCommit): KafkaCommitMetadata | undefined {
   const [, subscriptionId, origin, readerId] =
     /^holdfast\/(\w{1,64})\/(-1|\d{1,19})(?:\/(\w{1,64}))?$/.exec(metadata ?? "") ?? [];
   if (subscriptionId === undefined || origin === undefined) return undefined;
@@ -42,7 +42,7 @@ export function readOffsetMetadata({ metadata }: OffsetCommit): OffsetMetadata |
  * Returns the offset at which a commit lets a subscription start. If the subscription finds its own commit, its data was
  * restored from a time before it had a position, so it starts where it started then.
  */
-export function startOffset(commit: OffsetCommit, id: string): bigint {
-  const mark = readOffsetMetadata(commit);
+export function kafkaStartOffset(commit: OffsetCommit, id: string): bigint {
+  const mark = readKafkaCommitMetadata(commit);
   return mark?.subscriptionId === id ? mark.origin : commit.offset;
 }

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 
 import { MINUTE } from "@holdfast/protocol";
 
-import { readOffsetMetadata } from "./commit-metadata.ts";
+import { readKafkaCommitMetadata } from "./commit-metadata.ts";
 import type { OffsetCommit } from "./topic-client.ts";
 
 /** An idle reader commits about every ten seconds, so this period includes several of its commits. */
@@ -23,7 +23,7 @@ export class ConsumerGroupWatch {
   /** Call this with the group's offsets before each commit. */
   check(commits: readonly OffsetCommit[], now: number): void {
     const other = commits
-      .map(readOffsetMetadata)
+      .map(readKafkaCommitMetadata)
       .find((mark) => mark !== undefined && mark.readerId !== this.readerId);
     if (other !== undefined && this.#hasCommitted) {
       const isRepeated = now - (this.#overwrite?.at ?? -Infinity) < WINDOW_MS;

@@ -5,9 +5,9 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 
-import type { FetchedPartition } from "./fetch-response.ts";
+import type { FetchedKafkaPartition } from "./fetch-response.ts";
 import type { KafkaStalls } from "./partition-stalls.ts";
-import { skipOffsetGap, type KafkaSession } from "./positions.ts";
+import { skipOffsetGap, type KafkaReaderDeps } from "./positions.ts";
 import type { KafkaRecord } from "./record-to-call.ts";
 import { describeKafkaError, isOffsetOutOfRange } from "./topic-client.ts";
 
@@ -21,7 +21,7 @@ const IDLE_MS = 250;
 const YIELD_AFTER_MS = 500;
 
 export class KafkaFetchLoop {
-  readonly #session: KafkaSession;
+  readonly #session: KafkaReaderDeps;
   readonly #offsets: bigint[];
   readonly #stalls: KafkaStalls;
   /** All partitions, in the order in which they are requested. A full response omits the last ones. */
@@ -34,7 +34,7 @@ export class KafkaFetchLoop {
   #count = 0;
 
   /** The loop advances `offsets`, which has the next offset of each partition. */
-  constructor(session: KafkaSession, offsets: bigint[], stalls: KafkaStalls) {
+  constructor(session: KafkaReaderDeps, offsets: bigint[], stalls: KafkaStalls) {
     this.#session = session;
     this.#offsets = offsets;
     this.#stalls = stalls;
@@ -59,7 +59,7 @@ export class KafkaFetchLoop {
   }
 
   /** Never rejects. */
-  async #fetch(node: number): Promise<readonly [number, readonly FetchedPartition[]]> {
+  async #fetch(node: number): Promise<readonly [number, readonly FetchedKafkaPartition[]]> {
     const { client, layout, signal } = this.#session;
     const now = performance.now();
     const due = [...this.#order].filter(
@@ -88,7 +88,7 @@ export class KafkaFetchLoop {
     this.#heldRetryAt = performance.now() + IDLE_MS;
   }
 
-  async #consume({ partition, records, next, error }: FetchedPartition): Promise<void> {
+  async #consume({ partition, records, next, error }: FetchedKafkaPartition): Promise<void> {
     const { layout, delivery, signal } = this.#session;
     const from = this.#offsets[partition] ?? 0n;
     if (next > from || error !== undefined) {

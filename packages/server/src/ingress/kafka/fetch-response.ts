@@ -8,7 +8,7 @@ import type * as KafkaClient from "@platformatic/kafka";
 
 import type { KafkaRecord } from "./record-to-call.ts";
 
-export type FetchedPartition = {
+export type FetchedKafkaPartition = {
   readonly partition: number;
   readonly records: readonly KafkaRecord[];
   /** The offset after the last readable batch. It also skips transaction markers, aborted records and compacted records. */
@@ -21,7 +21,7 @@ type Client = typeof KafkaClient;
 type AbortedTransaction = { readonly producerId: bigint; readonly firstOffset: bigint };
 
 /** `error` is the broker's error for the partition. `batches` can end with an incomplete batch. */
-export type RawKafkaPartition = {
+export type RawFetchedPartition = {
   readonly partition: number;
   readonly error: Error | undefined;
   readonly aborted: readonly AbortedTransaction[];
@@ -34,11 +34,11 @@ const MAGIC = 2;
 /** Bits of a record batch's attributes. */
 const [HAS_APPEND_TIME, IS_TRANSACTIONAL, IS_CONTROL] = [0x08, 0x10, 0x20];
 
-export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): RawKafkaPartition[] {
+export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): RawFetchedPartition[] {
   // Skip the throttle time.
   const errorCode = reader.skip(4).readInt16();
   if (errorCode !== 0) throw new client.ProtocolError(errorCode);
-  const readPartition = (): RawKafkaPartition => {
+  const readPartition = (): RawFetchedPartition => {
     const [partition, code] = [reader.readInt32(), reader.readInt16()];
     // Skip the high watermark, the last stable offset and the log start offset.
     const aborted = reader
@@ -61,10 +61,10 @@ export function parseFetchResponse(client: Client, reader: KafkaClient.Reader): 
  */
 export function decodeKafkaRecords(
   client: Client,
-  raw: RawKafkaPartition,
+  raw: RawFetchedPartition,
   from: bigint,
   isFirst: boolean,
-): FetchedPartition {
+): FetchedKafkaPartition {
   const { partition, error } = raw;
   const records: KafkaRecord[] = [];
   if (error !== undefined) return { partition, records, next: from, error };

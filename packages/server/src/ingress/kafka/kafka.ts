@@ -16,7 +16,7 @@ import {
 } from "@holdfast/protocol";
 
 import { type MetricSample, type ServerProblem, serialQueue } from "../../base/index.ts";
-import { type EngineAccess, outcomeError } from "../../runtime/index.ts";
+import { type EngineAccess, rejectedRecordError } from "../../runtime/index.ts";
 import type { KafkaClusters } from "./configured-clusters.ts";
 import { handOverOffsets, previousConsumerGroup, takeOverOffsets } from "./offset-handover.ts";
 import {
@@ -24,20 +24,20 @@ import {
   checkKafkaOptions,
   consumerConfig,
   REDACTED,
-  invalidKafka,
+  kafkaConfigError,
 } from "./properties.ts";
-import { findSinkHandler, type KafkaRecordLimits } from "./record-to-call.ts";
+import { kafkaSinkHandler, type KafkaRecordLimits } from "./record-to-call.ts";
 import * as reports from "./status-reports.ts";
 import {
-  KAFKA_CLUSTERS,
-  kafkaProgress,
-  subscriptionRemoval,
-  sinkUri,
-  sourceUri,
+  KAFKA_CLUSTER_STORE,
+  kafkaProgressDocs,
+  subscriptionRemovalChanges,
+  kafkaSinkUri,
+  kafkaSourceUri,
   START_OFFSETS_KEY,
   storedOffsets,
-  SUBSCRIPTIONS,
-  type SubscriptionStart,
+  SUBSCRIPTION_DOCUMENTS,
+  type SubscriptionStartPoint,
   type StoredKafkaCluster,
   type StoredSubscription,
 } from "./stored-documents.ts";
@@ -52,7 +52,7 @@ export type KafkaSettings = {
 };
 
 /** Returns the documents that record a change in the audit log. They are stored atomically with the change. */
-export type AuditChange = (change: {
+export type AuditDocBuilder = (change: {
   readonly action: string;
   readonly target: string;
   readonly detail: string;
@@ -62,7 +62,7 @@ export type AuditChange = (change: {
 const COUNT_MAX = 200;
 const START_OPTIONS = ["group.id", "auto.offset.reset"];
 
-export class Kafka {
+export class KafkaIngress {
   readonly #engine: EngineAccess;
   readonly #settings: KafkaSettings;
   readonly #running = new Map<string, reports.RunningSubscription>();
@@ -91,20 +91,24 @@ export class Kafka {
     return reports.kafkaClusterInfo(name, cluster);
   }
 
-  createCluster(name: string, properties: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
+  createCluster(
+    name: string,
+    properties: KafkaProperties,
+    audit: AuditDocBuilder,
+  ): Promise<KafkaClusterInfo> {
     return this.#change(async () => {
       checkKafkaCluster(name, properties);
       if (this.#findCluster(name) !== undefined) throw conflict(`the cluster "${name}" already exists`);
       requireCapacity("clusters", this.#clusterNames().length);
       const cluster = { properties, createdAt: this.#engine.now() };
       const entry = audit({ action: "create Kafka cluster", target: name, detail: namesOf(properties) });
-      await this.#store([KAFKA_CLUSTERS.change(name, cluster), ...entry]);
+      await this.#store([KAFKA_CLUSTER_STORE.change(name, cluster), ...entry]);
       return reports.kafkaClusterInfo(name, cluster);
     });
   }
 
   /** Replaces the properties. A hidden value keeps the stored one, so that a client can send back what it has read. */
-  updateCluster(name: string, input: KafkaProperties, audit: AuditChange): Promise<KafkaClusterInfo> {
+  updateCluster(name: string, input: KafkaProperties, audit: AuditDocBuilder): Promise<KafkaClusterInfo> {
     return this.#change(async () => {
       const before = this.#changeableCluster(name);
       const properties = Object.fromEntries(
@@ -124,13 +128,13 @@ export class Kafka {
         );
       const cluster = { ...before, properties };
       const entry = audit({ action: "update Kafka cluster", target: name, detail: namesOf(properties) });
-      await this.#store([KAFKA_CLUSTERS.change(name, cluster), ...entry]);
+      await this.#store([KAFKA_CLUSTER_STORE.change(name, cluster), ...entry]);
       return reports.kafkaClusterInfo(name, cluster);
     });
   }
 
   /** With `force`, the cluster's subscriptions keep their positions, and resume if the cluster is created again. */
-  deleteCluster(name: string, force: boolean, audit: AuditChange): Promise<void> {
+  deleteCluster(name: string, force: boolean, audit: AuditDocBuilder): Promise<void> {
     return this.#change(async () => {
       this.#changeableCluster(name);
       const user = [...this.#running.values()].find(({ subscription }) => subscription.cluster === name);
@@ -141,7 +145,7 @@ export class Kafka {
         target: name,
         detail: force ? "by force" : "unused",
       });
-      await this.#store([KAFKA_CLUSTERS.change(name, undefined), ...entry]);
+      await this.#store([KAFKA_CLUSTER_STORE.change(name, undefined), ...entry]);
     });
   }
 
@@ -157,7 +161,7 @@ export class Kafka {
 
   createSubscription(
     { source, sink, options = {} }: SubscriptionRequest,
-    audit: AuditChange,
+    audit: AuditDocBuilder,
   ): Promise<SubscriptionDetail> {
     return this.#change(async () => {
       const address = this.#resolve(source, sink);
@@ -166,7 +170,7 @@ export class Kafka {
       const { groupId, startsAtEnd } = consumerConfig(properties);
       const subscription = { ...address, options: { ...options }, groupId, createdAt: this.#engine.now() };
       const same = [...this.#running.values()].find(
-        (each) => sourceUri(each.subscription) === source && sinkUri(each.subscription) === sink,
+        (each) => kafkaSourceUri(each.subscription) === source && kafkaSinkUri(each.subscription) === sink,
       );
       if (same !== undefined) {
         if (isDeepStrictEqual(same.subscription.options, subscription.options))
@@ -185,7 +189,7 @@ export class Kafka {
       const entry = audit({ action: "create subscription", target: id, detail: `${source} to ${sink}` });
       const previous = previousConsumerGroup(this.#engine.tables, subscription);
       const start = takeOverOffsets(this.#engine.tables, id, subscription, startsAtEnd);
-      await this.#store([SUBSCRIPTIONS.change(id, subscription), ...start, ...entry]);
+      await this.#store([SUBSCRIPTION_DOCUMENTS.change(id, subscription), ...start, ...entry]);
       this.#startReaders();
       await this.#running.get(id)?.reader.whenPositioned();
       const created = this.subscription(id);
@@ -205,39 +209,39 @@ export class Kafka {
   updateSubscription(
     id: string,
     update: SubscriptionUpdate,
-    audit: AuditChange,
+    audit: AuditDocBuilder,
   ): Promise<SubscriptionDetail> {
     return this.#change(async () => {
       const { subscription: before, reader } = this.#find(id);
       if (update.sink === undefined && update.options === undefined)
-        throw invalidKafka('an update requires "sink" or "options"');
+        throw kafkaConfigError('an update requires "sink" or "options"');
       const options = { ...before.options, ...update.options };
       checkKafkaOptions(options);
       const fixed = START_OPTIONS.find((name) => options[name] !== before.options[name]);
       if (fixed !== undefined)
-        throw invalidKafka(`"${fixed}" determines where a subscription starts, so it cannot be updated`);
+        throw kafkaConfigError(`"${fixed}" determines where a subscription starts, so it cannot be updated`);
       const after = {
         ...before,
         ...(update.sink === undefined ? {} : this.#resolveSink(update.sink)),
         options,
       };
-      const sink = sinkUri(after);
+      const sink = kafkaSinkUri(after);
       const siblings = this.#siblings(after, reader.topicId).filter((each) => each.id !== id);
-      if (sink !== sinkUri(before)) this.#requireUnusedSink(after, siblings);
+      if (sink !== kafkaSinkUri(before)) this.#requireUnusedSink(after, siblings);
       const changes = [
-        ...(sink === sinkUri(before) ? [] : [`sink from ${sinkUri(before)} to ${sink}`]),
+        ...(sink === kafkaSinkUri(before) ? [] : [`sink from ${kafkaSinkUri(before)} to ${sink}`]),
         ...(isDeepStrictEqual(options, before.options) ? [] : [namesOf(update.options ?? {})]),
       ];
       if (changes.length > 0) {
         const entry = audit({ action: "update subscription", target: id, detail: changes.join("; ") });
-        await this.#store([SUBSCRIPTIONS.change(id, after), ...entry]);
+        await this.#store([SUBSCRIPTION_DOCUMENTS.change(id, after), ...entry]);
         this.#startReaders();
       }
       return this.subscription(id);
     });
   }
 
-  deleteSubscription(id: string, audit: AuditChange): Promise<DeletedSubscription> {
+  deleteSubscription(id: string, audit: AuditDocBuilder): Promise<DeletedSubscription> {
     return this.#change(async () => {
       const { subscription, reader } = this.#find(id);
       await reader.close();
@@ -253,9 +257,9 @@ export class Kafka {
               start,
               deletedAt: this.#engine.now(),
             });
-      const detail = `${sourceUri(subscription)} to ${sinkUri(subscription)}`;
+      const detail = `${kafkaSourceUri(subscription)} to ${kafkaSinkUri(subscription)}`;
       const entry = audit({ action: "delete subscription", target: id, detail });
-      await this.#store([...subscriptionRemoval(this.#engine.tables, id), ...handover, ...entry]);
+      await this.#store([...subscriptionRemovalChanges(this.#engine.tables, id), ...handover, ...entry]);
       this.#running.delete(id);
       for (const warning of warnings) this.#settings.onWarning(warning);
       return { id, groupId, warnings };
@@ -273,7 +277,7 @@ export class Kafka {
   measure(): MetricSample[] {
     const samples: MetricSample[] = [];
     for (const running of this.#running.values())
-      orUnreadable([], () => samples.push(...reports.measureSubscription(this.#engine.tables, running)));
+      orUnreadable([], () => samples.push(...reports.subscriptionMetrics(this.#engine.tables, running)));
     return samples;
   }
 
@@ -293,8 +297,8 @@ export class Kafka {
   async #finish(
     id: string,
     reader: SubscriptionReader,
-  ): Promise<{ start: SubscriptionStart | undefined; warnings: string[] }> {
-    let start = kafkaProgress(id).start.tryGet(this.#engine.tables, START_OFFSETS_KEY);
+  ): Promise<{ start: SubscriptionStartPoint | undefined; warnings: string[] }> {
+    let start = kafkaProgressDocs(id).start.tryGet(this.#engine.tables, START_OFFSETS_KEY);
     const uncommitted = start?.final?.isCommitted === false ? start.final : undefined;
     const stored = storedOffsets(this.#engine.tables, id) ?? uncommitted;
     const warnings: string[] = [];
@@ -332,7 +336,7 @@ export class Kafka {
 
   #clusterNames(): string[] {
     return [
-      ...new Set([...this.#settings.clusters.keys(), ...KAFKA_CLUSTERS.names(this.#engine.tables)]),
+      ...new Set([...this.#settings.clusters.keys(), ...KAFKA_CLUSTER_STORE.names(this.#engine.tables)]),
     ].toSorted();
   }
 
@@ -340,7 +344,7 @@ export class Kafka {
   #findCluster(name: string): StoredKafkaCluster | undefined {
     const properties = this.#settings.clusters.get(name);
     return properties === undefined
-      ? KAFKA_CLUSTERS.get(this.#engine.tables, name)
+      ? KAFKA_CLUSTER_STORE.get(this.#engine.tables, name)
       : { properties, createdAt: this.#openedAt };
   }
 
@@ -355,9 +359,9 @@ export class Kafka {
   #resolve(source: string, sink: string): Record<"cluster" | "topic" | "service" | "handler", string> {
     const [, cluster, topic] = /^kafka:\/\/([\w.-]{1,253})\/([\w.-]{1,249})$/.exec(source) ?? [];
     if (cluster === undefined || topic === undefined)
-      throw invalidKafka('"source" must be kafka://CLUSTER/TOPIC');
+      throw kafkaConfigError('"source" must be kafka://CLUSTER/TOPIC');
     if (this.#findCluster(cluster) === undefined)
-      throw invalidKafka(
+      throw kafkaConfigError(
         `there is no cluster "${cluster}" (known clusters: ${this.#clusterNames().join(", ") || "none"})`,
       );
     return { cluster, topic, ...this.#resolveSink(sink) };
@@ -366,11 +370,11 @@ export class Kafka {
   #resolveSink(sink: string): Record<"service" | "handler", string> {
     const [, service, handler] = /^service:\/\/([^/]+)\/([^/]+)$/.exec(sink) ?? [];
     if (service === undefined || handler === undefined)
-      throw invalidKafka('"sink" must be service://SERVICE/HANDLER');
+      throw kafkaConfigError('"sink" must be service://SERVICE/HANDLER');
     try {
-      findSinkHandler(this.#engine.tables, service, handler);
+      kafkaSinkHandler(this.#engine.tables, service, handler);
     } catch (error) {
-      throw error instanceof HoldfastError ? invalidKafka(error.message) : error;
+      throw error instanceof HoldfastError ? kafkaConfigError(error.message) : error;
     }
     return { service, handler };
   }
@@ -386,7 +390,7 @@ export class Kafka {
   #siblings(subscription: StoredSubscription, topicId: string | undefined): reports.RunningSubscription[] {
     return [...this.#running.values()].filter(
       (each) =>
-        sourceUri(each.subscription) === sourceUri(subscription) ||
+        kafkaSourceUri(each.subscription) === kafkaSourceUri(subscription) ||
         (topicId !== undefined && each.reader.topicId === topicId),
     );
   }
@@ -408,14 +412,14 @@ export class Kafka {
     for (const { id, subscription: other } of siblings) {
       if (isNameOf(other, requested) || isNameOf(requested, other))
         throw conflict(
-          `subscription ${id} already sends ${sourceUri(other)} to this handler as ${sinkUri(other)}, so update that subscription instead`,
+          `subscription ${id} already sends ${kafkaSourceUri(other)} to this handler as ${kafkaSinkUri(other)}, so update that subscription instead`,
         );
     }
   }
 
   async #store(documents: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#engine.propose({ kind: "keep-documents" }, documents);
-    if (!outcome.ok) throw outcomeError(outcome);
+    if (!outcome.ok) throw rejectedRecordError(outcome);
   }
 
   #change<T>(change: () => Promise<T>): Promise<T> {
@@ -428,9 +432,9 @@ export class Kafka {
     const engine = this.#engine;
     const { limits, onWarning } = this.#settings;
     this.#unreadable = [];
-    for (const id of SUBSCRIPTIONS.names(engine.tables))
+    for (const id of SUBSCRIPTION_DOCUMENTS.names(engine.tables))
       orUnreadable(this.#unreadable, () => {
-        const subscription = SUBSCRIPTIONS.get(engine.tables, id);
+        const subscription = SUBSCRIPTION_DOCUMENTS.get(engine.tables, id);
         if (subscription === undefined) return;
         const cluster = this.#findCluster(subscription.cluster);
         const properties = cluster && { ...cluster.properties, ...subscription.options };

@@ -6,11 +6,11 @@
 import type { DocumentChange, Tables } from "@holdfast/engine";
 
 import {
-  OFFSET_HANDOVERS,
-  kafkaProgress,
-  sinkUri,
+  OFFSET_HANDOVER_DOCUMENTS,
+  kafkaProgressDocs,
+  kafkaSinkUri,
   START_OFFSETS_KEY,
-  type SubscriptionStart,
+  type SubscriptionStartPoint,
   type StoredSubscription,
 } from "./stored-documents.ts";
 
@@ -22,12 +22,12 @@ function nameOf({ cluster, topic }: StoredSubscription, groupId: string): string
   return `${cluster}/${topic}/${Buffer.from(groupId).toString("base64url")}`;
 }
 
-const isCommitted = ({ final }: SubscriptionStart): boolean => final?.isCommitted === true;
+const isCommitted = ({ final }: SubscriptionStartPoint): boolean => final?.isCommitted === true;
 
 function newestFirst(tables: Tables) {
-  return OFFSET_HANDOVERS.names(tables)
+  return OFFSET_HANDOVER_DOCUMENTS.names(tables)
     .flatMap((name) => {
-      const handover = OFFSET_HANDOVERS.tryGet(tables, name);
+      const handover = OFFSET_HANDOVER_DOCUMENTS.tryGet(tables, name);
       return handover === undefined ? [] : [{ name, ...handover }];
     })
     .toSorted((a, b) => b.deletedAt - a.deletedAt);
@@ -37,7 +37,7 @@ function newestFirst(tables: Tables) {
 export function previousConsumerGroup(tables: Tables, subscription: StoredSubscription): string | undefined {
   const prefix = nameOf(subscription, "");
   const previous = newestFirst(tables).find(
-    ({ name, sink }) => name.startsWith(prefix) && sink === sinkUri(subscription),
+    ({ name, sink }) => name.startsWith(prefix) && sink === kafkaSinkUri(subscription),
   );
   return previous && Buffer.from(previous.name.slice(prefix.length), "base64url").toString();
 }
@@ -51,22 +51,22 @@ export function takeOverOffsets(
 ): DocumentChange[] {
   const { groupId, createdAt } = subscription;
   const name = groupId === undefined ? undefined : nameOf(subscription, groupId);
-  const inherited = name === undefined ? undefined : OFFSET_HANDOVERS.get(tables, name)?.start;
+  const inherited = name === undefined ? undefined : OFFSET_HANDOVER_DOCUMENTS.get(tables, name)?.start;
   const { since, final } = inherited ?? { since: createdAt };
-  const start = kafkaProgress(id).start.change(START_OFFSETS_KEY, {
+  const start = kafkaProgressDocs(id).start.change(START_OFFSETS_KEY, {
     since: startsAtEnd ? since : undefined,
     final,
   });
   return name === undefined || inherited === undefined
     ? [start]
-    : [start, OFFSET_HANDOVERS.change(name, undefined)];
+    : [start, OFFSET_HANDOVER_DOCUMENTS.change(name, undefined)];
 }
 
 /** Returns the changes that keep the start for the successor of a subscription that is being deleted. */
 export function handOverOffsets(
   tables: Tables,
   subscription: StoredSubscription,
-  handover: { readonly groupId: string; readonly start: SubscriptionStart; readonly deletedAt: number },
+  handover: { readonly groupId: string; readonly start: SubscriptionStartPoint; readonly deletedAt: number },
 ): DocumentChange[] {
   const { groupId, start, deletedAt } = handover;
   const own = nameOf(subscription, groupId);
@@ -75,7 +75,7 @@ export function handOverOffsets(
     .toSorted((a, b) => Number(isCommitted(a.start)) - Number(isCommitted(b.start)))
     .slice(OFFSET_HANDOVERS_MAX - 1);
   return [
-    OFFSET_HANDOVERS.change(own, { start, deletedAt, sink: sinkUri(subscription) }),
-    ...evicted.map(({ name }) => OFFSET_HANDOVERS.change(name, undefined)),
+    OFFSET_HANDOVER_DOCUMENTS.change(own, { start, deletedAt, sink: kafkaSinkUri(subscription) }),
+    ...evicted.map(({ name }) => OFFSET_HANDOVER_DOCUMENTS.change(name, undefined)),
   ];
 }

@@ -1,18 +1,18 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { documentKey } from "@holdfast/engine";
+import { documentRowKey } from "@holdfast/engine";
 
 import { loadKafkaOffsets } from "./positions.ts";
 import { consumerConfig } from "./properties.ts";
-import { KafkaDelivery } from "./record-delivery.ts";
-import { KAFKA_FAILURES_MAX, kafkaProgress, START_OFFSETS_KEY } from "./stored-documents.ts";
+import { KafkaDispatcher } from "./record-delivery.ts";
+import { KAFKA_FAILURES_MAX, kafkaProgressDocs, START_OFFSETS_KEY } from "./stored-documents.ts";
 
 /** The previous subscription stopped at offset 2 of two partitions. The topic now has three. */
 function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
   const documents = new Map();
-  const store = ({ key, text }) => documents.set(documentKey(key), { text });
-  const { start, failures } = kafkaProgress("sub_1");
+  const store = ({ key, text }) => documents.set(documentRowKey(key), { text });
+  const { start, failures } = kafkaProgressDocs("sub_1");
   store(start.change(START_OFFSETS_KEY, { final: { topicId: "t", offsets: ["2", "2"], isCommitted: true } }));
   let records = 0;
   const engine = {
@@ -34,7 +34,7 @@ function prepare(topicId, committed, recordsBeforeCrash = -1, metadata = null) {
       availableOffsets: async (_layout, _at, partitions) => new Map(partitions.map((each) => [each, 0n])),
     },
     layout: { id: topicId, leaders: [1, 1, 1] },
-    delivery: new KafkaDelivery(parts, consumption),
+    delivery: new KafkaDispatcher(parts, consumption),
     signal: new AbortController().signal,
   };
   const stored = () =>

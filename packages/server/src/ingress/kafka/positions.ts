@@ -1,15 +1,15 @@
 /** Determines the offset at which each partition of a subscription continues, and records the gaps that Kafka has caused. */
 
-import { readOffsetMetadata, startOffset } from "./commit-metadata.ts";
+import { readKafkaCommitMetadata, kafkaStartOffset } from "./commit-metadata.ts";
 import type { ConsumerConfig } from "./properties.ts";
-import type { KafkaDelivery, KafkaDeliveryDeps, TopicPosition } from "./record-delivery.ts";
-import { kafkaProgress, START_OFFSETS_KEY, type SubscriptionStart } from "./stored-documents.ts";
-import type { OffsetCommit, TopicClient, TopicLayout } from "./topic-client.ts";
+import type { KafkaDispatcher, KafkaDispatcherDeps, TopicPosition } from "./record-delivery.ts";
+import { kafkaProgressDocs, START_OFFSETS_KEY, type SubscriptionStartPoint } from "./stored-documents.ts";
+import type { OffsetCommit, KafkaTopicClient, KafkaTopicInfo } from "./topic-client.ts";
 
-export type KafkaSession = Pick<KafkaDeliveryDeps, "engine" | "subscription"> & {
-  readonly client: TopicClient;
-  readonly layout: TopicLayout;
-  readonly delivery: KafkaDelivery;
+export type KafkaReaderDeps = Pick<KafkaDispatcherDeps, "engine" | "subscription"> & {
+  readonly client: KafkaTopicClient;
+  readonly layout: KafkaTopicInfo;
+  readonly delivery: KafkaDispatcher;
   readonly signal: AbortSignal;
 };
 
@@ -18,12 +18,12 @@ export type KafkaSession = Pick<KafkaDeliveryDeps, "engine" | "subscription"> & 
  * request that created the subscription is still waiting for its response.
  */
 export async function loadKafkaOffsets(
-  session: KafkaSession,
+  session: KafkaReaderDeps,
   consumption: ConsumerConfig,
   isCreating: () => boolean,
 ): Promise<bigint[]> {
   const { engine, subscription, client, layout, delivery, signal } = session;
-  const { positions, start } = kafkaProgress(subscription.id);
+  const { positions, start } = kafkaProgressDocs(subscription.id);
   if (positions.get(engine.tables, 0) === undefined) {
     const { since, final } = start.get(engine.tables, START_OFFSETS_KEY) ?? {};
     const positions =
@@ -66,7 +66,7 @@ export async function loadKafkaOffsets(
  * nothing is skipped, and a failure reports it.
  */
 async function initialPositions(
-  session: KafkaSession,
+  session: KafkaReaderDeps,
   { groupId, hasOffsetReset }: ConsumerConfig,
   since: number | undefined,
   isCreating: () => boolean,
@@ -74,7 +74,7 @@ async function initialPositions(
   const { client, layout, subscription, delivery, signal } = session;
   const commits = groupId === undefined ? [] : await client.committed(layout);
   const committed = await groupOffsets(session, commits);
-  const isOwnCommit = commits.some((commit) => readOffsetMetadata(commit) !== undefined);
+  const isOwnCommit = commits.some((commit) => readKafkaCommitMetadata(commit) !== undefined);
   const startsAtEnd =
     since !== undefined && (!committed.some((offset) => offset >= 0n) || (hasOffsetReset && !isOwnCommit));
   const bounds = await client.offsets(layout, startsAtEnd ? "latest" : "earliest");
@@ -102,13 +102,13 @@ async function initialPositions(
  * subscription can be lost too, and a mirrored cluster does not translate the offsets in metadata.
  */
 async function groupOffsets(
-  { subscription, delivery, signal }: KafkaSession,
+  { subscription, delivery, signal }: KafkaReaderDeps,
   commits: readonly OffsetCommit[],
 ): Promise<bigint[]> {
   const offsets: bigint[] = [];
   for (const [partition, commit] of commits.entries()) {
-    const mark = readOffsetMetadata(commit);
-    offsets.push(startOffset(commit, subscription.id));
+    const mark = readKafkaCommitMetadata(commit);
+    offsets.push(kafkaStartOffset(commit, subscription.id));
     if (mark === undefined || mark.subscriptionId === subscription.id || commit.offset === 0n) continue;
     const reason =
       `Records before offset ${commit.offset} are skipped: subscription ${mark.subscriptionId} committed it, but this server has no position for the group. ` +
@@ -126,11 +126,11 @@ async function groupOffsets(
  * Each difference is stored as a failure before the caller stores the places, so a crash can repeat a failure but not lose it.
  */
 async function inheritedPositions(
-  { client, layout, subscription, delivery, signal }: KafkaSession,
-  { topicId, offsets, isCommitted }: NonNullable<SubscriptionStart["final"]>,
+  { client, layout, subscription, delivery, signal }: KafkaReaderDeps,
+  { topicId, offsets, isCommitted }: NonNullable<SubscriptionStartPoint["final"]>,
 ): Promise<TopicPosition[]> {
   const committed = topicId === layout.id ? await client.committed(layout) : [];
-  const groupStarts = committed.map((commit) => startOffset(commit, subscription.id));
+  const groupStarts = committed.map((commit) => kafkaStartOffset(commit, subscription.id));
   const positions: TopicPosition[] = [];
   for (const [partition, text] of offsets.slice(0, layout.leaders.length).entries()) {
     const [stored, ofGroup = -1n] = [BigInt(text), groupStarts[partition]];
@@ -152,7 +152,7 @@ async function inheritedPositions(
  * Returns undefined if the broker does not confirm the gap.
  */
 export async function skipOffsetGap(
-  session: KafkaSession,
+  session: KafkaReaderDeps,
   partition: number,
   offset: bigint,
 ): Promise<bigint | undefined> {

@@ -73,51 +73,53 @@ function ruleOf(name: string): Rule | undefined {
   return CONNECTION.get(name) ?? CONSUMPTION.get(name);
 }
 
-export function invalidKafka(reason: string): HoldfastError {
+export function kafkaConfigError(reason: string): HoldfastError {
   return new HoldfastError("subscription-invalid", { reason });
 }
 
 function checkValues(properties: KafkaProperties): void {
   if (JSON.stringify(properties).length > PROPERTIES_BYTES_MAX)
-    throw invalidKafka(`the properties exceed the limit of ${PROPERTIES_BYTES_MAX} bytes`);
+    throw kafkaConfigError(`the properties exceed the limit of ${PROPERTIES_BYTES_MAX} bytes`);
   for (const [name, value] of Object.entries(properties)) {
     // The name is not shown, because a misplaced "=" can move a credential into it.
     if (!/^[\w.-]{1,100}$/.test(name))
-      throw invalidKafka("a property name must consist of letters, digits, dots, hyphens and underscores");
-    if (typeof value !== "string") throw invalidKafka(`"${name}" must be a string`);
+      throw kafkaConfigError(
+        "a property name must consist of letters, digits, dots, hyphens and underscores",
+      );
+    if (typeof value !== "string") throw kafkaConfigError(`"${name}" must be a string`);
     const rule = ruleOf(name);
-    if (rule?.pattern?.test(value) === false) throw invalidKafka(`"${name}" must be ${rule.expected}`);
+    if (rule?.pattern?.test(value) === false) throw kafkaConfigError(`"${name}" must be ${rule.expected}`);
     // Ignoring one of these could weaken the security of the connection, or hide a typo.
     if (rule === undefined && /^(sasl|ssl|security|holdfast)\./.test(name))
-      throw invalidKafka(`the property "${name}" is not supported`);
+      throw kafkaConfigError(`the property "${name}" is not supported`);
   }
 }
 
 export function checkKafkaCluster(name: string, properties: KafkaProperties): void {
   if (!/^[a-z\d][\w.-]{0,252}$/i.test(name))
-    throw invalidKafka("a cluster name must consist of letters, digits, dots, hyphens and underscores");
+    throw kafkaConfigError("a cluster name must consist of letters, digits, dots, hyphens and underscores");
   checkValues(properties);
   const { brokers, protocol, mechanism } = brokerConfig(properties);
-  if (brokers.length === 0) throw invalidKafka('the property "bootstrap.servers" is required');
+  if (brokers.length === 0) throw kafkaConfigError('the property "bootstrap.servers" is required');
   if (!protocol.startsWith("SASL_")) {
     if (Object.keys(properties).some((each) => each.startsWith("sasl.")))
-      throw invalidKafka('SASL properties require "security.protocol" to be SASL_SSL or SASL_PLAINTEXT');
+      throw kafkaConfigError('SASL properties require "security.protocol" to be SASL_SSL or SASL_PLAINTEXT');
     return;
   }
-  if (mechanism === undefined) throw invalidKafka(`${protocol} requires the property "sasl.mechanism"`);
+  if (mechanism === undefined) throw kafkaConfigError(`${protocol} requires the property "sasl.mechanism"`);
   const needed =
     mechanism === "OAUTHBEARER"
       ? ["client.id", "client.secret", "token.endpoint.url"].map((each) => `sasl.oauthbearer.${each}`)
       : ["sasl.username", "sasl.password"];
   const missing = needed.find((each) => properties[each] === undefined);
-  if (missing !== undefined) throw invalidKafka(`${mechanism} requires the property "${missing}"`);
+  if (missing !== undefined) throw kafkaConfigError(`${mechanism} requires the property "${missing}"`);
 }
 
 export function checkKafkaOptions(options: KafkaProperties): void {
   checkValues(options);
   const misplaced = Object.keys(options).find((name) => CONNECTION.has(name));
   if (misplaced !== undefined)
-    throw invalidKafka(`set "${misplaced}" on the cluster, not on the subscription`);
+    throw kafkaConfigError(`set "${misplaced}" on the cluster, not on the subscription`);
 }
 
 /** Returns the broker addresses, and the protocol and SASL mechanism in upper case. A broker's scheme is the default protocol. */
@@ -158,7 +160,7 @@ export function consumerConfig(properties: KafkaProperties): ConsumerConfig {
 }
 
 /** Hides credentials, and also the values of unknown properties, which may be credentials. */
-export function redactProperties(properties: KafkaProperties): KafkaProperties {
+export function redactKafkaProperties(properties: KafkaProperties): KafkaProperties {
   const isShown = (name: string): boolean => (ruleOf(name) ?? SECRET).isSecret !== true;
   return Object.fromEntries(
     Object.entries(properties).map(([name, value]) => [name, isShown(name) ? value : REDACTED]),

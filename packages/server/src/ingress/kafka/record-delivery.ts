@@ -13,34 +13,34 @@ import { HoldfastError, truncateText, type KafkaRecordFailure } from "@holdfast/
 
 import { toIso } from "../../base/index.ts";
 import {
-  assignPartition,
-  documentText,
+  assignCallPartition,
+  readDocument,
   type EngineAccess,
   listDocuments,
-  outcomeError,
+  rejectedRecordError,
   readRemoteInvocations,
 } from "../../runtime/index.ts";
-import { SubscriptionBacklog } from "./backlog.ts";
+import { KafkaBacklogLimiter } from "./backlog.ts";
 import type { ConsumerConfig } from "./properties.ts";
 import {
-  findSinkHandler,
+  kafkaSinkHandler,
   type KafkaRecord,
   toKafkaCall,
   type KafkaRecordLimits,
-  TRANSIENT_ERROR_CODES,
+  KAFKA_RETRYABLE_ERROR_CODES,
 } from "./record-to-call.ts";
 import {
-  conflictsPrefix,
+  kafkaConflictKeyPrefix,
   KAFKA_FAILURES_MAX,
-  NEWEST_FAILURE,
-  kafkaProgress,
+  KAFKA_LAST_FAILURE_KEY,
+  kafkaProgressDocs,
   START_OFFSETS_KEY,
-  type KafkaProgress,
-  type KafkaFailure,
+  type KafkaProgressDocuments,
+  type KafkaFailureEntry,
   type StoredSubscription,
 } from "./stored-documents.ts";
 
-export type KafkaDeliveryDeps = {
+export type KafkaDispatcherDeps = {
   readonly engine: EngineAccess;
   readonly limits: KafkaRecordLimits;
   readonly subscription: StoredSubscription & { readonly id: string };
@@ -80,23 +80,23 @@ const LANES = 256;
 const CONFLICTS_MAX = 1_000;
 const KEEP: RecordBody = { kind: "keep-documents" };
 
-export class KafkaDelivery {
+export class KafkaDispatcher {
   /** Set while the current record has to wait. */
   stall: SubscriptionStall | undefined;
   /** The number of invocations that this object has started. */
   started = 0;
-  readonly #parts: KafkaDeliveryDeps;
-  readonly #progress: KafkaProgress;
-  readonly #backlog: SubscriptionBacklog;
+  readonly #parts: KafkaDispatcherDeps;
+  readonly #progress: KafkaProgressDocuments;
+  readonly #backlog: KafkaBacklogLimiter;
   readonly #consumption: ConsumerConfig;
   /** The latest invocations of lanes that are known to have completed in other partitions. */
   readonly #completed = new Set<string>();
 
-  constructor(parts: KafkaDeliveryDeps, consumption: ConsumerConfig) {
+  constructor(parts: KafkaDispatcherDeps, consumption: ConsumerConfig) {
     this.#parts = parts;
     this.#consumption = consumption;
-    this.#progress = kafkaProgress(parts.subscription.id);
-    this.#backlog = new SubscriptionBacklog(parts.engine, consumption.backlogMax);
+    this.#progress = kafkaProgressDocs(parts.subscription.id);
+    this.#backlog = new KafkaBacklogLimiter(parts.engine, consumption.backlogMax);
   }
 
   /** Resolves when everything that was delivered is durable. */
@@ -161,7 +161,7 @@ export class KafkaDelivery {
     const { isOrdered, headerNames } = this.#consumption;
     const { partition, offset, key } = record;
     const isWorkflow =
-      findSinkHandler(engine.tables, subscription.service, subscription.handler).handler.kind === "run";
+      kafkaSinkHandler(engine.tables, subscription.service, subscription.handler).handler.kind === "run";
     const lane = (isOrdered || isWorkflow) && key !== null ? (hashBytes(key) >>> 0) % LANES : undefined;
     const earlier = lane === undefined ? undefined : this.#progress.lanes.get(engine.tables, lane)?.id;
     if (
@@ -172,12 +172,12 @@ export class KafkaDelivery {
     const after = { topicId, partition, offset: offset + 1n };
     try {
       const { create, invalidReason } = await toKafkaCall(engine, limits, subscription, record, headerNames);
-      const replyTo = `${conflictsPrefix(subscription.id)}${partition}/${offset}`;
+      const replyTo = `${kafkaConflictKeyPrefix(subscription.id)}${partition}/${offset}`;
       const position = this.#position(after);
       // Deleting the subscription removes its positions, so a late conflict leaves no document.
       const reply = { replyTo, replyIf: position.key };
       // An ordered call stays in this partition if it can, because waiting for a remote one is slower.
-      const invoke = assignPartition(engine.tables, create(), reply, lane === undefined);
+      const invoke = assignCallPartition(engine.tables, create(), reply, lane === undefined);
       const documents = [position];
       // A workflow run with an invalid value occupies its key until it has failed. A valid record with that key must wait,
       // because it would be rejected as a duplicate.
@@ -229,10 +229,10 @@ export class KafkaDelivery {
   async recordConflicts(signal: AbortSignal): Promise<void> {
     const { engine, subscription } = this.#parts;
     if (engine.tables.partitions.placement === undefined) return;
-    const prefix = conflictsPrefix(subscription.id);
+    const prefix = kafkaConflictKeyPrefix(subscription.id);
     for (const { key, text: id } of listDocuments(engine.tables, prefix, CONFLICTS_MAX)) {
       await engine.pause("urgent");
-      if (documentText(engine.tables, key) === undefined) continue;
+      if (readDocument(engine.tables, key) === undefined) continue;
       const [partition = "", offset = ""] = key.slice(prefix.length).split("/");
       const reason = `The workflow "${subscription.service}" was already started with this key, as ${id}`;
       const { topicId = "" } = this.#progress.positions.get(engine.tables, partition) ?? {};
@@ -280,10 +280,10 @@ export class KafkaDelivery {
   }
 
   /** Propose the failure in the same tick, because its number depends on the tables. */
-  #failure(partition: number, offset: bigint, reason: string, invocationId?: string): KafkaFailure {
+  #failure(partition: number, offset: bigint, reason: string, invocationId?: string): KafkaFailureEntry {
     const { engine, subscription } = this.#parts;
     return {
-      number: (this.#progress.failures.get(engine.tables, NEWEST_FAILURE)?.number ?? 0) + 1,
+      number: (this.#progress.failures.get(engine.tables, KAFKA_LAST_FAILURE_KEY)?.number ?? 0) + 1,
       topic: subscription.topic,
       partition,
       offset: String(offset),
@@ -316,19 +316,19 @@ export class KafkaDelivery {
     body: RecordBody,
     changes: readonly DocumentChange[],
     signal: AbortSignal,
-    failure?: KafkaFailure,
+    failure?: KafkaFailureEntry,
   ): Promise<HoldfastError | undefined> {
     signal.throwIfAborted();
     const { engine, onFailure } = this.#parts;
-    const names = failure === undefined ? [] : [failure.number % KAFKA_FAILURES_MAX, NEWEST_FAILURE];
+    const names = failure === undefined ? [] : [failure.number % KAFKA_FAILURES_MAX, KAFKA_LAST_FAILURE_KEY];
     const documents = [...changes, ...names.map((name) => this.#progress.failures.change(name, failure))];
     const proposal = engine.propose(body, documents);
     proposal.catch(() => undefined);
     // The engine usually applies a proposal synchronously. If it has not, it has rejected the proposal or is holding it.
     const [first] = documents;
-    if (first === undefined || documentText(engine.tables, first.key) !== first.text) {
+    if (first === undefined || readDocument(engine.tables, first.key) !== first.text) {
       const outcome = await proposal;
-      if (!outcome.ok) return outcomeError(outcome);
+      if (!outcome.ok) return rejectedRecordError(outcome);
     }
     if (failure !== undefined)
       engine.whenDurable(
@@ -345,11 +345,11 @@ function partitionBlocker(message: string): Blocker {
 
 /** Rethrows the error unless it is temporary. */
 function toBlocker(error: unknown): Blocker {
-  if (!(error instanceof HoldfastError) || !TRANSIENT_ERROR_CODES.has(error.code)) throw error;
+  if (!(error instanceof HoldfastError) || !KAFKA_RETRYABLE_ERROR_CODES.has(error.code)) throw error;
   return { status: error.code.endsWith("-not-found") ? "failing" : "throttled", message: error.message };
 }
 
 /** A server-side error is never a reason to skip a record. */
 function isRecordError({ code, status }: HoldfastError): boolean {
-  return status < 500 && !TRANSIENT_ERROR_CODES.has(code);
+  return status < 500 && !KAFKA_RETRYABLE_ERROR_CODES.has(code);
 }

@@ -5,12 +5,12 @@ import { isUtf8 } from "node:buffer";
 import { hasWorkflowStarted, isFailureReplaceable, latestWorkflowRun, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { PreparedInput } from "../../base/index.ts";
+import type { PreparedCallInput } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
-import { findHandler, findService, requireKey, type CallAddress } from "../addressing.ts";
+import { requireHandler, requireService, requireValidKey, type ResolvedCall } from "../addressing.ts";
 import { prepareCall } from "../call.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
-import { invokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";
+import { toInvokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";
 import type { StoredSubscription } from "./stored-documents.ts";
 
 export type KafkaRecord = {
@@ -64,7 +64,7 @@ function recordHeaders({ headers }: KafkaRecord, selected: readonly string[]): A
 export type KafkaRecordLimits = Pick<IngressSettings, "bodyBytesMax" | "keyBytesMax" | "jsonDepthMax">;
 
 /** The codes of errors that the record did not cause. The record is retried until they are resolved. */
-export const TRANSIENT_ERROR_CODES: ReadonlySet<string> = new Set([
+export const KAFKA_RETRYABLE_ERROR_CODES: ReadonlySet<string> = new Set([
   "service-not-found",
   "handler-not-found",
   "overloaded",
@@ -78,13 +78,13 @@ const EMPTY = new Uint8Array(0);
 const HEADER_BYTES_MAX = 64 * 1024;
 
 /** Throws if the handler is not registered. A handler with `verify` counts as missing, because records have no signature. */
-export function findSinkHandler(
+export function kafkaSinkHandler(
   tables: Tables,
   service: string,
   name: string,
-): Pick<CallAddress, "row" | "handler"> {
-  const row = findService(tables, service);
-  const handler = findHandler(row, name);
+): Pick<ResolvedCall, "row" | "handler"> {
+  const row = requireService(tables, service);
+  const handler = requireHandler(row, name);
   if (handler.verifies !== true) return { row, handler };
   const message = `"${service}/${name}" accepts only signed webhooks, so it cannot receive Kafka records`;
   throw new HoldfastError(
@@ -94,7 +94,7 @@ export function findSinkHandler(
   );
 }
 
-export type KafkaCall = {
+export type KafkaRecordCall = {
   /** Creates the log record. Propose it in the same tick. Throws a `HoldfastError` if the record cannot start an invocation. */
   readonly create: () => InvokeRecord;
   /**
@@ -111,8 +111,8 @@ export async function toKafkaCall(
   { id, topic, service, handler: name }: StoredSubscription & { readonly id: string },
   record: KafkaRecord,
   headerNames: readonly string[],
-): Promise<KafkaCall> {
-  const { row, handler } = findSinkHandler(engine.tables, service, name);
+): Promise<KafkaRecordCall> {
+  const { row, handler } = kafkaSinkHandler(engine.tables, service, name);
   const key = handler.kind === "plain" ? "" : keyOf(record, service, limits.keyBytesMax);
   const body = record.value ?? EMPTY;
   if (body.length > limits.bodyBytesMax)
@@ -133,7 +133,7 @@ export async function toKafkaCall(
   const unchecked = () =>
     engine.bodies.runOrReject("prepareInput", body, { check: undefined, headers, digest: undefined });
   let invalidReason: string | undefined;
-  let prepared: PreparedInput;
+  let prepared: PreparedCallInput;
   try {
     prepared = await (row.usesRestateSdk
       ? unchecked()
@@ -155,7 +155,7 @@ export async function toKafkaCall(
       kind: "subscription",
       id: `${id}/${topic}/${record.partition}/${record.offset}`,
     } as const;
-    return { ...invokeRecord(engine, call, body, prepared), source };
+    return { ...toInvokeRecord(engine, call, body, prepared), source };
   };
   return { create, invalidReason };
 }
@@ -200,7 +200,7 @@ function keyOf({ key: bytes }: KafkaRecord, service: string, bytesMax: number): 
   if (bytes === null || bytes.length === 0) throw unreadable(`It has no key, and "${service}" requires one`);
   if (!isUtf8(bytes)) throw unreadable("Its key is not valid UTF-8");
   const key = Buffer.from(bytes).toString();
-  requireKey(service, key, bytesMax);
+  requireValidKey(service, key, bytesMax);
   return key;
 }
 

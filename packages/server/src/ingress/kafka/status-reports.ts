@@ -10,14 +10,14 @@ import {
   type SubscriptionInfo,
 } from "@holdfast/protocol";
 
-import { type MetricSample, sample, type ServerProblem, toIso } from "../../base/index.ts";
-import { redactProperties, kafkaConfigWarnings } from "./properties.ts";
+import { type MetricSample, toSample, type ServerProblem, toIso } from "../../base/index.ts";
+import { redactKafkaProperties, kafkaConfigWarnings } from "./properties.ts";
 import type { SubscriptionStall } from "./record-delivery.ts";
 import {
-  NEWEST_FAILURE,
-  kafkaProgress,
-  sinkUri,
-  sourceUri,
+  KAFKA_LAST_FAILURE_KEY,
+  kafkaProgressDocs,
+  kafkaSinkUri,
+  kafkaSourceUri,
   type StoredKafkaCluster,
   type StoredSubscription,
 } from "./stored-documents.ts";
@@ -39,7 +39,7 @@ export function kafkaClusterInfo(
   { properties, createdAt }: StoredKafkaCluster,
 ): KafkaClusterInfo {
   const info = kafkaConfigWarnings(properties).map((message) => ({ message }));
-  return { name, properties: redactProperties(properties), created_at: toIso(createdAt), info };
+  return { name, properties: redactKafkaProperties(properties), created_at: toIso(createdAt), info };
 }
 
 export function formatKafkaFailure({
@@ -55,7 +55,7 @@ export function formatKafkaFailure({
 }
 
 function partitionsOf(tables: Tables, { id, reader }: RunningSubscription): SubscriptionDetail["partitions"] {
-  const { positions } = kafkaProgress(id);
+  const { positions } = kafkaProgressDocs(id);
   const count = reader.ends?.length ?? positions.names(tables).length;
   return Array.from({ length: count }, (_, partition) => {
     const offset = positions.get(tables, partition)?.next ?? "0";
@@ -72,7 +72,7 @@ export function subscriptionInfo(tables: Tables, running: RunningSubscription): 
   const { id, subscription, reader } = running;
   const { ends } = reader;
   const [stall] = reader.stalls;
-  const failure = kafkaProgress(id).failures.get(tables, NEWEST_FAILURE);
+  const failure = kafkaProgressDocs(id).failures.get(tables, KAFKA_LAST_FAILURE_KEY);
   const resolved = [
     reader.lastError && { at: toIso(reader.lastError.at), message: reader.lastError.message },
     failure && { at: failure.at, message: formatKafkaFailure(failure) },
@@ -84,9 +84,9 @@ export function subscriptionInfo(tables: Tables, running: RunningSubscription): 
   const lag = ends && partitionsOf(tables, running).reduce((sum, each) => sum + (each.lag ?? 0), 0);
   return {
     id,
-    source: sourceUri(subscription),
-    sink: sinkUri(subscription),
-    options: redactProperties(subscription.options),
+    source: kafkaSourceUri(subscription),
+    sink: kafkaSinkUri(subscription),
+    options: redactKafkaProperties(subscription.options),
     groupId: reader.groupId,
     status: stall?.status ?? (ends === undefined ? "starting" : "consuming"),
     ...(lag === undefined ? {} : { lag }),
@@ -97,10 +97,10 @@ export function subscriptionInfo(tables: Tables, running: RunningSubscription): 
 }
 
 export function subscriptionDetail(tables: Tables, running: RunningSubscription): SubscriptionDetail {
-  const { failures: stored, skipped, positions } = kafkaProgress(running.id);
+  const { failures: stored, skipped, positions } = kafkaProgressDocs(running.id);
   const failures = stored
     .names(tables)
-    .flatMap((name) => (name === NEWEST_FAILURE ? [] : (stored.get(tables, name) ?? [])))
+    .flatMap((name) => (name === KAFKA_LAST_FAILURE_KEY ? [] : (stored.get(tables, name) ?? [])))
     .toSorted((a, b) => b.number - a.number)
     .map(({ number: _number, ...failure }) => failure);
   const partitions = partitionsOf(tables, running).map((each) => {
@@ -117,7 +117,7 @@ export function subscriptionProblems(
   { id, subscription, reader }: RunningSubscription,
   now: number,
 ): ServerProblem[] {
-  const name = `Subscription ${id} (${sourceUri(subscription)})`;
+  const name = `Subscription ${id} (${kafkaSourceUri(subscription)})`;
   const isLong = (stall: SubscriptionStall | undefined): stall is SubscriptionStall =>
     stall !== undefined && (stall.observedAt ?? now) - stall.since >= REPORTED_AFTER_MS[stall.status];
   // The brief waits of busy partitions must not hide a partition that has stopped.
@@ -141,7 +141,7 @@ export function subscriptionProblems(
     const message = `${name} shares the group ${reader.groupId}: ${actor} also commits offsets, so every record is delivered twice. Delete one of the two subscriptions`;
     problems.push({ code: "subscription-group-shared", subscription: id, message });
   }
-  const failure = kafkaProgress(id).failures.get(tables, NEWEST_FAILURE);
+  const failure = kafkaProgressDocs(id).failures.get(tables, KAFKA_LAST_FAILURE_KEY);
   if (failure !== undefined && now - Date.parse(failure.at) < FAILURE_REPORTED_MS) {
     const message = `${name} could not deliver a record. ${formatKafkaFailure(failure)}. To list its failures, run: holdfast subscriptions describe ${id}`;
     problems.push({ code: "subscription-records-failed", subscription: id, message });
@@ -149,12 +149,12 @@ export function subscriptionProblems(
   return problems;
 }
 
-export function measureSubscription(tables: Tables, running: RunningSubscription): MetricSample[] {
+export function subscriptionMetrics(tables: Tables, running: RunningSubscription): MetricSample[] {
   const { id, lag, failureCount } = subscriptionInfo(tables, running);
   const labels = [id, running.subscription.topic] as const;
   return [
-    sample("holdfast_kafka_started_total", running.reader.delivery.started, ...labels),
-    sample("holdfast_kafka_failures_total", failureCount, ...labels),
-    ...(lag === undefined ? [] : [sample("holdfast_kafka_lag", lag, ...labels)]),
+    toSample("holdfast_kafka_started_total", running.reader.delivery.started, ...labels),
+    toSample("holdfast_kafka_failures_total", failureCount, ...labels),
+    ...(lag === undefined ? [] : [toSample("holdfast_kafka_lag", lag, ...labels)]),
   ];
 }

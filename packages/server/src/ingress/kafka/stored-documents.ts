@@ -7,29 +7,29 @@
 import type { DocumentChange, Tables } from "@holdfast/engine";
 import { HoldfastError, type KafkaProperties, type KafkaRecordFailure } from "@holdfast/protocol";
 
-import { shape, StoredDocument, type ShapeCheck } from "../../base/index.ts";
-import { listDocuments, documentText } from "../../runtime/index.ts";
+import { shape, DocumentCodec, type ShapeCheck } from "../../base/index.ts";
+import { listDocuments, readDocument } from "../../runtime/index.ts";
 
 /** The documents of one type, under one key prefix. Reading throws `document-unreadable`. */
-export class DocumentSet<T extends object> {
+export class DocumentCollection<T extends object> {
   readonly #prefix: string;
-  readonly #format: StoredDocument<T>;
+  readonly #format: DocumentCodec<T>;
 
   constructor(prefix: string, name: string, fields: ShapeCheck<T>) {
     this.#prefix = prefix;
-    this.#format = new StoredDocument({ name, shape: fields });
+    this.#format = new DocumentCodec({ name, shape: fields });
   }
 
   get(tables: Tables, name: string | number): T | undefined {
     const key = this.#prefix + name;
-    const text = documentText(tables, key);
+    const text = readDocument(tables, key);
     return text === undefined ? undefined : this.#format.read(key, text);
   }
 
   /** Like `get`, but treats an unreadable document as missing. */
   tryGet(tables: Tables, name: string | number): T | undefined {
     const key = this.#prefix + name;
-    const value = this.#format.tryRead(key, documentText(tables, key) ?? "");
+    const value = this.#format.tryRead(key, readDocument(tables, key) ?? "");
     return value instanceof HoldfastError ? undefined : value;
   }
 
@@ -61,20 +61,20 @@ export type StoredSubscription = {
 };
 
 /** The next offset of each partition of one topic, as decimal strings. */
-export type TopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
+export type KafkaTopicOffsets = { readonly topicId: string; readonly offsets: readonly string[] };
 
 /** Determines where a subscription starts. `since` and `final` apply only until the subscription has stored its positions. */
-export type SubscriptionStart = {
+export type SubscriptionStartPoint = {
   /** If no offsets are known, reading starts at the topic's end at this time. Undefined means the topic's start. */
   readonly since?: number | undefined;
   /** Where the previous subscription of the group stopped, and whether the group accepted these offsets. */
-  readonly final?: (TopicOffsets & { readonly isCommitted: boolean }) | undefined;
+  readonly final?: (KafkaTopicOffsets & { readonly isCommitted: boolean }) | undefined;
   /** The first positions of the subscription. Its commits include them. */
-  readonly origin?: TopicOffsets | undefined;
+  readonly origin?: KafkaTopicOffsets | undefined;
 };
 
 type Handover = {
-  readonly start: SubscriptionStart;
+  readonly start: SubscriptionStartPoint;
   readonly deletedAt: number;
   readonly sink?: string | undefined;
 };
@@ -89,18 +89,18 @@ type Skipped = {
   readonly lastOffset: string;
 };
 /** `number` counts the failures of the subscription, starting at 1. */
-export type KafkaFailure = KafkaRecordFailure & { readonly number: number };
+export type KafkaFailureEntry = KafkaRecordFailure & { readonly number: number };
 
 const { string, number, boolean, array, object, optional, record } = shape;
 const OFFSETS = { topicId: string, offsets: array(string) };
-const START_SHAPE = object<SubscriptionStart>({
+const START_SHAPE = object<SubscriptionStartPoint>({
   since: optional(number),
-  final: optional(object<NonNullable<SubscriptionStart["final"]>>({ ...OFFSETS, isCommitted: boolean })),
-  origin: optional(object<TopicOffsets>(OFFSETS)),
+  final: optional(object<NonNullable<SubscriptionStartPoint["final"]>>({ ...OFFSETS, isCommitted: boolean })),
+  origin: optional(object<KafkaTopicOffsets>(OFFSETS)),
 });
 const POSITION = object<Position>({ topicId: string, next: string });
 const SKIPPED = object<Skipped>({ topicId: string, count: number, firstOffset: string, lastOffset: string });
-const FAILURE = object<KafkaFailure>({
+const FAILURE = object<KafkaFailureEntry>({
   number,
   topic: string,
   partition: number,
@@ -110,13 +110,13 @@ const FAILURE = object<KafkaFailure>({
   invocationId: optional(string),
 });
 
-export const KAFKA_CLUSTERS: DocumentSet<StoredKafkaCluster> = new DocumentSet(
+export const KAFKA_CLUSTER_STORE: DocumentCollection<StoredKafkaCluster> = new DocumentCollection(
   "kafka/cluster/",
   "Kafka cluster",
   object<StoredKafkaCluster>({ properties: record(string), createdAt: number }),
 );
 
-export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
+export const SUBSCRIPTION_DOCUMENTS: DocumentCollection<StoredSubscription> = new DocumentCollection(
   "kafka/subscription/",
   "subscription",
   object<StoredSubscription>({
@@ -130,49 +130,49 @@ export const SUBSCRIPTIONS: DocumentSet<StoredSubscription> = new DocumentSet(
   }),
 );
 
-export const OFFSET_HANDOVERS: DocumentSet<Handover> = new DocumentSet(
+export const OFFSET_HANDOVER_DOCUMENTS: DocumentCollection<Handover> = new DocumentCollection(
   "kafka/handover/",
   "position of a deleted subscription",
   object<Handover>({ start: START_SHAPE, deletedAt: number, sink: optional(string) }),
 );
 
-/** The name of the only document in `KafkaProgress.start`. */
+/** The name of the only document in `KafkaProgressDocuments.start`. */
 export const START_OFFSETS_KEY = "start";
 
 export const KAFKA_FAILURES_MAX = 100;
 /** The name of the copy of the newest failure. The other names are failure numbers modulo `KAFKA_FAILURES_MAX`. */
-export const NEWEST_FAILURE = "newest";
+export const KAFKA_LAST_FAILURE_KEY = "newest";
 
-export type KafkaProgress = {
-  readonly start: DocumentSet<SubscriptionStart>;
+export type KafkaProgressDocuments = {
+  readonly start: DocumentCollection<SubscriptionStartPoint>;
   /** By partition. */
-  readonly positions: DocumentSet<Position>;
+  readonly positions: DocumentCollection<Position>;
   /** By partition. */
-  readonly skipped: DocumentSet<Skipped>;
-  readonly failures: DocumentSet<KafkaFailure>;
+  readonly skipped: DocumentCollection<Skipped>;
+  readonly failures: DocumentCollection<KafkaFailureEntry>;
   /** For each group of keys, the invocation that the next record must wait for. */
-  readonly lanes: DocumentSet<{ readonly id: string }>;
+  readonly lanes: DocumentCollection<{ readonly id: string }>;
 };
 
 const progressPrefix = (id: string): string => `kafka/progress/${id}/`;
 
 /** The prefix of the documents in which other partitions report a record whose workflow had already started. */
-export const conflictsPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
+export const kafkaConflictKeyPrefix = (id: string): string => `${progressPrefix(id)}conflict/`;
 
-export function kafkaProgress(id: string): KafkaProgress {
+export function kafkaProgressDocs(id: string): KafkaProgressDocuments {
   const prefix = progressPrefix(id);
   return {
-    start: new DocumentSet(prefix, "Kafka start", START_SHAPE),
-    positions: new DocumentSet(`${prefix}position/`, "Kafka position", POSITION),
-    skipped: new DocumentSet(`${prefix}skipped/`, "range of skipped Kafka records", SKIPPED),
-    failures: new DocumentSet(`${prefix}failure/`, "Kafka failure", FAILURE),
-    lanes: new DocumentSet(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
+    start: new DocumentCollection(prefix, "Kafka start", START_SHAPE),
+    positions: new DocumentCollection(`${prefix}position/`, "Kafka position", POSITION),
+    skipped: new DocumentCollection(`${prefix}skipped/`, "range of skipped Kafka records", SKIPPED),
+    failures: new DocumentCollection(`${prefix}failure/`, "Kafka failure", FAILURE),
+    lanes: new DocumentCollection(`${prefix}lane/`, "Kafka lane", object<{ id: string }>({ id: string })),
   };
 }
 
 /** Returns the next offset of each partition of the current topic. Unreadable positions end the list. */
-export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefined {
-  const { positions } = kafkaProgress(id);
+export function storedOffsets(tables: Tables, id: string): KafkaTopicOffsets | undefined {
+  const { positions } = kafkaProgressDocs(id);
   const offsets: string[] = [];
   const first = positions.tryGet(tables, 0);
   for (
@@ -184,16 +184,16 @@ export function storedOffsets(tables: Tables, id: string): TopicOffsets | undefi
   return first && { topicId: first.topicId, offsets };
 }
 
-export function subscriptionRemoval(tables: Tables, id: string): DocumentChange[] {
+export function subscriptionRemovalChanges(tables: Tables, id: string): DocumentChange[] {
   const prefix = progressPrefix(id);
   const progress = namesUnder(tables, prefix).map((name) => ({ key: prefix + name, text: undefined }));
-  return [SUBSCRIPTIONS.change(id, undefined), ...progress];
+  return [SUBSCRIPTION_DOCUMENTS.change(id, undefined), ...progress];
 }
 
-export function sourceUri({ cluster, topic }: StoredSubscription): string {
+export function kafkaSourceUri({ cluster, topic }: StoredSubscription): string {
   return `kafka://${cluster}/${topic}`;
 }
 
-export function sinkUri({ service, handler }: StoredSubscription): string {
+export function kafkaSinkUri({ service, handler }: StoredSubscription): string {
   return `service://${service}/${handler}`;
 }

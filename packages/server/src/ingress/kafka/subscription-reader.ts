@@ -9,16 +9,21 @@ import { isDeepStrictEqual } from "node:util";
 
 import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 
-import { buildOffsetCommits, readOffsetMetadata } from "./commit-metadata.ts";
+import { buildOffsetCommits, readKafkaCommitMetadata } from "./commit-metadata.ts";
 import { ConsumerGroupWatch } from "./consumer-group-watch.ts";
 import { KafkaFetchLoop } from "./fetch-loop.ts";
 import { KafkaStalls } from "./partition-stalls.ts";
-import { loadKafkaOffsets, type KafkaSession } from "./positions.ts";
+import { loadKafkaOffsets, type KafkaReaderDeps } from "./positions.ts";
 import { consumerConfig, type ConsumerConfig } from "./properties.ts";
-import { KafkaDelivery, type KafkaDeliveryDeps, type SubscriptionStall } from "./record-delivery.ts";
-import { findSinkHandler } from "./record-to-call.ts";
-import { storedOffsets, type TopicOffsets } from "./stored-documents.ts";
-import { describeKafkaError, TopicClient, UnknownTopicError, type TopicLayout } from "./topic-client.ts";
+import { KafkaDispatcher, type KafkaDispatcherDeps, type SubscriptionStall } from "./record-delivery.ts";
+import { kafkaSinkHandler } from "./record-to-call.ts";
+import { storedOffsets, type KafkaTopicOffsets } from "./stored-documents.ts";
+import {
+  describeKafkaError,
+  KafkaTopicClient,
+  UnknownTopicError,
+  type KafkaTopicInfo,
+} from "./topic-client.ts";
 
 /** The minimum and maximum delay after a failed session. The delay doubles with each failure. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [100, 5_000];
@@ -36,7 +41,7 @@ export class GroupAheadError extends Error {
   }
 }
 
-export type SubscriptionReaderDeps = KafkaDeliveryDeps & {
+export type SubscriptionReaderDeps = KafkaDispatcherDeps & {
   /** Throws if the subscription must not start to read the topic with this ID. */
   readonly checkTopic: (topicId: string) => void;
 };
@@ -46,7 +51,7 @@ export class SubscriptionReader {
   readonly properties: KafkaProperties | undefined;
   /** The consumer group. It defaults to the subscription's ID. */
   readonly groupId: string;
-  readonly delivery: KafkaDelivery;
+  readonly delivery: KafkaDispatcher;
   readonly groupWatch: ConsumerGroupWatch = new ConsumerGroupWatch();
   /** The end offset of each partition when it was last available. */
   ends: ReadonlyArray<bigint | undefined> | undefined;
@@ -75,7 +80,7 @@ export class SubscriptionReader {
     const { id, groupId, options } = parts.subscription;
     this.groupId = (properties === undefined ? groupId : properties["group.id"]) ?? id;
     this.#consumption = consumerConfig(properties ?? options);
-    this.delivery = new KafkaDelivery(parts, this.#consumption);
+    this.delivery = new KafkaDispatcher(parts, this.#consumption);
     this.#partitionStalls = new KafkaStalls(parts.engine, (message) => {
       this.lastError = { at: parts.engine.now(), message };
     });
@@ -128,7 +133,7 @@ export class SubscriptionReader {
    * Commits the final offsets of a closed reader, so that another consumer of its group can continue exactly there. Rejects
    * if the commit fails or takes too long. The offsets must be durable.
    */
-  async commitFinal({ topicId, offsets }: TopicOffsets): Promise<void> {
+  async commitFinal({ topicId, offsets }: KafkaTopicOffsets): Promise<void> {
     const { id } = this.#parts.subscription;
     const client = await this.#connect();
     const commit = async (): Promise<void> => {
@@ -137,7 +142,7 @@ export class SubscriptionReader {
       if (layout.id !== topicId) throw new Error("The topic was recreated");
       const own = offsets.map(BigInt);
       for (const [partition, known] of (await client.committed(layout)).entries()) {
-        const { subscriptionId = id } = readOffsetMetadata(known) ?? {};
+        const { subscriptionId = id } = readKafkaCommitMetadata(known) ?? {};
         if (subscriptionId !== id && known.offset > (own[partition] ?? 0n))
           throw new GroupAheadError(subscriptionId);
       }
@@ -151,16 +156,16 @@ export class SubscriptionReader {
     }
   }
 
-  #commit(client: TopicClient, layout: TopicLayout, offsets: readonly bigint[]): Promise<void> {
+  #commit(client: KafkaTopicClient, layout: KafkaTopicInfo, offsets: readonly bigint[]): Promise<void> {
     const { engine, subscription } = this.#parts;
     const committer = { id: subscription.id, readerId: this.groupWatch.readerId };
     return client.commit(buildOffsetCommits(engine.tables, committer, layout.id, offsets));
   }
 
-  async #connect(): Promise<TopicClient> {
+  async #connect(): Promise<KafkaTopicClient> {
     const { cluster, topic } = this.#parts.subscription;
     if (this.properties === undefined) throw new HoldfastError("kafka-cluster-not-found", { name: cluster });
-    return await TopicClient.open(topic, this.groupId, this.properties);
+    return await KafkaTopicClient.open(topic, this.groupId, this.properties);
   }
 
   async #run(): Promise<void> {
@@ -222,16 +227,16 @@ export class SubscriptionReader {
   /** Ends the session if the handler is missing, so that the problem is visible even while the topic is idle. */
   #requireSink(): void {
     const { engine, subscription } = this.#parts;
-    findSinkHandler(engine.tables, subscription.service, subscription.handler);
+    kafkaSinkHandler(engine.tables, subscription.service, subscription.handler);
   }
 
-  async #measureEnds({ client, layout }: KafkaSession): Promise<void> {
+  async #measureEnds({ client, layout }: KafkaReaderDeps): Promise<void> {
     const found = await client.availableOffsets(layout, "latest", [...layout.leaders.keys()]);
     this.ends = layout.leaders.map((_, partition) => found.get(partition) ?? this.ends?.[partition]);
   }
 
   /** Returns when the layout has changed. */
-  async #review(session: KafkaSession, applied: readonly bigint[]): Promise<void> {
+  async #review(session: KafkaReaderDeps, applied: readonly bigint[]): Promise<void> {
     const { client, layout, signal } = session;
     let committed: readonly bigint[] = [];
     for (let count = 1; ; count++) {
@@ -263,7 +268,7 @@ export class SubscriptionReader {
 
 /** Returns Kafka's ID of a topic, or undefined if the cluster does not provide it in time. */
 export async function fetchTopicId(topic: string, properties: KafkaProperties): Promise<string | undefined> {
-  const client = await TopicClient.open(topic, "", properties).catch(() => undefined);
+  const client = await KafkaTopicClient.open(topic, "", properties).catch(() => undefined);
   const late = sleep(RESPONSE_MS, undefined, { ref: false });
   const layout = await Promise.race([client?.layout().catch(() => undefined), late]);
   void client?.close();

@@ -13,14 +13,14 @@ import { configError } from "../../base/index.ts";
 import { loadKafkaCredentials } from "./credentials.ts";
 import {
   decodeKafkaRecords,
-  type FetchedPartition,
+  type FetchedKafkaPartition,
   parseFetchResponse,
-  type RawKafkaPartition,
+  type RawFetchedPartition,
 } from "./fetch-response.ts";
 import { brokerConfig } from "./properties.ts";
 
 /** `id` changes if the topic is recreated. `leaders` has the node ID of each partition's leader, or -1 if it has none. */
-export type TopicLayout = { readonly id: string; readonly leaders: readonly number[] };
+export type KafkaTopicInfo = { readonly id: string; readonly leaders: readonly number[] };
 
 /** A group's offset for one partition. It is -1 if the group has none. */
 export type OffsetCommit = { readonly offset: bigint; readonly metadata: string | null };
@@ -63,7 +63,7 @@ async function loadKafka(): Promise<typeof KafkaClient> {
   }
 }
 
-export class TopicClient {
+export class KafkaTopicClient {
   readonly #kafka: typeof KafkaClient;
   readonly #pool: KafkaClient.ConnectionPool;
   readonly #topic: string;
@@ -88,15 +88,15 @@ export class TopicClient {
   }
 
   /** Does not contact a broker. Call `layout` before any other method. */
-  static async open(topic: string, groupId: string, properties: KafkaProperties): Promise<TopicClient> {
+  static async open(topic: string, groupId: string, properties: KafkaProperties): Promise<KafkaTopicClient> {
     const kafka = await loadKafka();
     const options = { requestTimeout: REQUEST_MS, ...(await loadKafkaCredentials(properties)) };
     const pool = new kafka.ConnectionPool(properties["client.id"] ?? "holdfast", options);
-    return new TopicClient(kafka, pool, { topic, groupId, properties });
+    return new KafkaTopicClient(kafka, pool, { topic, groupId, properties });
   }
 
   /** Rejects with `UnknownTopicError` if a broker reports that the topic does not exist. */
-  async layout(): Promise<TopicLayout> {
+  async layout(): Promise<KafkaTopicInfo> {
     const { brokers, topics } = await this.#callAnyBroker((connection) =>
       this.#withPartialErrors(this.#kafka.metadataV12.api.async(connection, [this.#topic], false, false)),
     );
@@ -112,7 +112,7 @@ export class TopicClient {
   }
 
   /** Returns an offset for each partition. Rejects if any partition is unavailable. */
-  async offsets(layout: TopicLayout, at: OffsetQuery): Promise<readonly bigint[]> {
+  async offsets(layout: KafkaTopicInfo, at: OffsetQuery): Promise<readonly bigint[]> {
     const found = await this.#listOffsets(layout, at, [...layout.leaders.keys()]);
     return layout.leaders.map((_, partition) => {
       const offset = found.get(partition);
@@ -123,7 +123,7 @@ export class TopicClient {
 
   /** Returns the offsets of those `partitions` that are available. */
   async availableOffsets(
-    layout: TopicLayout,
+    layout: KafkaTopicInfo,
     at: OffsetQuery,
     partitions: readonly number[],
   ): Promise<ReadonlyMap<number, bigint>> {
@@ -133,7 +133,7 @@ export class TopicClient {
 
   /** Returns an offset or an error for each partition. */
   async #listOffsets(
-    { leaders }: TopicLayout,
+    { leaders }: KafkaTopicInfo,
     at: OffsetQuery,
     indexes: readonly number[],
   ): Promise<Map<number, unknown>> {
@@ -158,7 +158,7 @@ export class TopicClient {
   }
 
   /** Returns the group's offset for each partition. */
-  async committed(layout: TopicLayout): Promise<readonly OffsetCommit[]> {
+  async committed(layout: KafkaTopicInfo): Promise<readonly OffsetCommit[]> {
     const partitionIndexes = [...layout.leaders.keys()];
     const topics = [{ name: this.#topic, partitionIndexes }];
     const request = [{ groupId: this.#groupId, memberEpoch: -1, topics }];
@@ -188,10 +188,10 @@ export class TopicClient {
    * rejects: if the request fails, every partition has the error.
    */
   async fetch(
-    { id }: TopicLayout,
+    { id }: KafkaTopicInfo,
     node: number,
     offsets: ReadonlyMap<number, bigint>,
-  ): Promise<FetchedPartition[]> {
+  ): Promise<FetchedKafkaPartition[]> {
     const kafka = this.#kafka;
     const common = { currentLeaderEpoch: -1, lastFetchedEpoch: -1, partitionMaxBytes: PARTITION_BYTES_MAX };
     const partitions = [...offsets].map(([partition, fetchOffset]) => ({
@@ -202,7 +202,7 @@ export class TopicClient {
     const { api, createRequest } = kafka.fetchV13;
     const topics = [{ topicId: id, partitions }];
     // The session ID 0 and the epoch -1 request no fetch session.
-    const fetch = kafka.createAPI<[], RawKafkaPartition[]>(
+    const fetch = kafka.createAPI<[], RawFetchedPartition[]>(
       api.key,
       api.version,
       () => createRequest(FETCH_WAIT_MS, 1, FETCH_BYTES_MAX, this.#isolationLevel, 0, -1, topics, [], ""),

@@ -8,13 +8,13 @@
 
 import { randomUUID } from "node:crypto";
 
-import { documentText, type EngineAccess } from "../../runtime/index.ts";
+import { readDocument, type EngineAccess } from "../../runtime/index.ts";
 
 /**
  * Describes which claims belong to this engine: those that start with `engine`, except for a claim whose number is higher
  * than its run's entry in `copies`. Such a claim was made by an engine that runs on a copy of the log.
  */
-export type OutboxClaimant = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
+export type OwnOutboxClaims = { readonly engine: string; readonly copies: ReadonlyMap<string, string> };
 
 const ENGINE_ID = "outbox/engine";
 const RUNS = "outbox/run/";
@@ -22,7 +22,7 @@ const RUNS = "outbox/run/";
 const DIGITS = 15;
 const NO_NUMBER = "0".repeat(DIGITS);
 
-export class OutboxClaims {
+export class OutboxClaimIssuer {
   readonly #engine: EngineAccess;
   readonly #run = randomUUID();
   #count = 0;
@@ -36,8 +36,8 @@ export class OutboxClaims {
     this.#engine = engine;
   }
 
-  get claimant(): OutboxClaimant {
-    return { engine: documentText(this.#engine.tables, ENGINE_ID) ?? "", copies: this.#copies };
+  get claimant(): OwnOutboxClaims {
+    return { engine: readDocument(this.#engine.tables, ENGINE_ID) ?? "", copies: this.#copies };
   }
 
   async ensureEngineId(): Promise<void> {
@@ -69,7 +69,7 @@ export class OutboxClaims {
 
   /** Returns the last NUMBER that this engine's log contains for a run. */
   lastNumberOf(run: string): string {
-    return documentText(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
+    return readDocument(this.#engine.tables, RUNS + run) ?? NO_NUMBER;
   }
 
   async #store(key: string, text: string): Promise<void> {

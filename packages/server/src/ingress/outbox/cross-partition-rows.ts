@@ -1,21 +1,21 @@
 /** The parts of the outbox that exist only with several partitions. The outbox itself runs in partition 0. */
 
-import { COORDINATOR, callRoutingKey, type DocumentChange, type ApplyOutcome } from "@holdfast/engine";
+import { COORDINATOR_ID, callRoutingKey, type DocumentChange, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 import {
-  documentText,
+  readDocument,
   type Engine,
   type EngineAccess,
   listDocuments,
-  type PartitionCalls,
-  type Procedure,
+  type RpcChannel,
+  type Rpc,
 } from "../../runtime/index.ts";
-import { rejectionError } from "../outcome-response.ts";
+import { rejectionToError } from "../outcome-response.ts";
 import {
-  parseHandler,
-  keyOwner,
-  type KeyOwner,
+  parseOutboxHandler,
+  findOutboxKeyOwner,
+  type KeyOwnerCall,
   type OutboxRejection,
   type OutboxTarget,
 } from "./row-rejection.ts";
@@ -25,11 +25,11 @@ const REPLIES = "outbox/replies/";
 const [REPLIED_MS, POLL_MS] = [10_000, 2];
 const RELEASE_MS = 1_000;
 
-const KEY_OWNERS: Procedure<OutboxTarget[], Array<KeyOwner | undefined>> = { name: "outbox-key-owners" };
+const KEY_OWNERS: Rpc<OutboxTarget[], Array<KeyOwnerCall | undefined>> = { name: "outbox-key-owners" };
 /** Returns how long ago `OutboxConsumer.checkedUntil` was, in ms, because the clocks of two partitions can differ. */
-export const OUTBOX_CHECK_AGE: Procedure<undefined, number> = { name: "outbox-checked-ago" };
+export const OUTBOX_POLL_AGE_RPC: Rpc<undefined, number> = { name: "outbox-checked-ago" };
 
-export function replyKeyOf(receipt: string): string {
+export function outboxReplyDocKey(receipt: string): string {
   return REPLIES + receipt;
 }
 
@@ -37,7 +37,7 @@ export function replyKeyOf(receipt: string): string {
  * Waits until the other partitions have replied to all rows. Removes the receipts of the rejected rows, so that those rows are
  * not deleted, and returns the reasons by receipt. Throws if a reply is overdue, in which case a later call resumes the wait.
  */
-export async function awaitOutboxReplies(
+export async function awaitSqlOutboxReplies(
   engine: EngineAccess,
 ): Promise<ReadonlyMap<string, OutboxRejection>> {
   const { tables } = engine;
@@ -46,36 +46,36 @@ export async function awaitOutboxReplies(
   const until = engine.now() + REPLIED_MS;
   // One round leaves at most `OUTBOX_BATCH_ROWS` of these documents.
   for (const { key } of listDocuments(tables, REPLIES, 2 ** 30)) {
-    while (documentText(tables, key) === "") {
+    while (readDocument(tables, key) === "") {
       if (engine.now() > until) throw new Error("Another partition has not yet accepted its rows");
       await engine.delay(POLL_MS);
     }
-    const outcome = JSON.parse(documentText(tables, key) ?? "") as ApplyOutcome;
+    const outcome = JSON.parse(readDocument(tables, key) ?? "") as ApplyOutcome;
     removals.push({ key, text: undefined });
     if (outcome.ok) continue;
     const receipt = key.slice(REPLIES.length);
-    const { code, message } = rejectionError(outcome);
+    const { code, message } = rejectionToError(outcome);
     rejections.set(receipt, { code, message });
     removals.push({ key: receipt, text: undefined });
   }
   if (removals.length === 0) return rejections;
   const outcome = await engine.propose({ kind: "keep-documents" }, removals);
-  if (!outcome.ok) throw rejectionError(outcome);
+  if (!outcome.ok) throw rejectionToError(outcome);
   return rejections;
 }
 
-/** Returns `keyOwner` for these rows, extended to the other partitions. Throws if one that may hold a key is unavailable. */
-export async function keyOwnersOf(
+/** Returns `findOutboxKeyOwner` for these rows, extended to the other partitions. Throws if one that may hold a key is unavailable. */
+export async function outboxKeyOwnerCallLookup(
   engine: EngineAccess,
   rows: readonly OutboxTarget[],
-): Promise<(row: OutboxTarget) => KeyOwner | undefined> {
+): Promise<(row: OutboxTarget) => KeyOwnerCall | undefined> {
   const { partitions } = engine.tables;
-  const remote = new Map<OutboxTarget, KeyOwner>();
+  const remote = new Map<OutboxTarget, KeyOwnerCall>();
   for (const partition of partitions.others) {
     const own = rows.filter((row) => {
       const { key = "", scope, idempotencyKey } = row;
       if (key === "" && idempotencyKey === undefined) return false;
-      const call = { service: parseHandler(row).service, scope, idempotencyKey };
+      const call = { service: parseOutboxHandler(row).service, scope, idempotencyKey };
       const routingKeys = [key, ""].map((each) =>
         callRoutingKey(partitions.placement, { ...call, key: each }),
       );
@@ -94,24 +94,24 @@ export async function keyOwnersOf(
       if (owner !== undefined) remote.set(row, owner);
     }
   }
-  return (row) => keyOwner(engine, row) ?? remote.get(row);
+  return (row) => findOutboxKeyOwner(engine, row) ?? remote.get(row);
 }
 
 /** Serves the outbox from another partition, and releases that partition's keys as the outbox advances. */
-export function followOutbox(
+export function serveOutboxToPartitions(
   engine: Engine,
-  calls: PartitionCalls,
+  calls: RpcChannel,
   onInternalError: (error: unknown) => void,
 ): Disposable {
   calls.serve(KEY_OWNERS, async (rows) => {
-    const owners = rows.map((row) => keyOwner(engine, row));
+    const owners = rows.map((row) => findOutboxKeyOwner(engine, row));
     await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
     return owners;
   });
   const release = async (): Promise<void> => {
     const sentAt = engine.now();
     engine.releaseKeys(
-      sentAt - (await calls.call(COORDINATOR, OUTBOX_CHECK_AGE, undefined, { timeoutMs: RELEASE_MS })),
+      sentAt - (await calls.call(COORDINATOR_ID, OUTBOX_POLL_AGE_RPC, undefined, { timeoutMs: RELEASE_MS })),
     );
   };
   // The keys stay while partition 0 is unavailable.

@@ -6,18 +6,18 @@
  * history covers a log only if that log contains the marker's batch.
  */
 
-import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
+import type { OutboxDbLocation, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
 import {
-  idInSql,
-  isMissingTable,
+  sqlIdInClause,
+  isMissingTableError,
   toOutboxRowHead,
-  claimLiteral,
+  quoteOutboxClaim,
   outboxTableName,
   OUTBOX_BATCH_ROWS,
-  DIALECT_SQL,
-  columnText,
-  TEXT_COLUMNS,
-  nonBlankText,
+  OUTBOX_SQL_BY_DIALECT,
+  sqlValueToString,
+  OUTBOX_TEXT_COLUMNS_DDL,
+  nonBlankColumnText,
   type OutboxRow,
   type OutboxRowId,
 } from "./outbox-table.ts";
@@ -45,7 +45,7 @@ export class OutboxHistoryTable {
   readonly #outbox: string;
   readonly #table: string;
 
-  constructor(connection: OutboxConnection, address: OutboxAddress) {
+  constructor(connection: OutboxConnection, address: OutboxDbLocation) {
     this.#connection = connection;
     this.#dialect = address.dialect;
     this.#outbox = outboxTableName(address);
@@ -56,11 +56,11 @@ export class OutboxHistoryTable {
     try {
       await this.#connection.query(`SELECT id FROM ${this.#table} WHERE 1 = 0`);
     } catch (error) {
-      if (!isMissingTable(error)) throw error;
+      if (!isMissingTableError(error)) throw error;
       const [text, options] =
         this.#dialect === "mysql" ? ["longtext", " ENGINE=InnoDB CHARACTER SET utf8mb4"] : ["text", ""];
       await this.#connection.query(
-        `CREATE TABLE IF NOT EXISTS ${this.#table} (id ${ID_COLUMN[this.#dialect]}, ${TEXT_COLUMNS}, input ${text}, ` +
+        `CREATE TABLE IF NOT EXISTS ${this.#table} (id ${ID_COLUMN[this.#dialect]}, ${OUTBOX_TEXT_COLUMNS_DDL}, input ${text}, ` +
           "row_id bigint, claim varchar(100), engine_id varchar(36), run_id varchar(36), batch bigint, created_ms bigint, started_ms bigint, " +
           `UNIQUE (row_id, claim), UNIQUE (engine_id, run_id, batch, id), UNIQUE (engine_id, started_ms, id))${options}`,
       );
@@ -71,14 +71,14 @@ export class OutboxHistoryTable {
   async add(rows: readonly OutboxRowId[], claim: string, batchClaim: string, now: number): Promise<void> {
     const ids = rows.map(({ id }) => id);
     const [engine = "", run = "", batch] = batchClaim.split(":");
-    const { text, ageMs } = DIALECT_SQL[this.#dialect];
+    const { text, ageMs } = OUTBOX_SQL_BY_DIALECT[this.#dialect];
     const skip =
       this.#dialect === "mysql" ? `DUPLICATE KEY UPDATE batch = ${this.#table}.batch` : "CONFLICT DO NOTHING";
     await this.#connection.query(
       `INSERT INTO ${this.#table} (${COPIED}, input, row_id, claim, engine_id, run_id, batch, created_ms, started_ms) ` +
-        `SELECT ${COPIED}, CAST(input AS ${text}), id, claim, ${claimLiteral(engine)}, ${claimLiteral(run)}, ${Number(batch)}, ` +
+        `SELECT ${COPIED}, CAST(input AS ${text}), id, claim, ${quoteOutboxClaim(engine)}, ${quoteOutboxClaim(run)}, ${Number(batch)}, ` +
         `round(${now} - coalesce(${ageMs}, 0)), ${Math.round(now)} ` +
-        `FROM ${this.#outbox} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)} ORDER BY id ON ${skip}`,
+        `FROM ${this.#outbox} WHERE ${sqlIdInClause(ids)} AND claim = ${quoteOutboxClaim(claim)} ORDER BY id ON ${skip}`,
     );
   }
 
@@ -86,7 +86,7 @@ export class OutboxHistoryTable {
     const [engine = "", run = "", batch] = batchClaim.split(":");
     await this.#connection.query(
       `INSERT INTO ${this.#table} (handler, row_id, claim, engine_id, run_id, batch, started_ms) ` +
-        `VALUES ('', 0, ${claimLiteral(batchClaim)}, ${claimLiteral(engine)}, ${claimLiteral(run)}, ${Number(batch)}, ${Math.round(now)})`,
+        `VALUES ('', 0, ${quoteOutboxClaim(batchClaim)}, ${quoteOutboxClaim(engine)}, ${quoteOutboxClaim(run)}, ${Number(batch)}, ${Math.round(now)})`,
     );
   }
 
@@ -94,26 +94,26 @@ export class OutboxHistoryTable {
   async *runs(engine: string): AsyncGenerator<string> {
     for (let after = ""; ;) {
       const [row = []] = await this.#connection.query(
-        `SELECT run_id FROM ${this.#table} WHERE engine_id = ${claimLiteral(engine)} ${after} ORDER BY run_id LIMIT 1`,
+        `SELECT run_id FROM ${this.#table} WHERE engine_id = ${quoteOutboxClaim(engine)} ${after} ORDER BY run_id LIMIT 1`,
       );
-      const run = columnText(row[0]);
+      const run = sqlValueToString(row[0]);
       if (run === undefined) return;
       yield run;
-      after = `AND run_id > ${claimLiteral(run)}`;
+      after = `AND run_id > ${quoteOutboxClaim(run)}`;
     }
   }
 
   /** Lists the rows of the next complete batches of a run. */
   async listAfter(engine: string, run: string, batch: number): Promise<OutboxHistoryRow[]> {
-    const { text, inputBytes } = DIALECT_SQL[this.#dialect];
+    const { text, inputBytes } = OUTBOX_SQL_BY_DIALECT[this.#dialect];
     const rows = await this.#connection.query(
       `SELECT CAST(id AS ${text}) AS id_text, CAST(row_id AS ${text}), claim, batch, ${inputBytes} FROM ${this.#table} ` +
-        `WHERE engine_id = ${claimLiteral(engine)} AND run_id = ${claimLiteral(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
+        `WHERE engine_id = ${quoteOutboxClaim(engine)} AND run_id = ${quoteOutboxClaim(run)} AND batch > ${batch} ORDER BY batch, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
     );
     const entries = rows.map(([historyId, id, claim, number, bytes]) => ({
       historyId: String(historyId),
       id: String(id),
-      claim: columnText(claim) ?? "",
+      claim: sqlValueToString(claim) ?? "",
       batch: Number(number),
       inputBytes: Number(bytes),
     }));
@@ -126,14 +126,16 @@ export class OutboxHistoryTable {
     bytesMax: number,
     now: number,
   ): Promise<Array<OutboxRow & { readonly historyId: string }>> {
-    const { text, inputBytes } = DIALECT_SQL[this.#dialect];
+    const { text, inputBytes } = OUTBOX_SQL_BY_DIALECT[this.#dialect];
     const rows = await this.#connection.query(
       `SELECT CAST(row_id AS ${text}), ${inputBytes}, claim, NULL, ${COPIED}, CASE WHEN ${inputBytes} <= ${bytesMax} THEN input END, ` +
-        `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${idInSql(historyIds)} ORDER BY id`,
+        `created_ms, CAST(id AS ${text}) AS id_text FROM ${this.#table} WHERE ${sqlIdInClause(historyIds)} ORDER BY id`,
     );
     return rows.map((values) => {
       const row = toOutboxRowHead(values);
-      const [delay, limitKey, queue, input, createdMs, historyId = ""] = values.slice(-6).map(nonBlankText);
+      const [delay, limitKey, queue, input, createdMs, historyId = ""] = values
+        .slice(-6)
+        .map(nonBlankColumnText);
       const ageMs = Math.max(0, now - Number(createdMs));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs, historyId };
     });
@@ -145,14 +147,16 @@ export class OutboxHistoryTable {
    */
   async deleteBefore(engine: string, time: number): Promise<boolean> {
     const rows = await this.#connection.query(
-      `SELECT CAST(id AS ${DIALECT_SQL[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
-        `WHERE engine_id = ${claimLiteral(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
+      `SELECT CAST(id AS ${OUTBOX_SQL_BY_DIALECT[this.#dialect].text}) AS id_text, handler FROM ${this.#table} ` +
+        `WHERE engine_id = ${quoteOutboxClaim(engine)} AND started_ms < ${Math.round(time)} ORDER BY started_ms, id LIMIT ${OUTBOX_BATCH_ROWS + 1}`,
     );
     const ids = rows.map(([id]) => String(id));
-    if (columnText(rows.at(-1)?.[1]) !== undefined)
-      await this.#connection.query(`UPDATE ${this.#table} SET ${CLEARED} WHERE ${idInSql(ids.slice(-1))}`);
+    if (sqlValueToString(rows.at(-1)?.[1]) !== undefined)
+      await this.#connection.query(
+        `UPDATE ${this.#table} SET ${CLEARED} WHERE ${sqlIdInClause(ids.slice(-1))}`,
+      );
     if (ids.length > 1)
-      await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${idInSql(ids.slice(0, -1))}`);
+      await this.#connection.query(`DELETE FROM ${this.#table} WHERE ${sqlIdInClause(ids.slice(0, -1))}`);
     return ids.length > OUTBOX_BATCH_ROWS;
   }
 }

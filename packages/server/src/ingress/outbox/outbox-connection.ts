@@ -3,7 +3,7 @@
 import { existsSync } from "node:fs";
 import { DatabaseSync } from "node:sqlite";
 
-import type { Session } from "@holdfast/log-mysql";
+import type { MysqlRawSession } from "@holdfast/log-mysql";
 import { describeError, HoldfastError } from "@holdfast/protocol";
 
 import { configError } from "../../base/index.ts";
@@ -12,7 +12,7 @@ import { configError } from "../../base/index.ts";
 
 export type SqlDialect = "postgres" | "mysql" | "sqlite";
 
-export type OutboxAddress = {
+export type OutboxDbLocation = {
   readonly dialect: SqlDialect;
   readonly url: string;
   /** The table name and the optional schema name. Both are safe to interpolate into SQL. */
@@ -31,7 +31,7 @@ const SCHEMES: ReadonlyArray<readonly [RegExp, SqlDialect]> = [
 const NAME = /^[a-z_][a-z0-9_]{0,54}$/;
 
 /** Throws `config-invalid`. */
-export function readOutboxAddress(input: string, name: string): OutboxAddress {
+export function readOutboxAddress(input: string, name: string): OutboxDbLocation {
   const url = input.trim();
   const dialect = SCHEMES.find(([scheme]) => scheme.test(url))?.[1];
   if (dialect === undefined)
@@ -61,7 +61,7 @@ export type OutboxConnection = {
 const RESPONSE_MS = 10_000;
 
 /** Rejects with `config-invalid` if the address is invalid or the driver is missing. Does not contact the database. */
-export async function outboxConnection({ dialect, url }: OutboxAddress): Promise<OutboxConnection> {
+export async function createOutboxConnection({ dialect, url }: OutboxDbLocation): Promise<OutboxConnection> {
   try {
     if (dialect === "sqlite") return sqliteConnection(url.replace(/^sqlite:(\/\/)?/i, ""));
     return await (dialect === "postgres" ? postgresConnection(url) : mysqlConnection(url, RESPONSE_MS));
@@ -128,23 +128,24 @@ function inTransaction(sql: string): string {
 
 /** Rejects if the address is invalid. The error explains the problem and does not include the password. */
 async function mysqlConnection(url: string, timeout: number) {
-  const { loadDriver, openSession, parseAddress, tlsWarning } = await import("@holdfast/log-mysql");
-  const { servers, options } = parseAddress(url);
+  const { loadMysqlDriver, openMysqlSession, parseMysqlUrl, mysqlTlsWarning } =
+    await import("@holdfast/log-mysql");
+  const { servers, options } = parseMysqlUrl(url);
   const [server, ...others] = servers;
   if (server === undefined || others.length > 0) throw new Error("a MySQL outbox must have exactly one host");
-  const driver = await loadDriver();
-  let session: Session | undefined;
+  const driver = await loadMysqlDriver();
+  let session: MysqlRawSession | undefined;
   let isClosed = false;
   const drop = (): void => {
     session?.socket.destroy();
     session = undefined;
   };
   return {
-    warning: tlsWarning(options),
+    warning: mysqlTlsWarning(options),
     async query(sql: string): Promise<unknown[][]> {
       if (isClosed) throw new Error("The connection is closed");
       try {
-        session ??= openSession(driver, server, { connectTimeout: timeout, multipleStatements: true });
+        session ??= openMysqlSession(driver, server, { connectTimeout: timeout, multipleStatements: true });
         const [results] = await (await session.connection).query({ sql: inTransaction(sql), timeout });
         const rows = (results as unknown[]).at(-2);
         return Array.isArray(rows) ? (rows as unknown[][]) : [];

@@ -20,23 +20,28 @@
  * that committed below the floor and are not in the index.
  */
 
-import { documentText, type EngineAccess, listDocuments } from "../../runtime/index.ts";
-import { OutboxClaims } from "./claims.ts";
-import { keyOwnersOf, awaitOutboxReplies } from "./cross-partition-rows.ts";
-import { OutboxHistory, type OutboxHistoryOptions } from "./outbox-history.ts";
+import { readDocument, type EngineAccess, listDocuments } from "../../runtime/index.ts";
+import { OutboxClaimIssuer } from "./claims.ts";
+import { outboxKeyOwnerCallLookup, awaitSqlOutboxReplies } from "./cross-partition-rows.ts";
+import { OutboxRowArchive, type OutboxHistoryOptions } from "./outbox-history.ts";
 import {
   OUTBOX_ID_MIN,
   OUTBOX_BATCH_ROWS,
   outboxErrorText,
-  FULL_ID_RANGE,
-  type OutboxRange,
+  FULL_OUTBOX_ID_RANGE,
+  type OutboxIdRange,
   type OutboxRowHead,
   type OutboxRow,
   type OutboxTable,
   type OutboxRowId,
 } from "./outbox-table.ts";
-import { toErrorColumn, missingHandler, type OutboxRejection } from "./row-rejection.ts";
-import { startOutboxRows, startOutboxRow, limitRowsByBytes, type OutboxLimits } from "./row-to-invocation.ts";
+import { outboxErrorColumnValue, noHandlerRejection, type OutboxRejection } from "./row-rejection.ts";
+import {
+  startOutboxRows,
+  startOutboxRow,
+  limitRowsByBytes,
+  type OutboxRowLimits,
+} from "./row-to-invocation.ts";
 
 /** Key prefixes of receipts. `STARTED` means that the row must be deleted, and `RELEASED` that its claim must be released. */
 const [STARTED, RELEASED] = ["outbox/started/", "outbox/released/"];
@@ -53,11 +58,11 @@ type Rejected = { readonly row: OutboxRowHead; readonly rejection: OutboxRejecti
 export class OutboxConsumer {
   /** The number of rows that have been started. */
   started = 0;
-  readonly claims: OutboxClaims;
-  readonly history: OutboxHistory | undefined;
+  readonly claims: OutboxClaimIssuer;
+  readonly history: OutboxRowArchive | undefined;
   readonly #engine: EngineAccess;
   readonly #table: OutboxTable;
-  readonly #limits: OutboxLimits;
+  readonly #limits: OutboxRowLimits;
   /** When this engine first saw each waiting row whose handler it lacks, by row id. */
   #foreignSince = new Map<string, number>();
   /** The floor ID. Polls find rows at or below it only through the index. */
@@ -69,22 +74,22 @@ export class OutboxConsumer {
   /** The start of the last complete pass over the retryable rows. Undefined while polls find every row. */
   #retryableCheckedAt: number | undefined = 0;
   /** The current pass over the retryable rows, if any. */
-  #pass: { readonly startedAt: number; readonly rest: OutboxRange } | undefined;
+  #pass: { readonly startedAt: number; readonly rest: OutboxIdRange } | undefined;
   /** The number of rows retried since the last pause. */
   #retried = 0;
 
   constructor(
     engine: EngineAccess,
     table: OutboxTable,
-    limits: OutboxLimits,
+    limits: OutboxRowLimits,
     history?: OutboxHistoryOptions,
   ) {
     this.#engine = engine;
-    this.claims = new OutboxClaims(engine);
+    this.claims = new OutboxClaimIssuer(engine);
     this.#table = table;
     this.#limits = limits;
     this.history =
-      history && new OutboxHistory({ ...history, engine, claims: this.claims, outbox: table, limits });
+      history && new OutboxRowArchive({ ...history, engine, claims: this.claims, outbox: table, limits });
   }
 
   /**
@@ -102,9 +107,9 @@ export class OutboxConsumer {
     const { tables } = this.#engine;
     await this.#table.ensure();
     await this.claims.ensureEngineId();
-    if (tables.partitions.placement !== undefined) await awaitOutboxReplies(this.#engine);
+    if (tables.partitions.placement !== undefined) await awaitSqlOutboxReplies(this.#engine);
     await this.#durable();
-    await this.history?.recover((row) => documentText(tables, receiptOf(STARTED, row)) !== undefined);
+    await this.history?.recover((row) => readDocument(tables, receiptOf(STARTED, row)) !== undefined);
     for (const prefix of [STARTED, RELEASED]) {
       const receipts = listDocuments(tables, prefix, RECEIPTS_MAX);
       for (let at = 0; at < receipts.length; at += OUTBOX_BATCH_ROWS) {
@@ -170,7 +175,7 @@ export class OutboxConsumer {
    */
   async retryRejected(): Promise<"started" | "continue" | "pause"> {
     const before = this.started;
-    const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: FULL_ID_RANGE };
+    const { startedAt, rest } = this.#pass ?? { startedAt: this.#engine.now(), rest: FULL_OUTBOX_ID_RANGE };
     const { until, end } = await this.#table.firstPage(rest);
     const page = { after: rest.after, until };
     const listed = await this.#table.listRetryable(this.claims.claimant, this.#handlers(), page, this.#floor);
@@ -182,7 +187,7 @@ export class OutboxConsumer {
     const after = isAll ? until : BigInt(rows.at(-1)?.id ?? until);
     this.#pass = after === end ? undefined : { startedAt, rest: { after, until: end } };
     if (after === end) {
-      const isNeedless = rest === FULL_ID_RANGE && rows.length === 0 && this.#floor === OUTBOX_ID_MIN;
+      const isNeedless = rest === FULL_OUTBOX_ID_RANGE && rows.length === 0 && this.#floor === OUTBOX_ID_MIN;
       this.#retryableCheckedAt = isNeedless ? undefined : startedAt;
     }
     this.#retried += rows.length;
@@ -215,13 +220,13 @@ export class OutboxConsumer {
    */
   async #split(rows: readonly OutboxRowHead[]): Promise<{ own: OutboxRowHead[]; foreign: Rejected[] }> {
     const { tables } = this.#engine;
-    const unknown = tables.partitions.placement && rows.filter((row) => missingHandler(tables, row));
-    const ownerOf = await keyOwnersOf(this.#engine, unknown ?? []);
+    const unknown = tables.partitions.placement && rows.filter((row) => noHandlerRejection(tables, row));
+    const ownerOf = await outboxKeyOwnerCallLookup(this.#engine, unknown ?? []);
     const own: OutboxRowHead[] = [];
     const foreign: Rejected[] = [];
     for (const row of rows) {
       if (row.claim !== undefined && !this.claims.isOwn(row.claim)) continue;
-      const rejection = missingHandler(tables, row);
+      const rejection = noHandlerRejection(tables, row);
       if (rejection === undefined || ownerOf(row) !== undefined) own.push(row);
       else foreign.push({ row, rejection });
     }
@@ -240,13 +245,13 @@ export class OutboxConsumer {
     const rows = claimed.filter(({ claim }) => this.claims.isOwn(claim));
     // A row can still have a receipt if its table was unavailable during the last recovery, for example after a rename.
     const starts = await startOutboxRows(this.#engine, rows, (row) =>
-      documentText(this.#engine.tables, receiptOf(STARTED, row)) === undefined
+      readDocument(this.#engine.tables, receiptOf(STARTED, row)) === undefined
         ? startOutboxRow(this.#engine, this.#limits, row, this.#receipt(STARTED, row))
         : Promise.resolve(undefined),
     );
     // Wait for all of them, so that no receipt is still in flight when `recover` looks for receipts.
     const outcomes = await Promise.allSettled(starts);
-    const remote = this.#engine.tables.partitions.placement && (await awaitOutboxReplies(this.#engine));
+    const remote = this.#engine.tables.partitions.placement && (await awaitSqlOutboxReplies(this.#engine));
     const accepted = outcomes.filter((one) => one.status === "fulfilled" && one.value === undefined).length;
     this.started += accepted - (remote?.size ?? 0);
     const rejections = await Promise.all(starts);
@@ -277,12 +282,12 @@ export class OutboxConsumer {
   async #reject(rejected: readonly Rejected[]): Promise<void> {
     if (rejected.length === 0) return;
     this.#retryableCheckedAt ??= this.#waitingCheckedAt;
-    const ownerOf = await keyOwnersOf(
+    const ownerOf = await outboxKeyOwnerCallLookup(
       this.#engine,
       rejected.map(({ row }) => row),
     );
     const byError = Map.groupBy(rejected, ({ row, rejection }) =>
-      outboxErrorText(toErrorColumn(ownerOf(row), rejection)),
+      outboxErrorText(outboxErrorColumnValue(ownerOf(row), rejection)),
     );
     // A final error names an invocation, so that invocation must be durable first.
     await this.#durable();

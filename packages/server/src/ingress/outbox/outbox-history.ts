@@ -10,14 +10,19 @@
 
 import type { DocumentChange } from "@holdfast/engine";
 
-import { documentText, type EngineAccess, listDocuments } from "../../runtime/index.ts";
-import { rejectionError } from "../outcome-response.ts";
-import type { OutboxClaims } from "./claims.ts";
-import { awaitOutboxReplies } from "./cross-partition-rows.ts";
+import { readDocument, type EngineAccess, listDocuments } from "../../runtime/index.ts";
+import { rejectionToError } from "../outcome-response.ts";
+import type { OutboxClaimIssuer } from "./claims.ts";
+import { awaitSqlOutboxReplies } from "./cross-partition-rows.ts";
 import type { OutboxHistoryTable } from "./history-table.ts";
 import { OUTBOX_BATCH_ROWS, outboxErrorText, type OutboxTable, type OutboxRowId } from "./outbox-table.ts";
 import type { OutboxRejection } from "./row-rejection.ts";
-import { startOutboxRows, startOutboxRow, limitRowsByBytes, type OutboxLimits } from "./row-to-invocation.ts";
+import {
+  startOutboxRows,
+  startOutboxRow,
+  limitRowsByBytes,
+  type OutboxRowLimits,
+} from "./row-to-invocation.ts";
 
 /** By run: the last batch whose missing rows have been recorded. */
 const SCANNED = "outbox/history/scanned/";
@@ -44,12 +49,12 @@ export type RejectedOutboxRows = {
 
 type Parts = OutboxHistoryOptions & {
   readonly engine: EngineAccess;
-  readonly claims: OutboxClaims;
+  readonly claims: OutboxClaimIssuer;
   readonly outbox: OutboxTable;
-  readonly limits: OutboxLimits;
+  readonly limits: OutboxRowLimits;
 };
 
-export class OutboxHistory {
+export class OutboxRowArchive {
   /** The missing rows that the last complete pass could not start. */
   rejected: RejectedOutboxRows | undefined;
   readonly #parts: Parts;
@@ -94,7 +99,7 @@ export class OutboxHistory {
   async #recordMissing(run: string, hasReceipt: (row: OutboxRowId) => boolean): Promise<void> {
     const { engine, claims, table, outbox } = this.#parts;
     for (;;) {
-      const after = Number(documentText(engine.tables, SCANNED + run) ?? claims.lastNumberOf(run));
+      const after = Number(readDocument(engine.tables, SCANNED + run) ?? claims.lastNumberOf(run));
       const entries = await table.listAfter(claims.claimant.engine, run, after);
       const last = entries.at(-1);
       if (last === undefined) return;
@@ -117,7 +122,7 @@ export class OutboxHistory {
     );
     const ids = new Set(page.map(({ key }) => BigInt(key.slice(MISSING.length)).toString()));
     const rows = (ids.size === 0 ? [] : await table.read([...ids], limits.bodyBytesMax, engine.now())).filter(
-      ({ historyId }) => documentText(engine.tables, keyOf(RECOVERED, historyId)) === undefined,
+      ({ historyId }) => readDocument(engine.tables, keyOf(RECOVERED, historyId)) === undefined,
     );
     const starts = await startOutboxRows(engine, rows, (row) =>
       row.handler === ""
@@ -126,7 +131,7 @@ export class OutboxHistory {
     );
     // No receipt may be in flight when a failed round is repeated.
     await Promise.allSettled(starts);
-    const remote = engine.tables.partitions.placement && (await awaitOutboxReplies(engine));
+    const remote = engine.tables.partitions.placement && (await awaitSqlOutboxReplies(engine));
     const rejections = await Promise.all(starts);
     let rejected = this.#pass?.rejected;
     for (const [at, { historyId }] of rows.entries()) {
@@ -147,7 +152,7 @@ export class OutboxHistory {
 
   async #record(changes: readonly DocumentChange[]): Promise<void> {
     const outcome = await this.#parts.engine.propose({ kind: "keep-documents" }, changes);
-    if (!outcome.ok) throw rejectionError(outcome);
+    if (!outcome.ok) throw rejectionToError(outcome);
   }
 }
 

@@ -6,9 +6,9 @@
 
 import { hash } from "node:crypto";
 
-import type { OutboxClaimant } from "./claims.ts";
-import type { OutboxAddress, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
-import { FINAL_ERROR_CODES, type OutboxTarget } from "./row-rejection.ts";
+import type { OwnOutboxClaims } from "./claims.ts";
+import type { OutboxDbLocation, OutboxConnection, SqlDialect } from "./outbox-connection.ts";
+import { OUTBOX_PERMANENT_ERROR_CODES, type OutboxTarget } from "./row-rejection.ts";
 
 /** Permanently identifies a row. An id can be reused after a TRUNCATE, but never with the same claim. */
 export type OutboxRowId = { readonly id: string; readonly claim: string };
@@ -44,10 +44,10 @@ export type OutboxCounts = {
 };
 
 /** The ids above `after`, up to and including `until`. */
-export type OutboxRange = { readonly after: bigint; readonly until: bigint | undefined };
+export type OutboxIdRange = { readonly after: bigint; readonly until: bigint | undefined };
 
 /** Each id is undefined if the table has too few rows for it. */
-export type OutboxWatermarks = {
+export type OutboxRowIdBounds = {
   /** The last id of a full page. */
   readonly pageEnd: bigint | undefined;
   /** The highest id below the `RECENT_ROWS` newest rows. */
@@ -56,7 +56,7 @@ export type OutboxWatermarks = {
 };
 
 export const OUTBOX_ID_MIN = -9223372036854775807n;
-export const FULL_ID_RANGE: OutboxRange = { after: OUTBOX_ID_MIN, until: undefined };
+export const FULL_OUTBOX_ID_RANGE: OutboxIdRange = { after: OUTBOX_ID_MIN, until: undefined };
 export const OUTBOX_BATCH_ROWS = 500;
 /**
  * The maximum number of rows that one statement reads, however many rejected rows the table has. The limit matters because
@@ -69,9 +69,9 @@ const SQLITE_ERROR = 1;
 
 const NO_ERROR = isBlank("error");
 const NO_CLAIM = isBlank("claim");
-const IS_FINAL = `(error IS NOT NULL AND (${FINAL_ERROR_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
+const IS_FINAL = `(error IS NOT NULL AND (${OUTBOX_PERMANENT_ERROR_CODES.map((code) => `error LIKE '${code}:%'`).join(" OR ")}))`;
 
-export const TEXT_COLUMNS =
+export const OUTBOX_TEXT_COLUMNS_DDL =
   "handler text NOT NULL, object_key text, delay text, scope text, limit_key text, idempotency_key text, queue text";
 
 type Sql = {
@@ -82,11 +82,11 @@ type Sql = {
   readonly inputBytes: string;
   readonly ageMs: string;
   /** Returns a query for the table's identity. The result changes if the table is replaced by another with the same name. */
-  readonly identity: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => string;
-  readonly create: (table: string, address: Pick<OutboxAddress, "table" | "schema">) => readonly string[];
+  readonly identity: (table: string, address: Pick<OutboxDbLocation, "table" | "schema">) => string;
+  readonly create: (table: string, address: Pick<OutboxDbLocation, "table" | "schema">) => readonly string[];
 };
 
-export const DIALECT_SQL: Readonly<Record<SqlDialect, Sql>> = {
+export const OUTBOX_SQL_BY_DIALECT: Readonly<Record<SqlDialect, Sql>> = {
   postgres: {
     quote: '"',
     text: "text",
@@ -95,7 +95,7 @@ export const DIALECT_SQL: Readonly<Record<SqlDialect, Sql>> = {
     ageMs: "CASE WHEN isfinite(created_at) THEN 1000 * extract(epoch FROM now() - created_at) ELSE 0 END",
     identity: (table) => `SELECT CAST(CAST(CAST('${table}' AS regclass) AS oid) AS text)`,
     create: (table, address) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${TEXT_COLUMNS}, input text, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY, ${OUTBOX_TEXT_COLUMNS_DDL}, input text, ` +
         "created_at timestamptz NOT NULL DEFAULT clock_timestamp(), claim text, error text)",
       `CREATE INDEX IF NOT EXISTS ${address.table}_waiting ON ${table} (id) WHERE error IS NULL`,
     ],
@@ -110,7 +110,7 @@ export const DIALECT_SQL: Readonly<Record<SqlDialect, Sql>> = {
       "SELECT CAST(create_time AS char) FROM information_schema.tables " +
       `WHERE table_schema = ${schema === undefined ? "DATABASE()" : `'${schema}'`} AND table_name = '${table}'`,
     create: (table) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id bigint AUTO_INCREMENT PRIMARY KEY, ${TEXT_COLUMNS}, input longtext, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id bigint AUTO_INCREMENT PRIMARY KEY, ${OUTBOX_TEXT_COLUMNS_DDL}, input longtext, ` +
         `created_at datetime(3) NOT NULL DEFAULT (utc_timestamp(3)), claim text, error varchar(${ERROR_LENGTH}), INDEX (error)) ` +
         "ENGINE=InnoDB CHARACTER SET utf8mb4",
     ],
@@ -124,7 +124,7 @@ export const DIALECT_SQL: Readonly<Record<SqlDialect, Sql>> = {
     identity: (_, { table }) =>
       `SELECT CAST(rootpage AS text) FROM sqlite_schema WHERE name = '${table}' COLLATE NOCASE`,
     create: (table, { table: name, schema }) => [
-      `CREATE TABLE IF NOT EXISTS ${table} (id integer PRIMARY KEY, ${TEXT_COLUMNS}, input text, ` +
+      `CREATE TABLE IF NOT EXISTS ${table} (id integer PRIMARY KEY, ${OUTBOX_TEXT_COLUMNS_DDL}, input text, ` +
         "created_at text NOT NULL DEFAULT (strftime('%Y-%m-%d %H:%M:%f')), claim text, error text)",
       `CREATE INDEX IF NOT EXISTS ${schema === undefined ? "" : `${schema}.`}${name}_waiting ON "${name}" (id) WHERE error IS NULL`,
     ],
@@ -135,16 +135,16 @@ export class OutboxTable {
   /** A hash of the address (without credentials and options) and of the table that `ensure` found there. */
   fingerprint = "";
   readonly #connection: OutboxConnection;
-  readonly #address: OutboxAddress;
+  readonly #address: OutboxDbLocation;
   readonly #sql: Sql;
   readonly #table: string;
   /** The columns of a `OutboxRowHead`. */
   readonly #listed: string;
 
-  constructor(connection: OutboxConnection, address: OutboxAddress) {
+  constructor(connection: OutboxConnection, address: OutboxDbLocation) {
     this.#connection = connection;
     this.#address = address;
-    this.#sql = DIALECT_SQL[address.dialect];
+    this.#sql = OUTBOX_SQL_BY_DIALECT[address.dialect];
     const { text } = this.#sql;
     this.#table = outboxTableName(address);
     // Read the id as text, because a JavaScript number cannot represent every id.
@@ -156,16 +156,19 @@ export class OutboxTable {
     try {
       await this.#connection.query(`SELECT id FROM ${this.#table} WHERE 1 = 0`);
     } catch (error) {
-      if (!isMissingTable(error)) throw error;
+      if (!isMissingTableError(error)) throw error;
       for (const text of this.#sql.create(this.#table, this.#address)) await this.#connection.query(text);
     }
     const location = this.#address.url.replace(/\/\/[^/]*@/, "//").replace(/\?.*/s, "");
     const [identity = []] = await this.#connection.query(this.#sql.identity(this.#table, this.#address));
-    this.fingerprint = hash("sha256", `${location} ${this.#table} ${columnText(identity[0])}`).slice(0, 16);
+    this.fingerprint = hash("sha256", `${location} ${this.#table} ${sqlValueToString(identity[0])}`).slice(
+      0,
+      16,
+    );
   }
 
   /** Returns the bounds of the table and of the page that starts after the given id. */
-  async bounds(after: bigint): Promise<OutboxWatermarks> {
+  async bounds(after: bigint): Promise<OutboxRowIdBounds> {
     const ids = [
       `WHERE id > ${after} ORDER BY id LIMIT 1 OFFSET ${ROWS_PER_PAGE - 1}`,
       `ORDER BY id DESC LIMIT 1 OFFSET ${RECENT_ROWS}`,
@@ -173,7 +176,7 @@ export class OutboxTable {
     ].map((which) => `CAST((SELECT id FROM ${this.#table} ${which}) AS ${this.#sql.text})`);
     const [row = []] = await this.#connection.query(`SELECT ${ids.join(", ")}`);
     const [pageEnd, belowRecent, highest] = row
-      .map(columnText)
+      .map(sqlValueToString)
       .map((id) => (id === undefined ? undefined : BigInt(requireInteger(id))));
     return { pageEnd, belowRecent, highest };
   }
@@ -182,22 +185,25 @@ export class OutboxTable {
    * Returns the end of a range's first page and the end of the range. An open range ends at the table's current highest id,
    * so that a pass finishes even while the table grows.
    */
-  async firstPage({ after, until }: OutboxRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
+  async firstPage({
+    after,
+    until,
+  }: OutboxIdRange): Promise<{ readonly until: bigint; readonly end: bigint }> {
     const { pageEnd, highest = OUTBOX_ID_MIN } = await this.bounds(after);
     const end = until ?? highest;
     return { until: pageEnd !== undefined && pageEnd < end ? pageEnd : end, end };
   }
 
   /** Lists the oldest rows whose `error` is NULL. Uses an index, so the number of rejected rows does not matter. */
-  listIndexed(claimant: OutboxClaimant): Promise<OutboxRowHead[]> {
+  listIndexed(claimant: OwnOutboxClaims): Promise<OutboxRowHead[]> {
     return this.#list(claimant, "error IS NULL");
   }
 
   /** Lists the oldest waiting rows of a page. */
   listWaiting(
-    claimant: OutboxClaimant,
+    claimant: OwnOutboxClaims,
     handlers: readonly string[],
-    page: OutboxRange,
+    page: OutboxIdRange,
   ): Promise<OutboxRowHead[]> {
     return this.#list(claimant, `${idRangeSql(page)} AND ${this.#isWaiting(handlers)}`);
   }
@@ -207,9 +213,9 @@ export class OutboxTable {
    * `listIndexed` returns, and the rows above `floor` that `listWaiting` returns.
    */
   listRetryable(
-    claimant: OutboxClaimant,
+    claimant: OwnOutboxClaims,
     handlers: readonly string[],
-    page: OutboxRange,
+    page: OutboxIdRange,
     floor: bigint,
   ): Promise<OutboxRowHead[]> {
     const isMissed = `(id <= ${floor} OR NOT ${this.#isWaiting(handlers)})`;
@@ -231,7 +237,7 @@ export class OutboxTable {
   }
 
   /** Lists matching rows, excluding those that another engine has claimed. */
-  async #list(claimant: OutboxClaimant, condition: string): Promise<OutboxRowHead[]> {
+  async #list(claimant: OwnOutboxClaims, condition: string): Promise<OutboxRowHead[]> {
     const rows = await this.#connection.query(
       `SELECT ${this.#listed} FROM ${this.#table} WHERE ${condition} AND (${NO_CLAIM} OR ${claimedBy(claimant)}) ` +
         `ORDER BY id LIMIT ${OUTBOX_BATCH_ROWS}`,
@@ -242,20 +248,20 @@ export class OutboxTable {
   /** Claims the given rows if they are still unclaimed. */
   async claim(ids: readonly string[], claim: string): Promise<void> {
     await this.#connection.query(
-      `UPDATE ${this.#table} SET claim = ${claimLiteral(claim)} WHERE ${idInSql(ids)} AND ${NO_CLAIM}`,
+      `UPDATE ${this.#table} SET claim = ${quoteOutboxClaim(claim)} WHERE ${sqlIdInClause(ids)} AND ${NO_CLAIM}`,
     );
   }
 
   /** Reads the given rows, except those that `claimant` has not claimed or that have a final error. */
-  async read(ids: readonly string[], claimant: OutboxClaimant, bytesMax: number): Promise<OutboxRow[]> {
+  async read(ids: readonly string[], claimant: OwnOutboxClaims, bytesMax: number): Promise<OutboxRow[]> {
     const { inputBytes, ageMs, text } = this.#sql;
     const rows = await this.#connection.query(
       `SELECT ${this.#listed}, delay, limit_key, queue, CASE WHEN ${inputBytes} <= ${bytesMax} THEN CAST(input AS ${text}) END, ${ageMs} ` +
-        `FROM ${this.#table} WHERE ${idInSql(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
+        `FROM ${this.#table} WHERE ${sqlIdInClause(ids)} AND ${claimedBy(claimant)} AND NOT ${IS_FINAL} ORDER BY id`,
     );
     return rows.map((values) => {
       const row = toOutboxRowHead(values);
-      const [delay, limitKey, queue, input] = values.slice(-5, -1).map(nonBlankText);
+      const [delay, limitKey, queue, input] = values.slice(-5, -1).map(nonBlankColumnText);
       const age = Math.max(0, Math.floor(Number(values.at(-1))));
       return { ...row, claim: row.claim ?? "", delay, limitKey, queue, input, ageMs: age };
     });
@@ -265,17 +271,17 @@ export class OutboxTable {
   async release(rows: readonly OutboxRowId[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim))
       await this.#connection.query(
-        `UPDATE ${this.#table} SET claim = NULL WHERE ${idInSql(same.map(({ id }) => id))} AND claim = ${claimLiteral(claim)}`,
+        `UPDATE ${this.#table} SET claim = NULL WHERE ${sqlIdInClause(same.map(({ id }) => id))} AND claim = ${quoteOutboxClaim(claim)}`,
       );
   }
 
   async delete(rows: readonly OutboxRowId[]): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
       const ids = same.map(({ id }) => requireInteger(id));
-      const byList = `FROM ${this.#table} WHERE ${idInSql(ids)} AND claim = ${claimLiteral(claim)}`;
+      const byList = `FROM ${this.#table} WHERE ${sqlIdInClause(ids)} AND claim = ${quoteOutboxClaim(claim)}`;
       // With an IN list, MySQL and MariaDB may scan the whole table and block on every uncommitted insert.
       const idRows = ids.map((id) => `SELECT ${id} AS id`).join(" UNION ALL ");
-      const byKey = `t FROM (${idRows}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${claimLiteral(claim)}`;
+      const byKey = `t FROM (${idRows}) w STRAIGHT_JOIN ${this.#table} t FORCE INDEX (PRIMARY) WHERE t.id = w.id AND claim = ${quoteOutboxClaim(claim)}`;
       await this.#connection.query(`DELETE ${this.#address.dialect === "mysql" ? byKey : byList}`);
       // Verify the delete. Rows that remain would otherwise be started repeatedly.
       if ((await this.#connection.query(`SELECT id ${byList}`)).length > 0)
@@ -286,8 +292,8 @@ export class OutboxTable {
   /** Stores why these rows cannot be started, unless their claims have changed. A late write never overwrites a final error. */
   async reject(rows: ReadonlyArray<Pick<OutboxRowHead, "id" | "claim">>, reason: string): Promise<void> {
     for (const [claim, same] of Map.groupBy(rows, (row) => row.claim)) {
-      const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${claimLiteral(claim)}`;
-      const which = `${idInSql(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
+      const hasClaim = claim === undefined ? NO_CLAIM : `claim = ${quoteOutboxClaim(claim)}`;
+      const which = `${sqlIdInClause(same.map(({ id }) => id))} AND ${hasClaim} AND NOT ${IS_FINAL}`;
       const hex = Buffer.from(outboxErrorText(reason)).toString("hex");
       const error =
         this.#address.dialect === "postgres"
@@ -298,14 +304,14 @@ export class OutboxTable {
   }
 
   /** Returns a sample of the claims on the waiting rows of a page. */
-  async waitingClaims(page: OutboxRange): Promise<string[]> {
+  async waitingClaims(page: OutboxIdRange): Promise<string[]> {
     const rows = await this.#connection.query(
       `SELECT DISTINCT claim FROM ${this.#table} WHERE ${idRangeSql(page)} AND ${NO_ERROR} AND NOT ${NO_CLAIM} ORDER BY claim LIMIT 10`,
     );
-    return rows.map(([claim]) => columnText(claim) ?? "");
+    return rows.map(([claim]) => sqlValueToString(claim) ?? "");
   }
 
-  async count(page: OutboxRange): Promise<OutboxCounts> {
+  async count(page: OutboxIdRange): Promise<OutboxCounts> {
     const isUnclaimed = `${NO_CLAIM} AND NOT ${NO_ERROR} AND NOT ${IS_FINAL}`;
     const counts = [NO_ERROR, IS_FINAL, isUnclaimed].map((is) => `count(CASE WHEN ${is} THEN 1 END)`);
     const [row = []] = await this.#connection.query(
@@ -317,13 +323,13 @@ export class OutboxTable {
   }
 }
 
-export function outboxTableName({ dialect, schema, table }: OutboxAddress): string {
-  const { quote } = DIALECT_SQL[dialect];
+export function outboxTableName({ dialect, schema, table }: OutboxDbLocation): string {
+  const { quote } = OUTBOX_SQL_BY_DIALECT[dialect];
   return (schema === undefined ? [table] : [schema, table]).map((name) => quote + name + quote).join(".");
 }
 
 /** SQLite has only its generic error code for a missing table. Creating a table that exists has no effect. */
-export function isMissingTable(error: unknown): boolean {
+export function isMissingTableError(error: unknown): boolean {
   const { code, errcode } = error as { readonly code?: string; readonly errcode?: number };
   return code === "42P01" || code === "ER_NO_SUCH_TABLE" || errcode === SQLITE_ERROR;
 }
@@ -344,25 +350,25 @@ export function toOutboxRowHead(values: readonly unknown[]): OutboxRowHead {
   return {
     id: String(id),
     inputBytes: Number(bytes),
-    claim: nonBlankText(claim),
-    error: nonBlankText(error),
-    handler: columnText(handler) ?? "",
-    // Do not use `nonBlankText` here, because a string of spaces is a valid object key.
-    key: columnText(key),
-    scope: nonBlankText(scope),
-    idempotencyKey: nonBlankText(idempotencyKey),
+    claim: nonBlankColumnText(claim),
+    error: nonBlankColumnText(error),
+    handler: sqlValueToString(handler) ?? "",
+    // Do not use `nonBlankColumnText` here, because a string of spaces is a valid object key.
+    key: sqlValueToString(key),
+    scope: nonBlankColumnText(scope),
+    idempotencyKey: nonBlankColumnText(idempotencyKey),
   };
 }
 
 /** Converts a column value to a string. An empty string counts as NULL, because some languages have no null string. */
-export function columnText(value: unknown): string | undefined {
+export function sqlValueToString(value: unknown): string | undefined {
   if (value === null || value === undefined) return undefined;
   return (value instanceof Uint8Array ? Buffer.from(value).toString() : `${value as string}`) || undefined;
 }
 
-/** Like `columnText`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
-export function nonBlankText(value: unknown): string | undefined {
-  const text = columnText(value);
+/** Like `sqlValueToString`, but also returns undefined for a whitespace-only string. This must agree with the SQL in `isBlank`. */
+export function nonBlankColumnText(value: unknown): string | undefined {
+  const text = sqlValueToString(value);
   return text !== undefined && /[^ \t\r\n]/.test(text) ? text : undefined;
 }
 
@@ -372,19 +378,20 @@ function isBlank(column: string): string {
   return `(${column} IS NULL OR (substr(${column}, 1, 1) IN ('', ' ', '\t', '\r', '\n') AND trim(${stripped}) = ''))`;
 }
 
-function idRangeSql({ after, until }: OutboxRange): string {
+function idRangeSql({ after, until }: OutboxIdRange): string {
   return until === undefined ? `id > ${after}` : `id > ${after} AND id <= ${until}`;
 }
 
-export function idInSql(ids: readonly string[]): string {
+export function sqlIdInClause(ids: readonly string[]): string {
   return `id IN (${ids.map(requireInteger).join(", ")})`;
 }
 
-function claimedBy({ engine, copies }: OutboxClaimant): string {
+function claimedBy({ engine, copies }: OwnOutboxClaims): string {
   const beginsWith = (prefix: string): string =>
-    `substr(claim, 1, ${prefix.length}) = ${claimLiteral(prefix)}`;
+    `substr(claim, 1, ${prefix.length}) = ${quoteOutboxClaim(prefix)}`;
   const notCopies = [...copies].map(
-    ([run, last]) => `NOT (${beginsWith(run)} AND substr(claim, ${run.length + 2}) > ${claimLiteral(last)})`,
+    ([run, last]) =>
+      `NOT (${beginsWith(run)} AND substr(claim, ${run.length + 2}) > ${quoteOutboxClaim(last)})`,
   );
   return `(${[beginsWith(engine), ...notCopies].join(" AND ")})`;
 }
@@ -394,7 +401,7 @@ function requireInteger(id: string): string {
   throw new Error('the column "id" must be an integer');
 }
 
-export function claimLiteral(claim: string): string {
+export function quoteOutboxClaim(claim: string): string {
   if (/^[\w:-]+$/.test(claim)) return `'${claim}'`;
   throw new Error('the column "claim" contains a value that Holdfast did not write: set it to NULL');
 }

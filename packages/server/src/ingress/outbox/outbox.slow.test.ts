@@ -8,22 +8,22 @@ import { HoldfastError } from "@holdfast/protocol";
 import { event, handler, service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { BodyProcessor } from "../../base/bodies/body-processor.ts";
+import { BodyTaskDispatcher } from "../../base/bodies/body-processor.ts";
 import { systemClock } from "../../base/clock.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { listDocuments, documentText } from "../../runtime/engine/documents.ts";
+import { listDocuments, readDocument } from "../../runtime/engine/documents.ts";
 import { defaultCallLimits } from "../ingress-settings.ts";
-import { outboxConnection, readOutboxAddress } from "./outbox-connection.ts";
+import { createOutboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
 import { OutboxTable } from "./outbox-table.ts";
-import { checkOutbox, Outbox, outboxProblems, OutboxRowCounter } from "./outbox.ts";
+import { checkOutboxConfig, Outbox, outboxProblems, OutboxRowCounter } from "./outbox.ts";
 
 it("a row that was started but not deleted does not start again a year later, but a new row with its id does", async (t) => {
   const path = join(temporaryDirectory(t), "shop.db");
   writeFileSync(path, "");
   using db = new DatabaseSync(path);
   const address = readOutboxAddress(`sqlite:${path}`, "main.jobs");
-  const connection = await outboxConnection(address);
+  const connection = await createOutboxConnection(address);
   t.after(connection.close);
   const calls = [];
   const mail = service("mail", { send: (ctx, n) => ctx.run("note", () => void calls.push(n)) });
@@ -54,7 +54,7 @@ async function manualOutbox(t, services, limits = {}) {
   const path = join(temporaryDirectory(t), "shop.db");
   const db = new DatabaseSync(path);
   const address = readOutboxAddress(`sqlite:${path}`, "jobs");
-  const connection = await outboxConnection(address);
+  const connection = await createOutboxConnection(address);
   t.after(() => connection.close().then(() => db.close()));
   const table = new OutboxTable(connection, address);
   const takerOf = async ({ engine }, from = table) => {
@@ -114,7 +114,7 @@ it("a duplicate that is rejected for a temporary cause becomes final", async (t)
 it("handles rows rejected by an earlier version: a conflict is final, and a claim without a handler is released", async (t) => {
   const { calls, mail } = shop();
   const { db, tested, table, taker, takerOf, rows } = await manualOutbox(t, [mail]);
-  const claim = `${documentText(tested.engine.tables, "outbox/engine")}:old`;
+  const claim = `${readDocument(tested.engine.tables, "outbox/engine")}:old`;
   db.exec(`INSERT INTO jobs (handler, input, idempotency_key, claim, error) VALUES
     ('mail/send', '1', 'k', '${claim}', 'idempotency-conflict: The key was used with another body'),
     ('mail/send', '2', NULL, '${claim}', 'service-not-found: mail'),
@@ -340,7 +340,7 @@ it("rejects an invalid address without revealing its password", async () => {
     ["postgres://u:hunter2#@127.0.0.1/shop", /percent-encoded/],
     ["sqlite:shop.db", /outbox.table must be/, "t; DROP TABLE t"],
   ])
-    await assert.rejects(checkOutbox({ url, table }), ({ code, message }) => {
+    await assert.rejects(checkOutboxConfig({ url, table }), ({ code, message }) => {
       assert.match(message, words);
       return code === "config-invalid" && !message.includes("hunter2");
     });
@@ -349,7 +349,7 @@ it("rejects an invalid address without revealing its password", async () => {
 it("a small row does not overtake a large one that is validated in another thread", async (t) => {
   const { calls, mail } = shop();
   const { db, tested, taker } = await manualOutbox(t, [mail]);
-  tested.engine.bodies = new BodyProcessor(true);
+  tested.engine.bodies = new BodyTaskDispatcher(true);
   db.exec(
     `INSERT INTO jobs (handler, input) VALUES ('mail/send', '1${" ".repeat(200_000)}'), ('mail/send', '2')`,
   );
@@ -362,7 +362,7 @@ it("a large row does not overtake a small one that the engine could not accept",
   const { calls, mail } = shop();
   const { db, tested, taker } = await manualOutbox(t, [mail]);
   const { engine } = tested;
-  engine.bodies = new BodyProcessor(true);
+  engine.bodies = new BodyTaskDispatcher(true);
   db.exec(
     `INSERT INTO jobs (handler, input) VALUES ('mail/send', '1'), ('mail/send', '2${" ".repeat(200_000)}')`,
   );

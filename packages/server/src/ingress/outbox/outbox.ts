@@ -1,16 +1,16 @@
 /** Polls an outbox for rows while an engine is the leader, and reports the outbox's problems. */
 
-import { describeError, formatDuration, type HealthInfo, redactAddresses } from "@holdfast/protocol";
+import { describeError, formatDuration, type HealthInfo, redactUrlsInText } from "@holdfast/protocol";
 
-import { type Clock, type MetricSample, sample } from "../../base/index.ts";
+import { type Clock, type MetricSample, toSample } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { OUTBOX_CHECK_AGE } from "./cross-partition-rows.ts";
+import { OUTBOX_POLL_AGE_RPC } from "./cross-partition-rows.ts";
 import { OutboxHistoryTable } from "./history-table.ts";
-import { outboxConnection, type OutboxConnection, readOutboxAddress } from "./outbox-connection.ts";
+import { createOutboxConnection, type OutboxConnection, readOutboxAddress } from "./outbox-connection.ts";
 import { OutboxConsumer } from "./outbox-consumer.ts";
 import type { RejectedOutboxRows } from "./outbox-history.ts";
-import { type OutboxCounts, OutboxTable, outboxErrorText, FULL_ID_RANGE } from "./outbox-table.ts";
-import type { OutboxLimits } from "./row-to-invocation.ts";
+import { type OutboxCounts, OutboxTable, outboxErrorText, FULL_OUTBOX_ID_RANGE } from "./outbox-table.ts";
+import type { OutboxRowLimits } from "./row-to-invocation.ts";
 
 const NO_ROWS: OutboxCounts = { waiting: 0, refused: 0, final: 0, unclaimed: 0, oldestMs: 0 };
 
@@ -21,7 +21,7 @@ export type OutboxSettings = {
   readonly intervalMs: number;
   /** How long started rows stay in the history table. With the default of 0, that table is not used. */
   readonly retentionMs?: number;
-  readonly limits: OutboxLimits;
+  readonly limits: OutboxRowLimits;
   readonly onWarning?: (message: string) => void;
   /** Called after every round. */
   readonly onProblems?: (problems: HealthInfo["problems"]) => void;
@@ -37,8 +37,11 @@ const [RETRY_MS_MIN, RETRY_MS_MAX] = [50, 5_000];
 const CLOSE_MS = 1_000;
 
 /** Validates the settings on a server that is not the leader yet. Rejects with `config-invalid`, like `Outbox.open`. */
-export async function checkOutbox({ url, table }: Pick<OutboxSettings, "url" | "table">): Promise<void> {
-  await (await outboxConnection(readOutboxAddress(url, table))).close();
+export async function checkOutboxConfig({
+  url,
+  table,
+}: Pick<OutboxSettings, "url" | "table">): Promise<void> {
+  await (await createOutboxConnection(readOutboxAddress(url, table))).close();
 }
 
 export class Outbox {
@@ -72,13 +75,13 @@ export class Outbox {
     this.#consumer = new OutboxConsumer(engine, table, settings.limits, history);
     this.#counter = new OutboxRowCounter(table);
     this.#openedAt = engine.now();
-    engine.partitions?.serve(OUTBOX_CHECK_AGE, () => engine.now() - this.#consumer.checkedUntil);
+    engine.partitions?.serve(OUTBOX_POLL_AGE_RPC, () => engine.now() - this.#consumer.checkedUntil);
     this.#running = this.#run();
   }
 
   /** Rejects with `config-invalid` if the address is invalid. An unreachable database is reported by `problems` instead. */
   static async open(engine: Engine, clock: Clock, settings: OutboxSettings): Promise<Outbox> {
-    const connection = await outboxConnection(readOutboxAddress(settings.url, settings.table));
+    const connection = await createOutboxConnection(readOutboxAddress(settings.url, settings.table));
     if (connection.warning !== undefined) settings.onWarning?.(`outbox.url: ${connection.warning}`);
     return new Outbox(engine, clock, settings, connection);
   }
@@ -95,7 +98,7 @@ export class Outbox {
         waitMs = hasMore ? 0 : this.#settings.intervalMs;
       } catch (error) {
         this.#isRecovered = false;
-        const reason = redactAddresses(describeError(error));
+        const reason = redactUrlsInText(describeError(error));
         this.#failing = { since: this.#failing?.since ?? startedAt, lastAt: this.#clock.elapsed(), reason };
         retryMs = Math.min(2 * retryMs, RETRY_MS_MAX);
       }
@@ -153,14 +156,14 @@ export class Outbox {
   }
 
   measure(): MetricSample[] {
-    const started = sample("holdfast_outbox_started_total", this.#consumer.started);
+    const started = toSample("holdfast_outbox_started_total", this.#consumer.started);
     if (this.#counter.counts === undefined) return [started];
     const { waiting, refused, oldestMs } = this.#counter.counts;
     return [
       started,
-      sample("holdfast_outbox_rows", waiting, "waiting"),
-      sample("holdfast_outbox_rows", refused, "refused"),
-      sample("holdfast_outbox_oldest_seconds", oldestMs / 1_000),
+      toSample("holdfast_outbox_rows", waiting, "waiting"),
+      toSample("holdfast_outbox_rows", refused, "refused"),
+      toSample("holdfast_outbox_oldest_seconds", oldestMs / 1_000),
     ];
   }
 
@@ -244,7 +247,7 @@ export class OutboxRowCounter {
   claims: ReadonlyMap<string, number> = new Map();
   readonly #table: OutboxTable;
   #found: readonly string[] = [];
-  #rest = FULL_ID_RANGE;
+  #rest = FULL_OUTBOX_ID_RANGE;
   #sum = NO_ROWS;
 
   constructor(table: OutboxTable) {
@@ -271,7 +274,7 @@ export class OutboxRowCounter {
     }
     this.#found = isLast ? [] : found;
     this.#sum = isLast ? NO_ROWS : sum;
-    this.#rest = isLast ? FULL_ID_RANGE : { after: until, until: end };
+    this.#rest = isLast ? FULL_OUTBOX_ID_RANGE : { after: until, until: end };
     return isLast;
   }
 }

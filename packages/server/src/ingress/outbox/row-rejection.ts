@@ -10,7 +10,7 @@ import { isCallKeyReusable, latestWorkflowRun, type Invocation, type Tables } fr
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
-import { findHandler, findService } from "../addressing.ts";
+import { requireHandler, requireService } from "../addressing.ts";
 
 /** The columns that determine which invocation a row corresponds to. */
 export type OutboxTarget = {
@@ -20,7 +20,7 @@ export type OutboxTarget = {
   readonly idempotencyKey: string | undefined;
 };
 
-export type KeyOwner = Pick<Invocation, "id" | "target">;
+export type KeyOwnerCall = Pick<Invocation, "id" | "target">;
 
 export type OutboxRejection = { readonly code?: ErrorCode; readonly message: string };
 
@@ -28,32 +28,35 @@ export type OutboxRejection = { readonly code?: ErrorCode; readonly message: str
  * A row is final if its `error` column starts with one of these codes and a colon. This is a stored format, because users'
  * tables contain such rows.
  */
-export const FINAL_ERROR_CODES = [
+export const OUTBOX_PERMANENT_ERROR_CODES = [
   "idempotency-conflict",
   "workflow-already-started",
 ] as const satisfies ErrorCode[];
 
 /** Parses the `handler` column. Both names are empty unless it has the form SERVICE/HANDLER. */
-export function parseHandler(row: OutboxTarget): { readonly service: string; readonly handler: string } {
+export function parseOutboxHandler(row: OutboxTarget): {
+  readonly service: string;
+  readonly handler: string;
+} {
   const [, service = "", handler = ""] = /^([^/]+)\/([^/]+)$/.exec(row.handler) ?? [];
   return { service, handler };
 }
 
 /** Returns the name of the row's event, or undefined if the row calls a handler. A service name cannot contain a colon. */
-export function eventNameOf(row: OutboxTarget): string | undefined {
+export function outboxEventName(row: OutboxTarget): string | undefined {
   return /^event:(.*)$/s.exec(row.handler)?.[1];
 }
 
 /** Returns a rejection if the row's handler is not registered with this engine. An event needs no handler. */
-export function missingHandler(tables: Tables, row: OutboxTarget): OutboxRejection | undefined {
-  if (eventNameOf(row) !== undefined) return undefined;
-  const { service, handler } = parseHandler(row);
+export function noHandlerRejection(tables: Tables, row: OutboxTarget): OutboxRejection | undefined {
+  if (outboxEventName(row) !== undefined) return undefined;
+  const { service, handler } = parseOutboxHandler(row);
   if (service === "")
     return {
       message: 'handler must be "SERVICE/HANDLER". Put the key of an object or workflow in object_key',
     };
   try {
-    findHandler(findService(tables, service), handler);
+    requireHandler(requireService(tables, service), handler);
     return undefined;
   } catch (error) {
     if (error instanceof HoldfastError) return { code: error.code, message: error.message };
@@ -62,10 +65,10 @@ export function missingHandler(tables: Tables, row: OutboxTarget): OutboxRejecti
 }
 
 /** Returns the invocation that holds the row's workflow key or idempotency key, even if its handler is no longer registered. */
-export function keyOwner(engine: EngineAccess, row: OutboxTarget): KeyOwner | undefined {
-  if (eventNameOf(row) !== undefined) return undefined;
+export function findOutboxKeyOwner(engine: EngineAccess, row: OutboxTarget): KeyOwnerCall | undefined {
+  if (outboxEventName(row) !== undefined) return undefined;
   const { tables } = engine;
-  const { service, handler } = parseHandler(row);
+  const { service, handler } = parseOutboxHandler(row);
   const { key = "", idempotencyKey } = row;
   const scope = row.scope === undefined ? {} : { scope: row.scope };
   const run = key === "" ? undefined : latestWorkflowRun(tables, { service, key, ...scope });
@@ -82,12 +85,15 @@ export function keyOwner(engine: EngineAccess, row: OutboxTarget): KeyOwner | un
 }
 
 /** Returns the value for the `error` column. The instructions come first, because the value is truncated to 500 characters. */
-export function toErrorColumn(owner: KeyOwner | undefined, { code, message }: OutboxRejection): string {
+export function outboxErrorColumnValue(
+  owner: KeyOwnerCall | undefined,
+  { code, message }: OutboxRejection,
+): string {
   const cause = code === undefined ? message : `${code}: ${message}`;
   const advice = "This row is not retried. Delete it, or change its key and set error to NULL.";
   if (code === "idempotency-conflict") return `${code}: ${advice} ${message}`;
   if (owner === undefined) return cause;
-  const final: (typeof FINAL_ERROR_CODES)[number] =
+  const final: (typeof OUTBOX_PERMANENT_ERROR_CODES)[number] =
     owner.target.kind === "run" ? "workflow-already-started" : "idempotency-conflict";
   return `${final}: ${advice} Its key belongs to ${owner.id}, and it was rejected with: ${cause}`;
 }

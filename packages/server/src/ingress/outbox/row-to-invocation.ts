@@ -10,18 +10,23 @@ import {
   precisionLossMessage,
 } from "@holdfast/protocol";
 
-import { BODY_QUEUE_LIMIT, SCHEMA_COST } from "../../base/index.ts";
+import { BODY_QUEUE_SETTING_NAME, SCHEMA_VALIDATION_COST_FACTOR } from "../../base/index.ts";
 import { type EngineAccess, sendEvent } from "../../runtime/index.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
-import { operatorSend } from "../operator-send.ts";
-import { replyKeyOf } from "./cross-partition-rows.ts";
+import { sendAsOperator } from "../operator-send.ts";
+import { outboxReplyDocKey } from "./cross-partition-rows.ts";
 import type { OutboxRow } from "./outbox-table.ts";
-import { eventNameOf, parseHandler, missingHandler, type OutboxRejection } from "./row-rejection.ts";
+import {
+  outboxEventName,
+  parseOutboxHandler,
+  noHandlerRejection,
+  type OutboxRejection,
+} from "./row-rejection.ts";
 
 /** The maximum total size of the inputs that one round reads. A single larger input is read on its own. */
 const BYTES_PER_ROUND = 8 * 1024 * 1024;
 
-export type OutboxLimits = Pick<
+export type OutboxRowLimits = Pick<
   IngressSettings,
   "bodyBytesMax" | "keyBytesMax" | "idempotencyKeyBytesMax" | "jsonDepthMax"
 > & {
@@ -31,17 +36,17 @@ export type OutboxLimits = Pick<
 
 /**
  * Resolves when the invocation and `receipt` are durable, or resolves with the reason if the row cannot be started. The
- * partition of a remote call can still reject the row (see `awaitOutboxReplies`). The record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
+ * partition of a remote call can still reject the row (see `awaitSqlOutboxReplies`). The record is proposed synchronously, so rows start in call order. Rejects if the engine is not accepting any work.
  */
 export async function startOutboxRow(
   engine: EngineAccess,
-  limits: OutboxLimits,
+  limits: OutboxRowLimits,
   row: OutboxRow,
   receipt: DocumentChange,
 ): Promise<OutboxRejection | undefined> {
-  const missing = missingHandler(engine.tables, row);
+  const missing = noHandlerRejection(engine.tables, row);
   if (missing !== undefined) return missing;
-  const { service, handler } = parseHandler(row);
+  const { service, handler } = parseOutboxHandler(row);
   const known = engine.tables.service(service);
   if (row.inputBytes > limits.bodyBytesMax)
     return {
@@ -72,13 +77,13 @@ export async function startOutboxRow(
     contentType,
     ...pickFlowControl(row),
   };
-  const name = eventNameOf(row);
+  const name = outboxEventName(row);
   try {
     await (name === undefined
-      ? operatorSend(engine, limits, send, {
+      ? sendAsOperator(engine, limits, send, {
           source: { kind: "outbox", id: row.id },
           documents: [receipt],
-          replyTo: replyKeyOf(receipt.key),
+          replyTo: outboxReplyDocKey(receipt.key),
         })
       : sendRowEvent(engine, row, { name, value: body, depthMax: limits.jsonDepthMax }, receipt));
     return undefined;
@@ -102,7 +107,7 @@ export async function startOutboxRows<Row extends OutboxRow, T>(
   let settled = 0;
   let followsLarge = false;
   for (const row of rows) {
-    const isLarge = bodies.isLarge(SCHEMA_COST * row.inputBytes);
+    const isLarge = bodies.isLarge(SCHEMA_VALIDATION_COST_FACTOR * row.inputBytes);
     if (isLarge || followsLarge) {
       const outcomes = await Promise.allSettled(starts.slice(settled));
       if (outcomes.some(({ status }) => status === "rejected")) break;
@@ -117,7 +122,7 @@ export async function startOutboxRows<Row extends OutboxRow, T>(
 /** Returns the first rows, up to `BYTES_PER_ROUND`. */
 export function limitRowsByBytes<Row extends { readonly inputBytes: number }>(
   rows: readonly Row[],
-  limits: OutboxLimits,
+  limits: OutboxRowLimits,
 ): readonly Row[] {
   let bytes = 0;
   const excess = rows.findIndex(({ inputBytes }, at) => {
@@ -144,7 +149,8 @@ function affectsEngine(engine: EngineAccess, { code, details }: HoldfastError): 
   return (
     code === "shutting-down" ||
     code === "disk-full" ||
-    (code === "overloaded" && (details["name"] === BODY_QUEUE_LIMIT || engine.health().refusal !== undefined))
+    (code === "overloaded" &&
+      (details["name"] === BODY_QUEUE_SETTING_NAME || engine.health().refusal !== undefined))
   );
 }
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 
-import type { ErrorSource, ProblemJson } from "@holdfast/protocol";
+import type { ErrorSource, ErrorBody } from "@holdfast/protocol";
 
 import type { HttpHandler } from "../../base/http/http-messages.ts";
 import { HttpServer, type HttpServerOptions } from "../../base/http/http-server.ts";
@@ -158,8 +158,8 @@ export function assertProblem(
   status: number,
   error: string,
   source: ErrorSource = "ingress",
-): ProblemJson {
-  const problem = response.json as ProblemJson;
+): ErrorBody {
+  const problem = response.json as ErrorBody;
   assert.equal(response.headers.get("content-type"), "application/json");
   assert.equal(response.headers.get("x-restate-error-source"), source === "admin" ? null : source);
   assert.equal(problem?.error, error, response.text);

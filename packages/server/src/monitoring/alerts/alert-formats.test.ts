@@ -5,7 +5,7 @@ import { ALERT_FORMATS } from "@holdfast/protocol";
 
 import { formatAlertBodies } from "./alert-formats.ts";
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
-import { escapeChatText } from "./chat-text.ts";
+import { escapeAlertText } from "./chat-text.ts";
 import { alertOf, receiversOf } from "./testing/alerts-harness.ts";
 import { ROUTING_KEY, RULES } from "./testing/mock-receiver.ts";
 
@@ -81,7 +81,7 @@ test("bare domain names are neutralized for products that turn them into links",
 test("ordinary text is unchanged", () => {
   const text =
     'step "charge" of billing/charge_card on dp_1aX: 401 (50%) for #42 & más, since 2030-01-07 09:01:30 UTC';
-  assert.equal(escapeChatText(text), text);
+  assert.equal(escapeAlertText(text), text);
 });
 
 test("the generic format keeps its released fields, and Teams workflows also get them", () => {

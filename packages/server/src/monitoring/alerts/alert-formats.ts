@@ -3,7 +3,7 @@
 import { toSingleLine, type AlertFormat } from "@holdfast/protocol";
 
 import type { Alert } from "./alert.ts";
-import { escapeChatText, truncateUtf8, withoutDomainLinks } from "./chat-text.ts";
+import { escapeAlertText, truncateUtf8, preventDomainAutolinks } from "./chat-text.ts";
 import type { AlertReceiver } from "./receivers.ts";
 
 /** Slack allows 3,000 characters in a section. With this limit, a whole alert also fits Teams (28 KB) and Google Chat (32,000 bytes). */
@@ -20,7 +20,7 @@ const BODIES: Readonly<Record<AlertFormat, (alert: Alert, receiver: AlertReceive
   slack: (alert) => [slackBody(alert)],
   discord: (alert) => [discordBody(alert)],
   teams: (alert, { url }) => [teamsBody(alert, url)],
-  "google-chat": (alert) => [{ text: [...formatLines(alert, withoutDomainLinks), alert.url].join("\n") }],
+  "google-chat": (alert) => [{ text: [...formatLines(alert, preventDomainAutolinks), alert.url].join("\n") }],
   mattermost: (alert) => [{ text: genericBody(alert).text }],
   pagerduty: pagerDutyBodies,
 };
@@ -31,7 +31,7 @@ export function formatAlertBodies(alert: Alert, receiver: AlertReceiver): readon
 }
 
 function formatLines({ lines }: Alert, escape = (line: string): string => line): string[] {
-  return lines.slice(0, LINES_MAX).map((line) => truncateUtf8(escape(escapeChatText(line)), LINE_BYTES_MAX));
+  return lines.slice(0, LINES_MAX).map((line) => truncateUtf8(escape(escapeAlertText(line)), LINE_BYTES_MAX));
 }
 
 function genericBody(alert: Alert): Omit<Alert, "lines"> & { readonly text: string } {
@@ -44,7 +44,7 @@ function slackEscape(text: string): string {
 }
 
 function slackBody(alert: Alert): object {
-  const lines = formatLines(alert, (line) => slackEscape(withoutDomainLinks(line)));
+  const lines = formatLines(alert, (line) => slackEscape(preventDomainAutolinks(line)));
   const link = slackEscape(new URL(alert.url).href.replaceAll("|", "%7C"));
   return {
     // Shown in notifications.
@@ -60,7 +60,7 @@ function slackBody(alert: Alert): object {
 
 function discordBody(alert: Alert): object {
   const link = `\n${truncateUtf8(alert.url, DISCORD_CONTENT_MAX / 2)}`;
-  const text = formatLines(alert, withoutDomainLinks).join("\n");
+  const text = formatLines(alert, preventDomainAutolinks).join("\n");
   return {
     content: truncateUtf8(text, DISCORD_CONTENT_MAX - Buffer.byteLength(link)) + link,
     allowed_mentions: { parse: [] },

@@ -17,12 +17,12 @@ import type { AlertReceiver } from "./receivers.ts";
 export const QUEUED_ALERTS_MAX = 200;
 
 /** Persists a thread. `thread` is undefined if the thread was removed. */
-export type SaveAlertThread = (incident: string, thread: AlertThread | undefined) => void;
-export type AlertQueueOwner = Pick<AlertReceiver, "name" | "format" | "severity">;
+export type SaveAlertThreadFn = (incident: string, thread: AlertThread | undefined) => void;
+export type AlertQueueReceiver = Pick<AlertReceiver, "name" | "format" | "severity">;
 
 export class AlertQueue {
-  readonly #owner: AlertQueueOwner;
-  readonly #save: SaveAlertThread;
+  readonly #owner: AlertQueueReceiver;
+  readonly #save: SaveAlertThreadFn;
   /** Keyed by incident ID. */
   readonly #threads = new Map<string, AlertThread>();
   #lastOrder = 0;
@@ -31,7 +31,7 @@ export class AlertQueue {
   /** The alert that is being sent. The sender sets this field. The queue never drops this alert's thread. */
   inFlight: Alert | undefined;
 
-  constructor(owner: AlertQueueOwner, threads: readonly AlertThread[], save: SaveAlertThread) {
+  constructor(owner: AlertQueueReceiver, threads: readonly AlertThread[], save: SaveAlertThreadFn) {
     this.#owner = owner;
     this.#save = save;
     for (const thread of threads) {

@@ -23,7 +23,7 @@ import type { AlertQueue } from "./alert-queue.ts";
 import type { AlertStore } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
 import { truncateUtf8 } from "./chat-text.ts";
-import { postAlert, type AlertAttempt } from "./post-alert.ts";
+import { postAlert, type AlertSendResult } from "./post-alert.ts";
 import type { AlertReceiver } from "./receivers.ts";
 
 const RETRY_MS_MIN = 2 * SECOND;
@@ -62,8 +62,10 @@ export class AlertSender {
   /** The number of times that each alert has failed when sent out of order. */
   readonly #overtakeFailures = new WeakMap<Alert, number>();
   /** The latest attempt to deliver the first alert in the queue. */
-  #last: AlertAttempt | undefined;
-  #rejection: { readonly attempt: AlertAttempt; readonly incident: string; readonly at: number } | undefined;
+  #last: AlertSendResult | undefined;
+  #rejection:
+    | { readonly attempt: AlertSendResult; readonly incident: string; readonly at: number }
+    | undefined;
 
   constructor(receiver: AlertReceiver, queue: AlertQueue, store: AlertStore, options: AlertSenderOptions) {
     this.receiver = receiver;
@@ -140,7 +142,7 @@ export class AlertSender {
    * Sends later alerts ahead of `first`, and returns the attempt that failed, if any. Alerts with the fewest failures go
    * first, so that several failing alerts cannot block a new one.
    */
-  async #overtake(first: Alert): Promise<AlertAttempt | undefined> {
+  async #overtake(first: Alert): Promise<AlertSendResult | undefined> {
     const failuresOf = (alert: Alert): number => this.#overtakeFailures.get(alert) ?? 0;
     while (!this.#isClosed && this.queue.first() === first) {
       const [next] = this.queue
@@ -160,7 +162,7 @@ export class AlertSender {
    * Makes one delivery attempt, and removes the alert from the queue unless it must be retried. Returns undefined if the
    * alert cannot be sent now.
    */
-  async #send(alert: Alert): Promise<AlertAttempt | undefined> {
+  async #send(alert: Alert): Promise<AlertSendResult | undefined> {
     const { queue } = this;
     queue.inFlight = alert;
     const attempt = (await this.#store.whenStored(this.#closing.signal))
@@ -208,7 +210,7 @@ export class AlertSender {
     }
   }
 
-  #post(alert: Alert): Promise<AlertAttempt> {
+  #post(alert: Alert): Promise<AlertSendResult> {
     const { timeoutMs } = this.#options;
     return postAlert(alert, this.receiver, { signal: this.#closing.signal, timeoutMs });
   }
@@ -250,11 +252,11 @@ export class AlertSender {
   }
 }
 
-function explanation({ error = "", body = "" }: AlertAttempt): string {
+function explanation({ error = "", body = "" }: AlertSendResult): string {
   return body === "" ? error : `${error}. Response: ${truncateUtf8(body, REPORTED_BODY_BYTES_MAX)}`;
 }
 
-function responseOf(request: AlertTestResponse["request"], attempt: AlertAttempt): AlertTestResponse {
+function responseOf(request: AlertTestResponse["request"], attempt: AlertSendResult): AlertTestResponse {
   const { outcome: _outcome, retryAfterMs: _retryAfterMs, mayAcceptOthers: _others, ...response } = attempt;
   return { request, ...response };
 }

@@ -7,8 +7,8 @@
 import type { DocumentChange } from "@holdfast/engine";
 import { ALERT_FORMATS, type AlertFormat, HoldfastError, INCIDENT_SEVERITIES } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../../base/index.ts";
-import { documentText, type EngineAccess, listDocuments } from "../../runtime/index.ts";
+import { shape, DocumentCodec } from "../../base/index.ts";
+import { readDocument, type EngineAccess, listDocuments } from "../../runtime/index.ts";
 import { ALERT_EVENTS, type Alert } from "./alert.ts";
 
 /** The key prefix of thread documents. The full key is "alerts/FINGERPRINT/INCIDENT". */
@@ -62,7 +62,7 @@ const alertShape = shape.object<Alert>({
   lines: shape.array(shape.string),
 });
 
-const alertThreadDocument: StoredDocument<AlertThread> = new StoredDocument({
+const alertThreadDocument: DocumentCodec<AlertThread> = new DocumentCodec({
   name: "alert queue",
   shape: shape.object<AlertThread>({
     receiver: shape.string,
@@ -76,7 +76,7 @@ const alertThreadDocument: StoredDocument<AlertThread> = new StoredDocument({
   }),
 });
 
-const legacyAlertsDocument: StoredDocument<LegacyAlertState> = new StoredDocument({
+const legacyAlertsDocument: DocumentCodec<LegacyAlertState> = new DocumentCodec({
   name: "alert queue",
   shape: shape.object<LegacyAlertState>({ queue: shape.array(alertShape), isMigrated: shape.boolean }),
   upgrades: [
@@ -116,7 +116,7 @@ export class AlertStore {
   }
 
   readLegacy(): LegacyAlertState {
-    const text = documentText(this.#engine.tables, LEGACY_ALERTS_KEY);
+    const text = readDocument(this.#engine.tables, LEGACY_ALERTS_KEY);
     // Release 0.1.0 deleted the document when its queue was empty.
     const state = legacyAlertsDocument.tryRead(LEGACY_ALERTS_KEY, text ?? "[]");
     if (!(state instanceof HoldfastError)) return state;

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { test, type TestContext } from "node:test";
 
-import { documentKey } from "@holdfast/engine";
+import { documentRowKey } from "@holdfast/engine";
 import { DAY } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
@@ -12,7 +12,7 @@ import { alertOf, AlertsHarness } from "./testing/alerts-harness.ts";
 import { MockReceiver, ROUTING_KEY } from "./testing/mock-receiver.ts";
 
 const TICKET = { severity: "ticket" } as const;
-const LEGACY_ROW = documentKey("webhook/incidents");
+const LEGACY_ROW = documentRowKey("webhook/incidents");
 const fixture = (name: string) => readFileSync(new URL(`fixtures/${name}`, import.meta.url), "utf8");
 
 async function withPagerDuty(t: TestContext) {
@@ -246,7 +246,7 @@ test("an incident that release 0.1.0 announced is resolved, but not announced ag
 test("stored threads of version 1 are delivered", async (t) => {
   const { pager, entry, harness } = await withPagerDuty(t);
   for (const [key, document] of Object.entries(JSON.parse(fixture("threads-version-1.json"))))
-    harness.documents.set(documentKey(key), JSON.stringify(document));
+    harness.documents.set(documentRowKey(key), JSON.stringify(document));
   await harness.start(entry());
   await drained(harness);
   assert.deepEqual(

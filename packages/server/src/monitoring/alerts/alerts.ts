@@ -16,15 +16,15 @@ import type { AlertQueue } from "./alert-queue.ts";
 import { AlertSender, type AlertSenderOptions } from "./alert-sender.ts";
 import { type AlertStoreEngine, AlertStore, type LegacyAlertState } from "./alert-store.ts";
 import type { Alert } from "./alert.ts";
-import { openAlertQueues, type RemovedReceiver } from "./open-queues.ts";
-import { DEFAULT_RECEIVER, type AlertReceiver } from "./receivers.ts";
+import { openAlertQueues, type RemovedAlertReceiver } from "./open-queues.ts";
+import { DEFAULT_ALERT_RECEIVER, type AlertReceiver } from "./receivers.ts";
 
-export type AlertsOptions = AlertSenderOptions & {
+export type AlertDispatcherOptions = AlertSenderOptions & {
   readonly receivers: readonly AlertReceiver[];
   readonly consoleUrl: string;
 };
 
-export type AlertUpdate = {
+export type AlertChangeSet = {
   /** The events since the previous update. */
   readonly events: readonly Alert[];
   /** For each unresolved incident, the alerts that bring a new receiver up to date, starting with "began". */
@@ -34,13 +34,13 @@ export type AlertUpdate = {
 };
 
 export class Alerts {
-  readonly #options: AlertsOptions;
+  readonly #options: AlertDispatcherOptions;
   readonly #store: AlertStore;
   readonly #senders: readonly AlertSender[];
-  readonly #removed: readonly RemovedReceiver[];
+  readonly #removed: readonly RemovedAlertReceiver[];
   #legacy: LegacyAlertState;
 
-  constructor(engine: AlertStoreEngine, options: AlertsOptions) {
+  constructor(engine: AlertStoreEngine, options: AlertDispatcherOptions) {
     this.#options = options;
     this.#store = new AlertStore(engine);
     const { configured, removed } = openAlertQueues(this.#store, options.receivers, options.clock.now());
@@ -53,7 +53,7 @@ export class Alerts {
     this.#flushAndSend();
   }
 
-  update({ events, open, changes }: AlertUpdate): void {
+  update({ events, open, changes }: AlertChangeSet): void {
     const began = open.map(([alert]) => alert);
     this.#trackLegacyIncidents(events, began);
     const known = new Set(began.map(({ incident }) => incident));
@@ -132,7 +132,7 @@ export class Alerts {
   }
 
   #defaultQueue(): AlertQueue | undefined {
-    return this.#senders.find(({ receiver }) => receiver.name === DEFAULT_RECEIVER)?.queue;
+    return this.#senders.find(({ receiver }) => receiver.name === DEFAULT_ALERT_RECEIVER)?.queue;
   }
 
   /**

@@ -39,7 +39,7 @@ const TOKEN_STARTS = new RegExp(
 const BLOCK_START = /^(?=[^\p{L}\p{N}\u2060]|\d+[.)])/u;
 
 /** Returns one line without mentions, links or markup. */
-export function escapeChatText(text: string): string {
+export function escapeAlertText(text: string): string {
   return toSingleLine(text.toWellFormed().replaceAll("\u200b", ""))
     .replace(MARKUP, (character) => REPLACEMENTS[character] ?? character)
     .replaceAll("](", "] (")
@@ -48,7 +48,7 @@ export function escapeChatText(text: string): string {
 }
 
 /** Breaks up bare domain names, for products that turn them into links. */
-export function withoutDomainLinks(text: string): string {
+export function preventDomainAutolinks(text: string): string {
   return text.replaceAll(/(?<=[\p{L}\p{N}])\.(?=\p{L}{2})/gu, `.${JOINER}`);
 }
 

@@ -5,7 +5,7 @@ import { test, type TestContext } from "node:test";
 import { HOUR, type AlertFormat } from "@holdfast/protocol";
 import { freePort, until } from "@holdfast/testkit";
 
-import { signatureHeaders } from "./post-alert.ts";
+import { signAlertWebhook } from "./post-alert.ts";
 import { alertOf, AlertsHarness } from "./testing/alerts-harness.ts";
 import { MockReceiver, ROUTING_KEY, type Reply } from "./testing/mock-receiver.ts";
 
@@ -162,7 +162,7 @@ test("credentials are sent, but are neither stored nor shown when the receiver e
 
 test("a signature matches the one computed by the standardwebhooks package", () => {
   const now = Date.parse("2030-01-07T09:00:00.999Z");
-  assert.deepEqual(signatureHeaders("inc_1-began", '{"text":"Größe 😀"}', [Buffer.alloc(32, 1)], now), {
+  assert.deepEqual(signAlertWebhook("inc_1-began", '{"text":"Größe 😀"}', [Buffer.alloc(32, 1)], now), {
     "webhook-id": "inc_1-began",
     "webhook-timestamp": "1894006800",
     "webhook-signature": "v1,MQKjPKTYkQfZvfP8G/xWCNK6qQmeqxKBfHKb5rytW+k=",
@@ -179,6 +179,6 @@ test("the request body is signed with every secret, using the system clock", asy
   const { text, headers, body } = await until(() => mock.accepted[0]);
   const sentAt = Number(headers["webhook-timestamp"]) * 1_000;
   assert.ok(sentAt >= before && sentAt <= Date.now());
-  assert.partialDeepStrictEqual(headers, signatureHeaders(body.id, text, keys, sentAt));
+  assert.partialDeepStrictEqual(headers, signAlertWebhook(body.id, text, keys, sentAt));
   assert.match(headers["webhook-signature"], /^v1,\S+ v1,\S+$/);
 });

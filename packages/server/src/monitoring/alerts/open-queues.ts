@@ -15,7 +15,7 @@ const INCIDENTS_SHOWN = 5;
  * Holds the queue of a receiver that is no longer configured. The queue keeps tracking its incidents, and its alerts are
  * delivered if the receiver is added back.
  */
-export class RemovedReceiver {
+export class RemovedAlertReceiver {
   readonly queue: AlertQueue;
   readonly #name: string;
   readonly #isPagerDuty: boolean;
@@ -51,7 +51,7 @@ export class RemovedReceiver {
 
 export type AlertQueues = {
   readonly configured: ReadonlyArray<readonly [AlertReceiver, AlertQueue]>;
-  readonly removed: readonly RemovedReceiver[];
+  readonly removed: readonly RemovedAlertReceiver[];
 };
 
 /**
@@ -96,7 +96,7 @@ export function openAlertQueues(
     const threads = take(fingerprint, fingerprint, { removedAt });
     const owner = { name, format, severity: "none" } as const;
     const queue = new AlertQueue(owner, threads, (id, thread) => store.putThread(fingerprint, id, thread));
-    return [new RemovedReceiver(queue, first, removedAt)];
+    return [new RemovedAlertReceiver(queue, first, removedAt)];
   });
   return { configured, removed };
 }

@@ -29,7 +29,7 @@ const REJECTIONS = new Set([400, 413, 422]);
 /** These statuses mean that the receiver is busy or down, regardless of the message. */
 const UNAVAILABLE = new Set([408, 429, 503, 504]);
 
-export type AlertAttempt = {
+export type AlertSendResult = {
   readonly outcome: "accepted" | "rejected" | "failed";
   /** Absent if there was no response. */
   readonly status?: number;
@@ -52,8 +52,8 @@ export async function postAlert(
   alert: Alert,
   receiver: AlertReceiver,
   options: PostAlertOptions,
-): Promise<AlertAttempt> {
-  let attempt: AlertAttempt = { outcome: "accepted" };
+): Promise<AlertSendResult> {
+  let attempt: AlertSendResult = { outcome: "accepted" };
   for (const body of formatAlertBodies(alert, receiver)) {
     attempt = await post(alert.id, JSON.stringify(body), receiver, options);
     if (attempt.outcome === "failed") break;
@@ -62,7 +62,7 @@ export async function postAlert(
 }
 
 /** Returns the signature headers defined by the Standard Webhooks specification. `now` is in milliseconds. */
-export function signatureHeaders(
+export function signAlertWebhook(
   id: string,
   body: string,
   keys: readonly Buffer[],
@@ -80,7 +80,7 @@ async function post(
   body: string,
   receiver: AlertReceiver,
   { signal, timeoutMs = TIMEOUT_MS }: PostAlertOptions,
-): Promise<AlertAttempt> {
+): Promise<AlertSendResult> {
   const { url, format, credentials, signingKeys } = receiver;
   const timeout = new AbortController();
   const timer = setTimeout(() => timeout.abort(), timeoutMs);
@@ -94,7 +94,7 @@ async function post(
           ? {}
           : { authorization: `Basic ${Buffer.from(credentials).toString("base64")}` }),
         // The receiver compares the timestamp with its own clock, so use the system clock instead of the engine's.
-        ...signatureHeaders(id, body, signingKeys, Date.now()),
+        ...signAlertWebhook(id, body, signingKeys, Date.now()),
       },
       body,
       redirect: "manual",
@@ -126,7 +126,7 @@ async function readBodyPrefix({ body }: Response): Promise<string> {
   return Buffer.concat(chunks).toString("utf8", 0, READ_BYTES_MAX);
 }
 
-function classify({ status, headers }: Response, text: string, receiver: AlertReceiver): AlertAttempt {
+function classify({ status, headers }: Response, text: string, receiver: AlertReceiver): AlertSendResult {
   // Omit the body of a redirect. It repeats the new location, which can contain another secret.
   const isRedirect = status >= 300 && status < 400;
   const body = isRedirect ? "" : toSingleLine(truncateUtf8(redactSecrets(text, receiver), SHOWN_BYTES_MAX));

@@ -12,7 +12,7 @@ import { configError } from "../../base/index.ts";
 import { detectAlertFormat, alertFormatOfHost } from "./detect-format.ts";
 
 /** Name of the receiver that `incidents.webhook` configures. */
-export const DEFAULT_RECEIVER = "webhook";
+export const DEFAULT_ALERT_RECEIVER = "webhook";
 
 const RECEIVERS_MAX = 10;
 const OPTIONS = ["format", "severity", "key", "secret"];
@@ -95,7 +95,7 @@ function readWebhook(text: string, warn: (text: string) => void): AlertReceiver 
       `${where} has an unknown option, which is sent as part of the URL. ` +
         `The options are ${OPTIONS.join(", ")}. Write a space in a URL as %20`,
     );
-  if (options !== "") return readReceiver(DEFAULT_RECEIVER, url.href + options, where, warn);
+  if (options !== "") return readReceiver(DEFAULT_ALERT_RECEIVER, url.href + options, where, warn);
   const { username, password } = url;
   if (!isEncoded(url)) {
     warn(`${where} may have a user or password that is not percent-encoded. ${ENCODING_HINT}`);
@@ -104,12 +104,13 @@ function readWebhook(text: string, warn: (text: string) => void): AlertReceiver 
     url.password = encodeURIComponent(unescape(password));
     url.hash = "";
   }
-  if (detectAlertFormat(url) !== "pagerduty") return readReceiver(DEFAULT_RECEIVER, url.href, where, warn);
+  if (detectAlertFormat(url) !== "pagerduty")
+    return readReceiver(DEFAULT_ALERT_RECEIVER, url.href, where, warn);
   warn(
     `${where} has the path of PagerDuty's Events API but no integration key, so it gets generic JSON, which PagerDuty rejects. ` +
       "Add key=KEY after the URL, or format=webhook for another receiver",
   );
-  return readReceiver(DEFAULT_RECEIVER, `${url.href} format=webhook`, where, warn);
+  return readReceiver(DEFAULT_ALERT_RECEIVER, `${url.href} format=webhook`, where, warn);
 }
 
 function readReceiver(

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { object } from "../../../../engine/src/testing/manifest-builders.ts";
 import { Partitions } from "../../../../engine/src/testing/partitions.ts";
-import { cycleEdges, isEdgeCurrent, toCycleMember, cycleBreakRecord } from "./cycles.ts";
+import { deadlockEdges, isWaitEdgeCurrent, toDeadlockMember, breakDeadlockRecord } from "./cycles.ts";
 
 /** Two lock holders in different partitions. The first calls the second's key, and `close` adds the opposite wait. */
 function deadlock(close: "call" | "attach") {
@@ -15,16 +15,16 @@ function deadlock(close: "call" | "attach") {
   if (close === "call") ids.push(all.attempt(second).call(addresses[0]).id);
   else all.attempt(second).attach(first);
   all.settle();
-  const cycle = ids.map((id) => toCycleMember(all.ownerOf(id).tables, all.row(id)));
+  const cycle = ids.map((id) => toDeadlockMember(all.ownerOf(id).tables, all.row(id)));
   const isConfirmed = () =>
-    all.worlds.every(({ tables }) => cycleEdges(cycle).every((edge) => isEdgeCurrent(tables, edge)));
+    all.worlds.every(({ tables }) => deadlockEdges(cycle).every((edge) => isWaitEdgeCurrent(tables, edge)));
   return { all, ids, cycle, isConfirmed, statuses: () => ids.map((id) => all.row(id).status) };
 }
 
 it("fails the call that closed the cycle, wherever the search entered it", () => {
   const { all, ids, cycle, statuses } = deadlock("call");
-  const record = cycleBreakRecord(cycle);
-  assert.deepEqual(cycleBreakRecord([...cycle.slice(2), ...cycle.slice(0, 2)]), record);
+  const record = breakDeadlockRecord(cycle);
+  assert.deepEqual(breakDeadlockRecord([...cycle.slice(2), ...cycle.slice(0, 2)]), record);
   all.at(0).must(record);
   all.settle();
   assert.deepEqual(statuses(), ["running", "queued", "running", "completed"]);
@@ -35,9 +35,9 @@ it("fails the call that closed the cycle, wherever the search entered it", () =>
 it("fails an attach once, keeps its target, and does not confirm the cycle while the failure is in transit", () => {
   const { all, ids, cycle, isConfirmed, statuses } = deadlock("attach");
   assert.equal(isConfirmed(), true);
-  all.at(0).must(cycleBreakRecord(cycle));
+  all.at(0).must(breakDeadlockRecord(cycle));
   assert.deepEqual([isConfirmed(), all.row(ids[2]).open.size], [false, 1]);
-  assert.equal(all.at(0).apply(cycleBreakRecord(cycle)).outcome.detail.unchanged, true);
+  assert.equal(all.at(0).apply(breakDeadlockRecord(cycle)).outcome.detail.unchanged, true);
   all.settle();
   assert.deepEqual([statuses(), all.row(ids[2]).open.size], [["running", "queued", "running"], 0]);
 });
@@ -46,13 +46,13 @@ it("neither confirms nor breaks a cycle whose lock was released after it was rea
   const { all, ids, cycle, isConfirmed } = deadlock("call");
   all.attempt(ids[0]).return("done");
   assert.equal(isConfirmed(), false);
-  assert.equal(all.at(0).apply(cycleBreakRecord(cycle)).outcome.detail.unchanged, true);
+  assert.equal(all.at(0).apply(breakDeadlockRecord(cycle)).outcome.detail.unchanged, true);
 });
 
 it("releases a cancelled call instead of failing another one", () => {
   const { all, ids, cycle, statuses } = deadlock("call");
   const edges = cycle[0].edges.map((edge) => ({ ...edge, isCancelled: true }));
-  all.at(1).must(cycleBreakRecord(cycle.with(0, { ...cycle[0], edges })));
+  all.at(1).must(breakDeadlockRecord(cycle.with(0, { ...cycle[0], edges })));
   all.settle();
   assert.deepEqual([statuses(), all.row(ids[0]).open.size], [["running", "queued", "running", "queued"], 0]);
 });

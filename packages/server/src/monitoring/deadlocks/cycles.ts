@@ -7,18 +7,18 @@ import { isDeepStrictEqual } from "node:util";
 
 import {
   deadlockFailure,
-  hasWaiter,
-  isUnconfirmedCall,
+  isAwaitedHere,
+  isUnackedRemoteCall,
   must,
   needsLock,
   usesHoldfastSdk,
-  waitTargets,
+  blockerIds,
   type BreakDeadlockRecord,
   type Invocation,
   type Tables,
 } from "@holdfast/engine";
 
-import { WAIT_OPERATIONS_MAX } from "./wait-graph.ts";
+import { WAIT_GRAPH_OPEN_OPS_MAX } from "./wait-graph.ts";
 
 type CallEdge = Omit<BreakDeadlockRecord["wait"], "isCreated"> & {
   readonly since: number;
@@ -26,7 +26,7 @@ type CallEdge = Omit<BreakDeadlockRecord["wait"], "isCreated"> & {
 };
 export type WaitEdge = CallEdge | { readonly kind: "lock"; readonly caller: string; readonly target: string };
 
-export type CycleMember = Pick<Invocation, "id" | "target" | "status"> & {
+export type DeadlockMember = Pick<Invocation, "id" | "target" | "status"> & {
   readonly edges: readonly WaitEdge[];
   /** The targets of the edges. */
   readonly next: readonly string[];
@@ -35,7 +35,7 @@ export type CycleMember = Pick<Invocation, "id" | "target" | "status"> & {
   readonly creator: string | undefined;
 };
 
-export function toCycleMember(tables: Tables, row: Readonly<Invocation>): CycleMember {
+export function toDeadlockMember(tables: Tables, row: Readonly<Invocation>): DeadlockMember {
   const { id, target, status, source, extras } = row;
   const edges = edgesOf(tables, row);
   const creator = source.kind === "invocation" && extras?.isSent !== true ? source.id : undefined;
@@ -52,21 +52,22 @@ export function toCycleMember(tables: Tables, row: Readonly<Invocation>): CycleM
 
 function edgesOf(tables: Tables, row: Readonly<Invocation>): WaitEdge[] {
   const caller = row.id;
-  if (needsLock(row)) return waitTargets(tables, row).map((target) => ({ kind: "lock", caller, target }));
+  if (needsLock(row)) return blockerIds(tables, row).map((target) => ({ kind: "lock", caller, target }));
   const edges: WaitEdge[] = [];
   for (const [completionId, operation] of row.open) {
     const { kind, detail: target, since } = operation;
     const isCancelled = operation.mode === "cancelled";
-    if ((kind !== "call" && kind !== "attach") || isUnconfirmedCall(operation)) continue;
+    if ((kind !== "call" && kind !== "attach") || isUnackedRemoteCall(operation)) continue;
     // A failed handler has abandoned its attaches, and the state machine probes its cancelled calls.
     if (row.extras?.ending !== undefined && (kind === "attach" || isCancelled)) continue;
-    if (edges.push({ kind, caller, completionId, target, since, isCancelled }) === WAIT_OPERATIONS_MAX) break;
+    if (edges.push({ kind, caller, completionId, target, since, isCancelled }) === WAIT_GRAPH_OPEN_OPS_MAX)
+      break;
   }
   return edges;
 }
 
 /** Returns the edge from each member to the next. Of parallel edges, it prefers one that is not cancelled. */
-export function cycleEdges(cycle: readonly CycleMember[]): WaitEdge[] {
+export function deadlockEdges(cycle: readonly DeadlockMember[]): WaitEdge[] {
   return cycle.map(({ edges }, at) => {
     const parallel = edges.filter(({ target }) => target === cycle[(at + 1) % cycle.length]?.id);
     return must(
@@ -80,10 +81,10 @@ export function cycleEdges(cycle: readonly CycleMember[]): WaitEdge[] {
  * Returns true if this partition's ends of an edge still exist. An edge that has ended never returns. If all edges of a cycle pass
  * this check after all of them were read, they have therefore existed at the same time.
  */
-export function isEdgeCurrent(tables: Tables, edge: WaitEdge): boolean {
+export function isWaitEdgeCurrent(tables: Tables, edge: WaitEdge): boolean {
   const isLocal = (id: string): boolean => tables.partitions.remoteOwnerOf(id) === undefined;
   // The caller's end outlives the target's while a result is in transit.
-  if (edge.kind !== "lock" && isLocal(edge.target) && !hasWaiter(tables, edge)) return false;
+  if (edge.kind !== "lock" && isLocal(edge.target) && !isAwaitedHere(tables, edge)) return false;
   if (!isLocal(edge.caller)) return true;
   const row = tables.invocations.get(edge.caller);
   return (
@@ -93,10 +94,10 @@ export function isEdgeCurrent(tables: Tables, edge: WaitEdge): boolean {
 }
 
 /** Returns the record that breaks a cycle. Clock skew can change which call fails, but not whether one does. */
-export function cycleBreakRecord(cycle: readonly CycleMember[]): BreakDeadlockRecord {
+export function breakDeadlockRecord(cycle: readonly DeadlockMember[]): BreakDeadlockRecord {
   const members = new Map(cycle.map((member) => [member.id, member]));
-  const calls = cycleEdges(cycle).filter((edge) => edge.kind !== "lock");
-  const targetOf = ({ target }: CallEdge): CycleMember => must(members.get(target), "member of a cycle");
+  const calls = deadlockEdges(cycle).filter((edge) => edge.kind !== "lock");
+  const targetOf = ({ target }: CallEdge): DeadlockMember => must(members.get(target), "member of a cycle");
   const isCreated = (edge: CallEdge): boolean =>
     edge.kind === "call" && targetOf(edge).creator === edge.caller;
   // A new callee can close a cycle only by waiting for a lock.

@@ -3,31 +3,31 @@
  * that share the failed call lose no second call. Nothing is stored until a call fails, so a crash only repeats the search.
  */
 
-import { type BreakDeadlockRecord, type Invocation, needsLock, waitTargets } from "@holdfast/engine";
+import { type BreakDeadlockRecord, type Invocation, needsLock, blockerIds } from "@holdfast/engine";
 
 import {
   type Engine,
   type EngineAccess,
   type PartitionJob,
-  serveJob,
-  tryJob,
-  tryJobOnAll,
+  serveRemoteJob,
+  tryPartitionJob,
+  tryBroadcastJob,
 } from "../../runtime/index.ts";
 import {
-  cycleEdges,
-  isEdgeCurrent,
-  toCycleMember,
-  cycleBreakRecord,
+  deadlockEdges,
+  isWaitEdgeCurrent,
+  toDeadlockMember,
+  breakDeadlockRecord,
   type WaitEdge,
-  type CycleMember,
+  type DeadlockMember,
 } from "./cycles.ts";
 import {
   collectWaitGraph,
-  disjointCycles,
-  ownerPartition,
-  readLocalWaits,
+  disjointWaitCycles,
+  invocationPartition,
+  readWaitGraph,
   WaitGraphSampler,
-  type WaitsJob,
+  type WaitGraphJob,
 } from "./wait-graph.ts";
 
 // Chooses the invocations of one partition from which the search for deadlocks starts.
@@ -53,7 +53,7 @@ class DeadlockCandidates {
   add(target: Readonly<Invocation>): void {
     const [newest] = this.#generations;
     if (newest === undefined || newest.size >= SUSPECTS_PER_POLL_MAX) return;
-    if (needsLock(target)) for (const holder of waitTargets(this.#engine.tables, target)) newest.add(holder);
+    if (needsLock(target)) for (const holder of blockerIds(this.#engine.tables, target)) newest.add(holder);
     else if (target.open.size > 0) newest.add(target.id);
   }
 
@@ -78,7 +78,7 @@ const SUSPECTS_PER_SEARCH = 50;
 const ROUNDS_MAX = 1_000;
 
 const SUSPECTS: PartitionJob<undefined, readonly string[]> = { job: "deadlock-suspects" };
-const MEMBERS: WaitsJob<CycleMember> = { job: "deadlock-members" };
+const MEMBERS: WaitGraphJob<DeadlockMember> = { job: "deadlock-members" };
 const CONFIRM: PartitionJob<readonly WaitEdge[], boolean> = { job: "confirm-deadlock" };
 const BREAK: PartitionJob<BreakDeadlockRecord, boolean> = { job: "break-deadlock" };
 
@@ -91,10 +91,10 @@ export class DeadlockWatch {
     const { signal } = this.#closing;
     const suspects = new DeadlockCandidates(engine);
     engine.meters.onAwaited = (target) => suspects.add(target);
-    serveJob(engine, signal, SUSPECTS, () => suspects.poll());
-    serveJob(engine, signal, MEMBERS, (request) => readLocalWaits(engine, request, toCycleMember));
-    serveJob(engine, signal, CONFIRM, (edges) => this.#confirm(edges));
-    serveJob(engine, signal, BREAK, async (record) => {
+    serveRemoteJob(engine, signal, SUSPECTS, () => suspects.poll());
+    serveRemoteJob(engine, signal, MEMBERS, (request) => readWaitGraph(engine, request, toDeadlockMember));
+    serveRemoteJob(engine, signal, CONFIRM, (edges) => this.#confirm(edges));
+    serveRemoteJob(engine, signal, BREAK, async (record) => {
       // If the partition accepts no records, a later search finds the cycle again.
       const outcome = await engine.propose(record).catch(() => undefined);
       return outcome?.ok === true && outcome.detail?.unchanged !== true;
@@ -118,7 +118,9 @@ export class DeadlockWatch {
   }
 
   async #check(): Promise<void> {
-    const suspects = (await tryJobOnAll(this.#engine, SUSPECTS, () => undefined)).flatMap((ids) => ids ?? []);
+    const suspects = (await tryBroadcastJob(this.#engine, SUSPECTS, () => undefined)).flatMap(
+      (ids) => ids ?? [],
+    );
     // The list grows during the iteration, because a suspect can be part of further cycles.
     const searches: string[][] = [];
     while (suspects.length > 0) searches.push(suspects.splice(0, SUSPECTS_PER_SEARCH));
@@ -131,29 +133,31 @@ export class DeadlockWatch {
     const engine = this.#engine;
     const members = await collectWaitGraph(engine, MEMBERS, suspects, ROUNDS_MAX);
     // As with one partition, a cycle of only Restate SDK handlers is left to the operator.
-    const cycles = await disjointCycles(engine, members, (cycle) =>
+    const cycles = await disjointWaitCycles(engine, members, (cycle) =>
       cycle.some(({ usesHoldfastSdk }) => usesHoldfastSdk),
     );
     return (await Promise.all(cycles.map((cycle) => this.#break(cycle)))).includes(true);
   }
 
-  async #break(cycle: readonly CycleMember[]): Promise<boolean> {
+  async #break(cycle: readonly DeadlockMember[]): Promise<boolean> {
     const engine = this.#engine;
-    const edges = cycleEdges(cycle);
-    const owners = new Set(cycle.map(({ id }) => ownerPartition(engine, id)));
+    const edges = deadlockEdges(cycle);
+    const owners = new Set(cycle.map(({ id }) => invocationPartition(engine, id)));
     const confirmations = await Promise.all(
-      Array.from(owners, (owner) => tryJob(engine, owner, CONFIRM, edges)),
+      Array.from(owners, (owner) => tryPartitionJob(engine, owner, CONFIRM, edges)),
     );
     if (!confirmations.every(Boolean) || this.#closing.signal.aborted) return false;
-    const record = cycleBreakRecord(cycle);
-    return (await tryJob(engine, ownerPartition(engine, record.wait.target), BREAK, record)) === true;
+    const record = breakDeadlockRecord(cycle);
+    return (
+      (await tryPartitionJob(engine, invocationPartition(engine, record.wait.target), BREAK, record)) === true
+    );
   }
 
   async #confirm(edges: readonly WaitEdge[]): Promise<boolean> {
     const engine = this.#engine;
     for (const edge of edges) {
       await engine.pause();
-      if (!isEdgeCurrent(engine.tables, edge)) return false;
+      if (!isWaitEdgeCurrent(engine.tables, edge)) return false;
     }
     // A crash could undo a wait, and a former leader could report one that has ended.
     await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));

@@ -4,9 +4,9 @@
  */
 
 import type { Invocation, Tables } from "@holdfast/engine";
-import { sortPosition, type InvocationCursor } from "@holdfast/storage";
+import { sortCursor, type InvocationCursor } from "@holdfast/storage";
 
-import { type EngineAccess, type PartitionJob, tryJob } from "../../runtime/index.ts";
+import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../runtime/index.ts";
 
 /** Limits for one check: the starting points and the rows in each partition, the rounds of requests, and the cycles. */
 const OLDEST_QUEUED = 100;
@@ -15,12 +15,12 @@ export const WAIT_GRAPH_ROWS_MAX = 2_000;
 const ROUNDS_MAX = 64;
 const CYCLES_MAX = 20;
 /** The number of open operations that are read for one invocation. */
-export const WAIT_OPERATIONS_MAX = 1_000;
+export const WAIT_GRAPH_OPEN_OPS_MAX = 1_000;
 
 /** An invocation, and the invocations that it is waiting for. */
 type WaitNode = { readonly id: string; readonly next: readonly string[] };
 type WaitsRequest = { readonly ids: readonly string[]; readonly limit: number };
-export type WaitsJob<Wait> = PartitionJob<WaitsRequest, readonly Wait[]>;
+export type WaitGraphJob<Wait> = PartitionJob<WaitsRequest, readonly Wait[]>;
 
 /** Chooses the starting points in one partition. */
 export class WaitGraphSampler {
@@ -40,13 +40,13 @@ export class WaitGraphSampler {
       ...page,
     });
     const last = callers[CALLERS - 1];
-    this.#after = last && sortPosition(order, last.id, last.columns);
+    this.#after = last && sortCursor(order, last.id, last.columns);
     return [...queued, ...callers].map(({ id }) => id);
   }
 }
 
 /** Reads the in-flight invocations among `ids`, and then those that they wait for in this partition. */
-export async function readLocalWaits<Wait extends WaitNode>(
+export async function readWaitGraph<Wait extends WaitNode>(
   engine: EngineAccess,
   { ids, limit }: WaitsRequest,
   waitOf: (tables: Tables, row: Readonly<Invocation>) => Wait,
@@ -67,14 +67,14 @@ export async function readLocalWaits<Wait extends WaitNode>(
   return waits;
 }
 
-export function ownerPartition({ tables: { partitions } }: EngineAccess, id: string): number {
+export function invocationPartition({ tables: { partitions } }: EngineAccess, id: string): number {
   return partitions.remoteOwnerOf(id) ?? partitions.placement?.partition ?? 0;
 }
 
 /** Reads the invocations that `seeds` wait for, directly or indirectly. Earlier seeds have priority. */
 export async function collectWaitGraph<Wait extends WaitNode>(
   engine: EngineAccess,
-  job: WaitsJob<Wait>,
+  job: WaitGraphJob<Wait>,
   seeds: readonly string[],
   rounds: number = ROUNDS_MAX,
 ): Promise<ReadonlyMap<string, Wait>> {
@@ -83,13 +83,13 @@ export async function collectWaitGraph<Wait extends WaitNode>(
   const used = new Map<number, number>();
   let wanted = [...asked];
   for (let round = 0; round < rounds && wanted.length > 0; round++) {
-    const byOwner = Map.groupBy(wanted, (id) => ownerPartition(engine, id));
+    const byOwner = Map.groupBy(wanted, (id) => invocationPartition(engine, id));
     // One round uses at most half of the remaining rows, so that a wide call tree leaves some for a long cycle.
     const reads = Array.from(byOwner, async ([partition, ids]) => {
       const before = used.get(partition) ?? 0;
       const limit = Math.floor((WAIT_GRAPH_ROWS_MAX - before) / 2);
       const own =
-        limit === 0 ? [] : await tryJob(engine, partition, job, { ids: ids.slice(0, limit), limit });
+        limit === 0 ? [] : await tryPartitionJob(engine, partition, job, { ids: ids.slice(0, limit), limit });
       // Each further round would wait for an unavailable partition again.
       used.set(partition, own === undefined ? WAIT_GRAPH_ROWS_MAX : before + own.length);
       return own ?? [];
@@ -108,7 +108,7 @@ export async function collectWaitGraph<Wait extends WaitNode>(
 }
 
 /** Returns cycles that span partitions. No two of them share an invocation. */
-export async function disjointCycles<Wait extends WaitNode>(
+export async function disjointWaitCycles<Wait extends WaitNode>(
   engine: EngineAccess,
   waits: ReadonlyMap<string, Wait>,
   accepts: (cycle: readonly Wait[]) => boolean = () => true,
@@ -148,7 +148,7 @@ async function cycleFrom<Wait extends WaitNode>(
     } else if (positions.has(id)) {
       const cycle = path.slice(positions.get(id)).map(({ wait }) => wait);
       if (
-        cycle.some((wait) => ownerPartition(engine, wait.id) !== ownerPartition(engine, id)) &&
+        cycle.some((wait) => invocationPartition(engine, wait.id) !== invocationPartition(engine, id)) &&
         accepts(cycle)
       )
         return cycle;

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { MINUTE } from "@holdfast/protocol";
 import { handler, service } from "@holdfast/sdk";
 
-import { findStoppedCalls } from "./failing-calls.ts";
+import { findFailingOrPausedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
@@ -37,10 +37,10 @@ test("a failing call stays in its incident if an attempt starts during the check
   const { harness, invocationId } = await startCall(t, 4);
   const { engine } = harness.past;
   await harness.after(4);
-  const [finding] = await findStoppedCalls(new InvocationScan(engine, new Map()), new Set());
+  const [finding] = await findFailingOrPausedCalls(new InvocationScan(engine, new Map()), new Set());
   const scan = new InvocationScan(engine, new Map([[finding.identity, { since: finding.since, finding }]]));
   await harness.after(2);
   assert.equal(engine.tables.invocations.get(invocationId).status, "running");
-  const found = await findStoppedCalls(scan, new Set());
+  const found = await findFailingOrPausedCalls(scan, new Set());
   assert.deepEqual(found[0]?.callIds, [invocationId]);
 });

@@ -3,7 +3,7 @@
 import {
   isInBacklog,
   estimateQueueWait,
-  toObjectKey,
+  toObjectRowKey,
   findPauseRules,
   heldSlotBuckets,
   deploymentThrottle,
@@ -19,17 +19,17 @@ import {
 
 import { limitWaitText } from "../../runtime/index.ts";
 import { QUEUE_BLOCKED_MS } from "./blocked-queues.ts";
-import { addTagCounts } from "./failed-undos.ts";
-import { mostCommon, consolePath, shortenText, worstSeverity, type Finding } from "./finding.ts";
+import { mergeTopTagValues } from "./failed-undos.ts";
+import { largestGroup, consoleHref, shortenText, worstSeverity, type Finding } from "./finding.ts";
 import {
   affectedTags,
-  tenantTag,
+  tenantLabel,
   tenantPhrase,
   type ScannedCall,
   type InvocationScan,
 } from "./invocation-scan.ts";
-import { INTERRUPT_ADVICE, URGENT_HUNG_CALLS, SLOW_STEP_MS_MIN } from "./slow-steps.ts";
-import { suggestDescribe, suggestPage, LIST_RULES_ACTION } from "./suggested-actions.ts";
+import { STUCK_STEP_ADVICE, URGENT_HUNG_CALLS, SLOW_STEP_MS_MIN } from "./slow-steps.ts";
+import { inspectCallLink, suggestPage, LIMIT_RULES_SUGGESTION } from "./suggested-actions.ts";
 import type { WaitingCall } from "./waiting-calls.ts";
 
 const NOTABLE_MS = 5 * MINUTE;
@@ -116,7 +116,7 @@ function withBacklog(hung: Finding, backlog: Finding): Finding {
     severity: worstSeverity(hung.severity, backlog.severity, calls >= URGENT_HUNG_CALLS ? "page" : "note"),
     calls,
     callIds: [...(hung.callIds ?? []), ...(backlog.callIds ?? [])],
-    tags: addTagCounts(hung.tags, backlog.tags),
+    tags: mergeTopTagValues(hung.tags, backlog.tags),
     impact: `${hung.impact}; ${countNoun(backlog.calls, "call")}${from} ${backlog.calls === 1 ? "is" : "are"} waiting for a concurrency slot`,
   };
 }
@@ -126,8 +126,8 @@ function withStalledHolder({ now }: InvocationScan, backlog: Finding, { id, step
   return {
     ...backlog,
     cause: `${backlog.cause}. Every running call that holds a slot is in a long step. Step "${shortenText(step)}" has been running for ${formatDuration(now - since, 2)}`,
-    outlook: `If these steps are hung, a higher limit only starts more calls that hang. ${INTERRUPT_ADVICE}. If the duration is normal: ${backlog.outlook}`,
-    actions: [suggestDescribe("Inspect the call that has held a slot longest", id), ...backlog.actions],
+    outlook: `If these steps are hung, a higher limit only starts more calls that hang. ${STUCK_STEP_ADVICE}. If the duration is normal: ${backlog.outlook}`,
+    actions: [inspectCallLink("Inspect the call that has held a slot longest", id), ...backlog.actions],
   };
 }
 
@@ -143,7 +143,7 @@ function hasOtherCause({ engine: { tables }, explained, now }: InvocationScan, c
       deploymentThrottle(tables, row.deployment ?? "")?.isDown !== false
     );
   }
-  const holder = tables.invocations.get(tables.objects.get(toObjectKey(call.target))?.holder ?? "");
+  const holder = tables.invocations.get(tables.objects.get(toObjectRowKey(call.target))?.holder ?? "");
   if (holder === undefined || explained.has(holder.id)) return true;
   return (
     findPauseRules(tables, holder.target).length > 0 || now - (holder.startedAt || now) >= QUEUE_BLOCKED_MS
@@ -152,7 +152,7 @@ function hasOtherCause({ engine: { tables }, explained, now }: InvocationScan, c
 
 function tenantOf({ target: { scope, limitKey, key }, tags }: Call): string {
   if (scope !== undefined) return limitKey === undefined ? `scope ${scope}` : `scope ${scope}/${limitKey}`;
-  return tenantTag(tags) ?? (key === "" ? "" : `key ${key}`);
+  return tenantLabel(tags) ?? (key === "" ? "" : `key ${key}`);
 }
 
 /**
@@ -168,7 +168,7 @@ async function findStarvation(
   const front: Call[] = calls.slice(0, SAMPLE_SIZE);
   for await (const row of scan.rows({ service, status: ["running"] }, SAMPLE_SIZE))
     if (row.status === "running") front.push({ ...scan.summarize(row), target: row.target });
-  const dominant = mostCommon(front, tenantOf);
+  const dominant = largestGroup(front, tenantOf);
   const [lead] = dominant;
   if (lead === undefined || tenantOf(lead) === "" || 2 * dominant.length < front.length) return undefined;
   const tenant = tenantOf(lead);
@@ -179,7 +179,7 @@ async function findStarvation(
     return row?.status === "ready" ? estimateQueueWait(engine.tables, row, now) : undefined;
   };
   const sharesQueue = (call: WaitingCall): boolean => {
-    if (call.status === "queued") return toObjectKey(call.target) === toObjectKey(lead.target);
+    if (call.status === "queued") return toObjectRowKey(call.target) === toObjectRowKey(lead.target);
     const wait = waitOf(call);
     if (wait === undefined) return false;
     if (wait.scope !== undefined) return wait.scope === lead.target.scope;
@@ -247,10 +247,10 @@ function findingOf(
     calls: Math.max(total, calls.length),
     callIds: calls.map(({ id }) => id),
     tags,
-    page: consolePath(["invocations"], list),
+    page: consoleHref(["invocations"], list),
     actions: [
-      suggestDescribe("Inspect the longest-delayed call", example.id),
-      ...(example.status === "queued" ? [] : [LIST_RULES_ACTION]),
+      inspectCallLink("Inspect the longest-delayed call", example.id),
+      ...(example.status === "queued" ? [] : [LIMIT_RULES_SUGGESTION]),
     ],
     state: { waitedMs: now - example.since },
   };
@@ -288,7 +288,7 @@ function findAttemptLimit({ engine, now }: InvocationScan): Finding[] {
       calls: waitingAttempts,
       tags: [],
       actions: [
-        suggestPage("Count the running calls", consolePath(["invocations"], { status: "running" }), ...count),
+        suggestPage("Count the running calls", consoleHref(["invocations"], { status: "running" }), ...count),
       ],
     },
   ];

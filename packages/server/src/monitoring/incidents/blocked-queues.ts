@@ -3,7 +3,7 @@
  * blocked, the queue is not reported separately.
  */
 
-import { toObjectKey, splitObjectKey } from "@holdfast/engine";
+import { toObjectRowKey, splitObjectRowKey } from "@holdfast/engine";
 import {
   MINUTE,
   OPEN_STATUSES,
@@ -14,10 +14,10 @@ import {
   type InvocationSummary,
 } from "@holdfast/protocol";
 
-import { blockedByHolder, firstInQueue, storedQueues } from "../../admin/index.ts";
-import { consolePath, shortenText, type Finding } from "./finding.ts";
+import { lockBlockerChain, readInboxEntries, storedInboxKeys } from "../../admin/index.ts";
+import { consoleHref, shortenText, type Finding } from "./finding.ts";
 import { affectedTags, tenantPhrase, type InvocationScan } from "./invocation-scan.ts";
-import { suggestCancel, suggestDescribe, suggestPage, toCliArguments } from "./suggested-actions.ts";
+import { suggestCancel, inspectCallLink, suggestPage, toCliArguments } from "./suggested-actions.ts";
 
 /** A queue is blocked when its first call has waited this long for the same holder. */
 export const QUEUE_BLOCKED_MS: number = 15 * MINUTE;
@@ -47,8 +47,8 @@ export async function findBlockedQueues(
   if (scan.engine.meters.count("queued") === 0) return [];
   const findings = new Map<string, Finding>();
   for (const queue of await suspects(scan)) {
-    // This check must not depend on other partitions. `MergedFindings` follows the waits that lead there.
-    const blocked = await blockedByHolder(scan.engine, queue.holder, { isLocal: true });
+    // This check must not depend on other partitions. `MergedDetectors` follows the waits that lead there.
+    const blocked = await lockBlockerChain(scan.engine, queue.holder, { isLocal: true });
     const cause = blocked?.chain.at(-1)?.invocation;
     if (blocked === undefined || cause === undefined) continue;
     const isExplained =
@@ -72,8 +72,8 @@ export async function findBlockedQueues(
 async function suspects(scan: InvocationScan): Promise<readonly Queue[]> {
   const { engine, now } = scan;
   const keys = new Set<string>();
-  for await (const { target } of scan.rows({ status: ["queued"] }, OLDEST)) keys.add(toObjectKey(target));
-  for await (const key of storedQueues(engine)) if (keys.add(key).size >= KEYS_MAX) break;
+  for await (const { target } of scan.rows({ status: ["queued"] }, OLDEST)) keys.add(toObjectRowKey(target));
+  for await (const key of storedInboxKeys(engine)) if (keys.add(key).size >= KEYS_MAX) break;
   const queues: Queue[] = [];
   for (const object of keys) {
     await engine.pause();
@@ -84,7 +84,7 @@ async function suspects(scan: InvocationScan): Promise<readonly Queue[]> {
     const heldSince = row.startedAt === 0 ? row.modifiedAt : row.startedAt;
     const mayBeRing = [...row.open.values()].some(({ kind }) => kind === "call" || kind === "attach");
     if (now - heldSince < (mayBeRing ? HELD_MS_MIN : QUEUE_BLOCKED_MS)) continue;
-    const [first] = await firstInQueue(engine, object, 1);
+    const [first] = await readInboxEntries(engine, object, 1);
     if (first !== undefined)
       queues.push({ object, holder, length, since: Math.max(heldSince, first.createdAt, first.scheduledAt) });
   }
@@ -96,9 +96,9 @@ async function queueFields(
   { object, holder, length, since }: Queue,
   { text }: BlockedBy,
 ) {
-  const { service, key, scope } = splitObjectKey(object);
+  const { service, key, scope } = splitObjectRowKey(object);
   const inScope = scope === undefined ? {} : { scope };
-  const queued = await firstInQueue(scan.engine, object, QUEUED_READ);
+  const queued = await readInboxEntries(scan.engine, object, QUEUED_READ);
   const tags = affectedTags(
     queued.map(({ extras }) => ({ tags: extras?.tags })),
     { service, key, ...inScope, status: OPEN_STATUSES.join() },
@@ -112,7 +112,7 @@ async function queueFields(
     calls: length,
     callIds: [holder, ...queued.map(({ id }) => id)],
     tags,
-    page: consolePath(["objects", service, key], inScope),
+    page: consoleHref(["objects", service, key], inScope),
   };
 }
 
@@ -177,7 +177,7 @@ async function blockedFinding(
 }
 
 function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSummary): IncidentAction[] {
-  const inspect = suggestDescribe("Inspect the blocking call", id);
+  const inspect = inspectCallLink("Inspect the blocking call", id);
   const wait = waitingFor.find(({ kind }) => kind === "awakeable" || kind === "promise");
   if (wait === undefined) return [inspect];
   const { awakeableId, name = "" } = wait;
@@ -188,5 +188,5 @@ function actionsFor({ id, service, key, scope, waitingFor = [] }: InvocationSumm
     name,
   ];
   const args = ["promises", "resolve", ...(awakeableId === undefined ? promise : [awakeableId]), "VALUE"];
-  return [inspect, suggestPage("Resolve the promise", consolePath(["invocations", id]), ...args)];
+  return [inspect, suggestPage("Resolve the promise", consoleHref(["invocations", id]), ...args)];
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { service, TerminalError } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { waitReason } from "../../runtime/engine/wait-reasons.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
@@ -33,7 +33,7 @@ test("a long wait for a cancelled callee is an incident, until an operator ends 
     row(),
   );
   assert.match(`${reason.kind}: ${reason.text}`, /^callees: .*cancelled callee `shop\/ship`/);
-  await performAction(engine, row(), { action: "abandon-calls" });
+  await runCallAction(engine, row(), { action: "abandon-calls" });
   assert.deepEqual([await harness.kindsAfter(10), undos, row().result.failure.message], [[], 1, "too slow"]);
 });
 

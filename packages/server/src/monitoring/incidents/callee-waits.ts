@@ -2,16 +2,16 @@
 
 import { MINUTE, formatDuration } from "@holdfast/protocol";
 
-import { formatHandler, consolePath, type Finding, type HandlerName } from "./finding.ts";
+import { formatHandler, consoleHref, type Finding, type HandlerName } from "./finding.ts";
 import type { ScannedCall, InvocationScan } from "./invocation-scan.ts";
-import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
+import { inspectCallLink, suggestPage } from "./suggested-actions.ts";
 
 const LONG_MS = 10 * MINUTE;
 const STATUSES = ["running", "suspended"] as const;
 
 type Waiting = ScannedCall & { readonly since: number; readonly callee: string; readonly runsUndo: boolean };
 
-export async function findCalleeWaits(scan: InvocationScan): Promise<Finding[]> {
+export async function findCancelledCalleeWaits(scan: InvocationScan): Promise<Finding[]> {
   const before = scan.now - LONG_MS;
   const findings: Finding[] = [];
   for (const [handler, limit] of scan.handlers(({ reason }) => reason === "callees")) {
@@ -36,7 +36,7 @@ async function findingOf(
   all: readonly Waiting[],
 ): Promise<Finding> {
   const { who, behind, queued: _queued, ...hit } = await scan.impactOf(all, { ...of, reason: "callees" });
-  const page = consolePath(["invocations", id]);
+  const page = consoleHref(["invocations", id]);
   return {
     identity: `callees ${formatHandler(of)}`,
     kind: "callees",
@@ -52,7 +52,7 @@ async function findingOf(
     ...hit,
     ...(all.length === 1 && { page }),
     actions: [
-      suggestDescribe("Inspect the callee", callee),
+      inspectCallLink("Inspect the callee", callee),
       {
         ...suggestPage(
           runsUndo ? "Stop waiting and run the undo steps" : "Stop waiting",

@@ -5,8 +5,8 @@
 
 import { DAY, MINUTE } from "@holdfast/protocol";
 
-import type { AlertCause } from "./finding.ts";
-import type { IncidentEntry } from "./ledger-entry.ts";
+import type { IncidentCause } from "./finding.ts";
+import type { StoredIncident } from "./ledger-entry.ts";
 
 const PERSISTENT_MS = MINUTE;
 const INTERVAL_MS_MIN = 5 * MINUTE;
@@ -17,7 +17,7 @@ const ANNOUNCED_MAX = 100;
 const CAUSES_MAX = 20;
 
 /** Records the causes as announced. Call this whenever an alert with the incident's details is sent. */
-export function markCausesAlerted(entry: IncidentEntry, causes: readonly AlertCause[]): void {
+export function markCausesAlerted(entry: StoredIncident, causes: readonly IncidentCause[]): void {
   const ids = causes.slice(0, CAUSES_MAX).map(({ id }) => id);
   const older = (entry.announcedCauses ?? []).filter((id) => !ids.includes(id));
   entry.announcedCauses = [...older, ...new Set(ids)].slice(-ANNOUNCED_MAX);
@@ -25,11 +25,11 @@ export function markCausesAlerted(entry: IncidentEntry, causes: readonly AlertCa
 }
 
 /** Returns the causes that are due for an alert, and records them as announced. */
-export function takeNewCauses(
-  entry: IncidentEntry,
-  causes: readonly AlertCause[],
+export function takeNewAlertCauses(
+  entry: StoredIncident,
+  causes: readonly IncidentCause[],
   now: number,
-): AlertCause[] {
+): IncidentCause[] {
   const { announcedCauses: announced, pendingCause: pending, causeAlerts: sent, seenAt } = entry;
   // Release 0.1.0 did not store causes.
   if (announced === undefined) {

@@ -3,9 +3,9 @@ import { it } from "node:test";
 
 import { HOUR } from "@holdfast/protocol";
 
-import { combineFindings, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
-import { pastImpact } from "./finding.ts";
-import { suggestBulk, suggestCancel } from "./suggested-actions.ts";
+import { mergeIncidentFindings, dropPropagatedFindings, withRemoteWaitFindings } from "./combine-findings.ts";
+import { resolvedIncidentImpact } from "./finding.ts";
+import { suggestBulkAction, suggestCancel } from "./suggested-actions.ts";
 
 const BANK = { service: "bank", handler: "charge" };
 
@@ -28,7 +28,11 @@ function finding(kind: string, more = {}) {
 
 it("adds the poisoned calls of a partition to the outage in another one, unless they are much older", () => {
   const outage = finding("failing", { severity: "page", calls: 9 });
-  const found = combineFindings([[finding("poisoned")], [outage], [finding("poisoned", { since: HOUR })]]);
+  const found = mergeIncidentFindings([
+    [finding("poisoned")],
+    [outage],
+    [finding("poisoned", { since: HOUR })],
+  ]);
   assert.deepEqual(
     found.map(({ kind, severity, calls }) => [kind, severity, calls]),
     [
@@ -43,19 +47,19 @@ it("describes the combined impact of an ended incident in the past tense", () =>
   const final = finding("failing", { impact, state: { isFinal: true } });
   for (const part of [final, finding("rejected", { impact }), finding("slowdown", { impact })])
     assert.match(
-      pastImpact(combineFindings([[part], [part]])[0]).impact,
+      resolvedIncidentImpact(mergeIncidentFindings([[part], [part]])[0]).impact,
       /^2 calls were affected in 2 partitions/,
     );
-  const [mixed] = combineFindings([[final], [finding("failing", { impact })]]);
+  const [mixed] = mergeIncidentFindings([[final], [finding("failing", { impact })]]);
   assert.match(mixed.impact, /^2 calls are affected/);
-  assert.equal(pastImpact(mixed).impact, "2 calls were affected at the peak");
+  assert.equal(resolvedIncidentImpact(mixed).impact, "2 calls were affected at the peak");
 });
 
 it("suggests an action with a filter only if every affected partition considers it safe", () => {
-  const retry = suggestBulk("retry", "Retry now", { ...BANK, failureGroup: "g" });
-  const byId = suggestBulk("retry", "Retry now", { ids: ["one"] });
+  const retry = suggestBulkAction("retry", "Retry now", { ...BANK, failureGroup: "g" });
+  const byId = suggestBulkAction("retry", "Retry now", { ids: ["one"] });
   const actionsOf = (...actions) =>
-    combineFindings(actions.map((own) => [finding("failing", { actions: own })]))[0].actions;
+    mergeIncidentFindings(actions.map((own) => [finding("failing", { actions: own })]))[0].actions;
   assert.deepEqual(actionsOf([byId], [retry]), [retry]);
   assert.deepEqual(actionsOf([byId], [retry], []), [byId]);
   assert.deepEqual(actionsOf([retry], []), []);
@@ -69,9 +73,9 @@ it("reports only the callee if a caller in another partition propagates its fail
     [caller.identity, "call bank/charge"],
     [callee.identity, "step pay"],
   ]);
-  assert.deepEqual(withoutPropagated([caller, callee], failedAt), [{ ...callee, severity: "page" }]);
+  assert.deepEqual(dropPropagatedFindings([caller, callee], failedAt), [{ ...callee, severity: "page" }]);
   failedAt.set(callee.identity, "call shop/charge");
-  assert.equal(withoutPropagated([caller, callee], failedAt).length, 1);
+  assert.equal(dropPropagatedFindings([caller, callee], failedAt).length, 1);
 });
 
 it("attributes a blocked queue to what its holder's remote callee is waiting for", () => {
@@ -88,7 +92,7 @@ it("attributes a blocked queue to what its holder's remote callee is waiting for
       ["holder", { id: "holder", next: ["callee"] }],
       ["callee", { id: "callee", ...BANK, reason, next: [] }],
     ]);
-    return withRemoteCauses([finding("poisoned"), queue], waits).map((one) => [
+    return withRemoteWaitFindings([finding("poisoned"), queue], waits).map((one) => [
       one.kind,
       one.severity,
       one.calls,

@@ -3,18 +3,18 @@
 import { countNoun, formatIncidentTime, type IncidentAction } from "@holdfast/protocol";
 
 import { FAILED_UNDOS_MAX } from "../../base/index.ts";
-import { addTagCounts } from "./failed-undos.ts";
+import { mergeTopTagValues } from "./failed-undos.ts";
 import { PERSISTENT_FAILURE_MS } from "./failing-call-reader.ts";
 import {
   failingIncidentKey,
   type Finding,
   mergeFindings,
-  reportsCompletedWork,
-  worstFirst,
+  isPastTenseIncident,
+  compareBySeverity,
   worstSeverity,
 } from "./finding.ts";
-import { suggestBulk } from "./suggested-actions.ts";
-import { awaitedBy, type WaitsById } from "./wait-cycles.ts";
+import { suggestBulkAction } from "./suggested-actions.ts";
+import { transitiveWaitsOf, type WaitsById } from "./wait-cycles.ts";
 
 /** The maximum number of calls that a combined action selects by ID. */
 const IDS_MAX = 100;
@@ -25,7 +25,7 @@ const FAILING = new Set(["retry", "paused"]);
 type PartitionFinding = { readonly partition: number; readonly finding: Finding };
 
 /** `all` has the findings of each partition, in partition order. */
-export function combineFindings(all: ReadonlyArray<readonly Finding[]>): Finding[] {
+export function mergeIncidentFindings(all: ReadonlyArray<readonly Finding[]>): Finding[] {
   const parts = all.flatMap((findings, partition) => findings.map((finding) => ({ partition, finding })));
   const outages = Map.groupBy(
     parts.filter(({ finding: { kind, state } }) => kind === "failing" && state?.isFinal !== true),
@@ -48,7 +48,7 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
   const findings = parts
     .map(({ finding }) => finding)
     .toSorted(
-      (a, b) => Number(b.identity === identity) - Number(a.identity === identity) || worstFirst(a, b),
+      (a, b) => Number(b.identity === identity) - Number(a.identity === identity) || compareBySeverity(a, b),
     );
   const worst = findings[0] as Finding;
   const partitions = [...new Set(parts.map(({ partition }) => partition))];
@@ -64,7 +64,7 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
   const isSameState = findings.every((finding) => finding.state?.isFinal === ownState?.isFinal);
   const example = findings.find(({ impact }) => impact !== undefined)?.impact;
   const affected = findings.filter((finding) => finding.calls > 0).length;
-  const verb = findings.every(reportsCompletedWork) ? "were" : "are";
+  const verb = findings.every(isPastTenseIncident) ? "were" : "are";
   const total = `${countNoun(calls, "call")} ${verb} affected in ${countNoun(partitions.length, "partition")}`;
   return {
     ...retained,
@@ -79,7 +79,7 @@ function combine(identity: string, parts: readonly PartitionFinding[]): Finding 
     graceMs,
     callIds,
     causes: [...new Map(causes.map((cause) => [cause.id, cause])).values()],
-    tags: addTagCounts(
+    tags: mergeTopTagValues(
       [],
       findings.flatMap(({ tags }) => tags),
     ),
@@ -103,8 +103,8 @@ function stoppedTitle(
   return `${countNoun(count, "call")} to ${service}/${handler} have been ${state}`;
 }
 
-/** Says so in the impact of each finding that omits blocked callers. See `SharedObservations.awaitedRemotely`. */
-export function withLowerBounds(
+/** Says so in the impact of each finding that omits blocked callers. See `SharedScanData.awaitedRemotely`. */
+export function markImpactLowerBounds(
   findings: readonly Finding[],
   awaitedRemotely: ReadonlySet<string>,
 ): Finding[] {
@@ -139,12 +139,12 @@ function combineActions(findings: readonly Finding[]): IncidentAction[] {
     const byFilter = isAgreed ? same.find((action) => idsOf(action) === undefined) : undefined;
     if (byFilter !== undefined) return [byFilter];
     const ids = same.flatMap((action) => idsOf(action) ?? []).slice(0, IDS_MAX);
-    return ids.length === 0 ? [] : [{ ...first, ...suggestBulk(first.kind, first.label, { ids }) }];
+    return ids.length === 0 ? [] : [{ ...first, ...suggestBulkAction(first.kind, first.label, { ids }) }];
   });
 }
 
-/** Omits the finding of a handler that only propagates the permanent failures of a callee. See `SharedObservations.failedAt`. */
-export function withoutPropagated(
+/** Omits the finding of a handler that only propagates the permanent failures of a callee. See `SharedScanData.failedAt`. */
+export function dropPropagatedFindings(
   findings: readonly Finding[],
   failedAt: ReadonlyMap<string, string>,
 ): Finding[] {
@@ -166,13 +166,13 @@ export function withoutPropagated(
  * Corrects the findings about blocked queues, whose own partition cannot see what a remote callee is waiting for. If another
  * finding explains that callee, the queue's calls are added to that finding.
  */
-export function withRemoteCauses(findings: readonly Finding[], waits: WaitsById): Finding[] {
+export function withRemoteWaitFindings(findings: readonly Finding[], waits: WaitsById): Finding[] {
   const others = findings.filter(({ kind }) => kind !== "queue");
   const queues = findings
     .filter(({ kind }) => kind === "queue")
     .flatMap((queue): Finding[] => {
       const [holder = ""] = queue.callIds ?? [];
-      const awaited = awaitedBy(waits, holder);
+      const awaited = transitiveWaitsOf(waits, holder);
       const ids = new Set(awaited.map(({ id }) => id));
       const failing = awaited.filter(({ reason }) => FAILING.has(reason));
       const at = others.findIndex(

@@ -16,14 +16,14 @@ import {
   FAILED_UNDOS_MAX,
   type HandlerFailedUndos,
   shape,
-  StoredDocument,
+  DocumentCodec,
   type UndoProblem,
 } from "../../base/index.ts";
-import { documentText, type Engine } from "../../runtime/index.ts";
-import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
+import { readDocument, type Engine } from "../../runtime/index.ts";
+import { formatHandler, consoleHref, shortenText, type Finding } from "./finding.ts";
 import { affectedTags, type InvocationScan } from "./invocation-scan.ts";
-import { skippedUndoFields, SkippedUndoReview } from "./skipped-undos.ts";
-import { suggestDescribe } from "./suggested-actions.ts";
+import { skippedUndoFindingFields, SkippedUndoReview } from "./skipped-undos.ts";
+import { inspectCallLink } from "./suggested-actions.ts";
 
 const CURSOR_KEY = "incident-cursors/failed-undos";
 /** The number of invocations at which the incident becomes urgent. */
@@ -36,7 +36,7 @@ const TAG_VALUES_MAX = 20;
  */
 type Cursor = { readonly at: number; readonly ids: readonly string[] };
 
-const CURSOR_DOCUMENT = new StoredDocument<Cursor>({
+const CURSOR_DOCUMENT = new DocumentCodec<Cursor>({
   name: "cursor of failed undo steps",
   shape: shape.object<Cursor>({ at: shape.number, ids: shape.array(shape.string) }),
 });
@@ -56,7 +56,7 @@ export class FailedUndoWatch {
 
   constructor(engine: Engine) {
     this.#engine = engine;
-    const text = documentText(engine.tables, CURSOR_KEY);
+    const text = readDocument(engine.tables, CURSOR_KEY);
     const stored = text === undefined ? this.#cursor : CURSOR_DOCUMENT.tryRead(CURSOR_KEY, text);
     if (stored instanceof HoldfastError) this.unreadable.push(stored);
     else this.#cursor = stored;
@@ -143,13 +143,13 @@ function findingOf(
       "The undo step or cleanup is not retried. For each call, check whether the step is still in effect. If it is, reverse it manually and record it as undone. Then acknowledge this incident",
     calls,
     invocations,
-    tags: addTagCounts(before?.tags ?? [], affectedTags(listed, failures)),
-    ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
+    tags: mergeTopTagValues(before?.tags ?? [], affectedTags(listed, failures)),
+    ...(calls === 1 && first !== undefined ? { page: consoleHref(["invocations", first]) } : {}),
     actions:
       first === undefined
         ? []
-        : [suggestDescribe(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
-    ...(undos.problem === "skipped-undo" && skippedUndoFields(engine, undos, calls, invocations)),
+        : [inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect the first call", first)],
+    ...(undos.problem === "skipped-undo" && skippedUndoFindingFields(engine, undos, calls, invocations)),
   };
 }
 
@@ -157,7 +157,7 @@ function findingOf(
  * Merges tag counts. Only the `TAG_VALUES_MAX` most frequent values are kept, so `distinct` is a lower bound for a tag with
  * more values.
  */
-export function addTagCounts(
+export function mergeTopTagValues(
   before: readonly IncidentTagValues[],
   added: readonly IncidentTagValues[],
 ): IncidentTagValues[] {

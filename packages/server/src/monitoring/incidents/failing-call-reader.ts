@@ -2,12 +2,12 @@
 
 import {
   failureGroupId,
-  observedFailure,
-  newestFailure,
+  findCurrentFailure,
+  lastAttemptFailure,
   nextRetryTime,
   isUndoing,
   findPauseRules,
-  type InvocationEvent,
+  type CallHistoryEvent,
   type Tables,
 } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
@@ -21,12 +21,17 @@ import {
   type Finding,
   type HandlerName,
 } from "./finding.ts";
-import { matchesHandler, type ScannedRow, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
-import { isLostInPause } from "./suggested-actions.ts";
+import {
+  sameHandlerFilter,
+  type IncidentCall,
+  type ScannedCall,
+  type InvocationScan,
+} from "./invocation-scan.ts";
+import { wouldPauseDropCall } from "./suggested-actions.ts";
 
 /** If a call has been failing for less than this, the error may be transient. */
 export const PERSISTENT_FAILURE_MS: number = MINUTE;
-export const STOPPED_STATUSES: readonly string[] = ["backing-off", "paused"];
+export const STUCK_STATUSES: readonly string[] = ["backing-off", "paused"];
 /**
  * The number of consecutive lost connections that suggests a crash. A normal restart of the handler process causes fewer
  * than this.
@@ -35,7 +40,7 @@ const CRASHES_MIN = 3;
 /** The mean of the random factor that the engine applies to each retry delay. */
 const SPREAD = 7 / 6;
 
-export type StoppedCall = ScannedCall & {
+export type FailingCall = ScannedCall & {
   readonly since: number;
   /** The ID of the call's failure group. */
   readonly group: string;
@@ -59,14 +64,14 @@ type RetriesEnd = { readonly at: number; readonly how: "pause" | "kill" };
 export type OperatorPausedCall = ScannedCall & { readonly since: number };
 
 type StoppedCalls = {
-  readonly failing: readonly StoppedCall[];
+  readonly failing: readonly FailingCall[];
   readonly held: readonly OperatorPausedCall[];
   /** The number of stopped calls that were not read because of the row limit. */
   readonly unread: number;
 };
 
 /** Returns the last check's findings about the handler's failing in-flight calls. */
-export function knownFailing({ known }: InvocationScan, handler: HandlerName): Finding[] {
+export function priorFailureFindings({ known }: InvocationScan, handler: HandlerName): Finding[] {
   const identities = [
     failingIncidentKey(handler),
     `poisoned ${formatHandler(handler)}`,
@@ -75,25 +80,27 @@ export function knownFailing({ known }: InvocationScan, handler: HandlerName): F
   return identities.flatMap((identity) => known.get(identity)?.finding ?? []);
 }
 
-export async function readStoppedCalls(
+export async function readFailingOrPausedCalls(
   scan: InvocationScan,
   handler: HandlerName,
   limit: number,
   unreachable: ReadonlySet<string>,
 ): Promise<StoppedCalls> {
   const { tables } = scan.engine;
-  const [failing, held] = [new Map<string, StoppedCall>(), new Map<string, OperatorPausedCall>()];
+  const [failing, held] = [new Map<string, FailingCall>(), new Map<string, OperatorPausedCall>()];
   const stored = (status: readonly string[]): number =>
     scan.count(
       (group) =>
-        matchesHandler(handler)(group) && status.includes(group.status) && !unreachable.has(group.deployment),
+        sameHandlerFilter(handler)(group) &&
+        status.includes(group.status) &&
+        !unreachable.has(group.deployment),
     );
   const searches = [
-    STOPPED_STATUSES,
+    STUCK_STATUSES,
     ["running"],
     ...(scan.known.has(failingIncidentKey(handler)) ? [["ready"]] : []),
   ];
-  const take = (row: ScannedRow): void => {
+  const take = (row: IncidentCall): void => {
     if (row.status === "completed" || scan.explained.has(row.id) || unreachable.has(row.deployment ?? ""))
       return;
     const pause = row.status === "paused" ? row.events.findLast(({ kind }) => kind === "paused") : undefined;
@@ -102,16 +109,17 @@ export async function readStoppedCalls(
     else if (pause !== undefined) held.set(row.id, { ...scan.summarize(row), since: pause.at });
   };
   for (const status of searches.filter((each) => stored(each) > 0)) {
-    const age = status === STOPPED_STATUSES ? {} : { createdBefore: scan.now - PERSISTENT_FAILURE_MS / 2 };
+    const age = status === STUCK_STATUSES ? {} : { createdBefore: scan.now - PERSISTENT_FAILURE_MS / 2 };
     for await (const row of scan.rows({ ...handler, status, ...age }, limit)) take(row);
   }
-  const unread = Math.max(0, stored(STOPPED_STATUSES) - limit);
+  const unread = Math.max(0, stored(STUCK_STATUSES) - limit);
   // A call whose status changes during the check can be missed by every search, so also look up the calls from the previous
   // check by ID.
-  const earlier = unread > 0 ? [] : knownFailing(scan, handler).flatMap(({ callIds = [] }) => callIds);
+  const earlier =
+    unread > 0 ? [] : priorFailureFindings(scan, handler).flatMap(({ callIds = [] }) => callIds);
   for await (const row of scan.rowsOf(earlier.filter((id) => !failing.has(id) && !held.has(id)))) {
     const isHeldByPause = row.status === "ready" && findPauseRules(tables, row.target).length > 0;
-    if (matchesHandler(handler)(row.target) && !isHeldByPause) take(row);
+    if (sameHandlerFilter(handler)(row.target) && !isHeldByPause) take(row);
   }
   return {
     failing: [...failing.values()],
@@ -123,13 +131,13 @@ export async function readStoppedCalls(
 function stoppedOf(
   scan: InvocationScan,
   tables: Tables,
-  row: ScannedRow,
-  pause: InvocationEvent | undefined,
-): StoppedCall | undefined {
-  const seen = observedFailure(row, () => tables.journalFromEnd(row));
+  row: IncidentCall,
+  pause: CallHistoryEvent | undefined,
+): FailingCall | undefined {
+  const seen = findCurrentFailure(row, () => tables.journalFromEnd(row));
   // Ignore a call whose last failure was an unreachable deployment. Calls on deployments that are still unreachable were
   // filtered out earlier.
-  if (seen === undefined || newestFailure(row)?.code === "deployment-unavailable") return undefined;
+  if (seen === undefined || lastAttemptFailure(row)?.code === "deployment-unavailable") return undefined;
   const steps = [...row.open.values()].filter(({ failures }) => failures > 0);
   return {
     ...scan.summarize(row),
@@ -140,14 +148,13 @@ function stoppedOf(
     group: failureGroupId(row, seen),
     cause: shortenText(seen.where === "" ? seen.message : `${seen.where}: ${seen.message}`),
     deployment: row.deployment ?? "",
-    failedOn:
-      (STOPPED_STATUSES.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
+    failedOn: (STUCK_STATUSES.includes(row.status) ? row.deployment : row.recordedOn || row.deployment) ?? "",
     pause: pause && { at: pause.at, code: pause.code },
     isBackingOff: row.status === "backing-off",
-    isLostInPause: isLostInPause(row),
+    isLostInPause: wouldPauseDropCall(row),
     isUndoing: isUndoing(row),
     mayCrash:
-      newestFailure(row)?.code === "connection-lost" &&
+      lastAttemptFailure(row)?.code === "connection-lost" &&
       Math.max(row.retryCount, row.failuresSinceCommand) >= CRASHES_MIN,
     end: pause === undefined ? retriesEnd(tables, row, scan.now) : undefined,
     nextRetryAt: row.status === "backing-off" ? nextRetryTime(tables, row) : 0,
@@ -158,7 +165,7 @@ function stoppedOf(
  * If a call was retried manually and has made no progress since, returns the time of its first failure. Otherwise returns
  * Infinity. The call's failure count cannot be used for this, because "Retry now" resets it.
  */
-function failureBeforeRetry(tables: Tables, row: ScannedRow): number {
+function failureBeforeRetry(tables: Tables, row: IncidentCall): number {
   if (!row.events.some(({ kind, afterEntry }) => kind === "resumed" && afterEntry === row.journalLength))
     return Infinity;
   const [last] = tables.journalFromEnd(row);
@@ -171,10 +178,10 @@ function failureBeforeRetry(tables: Tables, row: ScannedRow): number {
  * Estimates when the call's retries run out. Returns undefined if a step's own retry policy or an error's `retryAfter`
  * applies instead of the handler's policy.
  */
-function retriesEnd(tables: Tables, row: ScannedRow, now: number): RetriesEnd | undefined {
+function retriesEnd(tables: Tables, row: IncidentCall, now: number): RetriesEnd | undefined {
   const { deployment, target, retryCount, nextRetryAt } = row;
   // `retryCount` can be left over from an earlier failure, such as a restart of the handler process.
-  const failedAt = newestFailure(row)?.at ?? 0;
+  const failedAt = lastAttemptFailure(row)?.at ?? 0;
   const isStepRetried = [...row.open.values()].some((step) => step.failures > 0 && step.nextTryAt > failedAt);
   if (retryCount === 0 || isStepRetried) return undefined;
   const policy = tables.handlerSettings(deployment, target.service, target.handler).retryPolicy;
@@ -198,7 +205,7 @@ function retriesEnd(tables: Tables, row: ScannedRow, now: number): RetriesEnd | 
  * Returns the median duration of the failed attempts since the last progress, in ms. A mean would be skewed by server
  * downtime.
  */
-function attemptDuration({ breaks, startedAt, lastEntryAt }: ScannedRow): number {
+function attemptDuration({ breaks, startedAt, lastEntryAt }: IncidentCall): number {
   const durations = breaks.flatMap(({ why, from }, index) =>
     why === "backing-off" && from >= lastEntryAt
       ? [from - Math.max(lastEntryAt, breaks[index - 1]?.to ?? startedAt)]

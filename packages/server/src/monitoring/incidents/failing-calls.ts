@@ -15,47 +15,47 @@ import {
 import { isRollingBack } from "../../admin/index.ts";
 import { QUEUE_BLOCKED_MS } from "./blocked-queues.ts";
 import {
-  knownFailing,
+  priorFailureFindings,
   type OperatorPausedCall,
   PERSISTENT_FAILURE_MS,
-  readStoppedCalls,
-  STOPPED_STATUSES,
-  type StoppedCall,
+  readFailingOrPausedCalls,
+  STUCK_STATUSES,
+  type FailingCall,
 } from "./failing-call-reader.ts";
 import {
-  type AlertCause,
-  consolePath,
+  type IncidentCause,
+  consoleHref,
   failingIncidentKey,
   type Finding,
   formatHandler,
   type HandlerName,
-  mostCommon,
+  largestGroup,
   undoIncidentKey,
   worstSeverity,
 } from "./finding.ts";
-import { affectedTags, type FailingSample, type InvocationScan } from "./invocation-scan.ts";
+import { affectedTags, type FailingCallSample, type InvocationScan } from "./invocation-scan.ts";
 import {
   findFailureOnset,
-  failedReleaseCause,
-  isCausedByRollback,
-  isFailingNow,
-  isSafeToMove,
+  releaseAsAlertCause,
+  beganFailingAfterRollback,
+  isHandlerFailing,
+  isSafeToMoveCalls,
   lastRollbackOf,
-  laterReleaseOf,
-  moveWarning,
-  pastRollbackOf,
+  releaseSinceFailure,
+  moveCallsWarning,
+  lastHealthyRollback,
 } from "./release-attribution.ts";
 import {
-  suggestBulk,
-  type CallSelection,
-  suggestDescribe,
-  isPaused,
-  suggestList,
-  type MoveSuggestion,
+  suggestBulkAction,
+  type IncidentActionTarget,
+  inspectCallLink,
+  isHandlerPaused,
+  callListLink,
+  type IncidentMoveAdvice,
   suggestPage,
-  suggestPause,
-  LIST_RULES_ACTION,
-  suggestMoves,
+  suggestPauseAction,
+  LIMIT_RULES_SUGGESTION,
+  suggestMoveCalls,
 } from "./suggested-actions.ts";
 
 /**
@@ -76,28 +76,28 @@ const IDS_MAX = 5;
 const NOT_RESUMABLE = new Set(["journal-mismatch", "crash-loop"]);
 
 /** Finds failing and paused calls. `unreachable` holds the unreachable deployments, whose calls are reported separately. */
-export async function findStoppedCalls(
+export async function findFailingOrPausedCalls(
   scan: InvocationScan,
   unreachable: ReadonlySet<string>,
 ): Promise<Finding[]> {
   const findings: Finding[] = [];
   // Under a pause or a limit, a failed call has the status "ready" until its next attempt.
-  const isKnown = (handler: HandlerName): boolean => knownFailing(scan, handler).length > 0;
+  const isKnown = (handler: HandlerName): boolean => priorFailureFindings(scan, handler).length > 0;
   const handlers = scan.handlers(
     (group) =>
       !unreachable.has(group.deployment) &&
-      (STOPPED_STATUSES.includes(group.status) ||
+      (STUCK_STATUSES.includes(group.status) ||
         group.status === "running" ||
         (group.status === "ready" && isKnown(group))),
   );
   for (const [handler, limit] of handlers) {
-    const stopped = await readStoppedCalls(scan, handler, limit, unreachable);
+    const stopped = await readFailingOrPausedCalls(scan, handler, limit, unreachable);
     const { held, unread } = stopped;
     const { undoing = [], failing = [] } = Object.groupBy(stopped.failing, ({ isUndoing }) =>
       isUndoing ? "undoing" : "failing",
     );
     const { severity, isTotal } = await extentOf(scan, handler, stopped.failing);
-    const began = Math.min(...mostCommon(failing, ({ group }) => group).map(({ since }) => since));
+    const began = Math.min(...largestGroup(failing, ({ group }) => group).map(({ since }) => since));
     const since = Math.min(began, scan.known.get(failingIncidentKey(handler))?.since ?? began);
     // Calls that started failing well before this incident have another cause, so they remain a separate incident.
     const { many = [], few = [] } = Object.groupBy(failing, (one) =>
@@ -137,7 +137,7 @@ type Extent = { readonly severity: IncidentSeverity; readonly isTotal: boolean }
 async function extentOf(
   scan: InvocationScan,
   handler: HandlerName,
-  failing: readonly StoppedCall[],
+  failing: readonly FailingCall[],
 ): Promise<Extent> {
   const { now, sharing } = scan;
   // The thresholds apply to the calls of all partitions together.
@@ -178,8 +178,8 @@ async function extentOf(
 async function newestOf(
   { engine, now }: InvocationScan,
   handler: HandlerName,
-  failing: readonly StoppedCall[],
-): Promise<FailingSample["newest"]> {
+  failing: readonly FailingCall[],
+): Promise<FailingCallSample["newest"]> {
   const query = {
     ...handler,
     status: ATTEMPTED,
@@ -203,12 +203,12 @@ function listOf(handler: HandlerName): Readonly<Record<string, string>> {
 async function manyFailingFinding(
   scan: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
   { severity, isTotal, since, unread }: Extent & { readonly since: number; readonly unread: number },
 ): Promise<Finding> {
   const { engine } = scan;
   const { who, behind, queued, ...hit } = await scan.impactOf(calls, listOf(handler), unread);
-  const typical = mostCommon(calls, ({ group }) => group);
+  const typical = largestGroup(calls, ({ group }) => group);
   const { words, rollBack } = await findFailureOnset(
     scan,
     handler,
@@ -223,12 +223,14 @@ async function manyFailingFinding(
   const mayPause =
     severity === "page" &&
     isTotal &&
-    !isPaused(engine.tables, handler) &&
+    !isHandlerPaused(engine.tables, handler) &&
     !areLeftBehind &&
-    isFailingNow(engine, handler) &&
+    isHandlerFailing(engine, handler) &&
     !calls.some((one) => one.isLostInPause);
   const moves = stranded === undefined ? movesToCurrent(scan, handler, calls, unread) : undefined;
-  const later = isPaused(engine.tables, handler) ? laterReleaseOf(engine, handler, since) : undefined;
+  const later = isHandlerPaused(engine.tables, handler)
+    ? releaseSinceFailure(engine, handler, since)
+    : undefined;
   const outlook =
     describeForecast(scan, handler, calls) + (later === undefined ? "" : `. New calls now go to ${later}`);
   return {
@@ -242,13 +244,13 @@ async function manyFailingFinding(
     cause: `${typical.at(-1)?.cause}${others === 0 ? "" : ` (and ${countNoun(others, "call")} with other errors)`}`,
     outlook: outlook + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
-    causes: [failedReleaseCause(engine, handler) ?? [], errorsOf(calls, FEW)].flat(),
+    causes: [releaseAsAlertCause(engine, handler) ?? [], errorsOf(calls, FEW)].flat(),
     actions: [
       ...(rollBack === undefined ? [] : [rollBack]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
-      ...(later === undefined ? [] : [LIST_RULES_ACTION]),
-      ...(mayPause ? [suggestPause(engine.tables, handler)] : []),
+      ...(later === undefined ? [] : [LIMIT_RULES_SUGGESTION]),
+      ...(mayPause ? [suggestPauseAction(engine.tables, handler)] : []),
       ...retryActions(scan, handler, stranded?.others ?? calls, unread),
     ],
   };
@@ -257,7 +259,7 @@ async function manyFailingFinding(
 function areOnEarlierCode(
   { engine }: InvocationScan,
   { service }: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
 ): boolean {
   const current = engine.tables.service(service)?.deployment;
   return calls.every(({ deployment }) => deployment !== current);
@@ -267,29 +269,33 @@ function areOnEarlierCode(
 function movesToCurrent(
   scan: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
   unread: number,
-): MoveSuggestion | undefined {
+): IncidentMoveAdvice | undefined {
   const { engine } = scan;
   const hasHandler = engine.tables.service(handler.service)?.handlers.has(handler.handler) === true;
   if (
     !hasHandler ||
     !areOnEarlierCode(scan, handler, calls) ||
-    !isSafeToMove(engine, handler.service, handler.handler)
+    !isSafeToMoveCalls(engine, handler.service, handler.handler)
   )
     return undefined;
-  return suggestMoves(calls, (some) => selectionOf(handler, some, unread), moveWarning(engine, handler));
+  return suggestMoveCalls(
+    calls,
+    (some) => selectionOf(handler, some, unread),
+    moveCallsWarning(engine, handler),
+  );
 }
 
 async function fewFailingFinding(
   scan: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
   unread: number,
 ): Promise<Finding> {
   const { who, behind, queued, ...hit } = await scan.impactOf(calls, listOf(handler), unread);
   // "Retry now" resets a call's failure history, so the previous finding may have an earlier start time.
-  const known = knownFailing(scan, handler).find(
+  const known = priorFailureFindings(scan, handler).find(
     ({ kind, callIds }) => kind !== "failing" && calls.some(({ id }) => id === callIds?.[0]),
   );
   const since = Math.min(known?.since ?? Infinity, ...calls.map((one) => one.since));
@@ -298,14 +304,14 @@ async function fewFailingFinding(
   const mayCrash = first?.mayCrash === true;
   const rollback = lastRollbackOf(scan.engine, handler.service);
   const afterRollback = calls.filter(
-    (one) => rollback !== undefined && isCausedByRollback(rollback, one.failedOn, one.since),
+    (one) => rollback !== undefined && beganFailingAfterRollback(rollback, one.failedOn, one.since),
   );
   const suffix =
     afterRollback.length === 0
       ? ""
       : `, ${afterRollback.length < calls.length ? "some " : ""}after the rollback to ${rollback?.to.name}`;
   const isLate = scan.now - since >= (queued > 0 ? QUEUE_BLOCKED_MS : RETRIED_MS);
-  const needsPerson = (one: StoppedCall): boolean =>
+  const needsPerson = (one: FailingCall): boolean =>
     isAbandoned(one) ||
     one.mayCrash ||
     scan.now - one.since >=
@@ -329,15 +335,15 @@ async function fewFailingFinding(
     impact: who + behind,
     cause: mayCrash
       ? `${first.id} lost its connection in several consecutive attempts. The call may be crashing the handler process, which also interrupts other calls`
-      : (mostCommon(calls, ({ group }) => group)[0]?.cause ?? ""),
+      : (largestGroup(calls, ({ group }) => group)[0]?.cause ?? ""),
     outlook: describeForecast(scan, handler, calls) + ((stranded ?? moves)?.advice ?? ""),
     ...hit,
     causes: errorsOf(calls.filter(needsPerson), 1),
-    ...(count === 1 && first !== undefined ? { page: consolePath(["invocations", first.id]) } : {}),
+    ...(count === 1 && first !== undefined ? { page: consoleHref(["invocations", first.id]) } : {}),
     actions: [
       ...(first === undefined
         ? []
-        : [suggestDescribe(count === 1 ? "Inspect the call" : "Inspect one of the calls", first.id)]),
+        : [inspectCallLink(count === 1 ? "Inspect the call" : "Inspect one of the calls", first.id)]),
       ...(stranded === undefined ? [] : [stranded.review]),
       ...(moves?.actions ?? []),
       ...(mayCrash ? crashActions(first) : retryActions(scan, handler, stranded?.others ?? calls, unread)),
@@ -346,7 +352,7 @@ async function fewFailingFinding(
 }
 
 /** Returns the errors that are shared by at least `callsMin` calls. */
-function errorsOf(calls: readonly StoppedCall[], callsMin: number): AlertCause[] {
+function errorsOf(calls: readonly FailingCall[], callsMin: number): IncidentCause[] {
   return [...Map.groupBy(calls, ({ group }) => group)]
     .filter(([, same]) => same.length >= callsMin)
     .map(([id, same]) => ({
@@ -359,7 +365,7 @@ function errorsOf(calls: readonly StoppedCall[], callsMin: number): AlertCause[]
 type Stranded = {
   readonly advice: string;
   readonly review: IncidentAction;
-  readonly others: readonly StoppedCall[];
+  readonly others: readonly FailingCall[];
 };
 
 /**
@@ -369,9 +375,9 @@ type Stranded = {
 function strandedOf(
   { engine, now }: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
 ): Stranded | undefined {
-  const past = pastRollbackOf(engine, handler);
+  const past = lastHealthyRollback(engine, handler);
   if (past?.movedAt === undefined) return undefined;
   const others = calls.filter(({ deployment }) => !past.deployments.has(deployment));
   if (others.length === calls.length) return undefined;
@@ -392,13 +398,13 @@ function strandedOf(
 }
 
 /** Suggests pausing a call that may crash its process, because a retry could crash it again. */
-function crashActions({ id, pause }: StoppedCall): IncidentAction[] {
+function crashActions({ id, pause }: FailingCall): IncidentAction[] {
   if (pause !== undefined) return [];
-  return [suggestPage("Pause the call", consolePath(["invocations", id]), "invocations", "pause", id)];
+  return [suggestPage("Pause the call", consoleHref(["invocations", id]), "invocations", "pause", id)];
 }
 
 /** Returns true if the engine paused the call. Such a call stays paused until an operator intervenes. */
-function isAbandoned({ pause }: StoppedCall): boolean {
+function isAbandoned({ pause }: FailingCall): boolean {
   return pause !== undefined && pause.code !== "paused";
 }
 
@@ -406,7 +412,7 @@ function isAbandoned({ pause }: StoppedCall): boolean {
 async function failingUndoFinding(
   scan: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
   unread: number,
   ofHandler: IncidentSeverity,
 ): Promise<Finding> {
@@ -467,9 +473,9 @@ async function pausedRuns(
     ...hit,
     actions: [
       selection === undefined
-        ? suggestList("List the paused calls", list)
+        ? callListLink("List the paused calls", list)
         : {
-            ...suggestBulk("resume", "Resume", selection),
+            ...suggestBulkAction("resume", "Resume", selection),
             caution: "An operator paused these calls. Check the audit log for the reason first.",
           },
     ],
@@ -480,20 +486,24 @@ async function pausedRuns(
  * Selects the calls by ID if there are only a few, and otherwise by their most common error. Selecting by handler alone
  * would include calls that belong to other incidents.
  */
-function selectionOf(handler: HandlerName, calls: readonly StoppedCall[], unread: number): CallSelection {
+function selectionOf(
+  handler: HandlerName,
+  calls: readonly FailingCall[],
+  unread: number,
+): IncidentActionTarget {
   if (calls.length + unread <= IDS_MAX) return { ids: calls.map(({ id }) => id) };
-  return { ...handler, failureGroup: mostCommon(calls, ({ group }) => group)[0]?.group ?? "" };
+  return { ...handler, failureGroup: largestGroup(calls, ({ group }) => group)[0]?.group ?? "" };
 }
 
 function retryActions(
   { engine }: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
   unread: number,
 ): IncidentAction[] {
   // A retry is suggested only if the call cannot fail permanently by running out of attempts, and cannot crash its process.
-  const isSafe = ({ end, mayCrash }: StoppedCall): boolean => end?.how === "pause" && !mayCrash;
-  const safe = isPaused(engine.tables, handler) ? [] : calls.filter(isSafe);
+  const isSafe = ({ end, mayCrash }: FailingCall): boolean => end?.how === "pause" && !mayCrash;
+  const safe = isHandlerPaused(engine.tables, handler) ? [] : calls.filter(isSafe);
   // Selecting by error would also retry the unsafe calls that have the same error.
   const mixed = new Set(calls.filter((one) => one.isBackingOff && !isSafe(one)).map(({ group }) => group));
   const retried = safe.length + unread <= IDS_MAX ? safe : safe.filter(({ group }) => !mixed.has(group));
@@ -501,10 +511,12 @@ function retryActions(
   return [
     ...(retried.length === 0
       ? []
-      : [suggestBulk("retry", "Retry now", selectionOf(handler, retried, unread))]),
+      : [suggestBulkAction("retry", "Retry now", selectionOf(handler, retried, unread))]),
     ...(resumed.length === 0
       ? []
-      : [suggestBulk("resume", "Resume after fixing the cause", selectionOf(handler, resumed, unread))]),
+      : [
+          suggestBulkAction("resume", "Resume after fixing the cause", selectionOf(handler, resumed, unread)),
+        ]),
   ];
 }
 
@@ -513,21 +525,21 @@ function retryActions(
 function describeForecast(
   { engine, now }: InvocationScan,
   handler: HandlerName,
-  calls: readonly StoppedCall[],
+  calls: readonly FailingCall[],
 ): string {
-  const retries = isPaused(engine.tables, handler) ? pauseForecast(calls) : retryForecast(calls, now);
+  const retries = isHandlerPaused(engine.tables, handler) ? pauseForecast(calls) : retryForecast(calls, now);
   const isDropping = calls.some(({ dropped }) => dropped > 0);
   return isDropping ? `${retries}. New calls are dropped until the active singleton call completes` : retries;
 }
 
-function pauseForecast(calls: readonly StoppedCall[]): string {
+function pauseForecast(calls: readonly FailingCall[]): string {
   const paused = calls.filter(({ pause }) => pause !== undefined).length;
   if (paused === 0) return "The handler is paused. Retries continue when the pause ends";
   const separately = `${countNoun(paused, "call is", "calls are")} also paused individually, and must be resumed separately`;
   return `The handler is paused. ${separately}${paused < calls.length ? ". The others are retried when the pause ends" : ""}`;
 }
 
-function retryForecast(calls: readonly StoppedCall[], now: number): string {
+function retryForecast(calls: readonly FailingCall[], now: number): string {
   const paused = calls.filter(({ pause }) => pause !== undefined).length;
   if (paused === calls.length) return "A paused call is not retried until you resume it";
   const already = paused === 0 ? "" : `. ${countNoun(paused, "call is", "calls are")} already paused`;
@@ -545,7 +557,7 @@ function retryForecast(calls: readonly StoppedCall[], now: number): string {
   return `Retries run out ${when}. ${calls.length === 1 ? "The" : "Each"} call ${then}${already}`;
 }
 
-function nextRetryOf(calls: readonly StoppedCall[], now: number): string {
+function nextRetryOf(calls: readonly FailingCall[], now: number): string {
   const next = Math.min(...calls.map(({ nextRetryAt }) => (nextRetryAt > now ? nextRetryAt : Infinity)));
   return next === Infinity ? "" : `. The next attempt is at ${formatIncidentTime(next)}`;
 }

@@ -4,7 +4,7 @@ import {
   BASELINE_CALLS_MIN,
   compareFailureRates,
   logLikelihood,
-  TERMINAL_TOLERANCE,
+  TERMINAL_ERROR_MARGIN,
 } from "../../admin/index.ts";
 
 /**
@@ -14,15 +14,15 @@ import {
 export const SURGE_FAILURES_MIN = 5;
 const ENDED_MIN = 20;
 /** Every incident check repeats the comparison for every handler, so the test is stricter than for a release. */
-const SURGE_TOLERANCE = { ...TERMINAL_TOLERANCE, failuresMin: SURGE_FAILURES_MIN, statisticMin: 20 };
+const SURGE_TOLERANCE = { ...TERMINAL_ERROR_MARGIN, failuresMin: SURGE_FAILURES_MIN, statisticMin: 20 };
 
-export type IntervalCounts = { readonly at: number; readonly ended: number; readonly failed: number };
-export type FailureSurge = IntervalCounts & {
+export type IntervalFailureCounts = { readonly at: number; readonly ended: number; readonly failed: number };
+export type FailureSurge = IntervalFailureCounts & {
   readonly share: number;
   readonly usualShare: number | undefined;
 };
 
-export function sumIntervals(intervals: readonly IntervalCounts[]): IntervalCounts {
+export function sumIntervals(intervals: readonly IntervalFailureCounts[]): IntervalFailureCounts {
   const sum = (field: "ended" | "failed"): number => intervals.reduce((total, one) => total + one[field], 0);
   return { at: intervals[0]?.at ?? 0, ended: sum("ended"), failed: sum("failed") };
 }
@@ -38,9 +38,9 @@ export function formatSurgeRate({ share, usualShare }: FailureSurge): string {
  * incident, if any. Intervals after that time are excluded from the baseline. If `expectsSuccess` is true, a
  * handler without a baseline is assumed to have had no failures.
  */
-export function detectSurge(
-  recent: readonly IntervalCounts[],
-  older: readonly IntervalCounts[],
+export function detectFailureSurge(
+  recent: readonly IntervalFailureCounts[],
+  older: readonly IntervalFailureCounts[],
   expectsSuccess: boolean,
   known = Infinity,
 ): FailureSurge | undefined {
@@ -50,7 +50,7 @@ export function detectSurge(
   };
   for (let from = recent.length - 1; from >= 0; from--) {
     const { at, ended, failed } = sumIntervals(recent.slice(from));
-    const pastOf = (since: number): IntervalCounts =>
+    const pastOf = (since: number): IntervalFailureCounts =>
       sumIntervals([...older, ...recent.filter((one) => one.at < since)]);
     const earlier = pastOf(Math.min(at, known));
     const baseline = earlier.ended < BASELINE_CALLS_MIN ? undefined : earlier;
@@ -71,7 +71,7 @@ export function detectSurge(
 }
 
 /** True if these calls are enough to show that the failure rate is normal. */
-function isConclusive({ ended, failed }: Omit<IntervalCounts, "at">): boolean {
+function isConclusive({ ended, failed }: Omit<IntervalFailureCounts, "at">): boolean {
   return ended >= (failed === 0 ? ENDED_MIN / 2 : ENDED_MIN);
 }
 
@@ -81,11 +81,11 @@ function isConclusive({ ended, failed }: Omit<IntervalCounts, "at">): boolean {
  * toward the normal rate. Returns undefined if there is no history.
  */
 function onsetOf(
-  recent: readonly IntervalCounts[],
+  recent: readonly IntervalFailureCounts[],
   latest: number,
-  pastOf: (since: number) => IntervalCounts,
+  pastOf: (since: number) => IntervalFailureCounts,
 ): number | undefined {
-  const rateOf = ({ ended, failed }: IntervalCounts): number => failed / ended;
+  const rateOf = ({ ended, failed }: IntervalFailureCounts): number => failed / ended;
   const candidates: Array<{ readonly at: number; readonly fit: number }> = [];
   for (let from = latest, end = latest; from >= 0; from--) {
     const after = sumIntervals(recent.slice(from));

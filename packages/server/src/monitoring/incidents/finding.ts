@@ -9,7 +9,7 @@ import {
   truncateText,
 } from "@holdfast/protocol";
 
-import { FINE_STEP_MS } from "../../admin/index.ts";
+import { FINE_TIER_STEP_MS } from "../../admin/index.ts";
 
 /**
  * The maximum length of user-supplied text in an incident's sentences. The length is limited because incidents are stored
@@ -28,7 +28,7 @@ export type MissedRuns = {
 };
 
 /** The state that a detector needs in later checks, including after a restart. It is stored with the incident, but not shown. */
-export type DetectorState = {
+export type IncidentDetectorState = {
   /** The normal duration before a slowdown, in ms. */
   readonly baselineMs?: number;
   /** The longest wait in a backlog, in ms. It replaces `calls` as the measure of how bad the backlog is. */
@@ -43,7 +43,7 @@ export type DetectorState = {
 };
 
 /** A cause of an incident. If a new cause appears after the incident was announced, another alert is sent. */
-export type AlertCause = {
+export type IncidentCause = {
   readonly id: string;
   /** The line to include in the alert. */
   readonly text: string;
@@ -69,8 +69,8 @@ export type Finding = Omit<
    * that continues under another identity.
    */
   readonly callIds?: readonly string[];
-  readonly causes?: readonly AlertCause[];
-  readonly state?: DetectorState;
+  readonly causes?: readonly IncidentCause[];
+  readonly state?: IncidentDetectorState;
 };
 
 /** An incident that is not closed yet, with its most recent finding. */
@@ -91,7 +91,7 @@ export function worstSeverity(...severities: readonly IncidentSeverity[]): Incid
   return INCIDENT_SEVERITIES.find((severity) => severities.includes(severity)) ?? "note";
 }
 
-export function worstFirst(
+export function compareBySeverity(
   a: Pick<Incident, "severity" | "calls">,
   b: Pick<Incident, "severity" | "calls">,
 ): number {
@@ -108,7 +108,7 @@ export function mergeFindings(findings: readonly Finding[]): Finding[] {
   // Sort findings about in-flight calls first, because they describe the current problem, regardless of how many calls
   // failed earlier.
   const order = (a: Finding, b: Finding): number =>
-    severityRank(a.severity) - severityRank(b.severity) || isFinal(a) - isFinal(b) || worstFirst(a, b);
+    severityRank(a.severity) - severityRank(b.severity) || isFinal(a) - isFinal(b) || compareBySeverity(a, b);
   return Array.from(groups, (parts) => parts.toSorted(order).reduce(merge));
 }
 
@@ -156,17 +156,17 @@ export function shortenText(text: string): string {
 }
 
 /** Builds the URL fragment of a console page, that is, the part after "#". */
-export function consolePath(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
+export function consoleHref(path: readonly string[], query: Readonly<Record<string, string>> = {}): string {
   const text = new URLSearchParams(query).toString();
   return `/${path.map((part) => encodeURIComponent(part.toWellFormed())).join("/")}${text === "" ? "" : `?${text}`}`;
 }
 
-export function cliCommand(...args: readonly string[]): string {
+export function cliCommandText(...args: readonly string[]): string {
   return ["holdfast", ...args].map(shellQuote).join(" ");
 }
 
 /** Returns the largest group of items with the same name. */
-export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
+export function largestGroup<Item>(items: readonly Item[], name: (item: Item) => string): readonly Item[] {
   return [...Map.groupBy(items, name).values()].toSorted((a, b) => b.length - a.length)[0] ?? [];
 }
 
@@ -175,22 +175,22 @@ export function mostCommon<Item>(items: readonly Item[], name: (item: Item) => s
  * history is the start of a five-minute interval.
  */
 export function exactFailureStart({ kind, since, firstFailureAt }: Finding): number | undefined {
-  return firstFailureAt ?? (kind === "failing" && since % FINE_STEP_MS !== 0 ? since : undefined);
+  return firstFailureAt ?? (kind === "failing" && since % FINE_TIER_STEP_MS !== 0 ? since : undefined);
 }
 
 // Describes the impact of an incident that has ended.
 
 /** The stored sentence is kept if it reports completed work. A sentence about in-flight calls is no longer true. */
-export function pastImpact(finding: Finding): Pick<Finding, "impact"> {
+export function resolvedIncidentImpact(finding: Finding): Pick<Finding, "impact"> {
   const { kind, impact, calls } = finding;
   if (impact === undefined) return {};
-  if (reportsCompletedWork(finding)) return { impact };
+  if (isPastTenseIncident(finding)) return { impact };
   const unit = kind === "schedule" ? "occurrence" : "call";
   return { impact: `${countNoun(calls, `${unit} was`, `${unit}s were`)} affected at the peak` };
 }
 
 /** The impact of such a finding must be worded so that it is still true after the incident has ended. */
-export function reportsCompletedWork({ kind, state, requiresAcknowledgement }: Finding): boolean {
+export function isPastTenseIncident({ kind, state, requiresAcknowledgement }: Finding): boolean {
   return (
     kind === "rejected" || kind === "slowdown" || state?.isFinal === true || requiresAcknowledgement === true
   );

@@ -11,11 +11,11 @@ import {
 
 import type { MetricsHistory } from "../../admin/index.ts";
 
-export const RECENT_MS = 6 * HOUR;
+export const RECENT_BASELINE_MS = 6 * HOUR;
 
 type CachedSeries = { readonly until: number; readonly series: readonly MetricSeries[] };
 
-export class HistoryBaselines {
+export class MetricBaselines {
   readonly #history: Pick<MetricsHistory, "read">;
   readonly #cache = new Map<number, CachedSeries>();
 
@@ -28,9 +28,9 @@ export class HistoryBaselines {
     return this.#read(now, 7 * DAY, ["failed", "duration", "step", "disk-free"], 30 * MINUTE);
   }
 
-  /** Returns the last `RECENT_MS`, at five-minute resolution. */
+  /** Returns the last `RECENT_BASELINE_MS`, at five-minute resolution. */
   recent(now: number): Promise<readonly MetricSeries[]> {
-    return this.#read(now, RECENT_MS, ["failed", "duration", "step"], MINUTE / 2);
+    return this.#read(now, RECENT_BASELINE_MS, ["failed", "duration", "step"], MINUTE / 2);
   }
 
   async #read(now: number, lastMs: number, kinds: readonly MetricSeriesKind[], retentionMs: number) {

@@ -4,8 +4,8 @@ import type { DocumentChange } from "@holdfast/engine";
 import {
   HoldfastError,
   countNoun,
-  needsAttention,
-  type AcknowledgeRequest,
+  incidentNeedsAttention,
+  type AcknowledgeIncidentRequest,
   type Incident,
   type IncidentCounts,
   type IncidentReport,
@@ -15,16 +15,21 @@ import {
 } from "@holdfast/protocol";
 
 import type { TimelineEvent } from "../../admin/index.ts";
-import { type Clock, type MetricSample, sample, toIso, serialQueue } from "../../base/index.ts";
+import { type Clock, type MetricSample, toSample, toIso, serialQueue } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import type { Alert } from "../alerts/alert.ts";
 import type { Alerts } from "../alerts/alerts.ts";
-import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
-import { consolePath } from "./finding.ts";
+import {
+  IncidentDetectors,
+  type DetectorDeps,
+  type IncidentDetector,
+  type TakeFindings,
+} from "./detectors.ts";
+import { consoleHref } from "./finding.ts";
 import { MERGED_INCIDENT_PREFIX } from "./ledger-entry.ts";
-import { IncidentLedger, type IncidentUpdate, type IncidentNotice } from "./ledger.ts";
-import { MergedFindings } from "./partition-detectors.ts";
-import { alertEvent } from "./timeline.ts";
+import { IncidentLedger, type IncidentLedgerDelta, type IncidentNotice } from "./ledger.ts";
+import { MergedDetectors } from "./partition-detectors.ts";
+import { alertTimelineEvent } from "./timeline.ts";
 
 /**
  * The interval between checks is `INTERVAL_FACTOR` times the duration of the last check, clamped to the range from `INTERVAL_MS_MIN`
@@ -36,7 +41,7 @@ const INTERVAL_MS_MAX = 60_000;
 const ON_REQUEST_SHARE = 1 / 10;
 const SERIES_MAX = 100;
 
-export type IncidentSources = DetectorSources & {
+export type IncidentWatchDeps = DetectorDeps & {
   /** Schedules the periodic checks. */
   readonly clock: Pick<Clock, "after">;
   readonly consoleUrl: string;
@@ -47,9 +52,9 @@ export type IncidentSources = DetectorSources & {
 /** With several partitions, it runs only in partition 0, and each partition runs `PartitionDetectors`. */
 export class IncidentWatch {
   readonly #engine: Engine;
-  readonly #sources: IncidentSources;
+  readonly #sources: IncidentWatchDeps;
   readonly #ledger: IncidentLedger;
-  readonly #findings: FindingSource;
+  readonly #findings: IncidentDetector;
   /** Checks and acknowledgements run one at a time, so a check never works with the state from before an acknowledgement. */
   readonly #enqueue = serialQueue();
   #checking: Promise<void> | undefined;
@@ -59,7 +64,7 @@ export class IncidentWatch {
   #stop: () => void;
   #isClosed = false;
 
-  constructor(engine: Engine, sources: IncidentSources) {
+  constructor(engine: Engine, sources: IncidentWatchDeps) {
     this.#engine = engine;
     this.#sources = sources;
     const isMerged = engine.partitions !== undefined;
@@ -68,9 +73,9 @@ export class IncidentWatch {
       engine.now(),
       isMerged ? MERGED_INCIDENT_PREFIX : undefined,
     );
-    this.#findings = isMerged ? new MergedFindings(engine) : new Detectors(engine, sources);
+    this.#findings = isMerged ? new MergedDetectors(engine) : new IncidentDetectors(engine, sources);
     sources.alerts.onDelivered((alert, receiver) =>
-      this.#record(alert.incident, alertEvent(alert, receiver, engine.now())),
+      this.#record(alert.incident, alertTimelineEvent(alert, receiver, engine.now())),
     );
     this.#stop = sources.clock.after(INTERVAL_MS_MIN, () => this.#checkInBackground());
   }
@@ -93,15 +98,15 @@ export class IncidentWatch {
   /** Returns the incident counts as of the last check. */
   counts(): IncidentCounts {
     const open = this.#ledger.open().filter(({ severity }) => severity !== "note");
-    const urgent = open.filter((one) => needsAttention(one) && one.severity === "page").length;
-    const canWait = open.filter(needsAttention).length - urgent;
+    const urgent = open.filter((one) => incidentNeedsAttention(one) && one.severity === "page").length;
+    const canWait = open.filter(incidentNeedsAttention).length - urgent;
     return { urgent, canWait, acknowledged: open.length - urgent - canWait };
   }
 
   /** Sets an incident's acknowledgement, or removes it if `request` is undefined. Resolves once the change is durable. */
   setAcknowledgement(
     id: string,
-    request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+    request: (AcknowledgeIncidentRequest & { readonly by?: string }) | undefined,
     documents: (incident: Incident) => readonly DocumentChange[],
     removedBy?: string,
   ): Promise<Incident> {
@@ -127,9 +132,9 @@ export class IncidentWatch {
     const each = counting.slice(0, SERIES_MAX).map((incident) => {
       const { kind, severity, service = "", handler = "", key = "" } = incident;
       const page = incidentUrl(this.#sources.consoleUrl, incident);
-      return sample("holdfast_incident", incident.calls, kind, severity, service, handler, key, page);
+      return toSample("holdfast_incident", incident.calls, kind, severity, service, handler, key, page);
     });
-    return [...each, sample("holdfast_incidents", counting.length)];
+    return [...each, toSample("holdfast_incidents", counting.length)];
   }
 
   close(): void {
@@ -195,7 +200,7 @@ export class IncidentWatch {
     if (update.changes.length > 0) this.#store(update);
   }
 
-  #store({ news, changes }: IncidentUpdate): void {
+  #store({ news, changes }: IncidentLedgerDelta): void {
     const { alerts, consoleUrl } = this.#sources;
     alerts.update({
       events: news.map((one) => toAlert(one, consoleUrl)),
@@ -210,7 +215,7 @@ export class IncidentWatch {
  * not look healthy while a service is paused or has just started failing.
  */
 function headlineOf(open: readonly Incident[]): string {
-  const unhandled = open.filter(needsAttention);
+  const unhandled = open.filter(incidentNeedsAttention);
   const worst = unhandled[0] ?? open[0];
   if (worst === undefined) return "No incidents";
   if (worst.acknowledged !== undefined) return `${worst.title} (acknowledged)`;
@@ -221,7 +226,7 @@ function headlineOf(open: readonly Incident[]): string {
 const NEW_CAUSES_SHOWN = 2;
 
 function incidentUrl(consoleUrl: string, { id }: Incident): string {
-  return `${consoleUrl.replace(/\/+$/, "")}/#${consolePath(["incidents", id])}`;
+  return `${consoleUrl.replace(/\/+$/, "")}/#${consoleHref(["incidents", id])}`;
 }
 
 function toAlert({ event, sequence, incident, newCauses = [] }: IncidentNotice, consoleUrl: string): Alert {

@@ -4,8 +4,8 @@ import { test } from "node:test";
 import { handler, object, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { sample } from "../../base/metrics/metric-families.ts";
-import { findStoppedCalls } from "./failing-calls.ts";
+import { toSample } from "../../base/metrics/metric-families.ts";
+import { findFailingOrPausedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
 
@@ -85,7 +85,7 @@ test("a release that fails every call pages once, across a restart and a receive
   await harness.release("second", broken);
   const past = (await harness.after(0)).healed.find(({ id }) => id === incident.id);
   assert.deepEqual([past.impact, past.since], ["8 calls were affected at the peak", incident.since]);
-  assert.deepEqual(harness.watch.measure(), [sample("holdfast_incidents", 0)]);
+  assert.deepEqual(harness.watch.measure(), [toSample("holdfast_incidents", 0)]);
   assert.ok(past.healedAt > past.since);
 });
 
@@ -293,7 +293,7 @@ test("the failing calls of other partitions count toward an outage", async (t) =
   assert.deepEqual(await harness.kindsAfter(2), ["poisoned note"]);
   const check = async (elsewhere) => {
     const sharing = { elsewhere, failing: new Map(), failedAt: new Map() };
-    const open = await findStoppedCalls(
+    const open = await findFailingOrPausedCalls(
       new InvocationScan(harness.past.engine, new Map(), sharing),
       new Set(),
     );

@@ -4,21 +4,21 @@
  * invocations appear a few seconds late.
  */
 
-import { toObjectKey, type Invocation } from "@holdfast/engine";
+import { toObjectRowKey, type Invocation } from "@holdfast/engine";
 import {
   OPEN_STATUSES,
   TagCounter,
   countNoun,
-  pluralize,
+  pluralNoun,
   formatTagFilter,
   type IncidentTagValues,
   type Tags,
 } from "@holdfast/protocol";
-import type { InvocationCount, SearchQuery } from "@holdfast/storage";
+import type { InvocationCount, SlowCallQuery } from "@holdfast/storage";
 
 import { wasMoveRejected } from "../../admin/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { formatHandler, consolePath, type Finding, type HandlerName, type KnownIncident } from "./finding.ts";
+import { formatHandler, consoleHref, type Finding, type HandlerName, type KnownIncident } from "./finding.ts";
 
 /** Each search reads its share of `ROWS_SHARED` rows, clamped between `ROWS_MIN` and `ROWS_MAX`. */
 const ROWS_SHARED = 2_000;
@@ -33,7 +33,7 @@ const SERVICES_SHOWN = 3;
 /** Matches the names of tags that identify people or organizations. These tags are listed first. */
 const OF_PEOPLE = /customer|tenant|user|account|client|team|org/i;
 
-export type ScannedRow = Readonly<Invocation>;
+export type IncidentCall = Readonly<Invocation>;
 
 /** The fields that are kept from a row. A whole row can be several megabytes. */
 export type ScannedCall = {
@@ -48,7 +48,7 @@ export type ScannedCall = {
   readonly wasMoveRejected: boolean;
 };
 
-export type Impact = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
+export type FindingImpact = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
   /** A phrase such as "90 calls from 20 customers". */
   readonly who: string;
   /** A phrase such as "; 90 calls to orders are blocked by them", or "". */
@@ -58,7 +58,7 @@ export type Impact = Pick<Finding, "calls" | "callIds" | "tags" | "page"> & {
 };
 
 /** The calls in one partition of a handler that is failing in any partition. */
-export type FailingSample = {
+export type FailingCallSample = {
   /** The calls that began to fail most recently. `since` is the time at which they did. */
   readonly failing: ReadonlyArray<Pick<ScannedCall, "tags"> & { readonly since: number }>;
   /** The newest calls that are failing or have succeeded. */
@@ -66,11 +66,11 @@ export type FailingSample = {
 };
 
 /** The observations that the detectors of several partitions exchange. */
-export type SharedObservations = {
+export type SharedScanData = {
   /** This partition's samples, by handler name. */
-  readonly failing: Map<string, FailingSample>;
+  readonly failing: Map<string, FailingCallSample>;
   /** The samples of the other partitions in the previous check. */
-  readonly elsewhere: ReadonlyArray<ReadonlyMap<string, FailingSample>>;
+  readonly elsewhere: ReadonlyArray<ReadonlyMap<string, FailingCallSample>>;
   /** For each finding about permanent failures, by identity, the command at which most calls failed. */
   readonly failedAt: Map<string, string>;
   /** The IDs of the affected invocations that block a caller in another partition. */
@@ -86,10 +86,10 @@ export class InvocationScan {
   /** The IDs of the invocations that already belong to a finding. Later detectors do not report them again. */
   readonly explained: Set<string> = new Set();
   /** Undefined if there is only one partition. */
-  readonly sharing: SharedObservations | undefined;
+  readonly sharing: SharedScanData | undefined;
   #callersLeft = CALLERS_MAX;
 
-  constructor(engine: Engine, known: ReadonlyMap<string, KnownIncident>, sharing?: SharedObservations) {
+  constructor(engine: Engine, known: ReadonlyMap<string, KnownIncident>, sharing?: SharedScanData) {
     this.sharing = sharing;
     this.engine = engine;
     this.known = known;
@@ -119,15 +119,15 @@ export class InvocationScan {
    * conditions.
    */
   async *rows(
-    conditions: Omit<SearchQuery, "order" | "limit">,
+    conditions: Omit<SlowCallQuery, "order" | "limit">,
     limit: number = ROWS_MAX,
     order: "oldest" | "newest" = "oldest",
-  ): AsyncGenerator<ScannedRow, void, void> {
+  ): AsyncGenerator<IncidentCall, void, void> {
     const hits = await this.engine.store.searchInvocations({ ...conditions, order, limit });
     yield* this.rowsOf(hits.map(({ id }) => id));
   }
 
-  async *rowsOf(ids: readonly string[]): AsyncGenerator<ScannedRow, void, void> {
+  async *rowsOf(ids: readonly string[]): AsyncGenerator<IncidentCall, void, void> {
     for (const id of ids.slice(0, ROWS_MAX)) {
       await this.engine.pause();
       const row = this.engine.tables.invocations.get(id);
@@ -135,10 +135,10 @@ export class InvocationScan {
     }
   }
 
-  summarize(row: ScannedRow): ScannedCall {
+  summarize(row: IncidentCall): ScannedCall {
     const { id, target, extras, waiters } = row;
     const { tables } = this.engine;
-    const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
+    const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));
     const queued = object?.holder === id ? object.inboxLength : 0;
     return {
       id,
@@ -159,7 +159,7 @@ export class InvocationScan {
     own: readonly ScannedCall[],
     list: Readonly<Record<string, string>>,
     unread = 0,
-  ): Promise<Impact> {
+  ): Promise<FindingImpact> {
     for (const { id } of own) this.explained.add(id);
     const { callers, isWhole } = await this.#callersOf(own);
     const isRemote = (id: string): boolean => this.engine.tables.partitions.remoteOwnerOf(id) !== undefined;
@@ -184,7 +184,7 @@ export class InvocationScan {
       calls: own.length + unread + behind + dropped,
       callIds: [...own, ...callers].map(({ id }) => id),
       tags,
-      page: consolePath(["invocations"], list),
+      page: consoleHref(["invocations"], list),
       who: countNoun(own.length + unread, "call") + tenantPhrase(tags, unread > 0),
       behind: (behind === 0 ? "" : blocked) + (dropped === 0 ? "" : lost),
       queued: behind - callers.length + dropped,
@@ -212,12 +212,12 @@ export class InvocationScan {
   }
 }
 
-export function matchesHandler(handler: HandlerName): (group: HandlerName) => boolean {
+export function sameHandlerFilter(handler: HandlerName): (group: HandlerName) => boolean {
   return (group) => formatHandler(group) === formatHandler(handler);
 }
 
 /** Returns a label such as "customer ada". Prefers a tag that identifies people. */
-export function tenantTag(tags: Tags | undefined): string | undefined {
+export function tenantLabel(tags: Tags | undefined): string | undefined {
   const entries = Object.entries(tags ?? {});
   return (entries.find(([name]) => OF_PEOPLE.test(name)) ?? entries[0])?.join(" ");
 }
@@ -226,7 +226,7 @@ export function tenantTag(tags: Tags | undefined): string | undefined {
 export function tenantPhrase([tag]: readonly IncidentTagValues[], isPart: boolean): string {
   if (tag === undefined) return "";
   if (tag.distinct === 1 && !isPart) return ` from ${tag.name} ${tag.values[0]?.value}`;
-  return ` from ${isPart ? "at least " : ""}${countNoun(tag.distinct, tag.name, pluralize(tag.name))}`;
+  return ` from ${isPart ? "at least " : ""}${countNoun(tag.distinct, tag.name, pluralNoun(tag.name))}`;
 }
 
 export function affectedTags(
@@ -241,7 +241,7 @@ export function affectedTags(
     .slice(0, TAGS_SHOWN)
     .map(({ name, distinct, values }) => {
       const page = (value: string): string =>
-        consolePath(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
+        consoleHref(["invocations"], { ...list, tags: formatTagFilter({ [name]: value }) });
       return {
         name,
         distinct,

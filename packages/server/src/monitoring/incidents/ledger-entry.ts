@@ -8,15 +8,15 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { FINE_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
-import { shape, StoredDocument } from "../../base/index.ts";
-import type { DetectorState, Finding, MissedRuns } from "./finding.ts";
+import { FINE_TIER_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
+import { shape, DocumentCodec } from "../../base/index.ts";
+import type { IncidentDetectorState, Finding, MissedRuns } from "./finding.ts";
 
-export const INCIDENT_PREFIX = "incidents/";
+export const INCIDENT_KEY_PREFIX = "incidents/";
 /** The prefix of the incidents that partition 0 keeps for all partitions. Growth depends on both prefixes. */
 export const MERGED_INCIDENT_PREFIX = "merged-incidents/";
 
-export type Acknowledgement = {
+export type StoredIncidentAck = {
   readonly at: number;
   readonly by?: string;
   readonly note?: string;
@@ -27,7 +27,7 @@ export type Acknowledgement = {
 
 type StoredFinding = Omit<Finding, "callIds" | "causes" | "firstFailureAt">;
 
-export type IncidentEntry = {
+export type StoredIncident = {
   readonly id: string;
   readonly seenAt: number;
   since: number;
@@ -48,7 +48,7 @@ export type IncidentEntry = {
   healedAt?: number | undefined;
   /** True if the incident is closed. If the same finding recurs, it starts a new incident. */
   isOver?: true | undefined;
-  acknowledgement?: Acknowledgement | undefined;
+  acknowledgement?: StoredIncidentAck | undefined;
   /** True if the last event sent about the acknowledgement was "acknowledged" rather than "unacknowledged". */
   isAcknowledgementSent?: boolean;
   /** The IDs of the causes that earlier alerts have included. */
@@ -67,7 +67,7 @@ const { array, boolean, number, object, oneOf, opaque, optional, string } = shap
 const severity = oneOf(...INCIDENT_SEVERITIES);
 const [text, flag] = [optional(string), optional(oneOf(true))];
 
-const state = object<DetectorState>({
+const state = object<IncidentDetectorState>({
   baselineMs: optional(number),
   waitedMs: optional(number),
   missed: optional(
@@ -107,9 +107,9 @@ const finding = object<StoredFinding>({
   state: optional(state),
 });
 
-export const INCIDENT_DOCUMENT: StoredDocument<IncidentEntry> = new StoredDocument({
+export const INCIDENT_CODEC: DocumentCodec<StoredIncident> = new DocumentCodec({
   name: "incident",
-  shape: object<IncidentEntry>({
+  shape: object<StoredIncident>({
     id: string,
     seenAt: number,
     since: number,
@@ -125,7 +125,7 @@ export const INCIDENT_DOCUMENT: StoredDocument<IncidentEntry> = new StoredDocume
     healedAt: optional(number),
     isOver: flag,
     acknowledgement: optional(
-      object<Acknowledgement>({ at: number, by: text, note: text, severity, calls: number }),
+      object<StoredIncidentAck>({ at: number, by: text, note: text, severity, calls: number }),
     ),
     isAcknowledgementSent: optional(boolean),
     announcedCauses: optional(array(string)),
@@ -140,20 +140,20 @@ export const INCIDENT_DOCUMENT: StoredDocument<IncidentEntry> = new StoredDocume
   }),
 });
 
-export function incidentChange(entry: IncidentEntry, prefix: string): DocumentChange {
-  return { key: prefix + entry.id, text: INCIDENT_DOCUMENT.write(entry) };
+export function toIncidentDocumentChange(entry: StoredIncident, prefix: string): DocumentChange {
+  return { key: prefix + entry.id, text: INCIDENT_CODEC.write(entry) };
 }
 
-export function incidentRemoval({ id }: IncidentEntry, prefix: string): DocumentChange {
+export function incidentRemovalChange({ id }: StoredIncident, prefix: string): DocumentChange {
   return { key: prefix + id, text: undefined };
 }
 
 /** Returns the time of the first failure, if it is known and no other finding began in an earlier interval. */
-export function firstFailureOf({
+export function incidentFirstFailureAt({
   since,
   firstFailureAt,
-}: Pick<IncidentEntry, "since" | "firstFailureAt">): number | undefined {
-  return firstFailureAt !== undefined && firstFailureAt < since + FINE_STEP_MS
+}: Pick<StoredIncident, "since" | "firstFailureAt">): number | undefined {
+  return firstFailureAt !== undefined && firstFailureAt < since + FINE_TIER_STEP_MS
     ? Math.max(since, firstFailureAt)
     : undefined;
 }

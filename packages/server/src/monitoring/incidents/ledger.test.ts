@@ -6,7 +6,7 @@ import { INCIDENT_SEVERITIES, MINUTE } from "@holdfast/protocol";
 import { service } from "@holdfast/sdk";
 import { seededRandom } from "@holdfast/testkit";
 
-import { documentText } from "../../runtime/engine/documents.ts";
+import { readDocument } from "../../runtime/engine/documents.ts";
 import { mergeFindings, severityRank, type Finding } from "./finding.ts";
 import { IncidentLedger } from "./ledger.ts";
 import { START, WatchHarness } from "./testing/watch-harness.ts";
@@ -121,9 +121,9 @@ test("incidents that release 0.1.0 stored are read, and an unreadable one is rep
   const { open, healed } = await harness.after(6);
   assert.match(open[0].cause, /inc_newer.*version 2/);
   assert.deepEqual(healed.map(({ id }) => `incidents/${id}`).toSorted(), Object.keys(stored));
-  assert.equal(documentText(harness.past.engine.tables, "incidents/inc_newer"), newer);
+  assert.equal(readDocument(harness.past.engine.tables, "incidents/inc_newer"), newer);
   for (const { id } of ledger.open())
-    assert.equal(JSON.parse(documentText(harness.past.engine.tables, `incidents/${id}`)).version, 1);
+    assert.equal(JSON.parse(readDocument(harness.past.engine.tables, `incidents/${id}`)).version, 1);
 });
 
 test("an acknowledgement given before a higher severity is announced is repeated after that announcement", () => {

@@ -13,12 +13,12 @@
  * Until then, the detector repeats the finding in every check.
  */
 
-import { endedByRequest, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
+import { wasTerminated, hashText, type DocumentChange, type Tables } from "@holdfast/engine";
 import {
   DAY,
   HoldfastError,
   MINUTE,
-  type AcknowledgeRequest,
+  type AcknowledgeIncidentRequest,
   type Incident,
   type IncidentKind,
 } from "@holdfast/protocol";
@@ -26,25 +26,25 @@ import {
 import type { TimelineEvent } from "../../admin/index.ts";
 import { toIso } from "../../base/index.ts";
 import { listDocuments } from "../../runtime/index.ts";
-import { markCausesAlerted, takeNewCauses } from "./cause-alerts.ts";
+import { markCausesAlerted, takeNewAlertCauses } from "./cause-alerts.ts";
 import {
   exactFailureStart,
   type Finding,
   type KnownIncident,
   mergeFindings,
-  pastImpact,
+  resolvedIncidentImpact,
   severityRank,
-  worstFirst,
+  compareBySeverity,
 } from "./finding.ts";
 import {
-  firstFailureOf,
-  INCIDENT_DOCUMENT,
-  INCIDENT_PREFIX,
-  incidentChange,
-  incidentRemoval,
-  type IncidentEntry,
+  incidentFirstFailureAt,
+  INCIDENT_CODEC,
+  INCIDENT_KEY_PREFIX,
+  toIncidentDocumentChange,
+  incidentRemovalChange,
+  type StoredIncident,
 } from "./ledger-entry.ts";
-import { acknowledgedEvent, timelineEvents, addTimelineEvent, severityEvent } from "./timeline.ts";
+import { ackTimelineEvent, storedIncidentEvents, addTimelineEvent, severityEvent } from "./timeline.ts";
 
 const COUNTS_AFTER_MS = MINUTE;
 const NOTE_COUNTS_AFTER_MS = 5 * MINUTE;
@@ -76,7 +76,7 @@ export type IncidentNotice = {
 };
 type Event = Pick<IncidentNotice, "event" | "newCauses">;
 /** The caller stores `changes` in the same record as the alerts for `news`. */
-export type IncidentUpdate = { readonly news: IncidentNotice[]; readonly changes: DocumentChange[] };
+export type IncidentLedgerDelta = { readonly news: IncidentNotice[]; readonly changes: DocumentChange[] };
 /**
  * A change that has been prepared but not applied. Call `apply` once `change` is durable, and do not call `update` in
  * between.
@@ -87,24 +87,24 @@ export class IncidentLedger {
   /** Errors of the documents that could not be read. Those documents are left unchanged. */
   readonly unreadable: HoldfastError[] = [];
   /** The incidents that are not closed, by identity. */
-  readonly #ongoing = new Map<string, IncidentEntry>();
+  readonly #ongoing = new Map<string, StoredIncident>();
   /** The findings of the last check, by identity. */
   #found = new Map<string, Finding>();
   /** The id of the worst incident that affects an invocation, as of the last check. */
   readonly #incidentOfCall = new Map<string, string>();
   /** Closed incidents, most recently resolved first. */
-  #over: IncidentEntry[] = [];
-  readonly #grown = new WeakSet<IncidentEntry>();
+  #over: StoredIncident[] = [];
+  readonly #grown = new WeakSet<StoredIncident>();
   readonly #tables: Tables;
   readonly #startedAt: number;
   readonly #prefix: string;
 
-  constructor(tables: Tables, now: number, prefix: string = INCIDENT_PREFIX) {
+  constructor(tables: Tables, now: number, prefix: string = INCIDENT_KEY_PREFIX) {
     this.#tables = tables;
     this.#prefix = prefix;
     this.#startedAt = now;
     for (const { key, text } of listDocuments(tables, prefix, 2 * (ONGOING_MAX.page + CLOSED_MAX))) {
-      const entry = INCIDENT_DOCUMENT.tryRead(key, text);
+      const entry = INCIDENT_CODEC.tryRead(key, text);
       if (entry instanceof HoldfastError) this.unreadable.push(entry);
       else if (entry.isOver === true) this.#over.push(entry);
       else this.#ongoing.set(entry.worst.identity, entry);
@@ -153,12 +153,12 @@ export class IncidentLedger {
     )?.worst;
   }
 
-  update(all: readonly Finding[], now: number): IncidentUpdate {
-    const update: IncidentUpdate = { news: [], changes: [] };
+  update(all: readonly Finding[], now: number): IncidentLedgerDelta {
+    const update: IncidentLedgerDelta = { news: [], changes: [] };
     const findings = mergeFindings(all);
     this.#found = new Map(findings.map((finding) => [finding.identity, finding]));
     this.#incidentOfCall.clear();
-    for (const finding of findings.toSorted(worstFirst)) this.#observe(finding, now);
+    for (const finding of findings.toSorted(compareBySeverity)) this.#observe(finding, now);
     for (const [identity, entry] of this.#ongoing) {
       const before = { ...entry };
       const isFound = this.#found.has(identity);
@@ -168,7 +168,7 @@ export class IncidentLedger {
         entry.counted ??= "note";
       if (!isFound && (entry.counted === undefined || this.#hasBecomeFailing(entry))) {
         this.#ongoing.delete(identity);
-        if (entry.storedAt !== undefined) update.changes.push(incidentRemoval(entry, this.#prefix));
+        if (entry.storedAt !== undefined) update.changes.push(incidentRemovalChange(entry, this.#prefix));
         continue;
       }
       const event = isFound ? this.#continue(entry, now) : this.#resolve(entry, now);
@@ -189,8 +189,8 @@ export class IncidentLedger {
    * Announces changed acknowledgements, and closes acknowledged incidents that have `requiresAcknowledgement`. This method
    * also runs before every check, because the process can crash after storing an acknowledgement and before calling it.
    */
-  followAcknowledgements(now: number): IncidentUpdate {
-    const update: IncidentUpdate = { news: [], changes: [] };
+  followAcknowledgements(now: number): IncidentLedgerDelta {
+    const update: IncidentLedgerDelta = { news: [], changes: [] };
     for (const entry of this.#ongoing.values()) {
       const { acknowledgement, isAcknowledgementSent = false, counted = "note", worst } = entry;
       const isAcknowledged = acknowledgement !== undefined;
@@ -213,7 +213,7 @@ export class IncidentLedger {
    */
   prepareAcknowledgement(
     id: string,
-    request: (AcknowledgeRequest & { readonly by?: string }) | undefined,
+    request: (AcknowledgeIncidentRequest & { readonly by?: string }) | undefined,
     now: number,
     removedBy?: string,
   ): PendingIncidentChange | undefined {
@@ -227,7 +227,7 @@ export class IncidentLedger {
     if (newer !== undefined) throw changed(`cannot be reopened while the newer incident ${newer.id} is open`);
     const { calls: seen = calls, ...input } = request ?? {};
     if (isClosedByIt && calls > seen) throw changed(`has grown from ${seen} to ${calls} calls`);
-    const next: IncidentEntry = {
+    const next: StoredIncident = {
       ...entry,
       acknowledgement: request && { ...input, at: now, severity, calls },
       storedAt: now,
@@ -237,14 +237,14 @@ export class IncidentLedger {
     const removal = { at: now, kind: "unacknowledged", text: "Acknowledgement removed", ...by } as const;
     addTimelineEvent(
       next,
-      next.acknowledgement === undefined ? removal : acknowledgedEvent(next.acknowledgement),
+      next.acknowledgement === undefined ? removal : ackTimelineEvent(next.acknowledgement),
     );
     const apply = (): void => {
       if (entry.isOver === true) this.#found.delete(entry.worst.identity);
       this.#over = this.#over.filter((one) => one !== entry);
       this.#ongoing.set(next.worst.identity, next);
     };
-    return { change: incidentChange(next, this.#prefix), apply };
+    return { change: toIncidentDocumentChange(next, this.#prefix), apply };
   }
 
   /** Returns the incident with this ID. Throws `incident-not-found`. */
@@ -255,12 +255,12 @@ export class IncidentLedger {
   /** Returns the events of an incident, in no particular order. Throws `incident-not-found`. */
   events(id: string): readonly TimelineEvent[] {
     const entry = this.#entry(id);
-    return timelineEvents(entry, this.#incidentOf(entry));
+    return storedIncidentEvents(entry, this.#incidentOf(entry));
   }
 
   /** Adds an event to the timeline of an incident, unless the incident is no longer retained. */
-  record(id: string, event: TimelineEvent, now: number): IncidentUpdate {
-    const update: IncidentUpdate = { news: [], changes: [] };
+  record(id: string, event: TimelineEvent, now: number): IncidentLedgerDelta {
+    const update: IncidentLedgerDelta = { news: [], changes: [] };
     const entry = this.#find(id);
     if (entry === undefined) return update;
     addTimelineEvent(entry, event);
@@ -270,7 +270,7 @@ export class IncidentLedger {
 
   open(): Incident[] {
     const open = [...this.#ongoing.values()].filter(({ healedAt }) => healedAt === undefined);
-    return open.map((entry) => this.#incidentOf(entry)).toSorted(worstFirst);
+    return open.map((entry) => this.#incidentOf(entry)).toSorted(compareBySeverity);
   }
 
   healed(): Incident[] {
@@ -284,7 +284,7 @@ export class IncidentLedger {
       .flatMap((entry) =>
         entry.counted === undefined ? [] : [{ ...this.#incidentOf(entry), severity: entry.counted }],
       )
-      .toSorted(worstFirst);
+      .toSorted(compareBySeverity);
   }
 
   /** Returns the incidents whose start has been reported in `news`, but whose end has not. */
@@ -294,11 +294,11 @@ export class IncidentLedger {
     return this.counting().filter(({ id, severity }) => severity !== "note" && !unsent.has(id));
   }
 
-  #find(id: string): IncidentEntry | undefined {
+  #find(id: string): StoredIncident | undefined {
     return [...this.#ongoing.values(), ...this.#over].find((one) => one.id === id);
   }
 
-  #entry(id: string): IncidentEntry {
+  #entry(id: string): StoredIncident {
     const entry = this.#find(id);
     if (entry === undefined) throw new HoldfastError("incident-not-found", { id });
     return entry;
@@ -331,7 +331,7 @@ export class IncidentLedger {
     }
   }
 
-  #continue(entry: IncidentEntry, now: number): Event | undefined {
+  #continue(entry: StoredIncident, now: number): Event | undefined {
     // A severity is announced only once it has lasted without interruption.
     if (entry.healedAt !== undefined) {
       entry.risenAt = now;
@@ -350,7 +350,7 @@ export class IncidentLedger {
     const { causes = [] } = finding;
     const isAnnounced = counted === severity && severity !== "note";
     const newCauses = [
-      ...new Set(isAnnounced ? takeNewCauses(entry, causes, now).map(({ text }) => text) : []),
+      ...new Set(isAnnounced ? takeNewAlertCauses(entry, causes, now).map(({ text }) => text) : []),
     ];
     const hasWorsened = newCauses.length > 0 || isWorseThanAcknowledged(entry, finding);
     if (hasWorsened && entry.acknowledgement !== undefined)
@@ -369,7 +369,7 @@ export class IncidentLedger {
     return { event: counted === "ticket" ? "worsened" : "began" };
   }
 
-  #resolve(entry: IncidentEntry, now: number): Event | undefined {
+  #resolve(entry: StoredIncident, now: number): Event | undefined {
     entry.healedAt ??= now;
     entry.pendingCause = undefined;
     entry.continuedIn = entry.callIds?.map((id) => this.#incidentOfCall.get(id)).find(Boolean);
@@ -385,7 +385,7 @@ export class IncidentLedger {
    * Returns true if the incident's calls were cancelled or killed. `callIds` also includes blocked callers, whose outcome is
    * ignored.
    */
-  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: IncidentEntry): boolean {
+  #wereCallsCancelled({ worst: { kind, service, handler }, callIds = [] }: StoredIncident): boolean {
     if (!CAUSE_OUTSIDE_CALLS.has(kind)) return false;
     let isCancelled = false;
     for (const id of callIds) {
@@ -396,35 +396,35 @@ export class IncidentLedger {
         row.target.handler !== (handler ?? row.target.handler)
       )
         continue;
-      if (!endedByRequest(row)) return false;
+      if (!wasTerminated(row)) return false;
       isCancelled = true;
     }
     return isCancelled;
   }
 
-  #close(entry: IncidentEntry): void {
+  #close(entry: StoredIncident): void {
     entry.isOver = true;
     this.#ongoing.delete(entry.worst.identity);
     this.#over.unshift(entry);
   }
 
-  #announce({ news }: IncidentUpdate, event: Event, entry: IncidentEntry): void {
+  #announce({ news }: IncidentLedgerDelta, event: Event, entry: StoredIncident): void {
     if ((entry.counted ?? "note") === "note" || entry.worst.isUnsent === true) return;
     entry.events = (entry.events ?? 0) + 1;
     news.push({ ...event, sequence: entry.events, incident: this.#incidentOf(entry) });
   }
 
-  #store({ changes }: IncidentUpdate, entry: IncidentEntry, now: number): void {
+  #store({ changes }: IncidentLedgerDelta, entry: StoredIncident, now: number): void {
     entry.storedAt = now;
     this.#grown.delete(entry);
-    changes.push(incidentChange(entry, this.#prefix));
+    changes.push(toIncidentDocumentChange(entry, this.#prefix));
   }
 
   /**
    * Returns true if a "poisoned" note has been superseded by a "failing" finding. The first failures of an outage look like
    * a few poisoned calls. Once all calls fail, the note is replaced instead of being reported as resolved.
    */
-  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: IncidentEntry): boolean {
+  #hasBecomeFailing({ worst: { kind, service, handler }, counted }: StoredIncident): boolean {
     if (kind !== "poisoned" || counted !== "note") return false;
     return [...this.#found.values()].some(
       (one) => one.kind === "failing" && one.service === service && one.handler === handler,
@@ -437,17 +437,17 @@ export class IncidentLedger {
    */
   #forgetOld(now: number): DocumentChange[] {
     const young = this.#over.filter(({ healedAt = now }) => now - healedAt < CLOSED_RETENTION_MS);
-    const order = ({ counted, worst, acknowledgement }: IncidentEntry): number =>
+    const order = ({ counted, worst, acknowledgement }: StoredIncident): number =>
       worst.requiresAcknowledgement === true && (worst.kind !== "failed" || acknowledgement !== undefined)
         ? -1
         : Number(counted === "note");
     const retained = new Set(young.toSorted((a, b) => order(a) - order(b)).slice(0, CLOSED_MAX));
     const old = this.#over.filter((entry) => !retained.has(entry));
     this.#over = this.#over.filter((entry) => retained.has(entry));
-    return old.map((entry) => incidentRemoval(entry, this.#prefix));
+    return old.map((entry) => incidentRemovalChange(entry, this.#prefix));
   }
 
-  #incidentOf(entry: IncidentEntry): Incident {
+  #incidentOf(entry: StoredIncident): Incident {
     const { id, since, severity, worst, healedAt, continuedIn, wasCancelled, acknowledgement } = entry;
     const finding: Finding = healedAt === undefined ? (this.#found.get(worst.identity) ?? worst) : worst;
     const {
@@ -460,7 +460,12 @@ export class IncidentLedger {
       firstFailureAt: _firstFailureAt,
       ...visible
     } = finding;
-    let incident: Incident = { id, ...visible, severity, since: toIso(firstFailureOf(entry) ?? since) };
+    let incident: Incident = {
+      id,
+      ...visible,
+      severity,
+      since: toIso(incidentFirstFailureAt(entry) ?? since),
+    };
     if (acknowledgement !== undefined) {
       const { severity: _severity, calls: _calls, at, ...who } = acknowledgement;
       incident = { ...incident, acknowledged: { at: toIso(at), ...who } };
@@ -469,7 +474,7 @@ export class IncidentLedger {
     const { outlook: _outlook, ...past } = incident;
     return {
       ...past,
-      ...pastImpact(worst),
+      ...resolvedIncidentImpact(worst),
       healedAt: toIso(healedAt),
       ...(continuedIn && { continuedIn }),
       ...(wasCancelled && { wasCancelled }),
@@ -482,14 +487,14 @@ function extentOf({ state, calls }: Finding): number {
   return state?.waitedMs ?? calls;
 }
 
-function announcedAfterMs({ severity, worst }: IncidentEntry): number {
+function announcedAfterMs({ severity, worst }: StoredIncident): number {
   if (worst.requiresAcknowledgement === true) return 0;
   if (severity !== "note") return COUNTS_AFTER_MS;
   return worst.kind === "pause" ? 0 : NOTE_COUNTS_AFTER_MS;
 }
 
 function isWorseThanAcknowledged(
-  { acknowledgement: then, severity }: IncidentEntry,
+  { acknowledgement: then, severity }: StoredIncident,
   { calls }: Finding,
 ): boolean {
   if (then === undefined) return false;
@@ -497,6 +502,6 @@ function isWorseThanAcknowledged(
   return calls >= Math.max(WORSE_FACTOR * then.calls, then.calls + WORSE_CALLS_MIN);
 }
 
-function lastResolvedFirst(a: IncidentEntry, b: IncidentEntry): number {
+function lastResolvedFirst(a: StoredIncident, b: StoredIncident): number {
   return (b.healedAt ?? 0) - (a.healedAt ?? 0);
 }

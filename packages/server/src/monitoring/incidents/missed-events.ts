@@ -1,22 +1,22 @@
 /** Finds the events that started no handler because a release had removed their last subscriber. */
 
-import type { LostSubscription, Tables } from "@holdfast/engine";
+import type { OrphanedEventName, Tables } from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
-import { consolePath, shortenText, type Finding } from "./finding.ts";
+import { consoleHref, shortenText, type Finding } from "./finding.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
 const SUBSCRIBERS_MAX = 3;
 
-export function findMissedEvents(tables: Tables): Finding[] {
+export function findUnsubscribedEvents(tables: Tables): Finding[] {
   // After partitions are added, each has a copy of the counts, which only the coordinator updates.
   const lost = tables.partitions.isCoordinator ? tables.events.log.lostSubscriptions : undefined;
   return (lost ?? []).filter(({ missed }) => missed > 0).map((each) => findingOf(tables, each));
 }
 
-function findingOf(tables: Tables, { name, subscribers, missed, since }: LostSubscription): Finding {
+function findingOf(tables: Tables, { name, subscribers, missed, since }: OrphanedEventName): Finding {
   const current = (tables.subscribers.get(name) ?? []).map(({ service, handler }) => `${service}/${handler}`);
-  const page = consolePath(["events"], { name, missed: "true" });
+  const page = consoleHref(["events"], { name, missed: "true" });
   const redeliveries = current.slice(0, SUBSCRIBERS_MAX).map((subscriber) => ({
     ...suggestPage(
       `Deliver the events to ${subscriber}`,

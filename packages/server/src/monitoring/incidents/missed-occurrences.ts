@@ -3,17 +3,22 @@
  * acknowledges it.
  */
 
-import { SCHEDULE_RUNS_MAX, scheduleSettings, type ScheduleHistoryRow, type Tables } from "@holdfast/engine";
+import {
+  SCHEDULE_ACTIVE_MAX,
+  scheduleSettings,
+  type ScheduleHistoryRow,
+  type Tables,
+} from "@holdfast/engine";
 import { countNoun, formatIncidentTime } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
-import { formatHandler, consolePath, type Finding, type HandlerName, type MissedRuns } from "./finding.ts";
-import { RARE_SCHEDULE_MS, scheduleAction, type Schedule } from "./schedule-problems.ts";
+import { formatHandler, consoleHref, type Finding, type HandlerName, type MissedRuns } from "./finding.ts";
+import { RARE_SCHEDULE_MS, schedulePageAction, type ScheduleFacts } from "./schedule-problems.ts";
 
 const RANGES_MAX = 50;
 export const LISTED_SCHEDULES_MAX = 20;
 
-export function missedIncidentKey(handler: HandlerName): string {
+export function missedRunsIncidentKey(handler: HandlerName): string {
   return `schedule missed ${formatHandler(handler)}`;
 }
 
@@ -21,7 +26,7 @@ export function missedIncidentKey(handler: HandlerName): string {
  * Returns the missed ranges that were recorded after `after`. A short gap in a frequent schedule, such as after a restart,
  * is normal and is ignored.
  */
-export function findMissedRuns({ row, history }: Schedule, after: number): MissedRuns[] {
+export function findMissedRuns({ row, history }: ScheduleFacts, after: number): MissedRuns[] {
   const { catchUp } = scheduleSettings(row);
   const matters = ({ why, due, at }: Readonly<ScheduleHistoryRow>, position: number): boolean => {
     const nextDue = history[position - 1]?.due ?? at;
@@ -69,12 +74,12 @@ export function missedRunsFinding(
       ? `Schedule ${schedule}`
       : `${atLeast}${schedules.length} schedules of ${formatHandler(of)}`;
   const isLowerBound = missed.length === RANGES_MAX || missed.some(({ isMore }) => isMore);
-  // A backfill rejects a range with more than `SCHEDULE_RUNS_MAX` occurrences.
-  const fitsBackfill = !range.isMore && range.count <= SCHEDULE_RUNS_MAX;
+  // A backfill rejects a range with more than `SCHEDULE_ACTIVE_MAX` occurrences.
+  const fitsBackfill = !range.isMore && range.count <= SCHEDULE_ACTIVE_MAX;
   const backfill = ["--from", toIso(first), "--to", toIso(last), "--dry-run"];
   const since = Math.min(now, ...missed.map((one) => one.first));
   return {
-    identity: missedIncidentKey(of),
+    identity: missedRunsIncidentKey(of),
     kind: "schedule",
     severity: "ticket",
     requiresAcknowledgement: true,
@@ -89,10 +94,10 @@ export function missedRunsFinding(
     calls,
     schedules: schedules.slice(0, LISTED_SCHEDULES_MAX),
     tags: [],
-    page: consolePath(["schedules", schedule]),
+    page: consoleHref(["schedules", schedule]),
     actions: [
-      scheduleAction("Inspect the schedule", "describe", schedule),
-      ...(fitsBackfill ? [scheduleAction("Preview a backfill", "backfill", schedule, ...backfill)] : []),
+      schedulePageAction("Inspect the schedule", "describe", schedule),
+      ...(fitsBackfill ? [schedulePageAction("Preview a backfill", "backfill", schedule, ...backfill)] : []),
     ],
     state: { missed },
   };

@@ -3,11 +3,11 @@ import { test } from "node:test";
 
 import { handler, object, RetryableError, service, TerminalError } from "@holdfast/sdk";
 
-import { findUnserved } from "../../admin/operations/versions/unserved-invocations.ts";
-import { findStoppedCalls } from "./failing-calls.ts";
+import { findUnservedCalls } from "../../admin/operations/versions/unserved-invocations.ts";
+import { findFailingOrPausedCalls } from "./failing-calls.ts";
 import { InvocationScan } from "./invocation-scan.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
-import { UnservedCalls } from "./unserved-calls.ts";
+import { UnservedCallDetector } from "./unserved-calls.ts";
 
 const retry = { attempts: 100, initial: "1h", max: "1h" } as const;
 const repeat = <Sent>(count: number, send: (n: number) => Promise<Sent>) =>
@@ -40,7 +40,7 @@ test("calls that fail after the last search for unserved calls are not a second 
   const unreachable = new Set<string>();
   await client.send(geo.find);
   await harness.after(0);
-  const report = await findUnserved(engine, {
+  const report = await findUnservedCalls(engine, {
     missing: [],
     incompatible: new Map(),
     away: unreachable,
@@ -49,9 +49,9 @@ test("calls that fail after the last search for unserved calls are not a second 
   await repeat(3, () => client.send(geo.find));
   await harness.after(2);
   const scan = new InvocationScan(engine, new Map());
-  const [{ outlook }] = await new UnservedCalls().find(scan, { away: unreachable, report });
+  const [{ outlook }] = await new UnservedCallDetector().find(scan, { away: unreachable, report });
   assert.match(outlook, /runs out of retries/);
-  assert.deepEqual(await findStoppedCalls(scan, unreachable), []);
+  assert.deepEqual(await findFailingOrPausedCalls(scan, unreachable), []);
 });
 
 test("the list of unserved calls suggests a move only if there is a later deployment", async (t) => {
@@ -62,7 +62,7 @@ test("the list of unserved calls suggests a move only if there is a later deploy
   const unreachable = new Set([harness.past.engine.tables.service("geo").deployment]);
   const advice = async () =>
     (
-      await findUnserved(harness.past.engine, {
+      await findUnservedCalls(harness.past.engine, {
         missing: [],
         incompatible: new Map(),
         away: unreachable,

@@ -1,6 +1,6 @@
 /**
  * Runs the detectors of one partition whenever partition 0 checks for incidents. The partition's own ledger only keeps the
- * state of its detectors. Operators and receivers see the ledger of `MergedFindings`.
+ * state of its detectors. Operators and receivers see the ledger of `MergedDetectors`.
  */
 
 import { HoldfastError } from "@holdfast/protocol";
@@ -10,26 +10,36 @@ import {
   type Engine,
   type PartitionJob,
   partitionNumbers,
-  runJob,
-  serveJob,
-  tryJobOnAll,
+  runJobInPartition,
+  serveRemoteJob,
+  tryBroadcastJob,
 } from "../../runtime/index.ts";
 import { AlertStore } from "../alerts/alert-store.ts";
-import { collectWaitGraph, readLocalWaits, WaitGraphSampler } from "../deadlocks/wait-graph.ts";
-import { combineFindings, withLowerBounds, withoutPropagated, withRemoteCauses } from "./combine-findings.ts";
-import { Detectors, type DetectorSources, type FindingSource, type TakeFindings } from "./detectors.ts";
+import { collectWaitGraph, readWaitGraph, WaitGraphSampler } from "../deadlocks/wait-graph.ts";
+import {
+  mergeIncidentFindings,
+  markImpactLowerBounds,
+  dropPropagatedFindings,
+  withRemoteWaitFindings,
+} from "./combine-findings.ts";
+import {
+  IncidentDetectors,
+  type DetectorDeps,
+  type IncidentDetector,
+  type TakeFindings,
+} from "./detectors.ts";
 import { mergeFindings, type Finding, type KnownIncident } from "./finding.ts";
-import { InvocationScan, type FailingSample, type SharedObservations } from "./invocation-scan.ts";
+import { InvocationScan, type FailingCallSample, type SharedScanData } from "./invocation-scan.ts";
 import { IncidentLedger } from "./ledger.ts";
-import { problemIncidentKey, unavailableFinding } from "./server-findings.ts";
-import { deadlockFinding, findCycles, waitOf, WAITS_JOB } from "./wait-cycles.ts";
+import { problemIncidentKey, partitionDownFinding } from "./server-findings.ts";
+import { waitCycleFinding, findWaitCycles, toWaitNode, WAIT_GRAPH_JOB } from "./wait-cycles.ts";
 
-export type FindingsRequest = {
+export type IncidentFindingsRequest = {
   /** The time of each acknowledgement, by identity. */
   readonly acknowledged: ReadonlyMap<string, number>;
-  readonly elsewhere: SharedObservations["elsewhere"];
+  readonly elsewhere: SharedScanData["elsewhere"];
 };
-export type DetectorReport = Pick<SharedObservations, "failing" | "failedAt" | "awaitedRemotely"> & {
+export type PartitionFindingsReport = Pick<SharedScanData, "failing" | "failedAt" | "awaitedRemotely"> & {
   readonly findings: readonly Finding[];
   /** The starting points for the deadlock search. */
   readonly waiting: readonly string[];
@@ -37,35 +47,41 @@ export type DetectorReport = Pick<SharedObservations, "failing" | "failedAt" | "
 /** `id` names the merged incident. `calls` is the count that this partition has reported, or undefined to reopen its part. */
 type Acknowledgement = { readonly id: string; readonly identity: string; readonly calls: number | undefined };
 
-export const FINDINGS_JOB: PartitionJob<FindingsRequest, DetectorReport> = { job: "findings" };
-export const ACKNOWLEDGE_JOB: PartitionJob<Acknowledgement, void> = { job: "acknowledge" };
+export const INCIDENT_FINDINGS_JOB: PartitionJob<IncidentFindingsRequest, PartitionFindingsReport> = {
+  job: "findings",
+};
+export const ACK_INCIDENT_JOB: PartitionJob<Acknowledgement, void> = { job: "acknowledge" };
 
 export class PartitionDetectors {
   readonly #engine: Engine;
   readonly #ledger: IncidentLedger;
-  readonly #detectors: Detectors;
+  readonly #detectors: IncidentDetectors;
   readonly #store: AlertStore;
   readonly #sample = new WaitGraphSampler();
   readonly #closing = new AbortController();
   /** Checks and acknowledgements run one at a time. */
   readonly #enqueue = serialQueue();
 
-  constructor(engine: Engine, sources: DetectorSources) {
+  constructor(engine: Engine, sources: DetectorDeps) {
     this.#engine = engine;
     this.#ledger = new IncidentLedger(engine.tables, engine.now());
-    this.#detectors = new Detectors(engine, sources);
+    this.#detectors = new IncidentDetectors(engine, sources);
     this.#store = new AlertStore(engine);
     const { signal } = this.#closing;
-    serveJob(engine, signal, FINDINGS_JOB, (request) => this.#enqueue(() => this.#check(request)));
-    serveJob(engine, signal, ACKNOWLEDGE_JOB, (request) => this.#enqueue(() => this.#acknowledge(request)));
-    serveJob(engine, signal, WAITS_JOB, (request) => readLocalWaits(engine, request, waitOf));
+    serveRemoteJob(engine, signal, INCIDENT_FINDINGS_JOB, (request) =>
+      this.#enqueue(() => this.#check(request)),
+    );
+    serveRemoteJob(engine, signal, ACK_INCIDENT_JOB, (request) =>
+      this.#enqueue(() => this.#acknowledge(request)),
+    );
+    serveRemoteJob(engine, signal, WAIT_GRAPH_JOB, (request) => readWaitGraph(engine, request, toWaitNode));
   }
 
   [Symbol.dispose](): void {
     this.#closing.abort();
   }
 
-  async #check({ acknowledged, elsewhere }: FindingsRequest): Promise<DetectorReport> {
+  async #check({ acknowledged, elsewhere }: IncidentFindingsRequest): Promise<PartitionFindingsReport> {
     const [engine, ledger] = [this.#engine, this.#ledger];
     this.#store.flush(ledger.followAcknowledgements(engine.now()).changes);
     const known = new Map<string, KnownIncident>(ledger.known());
@@ -75,7 +91,7 @@ export class PartitionDetectors {
     }
     const sharing = {
       elsewhere,
-      failing: new Map<string, FailingSample>(),
+      failing: new Map<string, FailingCallSample>(),
       failedAt: new Map<string, string>(),
       awaitedRemotely: new Set<string>(),
     };
@@ -119,10 +135,10 @@ export class PartitionDetectors {
 
 // Collects the findings of all partitions in partition 0, and adds those that no single partition can make.
 
-export class MergedFindings implements FindingSource {
+export class MergedDetectors implements IncidentDetector {
   readonly #engine: Engine;
   /** The reports of the last check. The report of a partition that did not respond is undefined. */
-  #reports: ReadonlyArray<DetectorReport | undefined> = [];
+  #reports: ReadonlyArray<PartitionFindingsReport | undefined> = [];
 
   constructor(engine: Engine) {
     this.#engine = engine;
@@ -130,11 +146,11 @@ export class MergedFindings implements FindingSource {
 
   async check(ledger: IncidentLedger): Promise<TakeFindings> {
     const engine = this.#engine;
-    const reports = await tryJobOnAll(engine, FINDINGS_JOB, (partition) =>
+    const reports = await tryBroadcastJob(engine, INCIDENT_FINDINGS_JOB, (partition) =>
       this.#requestFor(partition, ledger),
     );
-    const own = withoutPropagated(
-      combineFindings(reports.map((report) => report?.findings ?? [])),
+    const own = dropPropagatedFindings(
+      mergeIncidentFindings(reports.map((report) => report?.findings ?? [])),
       new Map(reports.flatMap((report) => [...(report?.failedAt ?? [])])),
     );
     const open = ledger.openFindings();
@@ -145,18 +161,19 @@ export class MergedFindings implements FindingSource {
       ...reports.flatMap((report) => report?.waiting ?? []),
     ];
     const unavailable = reports.flatMap((report, partition) => (report === undefined ? [partition] : []));
-    const waits = await collectWaitGraph(engine, WAITS_JOB, unavailable.length > 0 ? [] : seeds);
-    const deadlocks = (await findCycles(engine, waits)).map(deadlockFinding);
+    const waits = await collectWaitGraph(engine, WAIT_GRAPH_JOB, unavailable.length > 0 ? [] : seeds);
+    const deadlocks = (await findWaitCycles(engine, waits)).map(waitCycleFinding);
     // The outboxes for an unavailable partition are stuck for that same reason.
     const implied = unavailable.map((partition) =>
       problemIncidentKey({ code: "partition-outbox-stuck", partition }),
     );
     const awaitedRemotely = new Set(reports.flatMap((report) => [...(report?.awaitedRemotely ?? [])]));
-    const findings = withRemoteCauses([...withLowerBounds(own, awaitedRemotely), ...deadlocks], waits).filter(
-      ({ identity }) => !implied.includes(identity),
-    );
+    const findings = withRemoteWaitFindings(
+      [...markImpactLowerBounds(own, awaitedRemotely), ...deadlocks],
+      waits,
+    ).filter(({ identity }) => !implied.includes(identity));
     if (unavailable.length > 0) {
-      findings.push(unavailableFinding(unavailable, engine.now()));
+      findings.push(partitionDownFinding(unavailable, engine.now()));
       // The cause of an incident may be in the partition that did not respond, so no incident is resolved.
       const found = new Set(findings.map(({ identity }) => identity));
       findings.push(...open.filter(({ identity }) => !found.has(identity)));
@@ -177,11 +194,11 @@ export class MergedFindings implements FindingSource {
     for (const partition of partitions) {
       const part = this.#reports[partition]?.findings.find((finding) => finding.identity === identity);
       const calls = isAcknowledged ? (part?.calls ?? 0) : undefined;
-      await runJob(this.#engine, partition, ACKNOWLEDGE_JOB, { id, identity, calls });
+      await runJobInPartition(this.#engine, partition, ACK_INCIDENT_JOB, { id, identity, calls });
     }
   }
 
-  #requestFor(partition: number, ledger: IncidentLedger): FindingsRequest {
+  #requestFor(partition: number, ledger: IncidentLedger): IncidentFindingsRequest {
     const acknowledged = [...ledger.known()].flatMap(([identity, { acknowledgedAt }]) =>
       acknowledgedAt === undefined ? [] : [[identity, acknowledgedAt] as const],
     );

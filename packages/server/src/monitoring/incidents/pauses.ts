@@ -4,9 +4,9 @@
  */
 
 import type { LimitRule } from "@holdfast/engine";
-import { countNoun, DAY, HOUR, formatIncidentTime, formatPattern } from "@holdfast/protocol";
+import { countNoun, DAY, HOUR, formatIncidentTime, formatLimitPattern } from "@holdfast/protocol";
 
-import { consolePath, shortenText, worstFirst, type Finding } from "./finding.ts";
+import { consoleHref, shortenText, compareBySeverity, type Finding } from "./finding.ts";
 import { affectedTags, type InvocationScan } from "./invocation-scan.ts";
 import { suggestPage, toCliArguments } from "./suggested-actions.ts";
 import type { WaitingCall } from "./waiting-calls.ts";
@@ -16,7 +16,10 @@ const PAUSES_MAX = 20;
 const HELD_MS = HOUR;
 const REJECTED_MS = DAY;
 
-export async function findPauses(scan: InvocationScan, waiting: readonly WaitingCall[]): Promise<Finding[]> {
+export async function findPauseIncidents(
+  scan: InvocationScan,
+  waiting: readonly WaitingCall[],
+): Promise<Finding[]> {
   const held = Map.groupBy(waiting, ({ pause }) => pause);
   const rules = [...scan.engine.tables.limitRules.values()]
     .filter(({ concurrency, disabled }) => concurrency === 0 && !disabled)
@@ -26,7 +29,7 @@ export async function findPauses(scan: InvocationScan, waiting: readonly Waiting
     .slice(0, PAUSES_MAX);
   const findings: Finding[] = [];
   for (const rule of rules) findings.push(await findingOf(scan, rule, held.get(rule.pattern) ?? []));
-  return findings.toSorted(worstFirst);
+  return findings.toSorted(compareBySeverity);
 }
 
 async function findingOf(
@@ -36,7 +39,7 @@ async function findingOf(
 ): Promise<Finding> {
   const { pattern, description, modifiedAt, refuse } = rule;
   const { now } = scan;
-  const name = formatPattern(pattern);
+  const name = formatLimitPattern(pattern);
   const isScope = name === pattern;
   const [service = "", handler, ofKey] = name.split("/");
   // The store has no counts by scope or key, so scope and key pauses are counted from the sampled calls.
@@ -80,7 +83,7 @@ async function findingOf(
       {
         ...suggestPage(
           "End the pause",
-          consolePath(["limits"]),
+          consoleHref(["limits"]),
           "services",
           "resume",
           ...(isScope ? toCliArguments({ scope: name }) : [target]),

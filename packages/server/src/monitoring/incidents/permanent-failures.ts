@@ -3,7 +3,7 @@
  * an incident.
  */
 
-import { failureGroupId, observedFailure, isNamedUndoStep, type Tables } from "@holdfast/engine";
+import { failureGroupId, findCurrentFailure, isNamedUndoStep, type Tables } from "@holdfast/engine";
 import {
   HOUR,
   MINUTE,
@@ -14,37 +14,42 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { releasesOf, totalOutcomes } from "../../admin/index.ts";
-import { hasExpired, toIso } from "../../base/index.ts";
+import { serviceReleases, totalOutcomes } from "../../admin/index.ts";
+import { hasExpiredInQueue, toIso } from "../../base/index.ts";
 import {
   SURGE_FAILURES_MIN,
   formatSurgeRate,
   sumIntervals,
-  detectSurge,
-  type IntervalCounts,
+  detectFailureSurge,
+  type IntervalFailureCounts,
   type FailureSurge,
 } from "./failure-surges.ts";
 import {
   failingIncidentKey,
-  mostCommon,
+  largestGroup,
   formatHandler,
-  consolePath,
+  consoleHref,
   shortenText,
   undoIncidentKey,
   worstSeverity,
   type Finding,
   type HandlerName,
 } from "./finding.ts";
-import { RECENT_MS, findSeries, type HistoryBaselines } from "./history-baselines.ts";
-import { affectedTags, tenantPhrase, type ScannedRow, type InvocationScan } from "./invocation-scan.ts";
-import { findFailureOnset, failedReleaseCause, isFailingNow, pastRollbackOf } from "./release-attribution.ts";
+import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./history-baselines.ts";
+import { affectedTags, tenantPhrase, type IncidentCall, type InvocationScan } from "./invocation-scan.ts";
 import {
-  isLostInPause,
-  isPaused,
+  findFailureOnset,
+  releaseAsAlertCause,
+  isHandlerFailing,
+  lastHealthyRollback,
+} from "./release-attribution.ts";
+import {
+  wouldPauseDropCall,
+  isHandlerPaused,
   suggestPage,
-  suggestPause,
-  LIST_RULES_ACTION,
-  pauseBlocksKey,
+  suggestPauseAction,
+  LIMIT_RULES_SUGGESTION,
+  wouldPauseBlockKey,
 } from "./suggested-actions.ts";
 
 /** Below this failure rate, a pause would stop too many calls that succeed. */
@@ -71,7 +76,7 @@ type Cause = { readonly finding: Finding; readonly where: string };
  */
 export async function findPermanentFailures(
   scan: InvocationScan,
-  baselines: HistoryBaselines,
+  baselines: MetricBaselines,
 ): Promise<Finding[]> {
   const { engine, now } = scan;
   const isKnown = [...scan.known.values()].some(({ finding }) => finding.kind === "failing");
@@ -83,12 +88,12 @@ export async function findPermanentFailures(
     await engine.pause();
     const of = { service, handler };
     const known = scan.known.get(failingIncidentKey(of))?.since;
-    const before = Math.min(now - RECENT_MS, known ?? Infinity) - HOUR;
+    const before = Math.min(now - RECENT_BASELINE_MS, known ?? Infinity) - HOUR;
     const older = intervalCounts(await baselines.week(now), of).filter(({ at }) => at <= before);
     // A handler that rejects most calls may be working as designed, but expiring calls always indicate a problem.
     const isExpiring = engine.meters.of(of).expired >= SURGE_FAILURES_MIN;
     const surge =
-      detectSurge(intervalCounts(recent, of), older, isExpiring, known) ?? surgeOnRelease(scan, of);
+      detectFailureSurge(intervalCounts(recent, of), older, isExpiring, known) ?? surgeOnRelease(scan, of);
     if (surge !== undefined) surges.push([of, surge]);
   }
   const worst = surges.toSorted(([, a], [, b]) => b.share - a.share).slice(0, HANDLERS_MAX);
@@ -101,7 +106,7 @@ export async function findPermanentFailures(
   const findings = withoutPropagated(causes);
   return [...findings, ...unresolved(scan, recent, findings)].map((finding) => {
     const { service = "", handler = "", actions } = finding;
-    if (!isPaused(engine.tables, { service, handler })) return finding;
+    if (!isHandlerPaused(engine.tables, { service, handler })) return finding;
     return { ...finding, actions: actions.filter(({ kind }) => kind !== "pause") };
   });
 }
@@ -145,7 +150,7 @@ function unresolved(
   });
 }
 
-function intervalCounts(series: readonly MetricSeries[], of: HandlerName): IntervalCounts[] {
+function intervalCounts(series: readonly MetricSeries[], of: HandlerName): IntervalFailureCounts[] {
   const failed = new Map(findSeries(series, "failed", of).map(([at, count]) => [at, count]));
   return findSeries(series, "duration", of).map(([at, ended]) => ({
     at,
@@ -162,10 +167,11 @@ function surgeOnRelease(
   { engine, now }: InvocationScan,
   { service, handler }: HandlerName,
 ): FailureSurge | undefined {
-  const health = releasesOf(engine, service)?.current.handlers.find(
+  const health = serviceReleases(engine, service)?.current.handlers.find(
     (one) => one.outcomes.handler === handler,
   );
-  if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_MS) return undefined;
+  if (health?.verdict !== "failing" || now - health.outcomes.lastFailureAt > RECENT_BASELINE_MS)
+    return undefined;
   const failed = Math.min(health.failingStreak, health.outcomes.failed);
   if (failed < SURGE_FAILURES_MIN || health.baseline === undefined) return undefined;
   const usualShare = health.baseline.failed / totalOutcomes(health.baseline);
@@ -179,7 +185,7 @@ async function readFailures(scan: InvocationScan, of: HandlerName, surge: Failur
   let cancelled = 0;
   for await (const row of scan.rows({ ...of, result: "failure" }, ROWS, "newest")) {
     const seen =
-      row.completedAt < surge.at ? undefined : observedFailure(row, () => tables.journalFromEnd(row));
+      row.completedAt < surge.at ? undefined : findCurrentFailure(row, () => tables.journalFromEnd(row));
     if (seen?.byRequest === true) cancelled += 1;
     if (seen === undefined || seen.byRequest === true) continue;
     const { deployment = "", extras, createdAt } = row;
@@ -189,11 +195,11 @@ async function readFailures(scan: InvocationScan, of: HandlerName, surge: Failur
       deployment,
       tags: extras?.tags,
       createdAt,
-      isExpired: hasExpired(row),
+      isExpired: hasExpiredInQueue(row),
       isSubscriber: row.source.kind === "event",
       // If the handler were paused, a calling invocation would wait instead of failing. That could be worse: the caller may
       // have a fallback, or may hold a key or a slot that other calls need.
-      forbidsPause: isLostInPause(row) || row.source.kind === "invocation",
+      forbidsPause: wouldPauseDropCall(row) || row.source.kind === "invocation",
       isKilled: wasKilledByPolicy(tables, row),
       isDelayedByUndo:
         row.completedAt - row.startedAt >= MINUTE &&
@@ -211,7 +217,7 @@ function errorRecipientsText(failures: ReadonlyArray<{ readonly isSubscriber: bo
     : "Direct callers have received the error, but the senders of events have not";
 }
 
-function wasKilledByPolicy(tables: Tables, row: ScannedRow): boolean {
+function wasKilledByPolicy(tables: Tables, row: IncidentCall): boolean {
   const { deployment, target, retryCount, result } = row;
   if (retryCount === 0 || result?.kind !== "failure") return false;
   const { onMaxAttempts, maxAttempts } = tables.handlerSettings(
@@ -230,11 +236,11 @@ async function causeOf(
   const { tables } = scan.engine;
   const read = await readFailures(scan, of, surge);
   if (read === undefined) return undefined;
-  const typical = mostCommon(read, ({ group }) => group);
+  const typical = largestGroup(read, ({ group }) => group);
   // If calls keep failing after a release or a rollback, report the error of those later calls instead of the earlier error.
-  const change = failedReleaseCause(scan.engine, of);
+  const change = releaseAsAlertCause(scan.engine, of);
   const later = read.filter(({ at }) => at >= (change?.at ?? Infinity));
-  const [newest] = later.length > 0 ? mostCommon(later, ({ group }) => group) : typical;
+  const [newest] = later.length > 0 ? largestGroup(later, ({ group }) => group) : typical;
   const first = Math.min(scan.now, ...typical.map(({ at }) => at));
   const isComplete = read.length > 0 && read.length < ROWS;
   const began = isComplete ? first : surge.at;
@@ -252,17 +258,17 @@ async function causeOf(
   // A failure that an undo step delayed says nothing about the current failure rate. That undo step had its own incident.
   const severity = (isAfterUndo ? undelayedShare(surge.share, read) : surge.share) >= 0.5 ? "page" : "ticket";
   const isExpiring = newest?.isExpired === true;
-  const paused = isExpiring && isPaused(tables, of) ? "The handler is paused. " : "";
-  const failures = consolePath(["failures"], { service: of.service });
+  const paused = isExpiring && isHandlerPaused(tables, of) ? "The handler is paused. " : "";
+  const failures = consoleHref(["failures"], { service: of.service });
   const mayPause =
     !isAfterUndo &&
     surge.share >= PAUSE_SHARE_MIN &&
-    isFailingNow(scan.engine, of) &&
-    !pauseBlocksKey(tables, of) &&
+    isHandlerFailing(scan.engine, of) &&
+    !wouldPauseBlockKey(tables, of) &&
     !read.some((one) => one.forbidsPause);
   const remedies = isExpiring
-    ? [LIST_RULES_ACTION]
-    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [suggestPause(tables, of)] : [])];
+    ? [LIMIT_RULES_SUGGESTION]
+    : [...(rollBack === undefined ? [] : [rollBack]), ...(mayPause ? [suggestPauseAction(tables, of)] : [])];
   const after = afterRollback(scan, of, deployments);
   const cause =
     newest && shortenText(`${paused}${newest.where === "" ? "" : `${newest.where}: `}${newest.message}`);
@@ -283,7 +289,7 @@ async function causeOf(
     outlook: `The failed calls are not retried. ${errorRecipientsText(read)}${read.some((one) => one.isKilled) ? KILLED_ADVICE : ""}${after?.advice ?? ""}`,
     calls: failed,
     tags,
-    page: consolePath(["invocations"], list),
+    page: consoleHref(["invocations"], list),
     actions: [
       ...(after?.remedies ?? remedies),
       suggestPage("List the failures", failures, "invocations", "failures", formatHandler(of)),
@@ -330,7 +336,7 @@ function afterRollback(
   of: HandlerName,
   deployments: readonly string[],
 ): AfterRollback | undefined {
-  const past = pastRollbackOf(engine, of);
+  const past = lastHealthyRollback(engine, of);
   if (
     past === undefined ||
     deployments.length === 0 ||

@@ -5,18 +5,18 @@
 
 import { countNoun, HOUR, MINUTE, formatIncidentTime } from "@holdfast/protocol";
 
-import { TERMINAL_TOLERANCE } from "../../admin/index.ts";
-import { ALL_HANDLERS, OTHER_LABEL, type RejectedBody } from "../../base/index.ts";
+import { TERMINAL_ERROR_MARGIN } from "../../admin/index.ts";
+import { ALL_HANDLERS, OVERFLOW_LABEL, type RejectedBody } from "../../base/index.ts";
 import {
   formatSurgeRate,
   sumIntervals,
-  detectSurge,
-  type IntervalCounts,
+  detectFailureSurge,
+  type IntervalFailureCounts,
   type FailureSurge,
 } from "./failure-surges.ts";
-import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { contractChangeOf } from "./release-attribution.ts";
+import { describeContractChange } from "./release-attribution.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
 /** The length of the sliding window. An incident is resolved at most this long after the last rejection. */
@@ -27,9 +27,9 @@ const IDENTITY_PREFIX = "rejected ";
 
 /** The request counts of one handler. In each interval, `ended` counts all requests and `failed` counts the rejected ones. */
 type Traffic = HandlerName & {
-  recent: IntervalCounts[];
+  recent: IntervalFailureCounts[];
   /** The sum of the earlier intervals that were not part of an incident. */
-  usual: IntervalCounts;
+  usual: IntervalFailureCounts;
   /** The handler's count of accepted calls at the last check. */
   accepted: number;
   message: string;
@@ -38,7 +38,7 @@ type Traffic = HandlerName & {
   isReleaseBlamed: boolean;
 };
 
-export class RejectionWatch {
+export class RejectedRequestDetector {
   readonly #traffic = new Map<string, Traffic>();
   readonly #startedAt: number;
   /**
@@ -67,7 +67,7 @@ export class RejectionWatch {
       traffic.isReleaseBlamed = false;
       if (traffic.recent.every(({ failed }) => failed === 0)) continue;
       await scan.engine.pause();
-      const surge = detectSurge(traffic.recent, [traffic.usual], known !== undefined, known);
+      const surge = detectFailureSurge(traffic.recent, [traffic.usual], known !== undefined, known);
       const finding = surge && findingOf(scan, identity, traffic, surge);
       traffic.isReleaseBlamed = finding?.severity === "page";
       if (finding !== undefined) findings.set(identity, finding);
@@ -79,7 +79,7 @@ export class RejectionWatch {
   #count({ engine: { meters }, now }: InvocationScan): void {
     const rejected = meters.rejected.take();
     const accepted = new Map(Array.from(meters.all(), (meter) => [formatHandler(meter), meter]));
-    const hasUnmetered = accepted.delete(formatHandler({ service: OTHER_LABEL, handler: OTHER_LABEL }));
+    const hasUnmetered = accepted.delete(formatHandler({ service: OVERFLOW_LABEL, handler: OVERFLOW_LABEL }));
     for (const [name, { service, handler }] of new Map<string, HandlerName>([...accepted, ...rejected])) {
       if (!this.#traffic.has(name) && this.#traffic.size >= HANDLERS_MAX) continue;
       // This handler has no meter of its own, so its accepted calls are not counted separately and its rejection rate is
@@ -125,7 +125,7 @@ export class RejectionWatch {
       );
       const isBack =
         finding.handler === undefined && engine.tables.service(finding.service ?? "") !== undefined;
-      return !isBack && failed >= ended * TERMINAL_TOLERANCE.margin ? [finding] : [];
+      return !isBack && failed >= ended * TERMINAL_ERROR_MARGIN.margin ? [finding] : [];
     });
   }
 }
@@ -145,10 +145,10 @@ function findingOf(
 ): Finding {
   const { service, handler, message } = traffic;
   const isService = handler === ALL_HANDLERS;
-  const change = contractChangeOf(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
+  const change = describeContractChange(engine, traffic, surge.at + INTERVAL_MS, traffic.samples);
   const inspect = isService
-    ? suggestPage("List the services", consolePath(["services"]), "services", "list")
-    : suggestPage("Inspect the service", consolePath(["services", service]), "services", "describe", service);
+    ? suggestPage("List the services", consoleHref(["services"]), "services", "list")
+    : suggestPage("Inspect the service", consoleHref(["services", service]), "services", "describe", service);
   return {
     identity,
     kind: "rejected",

@@ -5,7 +5,7 @@ import { HoldfastError, MINUTE, formatIncidentTime } from "@holdfast/protocol";
 
 import { endpoint, service } from "../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../engine/src/testing/test-world.ts";
-import { findFailureOnset, unreachableRollback } from "./release-attribution.ts";
+import { findFailureOnset, suggestUnreachableRollback } from "./release-attribution.ts";
 
 const manifest = endpoint([
   service("billing", ["charge"], { retryPolicy: { initialIntervalMs: 1e9, maxIntervalMs: 1e9 } }),
@@ -48,7 +48,9 @@ class Releases {
   }
 
   async targetIfUnreachable() {
-    return (await unreachableRollback(this.#engine as never, "billing"))?.command?.match(/--to (\S+)/)?.[1];
+    return (await suggestUnreachableRollback(this.#engine as never, "billing"))?.command?.match(
+      /--to (\S+)/,
+    )?.[1];
   }
 
   async beginning(deployment: string | readonly string[], since: number) {

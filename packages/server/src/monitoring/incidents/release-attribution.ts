@@ -14,19 +14,19 @@ import {
   BASELINE_CALLS_MIN,
   findBreakingChange,
   type HandlerHealth,
-  lastHealthyBefore,
-  mayBeFailing,
+  lastHealthyRelease,
+  mayBeUnhealthy,
   type RatedRelease,
-  releaseHandler,
-  releasesOf,
+  handlerInRelease,
+  serviceReleases,
   type ServiceReleases,
-  serviceRollback,
+  planServiceRollback,
   totalOutcomes,
   verifyReleaseServed,
 } from "../../admin/index.ts";
 import { checkInput, type RejectedBody } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { cliCommand, consolePath, type AlertCause, type HandlerName } from "./finding.ts";
+import { cliCommandText, consoleHref, type IncidentCause, type HandlerName } from "./finding.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
@@ -41,7 +41,7 @@ const BLAMED_MS = DAY;
 const PROBE_CACHE_MS = 30_000;
 const PROBE_WAIT_MS = 2_000;
 
-export type FailureOnset = {
+export type FailureAttribution = {
   /** A phrase such as "since release v2 of …" or "since …". */
   readonly words: string;
   /**
@@ -67,10 +67,10 @@ export async function findFailureOnset(
   deployments: readonly string[],
   since: number,
   blocksKeys = false,
-): Promise<FailureOnset> {
+): Promise<FailureAttribution> {
   const { engine } = scan;
   const plain = { words: `since ${formatIncidentTime(since)}` };
-  const history = releasesOf(engine, service);
+  const history = serviceReleases(engine, service);
   if (history === undefined) return plain;
   const { current, releases } = history;
   const failingOn = deployments.includes(current.info.deployment)
@@ -93,7 +93,7 @@ export async function findFailureOnset(
   const words = `since ${name === undefined ? "the release" : `release ${name}`} at ${formatIncidentTime(registeredAt)}`;
   // If a hotfix works, the calls that remain on the broken release should be moved to it. No rollback is needed.
   const isUntested = blocksKeys && !history.isRolledBack && healthOn(current, handler)?.verdict !== "healthy";
-  const needsRollback = current === failingOn || !isSafeToMove(engine, service, handler) || isUntested;
+  const needsRollback = current === failingOn || !isSafeToMoveCalls(engine, service, handler) || isUntested;
   const target = needsRollback ? await targetOf(engine, history, first, handler) : undefined;
   return {
     words,
@@ -104,8 +104,11 @@ export async function findFailureOnset(
   };
 }
 
-function countsOf(blamed: readonly RatedRelease[], handler: string): NonNullable<FailureOnset["blamed"]> {
-  const healths = blamed.map((release) => healthOn(release, handler)).filter(mayBeFailing);
+function countsOf(
+  blamed: readonly RatedRelease[],
+  handler: string,
+): NonNullable<FailureAttribution["blamed"]> {
+  const healths = blamed.map((release) => healthOn(release, handler)).filter(mayBeUnhealthy);
   const typical = healths[0]?.baseline;
   return {
     failed: healths.reduce((sum, health) => sum + (health?.outcomes.failed ?? 0), 0),
@@ -117,8 +120,8 @@ function countsOf(blamed: readonly RatedRelease[], handler: string): NonNullable
 }
 
 /** Returns the name of the current release, if it became current after `since` and no call has failed since that change. */
-export function laterReleaseOf(engine: Engine, of: HandlerName, since: number): string | undefined {
-  const history = releasesOf(engine, of.service);
+export function releaseSinceFailure(engine: Engine, of: HandlerName, since: number): string | undefined {
+  const history = serviceReleases(engine, of.service);
   const isLater = (history?.changes.at(-1)?.at ?? 0) > since;
   return isLater && failureSinceChange(engine, of) === undefined ? history?.current.info.name : undefined;
 }
@@ -127,7 +130,7 @@ export type LastRollback = { readonly at: number; readonly from: RatedRelease; r
 
 /** Returns the service's latest change if it was a rollback, or undefined otherwise. */
 export function lastRollbackOf(engine: Engine, service: string): LastRollback | undefined {
-  const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
+  const { current, previous, changes, isRolledBack } = serviceReleases(engine, service) ?? {};
   if (isRolledBack !== true || current === undefined || previous === undefined) return undefined;
   return { at: changes?.at(-1)?.at ?? 0, from: previous, to: current.info };
 }
@@ -136,7 +139,11 @@ export function lastRollbackOf(engine: Engine, service: string): LastRollback | 
  * Returns true if a call started failing on the rollback's target soon after the rollback. The call has been failing on
  * `deployment` since the time `since`.
  */
-export function isCausedByRollback({ at, to }: LastRollback, deployment: string, since: number): boolean {
+export function beganFailingAfterRollback(
+  { at, to }: LastRollback,
+  deployment: string,
+  since: number,
+): boolean {
   return deployment === to.deployment && since >= at && since - at <= SOON_MS;
 }
 
@@ -144,7 +151,11 @@ export function isCausedByRollback({ at, to }: LastRollback, deployment: string,
  * Describes failures around a rollback. Returns undefined unless the latest change was a rollback, the handler has failed
  * since then, and its failures started before the rollback or soon after it.
  */
-function onsetAtRollback(history: ServiceReleases, handler: string, since: number): FailureOnset | undefined {
+function onsetAtRollback(
+  history: ServiceReleases,
+  handler: string,
+  since: number,
+): FailureAttribution | undefined {
   const { service, current, previous, changes, isRolledBack } = history;
   const at = changes.at(-1)?.at ?? 0;
   const lastFailureAt = healthOn(current, handler)?.outcomes.lastFailureAt ?? 0;
@@ -159,19 +170,19 @@ function onsetAtRollback(history: ServiceReleases, handler: string, since: numbe
  * Describes the latest release or rollback, if it happened within a day before `since` and changed which requests the
  * handler accepts.
  */
-export function contractChangeOf(
+export function describeContractChange(
   engine: Engine,
   { service, handler }: HandlerName,
   since: number,
   samples: readonly RejectedBody[],
 ): { readonly words: string; readonly review?: IncidentAction } | undefined {
-  const { current, previous, changes, isRolledBack } = releasesOf(engine, service) ?? {};
+  const { current, previous, changes, isRolledBack } = serviceReleases(engine, service) ?? {};
   const afterMs = since - (changes?.at(-1)?.at ?? 0);
   if (current === undefined || previous === undefined || afterMs < 0 || afterMs > BLAMED_MS) return undefined;
   const words = `${isRolledBack === true ? "the rollback to" : "release"} ${current.info.name}`;
   // The manifest of overwritten or removed code is gone, so only the timing links the release to the rejections.
   if (previous.info.status !== "standby") return afterMs <= SOON_MS ? { words } : undefined;
-  const before = releaseHandler(engine.tables, previous, { service, handler });
+  const before = handlerInRelease(engine.tables, previous, { service, handler });
   const change = findBreakingChange(engine.tables, previous, current, { service, handler });
   if (before?.isPublic !== true || change === undefined || change === "output") return undefined;
   const wasAccepted = ({ body, contentType }: RejectedBody): boolean => {
@@ -192,19 +203,19 @@ export function contractChangeOf(
 
 function dryRunAction(label: string, service: string, target: RatedRelease): IncidentAction {
   const args = ["services", "rollback", service, "--to", target.reference, "--dry-run"];
-  return suggestPage(label, consolePath(["services", service]), ...args);
+  return suggestPage(label, consoleHref(["services", service]), ...args);
 }
 
 /** Returns false if the current release may be failing, because a moved call could fail permanently there. */
-export function isSafeToMove(engine: Engine, service: string, handler?: string): boolean {
-  const current = releasesOf(engine, service)?.current;
+export function isSafeToMoveCalls(engine: Engine, service: string, handler?: string): boolean {
+  const current = serviceReleases(engine, service)?.current;
   if (current === undefined || current.info.health === "failing") return false;
-  return handler === undefined || !mayBeFailing(healthOn(current, handler));
+  return handler === undefined || !mayBeUnhealthy(healthOn(current, handler));
 }
 
 /** Returns the caution for a move, or undefined if the handler has proven healthy on the current release. */
-export function moveWarning(engine: Engine, { service, handler }: HandlerName): string | undefined {
-  const current = releasesOf(engine, service)?.current;
+export function moveCallsWarning(engine: Engine, { service, handler }: HandlerName): string | undefined {
+  const current = serviceReleases(engine, service)?.current;
   if (current !== undefined && healthOn(current, handler)?.verdict === "healthy") return undefined;
   return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
 }
@@ -214,7 +225,7 @@ export function moveWarning(engine: Engine, { service, handler }: HandlerName): 
  * call to the handler has failed since then.
  */
 function failureSinceChange(engine: Engine, { service, handler }: HandlerName) {
-  const history = releasesOf(engine, service);
+  const history = serviceReleases(engine, service);
   const at = history?.changes.at(-1)?.at;
   if (history === undefined || at === undefined) return undefined;
   const health = healthOn(history.current, handler);
@@ -225,12 +236,12 @@ function failureSinceChange(engine: Engine, { service, handler }: HandlerName) {
  * Returns true if the handler's latest outcome on the current release is a failure. If it returns false, pausing the handler
  * could stop code that works.
  */
-export function isFailingNow(engine: Engine, of: HandlerName): boolean {
+export function isHandlerFailing(engine: Engine, of: HandlerName): boolean {
   return (failureSinceChange(engine, of)?.health.outcomes.streak ?? 0) > 0;
 }
 
 /** Returns the latest release or rollback as an alert cause, if the handler keeps failing after it. */
-export function failedReleaseCause(engine: Engine, of: HandlerName): AlertCause | undefined {
+export function releaseAsAlertCause(engine: Engine, of: HandlerName): IncidentCause | undefined {
   const found = failureSinceChange(engine, of);
   if (found === undefined) return undefined;
   const { history, health, at } = found;
@@ -239,7 +250,7 @@ export function failedReleaseCause(engine: Engine, of: HandlerName): AlertCause 
   return { id: `change ${at}`, text: `Calls also fail ${where} ${history.current.info.name}`, at };
 }
 
-export type PastRollback = {
+export type SuccessfulRollback = {
   /** The name of the release that receives new calls. */
   readonly to: string;
   /** The deployments of the releases that were rolled back. */
@@ -257,8 +268,11 @@ export type PastRollback = {
 };
 
 /** Describes the service's latest change, if it was a rollback and the handler is not failing on its target. */
-export function pastRollbackOf(engine: Engine, { service, handler }: HandlerName): PastRollback | undefined {
-  const history = releasesOf(engine, service);
+export function lastHealthyRollback(
+  engine: Engine,
+  { service, handler }: HandlerName,
+): SuccessfulRollback | undefined {
+  const history = serviceReleases(engine, service);
   if (history?.isRolledBack !== true) return undefined;
   const { current, changes } = history;
   const health = healthOn(current, handler);
@@ -266,8 +280,8 @@ export function pastRollbackOf(engine: Engine, { service, handler }: HandlerName
     health !== undefined &&
     health.failingStreak > 0 &&
     health.outcomes.lastFailureAt > (changes.at(-1)?.at ?? 0);
-  if (mayBeFailing(health) || isOutageSince) return undefined;
-  const left = serviceRollback(history, current).sources;
+  if (mayBeUnhealthy(health) || isOutageSince) return undefined;
+  const left = planServiceRollback(history, current).sources;
   return {
     to: current.info.name,
     deployments: new Set(left.map(({ info }) => info.deployment)),
@@ -280,11 +294,11 @@ export function pastRollbackOf(engine: Engine, { service, handler }: HandlerName
  * Suggests a rollback for a service whose current deployment is unreachable, if that deployment is a new release that has
  * not proven healthy.
  */
-export async function unreachableRollback(
+export async function suggestUnreachableRollback(
   engine: Engine,
   service: string,
 ): Promise<IncidentAction | undefined> {
-  const history = releasesOf(engine, service);
+  const history = serviceReleases(engine, service);
   if (history === undefined || history.isRolledBack) return undefined;
   const { current } = history;
   const isNew = engine.now() - current.stored.registeredAt <= BLAMED_MS;
@@ -308,9 +322,9 @@ function rollbackAction(
   return {
     kind: "roll-back",
     label: name === id ? "Review a rollback" : `Review a rollback to ${name}`,
-    page: consolePath(["services", service]),
-    command: cliCommand(...args, "--reason", reason),
-    dryRunCommand: cliCommand(...args, "--dry-run"),
+    page: consoleHref(["services", service]),
+    command: cliCommandText(...args, "--reason", reason),
+    dryRunCommand: cliCommandText(...args, "--dry-run"),
     service,
     from: current.info.deployment,
     to: deployment,
@@ -321,7 +335,7 @@ function rollbackAction(
 
 function targetBefore(history: ServiceReleases, broken: RatedRelease): RatedRelease | undefined {
   try {
-    return lastHealthyBefore(history, broken).target;
+    return lastHealthyRelease(history, broken).target;
   } catch (error) {
     if (error instanceof HoldfastError) return undefined;
     throw error;
@@ -372,7 +386,7 @@ function firstBroken(
   failures: Failures,
 ): RatedRelease | undefined {
   const { handler, since } = failures;
-  if (!mayBeFailing(healthOn(failingOn, handler))) return undefined;
+  if (!mayBeUnhealthy(healthOn(failingOn, handler))) return undefined;
   // A reconstructed release may have had successes that are no longer known.
   if (failingOn.stored.reconstructed && since - failingOn.stored.registeredAt > SOON_MS) return undefined;
   let first = failingOn;
@@ -384,7 +398,7 @@ function firstBroken(
     if (release.info.health === "rolled-back" && changes.some(leftIt)) continue;
     const health = healthOn(release, handler);
     if (health === undefined) continue;
-    if (mayBeFailing(health)) first = release;
+    if (mayBeUnhealthy(health)) first = release;
     else if (isOutage(release, health, first, failures)) return undefined;
     else if (health.verdict === "healthy") return first;
   }
@@ -400,8 +414,8 @@ async function targetOf(
   const target = targetBefore(history, first);
   if (target === undefined) return undefined;
   const hasHandler =
-    releaseHandler(engine.tables, target, { service: history.service, handler }) !== undefined;
-  const wouldHelp = target !== history.current && hasHandler && !mayBeFailing(healthOn(target, handler));
+    handlerInRelease(engine.tables, target, { service: history.service, handler }) !== undefined;
+  const wouldHelp = target !== history.current && hasHandler && !mayBeUnhealthy(healthOn(target, handler));
   return wouldHelp && (await isServed(engine, history, target)) ? target : undefined;
 }
 

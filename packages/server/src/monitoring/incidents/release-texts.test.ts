@@ -4,7 +4,10 @@ import { test } from "node:test";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { findUnserved, missingHandlers } from "../../admin/operations/versions/unserved-invocations.ts";
+import {
+  findUnservedCalls,
+  unregisteredHandlers,
+} from "../../admin/operations/versions/unserved-invocations.ts";
 import { code, rejects, retry, stalls, start } from "./testing/release-harness.ts";
 
 const succeed = async () => {};
@@ -54,8 +57,8 @@ test("calls whose handler a rollback has removed name the rollback", async (t) =
   const { from } = (await rollBack({ breaking: true })).releases;
   const { engine } = harness.past;
   await engine.checkpoint();
-  const missing = await missingHandlers(engine);
-  harness.unserved = await findUnserved(engine, {
+  const missing = await unregisteredHandlers(engine);
+  harness.unserved = await findUnservedCalls(engine, {
     missing,
     incompatible: new Map(),
     away: new Set(),

@@ -17,8 +17,8 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { formatHandler, consolePath } from "./finding.ts";
-import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
+import { formatHandler, consoleHref } from "./finding.ts";
+import { inspectCallLink, suggestPage } from "./suggested-actions.ts";
 
 /**
  * If a schedule's interval is at least this long, one failed run is an incident. More frequent schedules need `REPEATED`
@@ -40,7 +40,7 @@ const RESTARTS_MAX = 5;
 
 type Entry = Readonly<ScheduleHistoryRow>;
 
-export type Schedule = {
+export type ScheduleFacts = {
   readonly tables: Tables;
   readonly now: number;
   readonly row: Readonly<ScheduleRow>;
@@ -51,7 +51,7 @@ export type Schedule = {
 };
 
 export type ScheduleProblem = {
-  readonly type: keyof typeof TITLE_PHRASES;
+  readonly type: keyof typeof SCHEDULE_PROBLEM_PHRASES;
   readonly severity: IncidentSeverity;
   readonly since: number;
   /** The number of occurrences that have been lost or delayed. */
@@ -64,7 +64,7 @@ export type ScheduleProblem = {
 };
 
 /** The phrases that complete a title, in the singular and the plural. */
-export const TITLE_PHRASES = {
+export const SCHEDULE_PROBLEM_PHRASES = {
   "no-handler": ["cannot run: its handler is not registered", "cannot run: their handler is not registered"],
   rejected: ["could not start its last run", "could not start their last runs"],
   unreadable: [
@@ -82,7 +82,7 @@ export const TITLE_PHRASES = {
   failed: ["failed in its last run", "failed in their last runs"],
 } as const;
 
-export async function findScheduleProblem(schedule: Schedule): Promise<ScheduleProblem | undefined> {
+export async function findScheduleRunProblem(schedule: ScheduleFacts): Promise<ScheduleProblem | undefined> {
   const { ended, paused } = schedule.row;
   if (ended?.why === "undeclared") return undeclared(schedule);
   if (ended?.why === "unreadable") return unreadable(schedule);
@@ -91,20 +91,20 @@ export async function findScheduleProblem(schedule: Schedule): Promise<ScheduleP
   return rejected(schedule) ?? (await blocked(schedule)) ?? overrun(schedule) ?? failed(schedule);
 }
 
-export function scheduleAction(
+export function schedulePageAction(
   label: string,
   verb: string,
   name: string,
   ...more: readonly string[]
 ): IncidentAction {
-  return suggestPage(label, consolePath(["schedules", name]), "schedules", verb, name, ...more);
+  return suggestPage(label, consoleHref(["schedules", name]), "schedules", verb, name, ...more);
 }
 
 function countOf(entries: readonly Entry[]): number {
   return entries.reduce((total, { several }) => total + (several?.count ?? 1), 0);
 }
 
-function unreadable({ row, history }: Schedule): ScheduleProblem {
+function unreadable({ row, history }: ScheduleFacts): ScheduleProblem {
   return {
     type: "unreadable",
     severity: "ticket",
@@ -120,7 +120,7 @@ function unreadable({ row, history }: Schedule): ScheduleProblem {
  * Reports a schedule that the code no longer declares. If the schedule was paused before its removal, the
  * removal is considered intentional and is not reported.
  */
-function undeclared({ row }: Schedule): ScheduleProblem | undefined {
+function undeclared({ row }: ScheduleFacts): ScheduleProblem | undefined {
   if (row.paused !== undefined || row.counts.ran === 0) return undefined;
   const since = row.absences?.at(-1)?.from ?? row.modifiedAt;
   return {
@@ -133,7 +133,7 @@ function undeclared({ row }: Schedule): ScheduleProblem | undefined {
   };
 }
 
-function pausedProblem({ row, history, now }: Schedule, reason: string): ScheduleProblem {
+function pausedProblem({ row, history, now }: ScheduleFacts, reason: string): ScheduleProblem {
   const isSkipped = ({ why, at }: Entry): boolean => why === "paused" && at >= (row.resumedAt ?? 0);
   const occurrences = countOf(history.filter(isSkipped));
   // The reason for an automatic pause starts with the ID of the run.
@@ -150,15 +150,15 @@ function pausedProblem({ row, history, now }: Schedule, reason: string): Schedul
     outlook: "Every occurrence is skipped until you resume the schedule",
     actions:
       run === undefined
-        ? [scheduleAction("Resume the schedule", "resume", row.name)]
+        ? [schedulePageAction("Resume the schedule", "resume", row.name)]
         : [
-            suggestDescribe("Inspect the failed run", run),
-            scheduleAction("Resume the schedule after fixing the cause", "resume", row.name),
+            inspectCallLink("Inspect the failed run", run),
+            schedulePageAction("Resume the schedule after fixing the cause", "resume", row.name),
           ],
   };
 }
 
-function rejected({ tables, row, history, now }: Schedule): ScheduleProblem | undefined {
+function rejected({ tables, row, history, now }: ScheduleFacts): ScheduleProblem | undefined {
   const settings = scheduleSettings(row);
   const last = history[0]?.why === "refused" ? history[0] : undefined;
   const common = {
@@ -188,7 +188,7 @@ async function blocked({
   history,
   now,
   normalMs,
-}: Schedule): Promise<ScheduleProblem | undefined> {
+}: ScheduleFacts): Promise<ScheduleProblem | undefined> {
   const run = tables.invocations.get(row.running[0]?.id ?? "");
   if (run === undefined || findPauseRules(tables, run.target).length > 0) return undefined;
   const skipped = history.filter(
@@ -212,11 +212,11 @@ async function blocked({
     occurrences,
     cause: `Run ${run.id} started ${formatDuration(ageMs, 2)} ago and is ${run.status}${normally}`,
     outlook: `Occurrences ${skipped.length > 0 ? "are skipped" : "wait"} until that run finishes or is cancelled`,
-    actions: [suggestDescribe("Inspect the run", run.id)],
+    actions: [inspectCallLink("Inspect the run", run.id)],
   };
 }
 
-function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
+function overrun({ row, history }: ScheduleFacts): ScheduleProblem | undefined {
   const { overlap } = scheduleSettings(row);
   const runs = history.filter(({ result }) => result !== undefined).slice(0, REPEATED);
   if (overlap !== "cancel" && overlap !== "kill") return undefined;
@@ -231,7 +231,7 @@ function overrun({ row, history }: Schedule): ScheduleProblem | undefined {
   };
 }
 
-function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined {
+function failed({ tables, row, history }: ScheduleFacts): ScheduleProblem | undefined {
   const runs = history.filter(({ result }) => result === "failed" || result === "succeeded");
   const firstSuccess = runs.findIndex(({ result }) => result === "succeeded");
   // Ignore manual runs and backfills, because the operator who starts them sees their outcome.
@@ -260,7 +260,7 @@ function failed({ tables, row, history }: Schedule): ScheduleProblem | undefined
     isLowerBound,
     cause: `${which} failed${result?.kind === "failure" ? `: ${result.failure.message}` : ""}`,
     outlook: `A failed run is not retried. ${next}`,
-    actions: result === undefined ? [] : [suggestDescribe("Inspect the failed run", last.id)],
+    actions: result === undefined ? [] : [inspectCallLink("Inspect the failed run", last.id)],
   };
 }
 

@@ -2,10 +2,10 @@
 
 import { DAY, formatDuration, formatIncidentTime } from "@holdfast/protocol";
 
-import { problemKey } from "../../admin/index.ts";
+import { serverProblemKey } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
-import { consolePath, type Finding, formatHandler, shortenText } from "./finding.ts";
-import type { HistoryBaselines } from "./history-baselines.ts";
+import { consoleHref, type Finding, formatHandler, shortenText } from "./finding.ts";
+import type { MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
@@ -45,15 +45,18 @@ const RELIEVED_MS = 10 * DAY;
 const HEALTH = {
   calls: 0,
   tags: [],
-  actions: [suggestPage("Show the server's health", consolePath(["health"]), "health")],
+  actions: [suggestPage("Show the server's health", consoleHref(["health"]), "health")],
 };
 
 /** Omits the message, because the reason can change while a server stays degraded. */
 export function problemIncidentKey(problem: Omit<ServerProblem, "message">): string {
-  return `server ${problemKey({ ...problem, message: "" })}`;
+  return `server ${serverProblemKey({ ...problem, message: "" })}`;
 }
 
-export function findServerProblems({ now }: InvocationScan, problems: readonly ServerProblem[]): Finding[] {
+export function serverProblemsToFindings(
+  { now }: InvocationScan,
+  problems: readonly ServerProblem[],
+): Finding[] {
   return problems
     .filter(({ code }) => !OF_CALLS.has(code))
     .map((problem) => ({
@@ -69,7 +72,7 @@ export function findServerProblems({ now }: InvocationScan, problems: readonly S
     }));
 }
 
-export function unavailableFinding(partitions: readonly number[], now: number): Finding {
+export function partitionDownFinding(partitions: readonly number[], now: number): Finding {
   const isOne = partitions.length === 1;
   return {
     identity: "server partitions",
@@ -85,7 +88,7 @@ export function unavailableFinding(partitions: readonly number[], now: number): 
 
 export async function findFillingDisk(
   { now, known }: InvocationScan,
-  baselines: HistoryBaselines,
+  baselines: MetricBaselines,
 ): Promise<Finding[]> {
   const emptyAt = (await baselines.week(now)).find(({ kind }) => kind === "disk-free")?.emptyAt ?? Infinity;
   const leftMs = Math.max(0, emptyAt - now);
@@ -109,7 +112,7 @@ export async function findFillingDisk(
 function webhookDetails({ code, webhook }: ServerProblem): Partial<Finding> {
   if (webhook === undefined) return {};
   const { service } = webhook;
-  const [name, page] = [formatHandler(webhook), consolePath(["services", service])];
+  const [name, page] = [formatHandler(webhook), consoleHref(["services", service])];
   if (code === "webhook-deliveries-rejected") {
     return {
       ...webhook,

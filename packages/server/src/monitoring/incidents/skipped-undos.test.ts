@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { service } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 async function start(t) {
@@ -19,7 +19,7 @@ async function start(t) {
   const order = async () => (await harness.past.client.send(shop.order)).invocationId;
   const act = (id, request) => {
     const { engine } = harness.past;
-    return performAction(engine, engine.tables.invocations.get(id), request);
+    return runCallAction(engine, engine.tables.invocations.get(id), request);
   };
   const record = (id, step, outcome) => act(id, { action: "record-outcome", step, outcome });
   return { harness, bank, shop, order, act, record };

@@ -3,15 +3,15 @@
  * outcomes are known, because an operator has recorded them or a restart has run the steps again.
  */
 
-import { findSuccessorId } from "@holdfast/engine";
+import { findSuccessorRestartId } from "@holdfast/engine";
 import { countNoun, truncateText, type IncidentAction } from "@holdfast/protocol";
 
-import { readSteps } from "../../admin/index.ts";
+import { readJournalSteps } from "../../admin/index.ts";
 import { skippedUndoCause, skippedUndoSteps } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
-import { affectedTags, type ScannedRow, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
-import { suggestDescribe, suggestPage } from "./suggested-actions.ts";
+import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import { affectedTags, type IncidentCall, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
+import { inspectCallLink, suggestPage } from "./suggested-actions.ts";
 
 /** The length to which the SDK shortens the names of steps in a failure. */
 const NAME_LENGTH_MAX = 200;
@@ -38,7 +38,7 @@ export class SkippedUndoReview {
       const { page: _page, ...kept } = finding;
       remaining.push({
         ...kept,
-        ...skippedUndoFields(
+        ...skippedUndoFindingFields(
           scan.engine,
           failures,
           calls,
@@ -54,7 +54,7 @@ export class SkippedUndoReview {
     return remaining;
   }
 
-  async #isResolved(engine: Engine, row: ScannedRow, unresolved: Set<string>): Promise<boolean> {
+  async #isResolved(engine: Engine, row: IncidentCall, unresolved: Set<string>): Promise<boolean> {
     const newest = newestOf(engine, row);
     if (newest?.status !== "completed" || (newest.id === row.id && row.extras?.outcomes === undefined))
       return false;
@@ -62,7 +62,7 @@ export class SkippedUndoReview {
     const version = `${row.id} ${newest.id} ${newest.extras?.outcomesVersion}`;
     if (!this.#unresolved.has(version)) {
       const names = new Set(skippedUndoSteps(row));
-      const steps = (await readSteps(engine, newest.id)).filter(
+      const steps = (await readJournalSteps(engine, newest.id)).filter(
         ({ role, command: { name = "" } }) =>
           role !== undefined && names.has(truncateText(name, NAME_LENGTH_MAX).toWellFormed()),
       );
@@ -73,12 +73,12 @@ export class SkippedUndoReview {
   }
 }
 
-function newestOf({ tables }: Engine, row: ScannedRow): ScannedRow | undefined {
-  return tables.invocations.get(findSuccessorId(tables, row) ?? row.id);
+function newestOf({ tables }: Engine, row: IncidentCall): IncidentCall | undefined {
+  return tables.invocations.get(findSuccessorRestartId(tables, row) ?? row.id);
 }
 
 /** Returns the fields of a finding that depend only on its invocations. */
-export function skippedUndoFields(
+export function skippedUndoFindingFields(
   engine: Engine,
   handler: HandlerName,
   calls: number,
@@ -93,11 +93,11 @@ export function skippedUndoFields(
       "The step is not undone. For each call, check what the step did, reverse it manually if necessary, and record its outcome. This incident is resolved when all outcomes are known",
     calls,
     invocations,
-    ...(calls === 1 && first !== undefined ? { page: consolePath(["invocations", first]) } : {}),
+    ...(calls === 1 && first !== undefined ? { page: consoleHref(["invocations", first]) } : {}),
     actions:
       first === undefined
         ? []
-        : [suggestDescribe(`Inspect ${which}`, first), ...recordActions(engine, first)],
+        : [inspectCallLink(`Inspect ${which}`, first), ...recordActions(engine, first)],
   };
 }
 
@@ -109,6 +109,6 @@ function recordActions(engine: Engine, id: string): IncidentAction[] {
   // The CLI reads digits as a command number, and a leading dash as an option.
   const step = /^\d+$|^["-]/.test(name) ? JSON.stringify(name) : name;
   const label = "Record the OUTCOME of the step (no-effect, done or undone)";
-  const page = consolePath(["invocations", newest.id]);
+  const page = consoleHref(["invocations", newest.id]);
   return [suggestPage(label, page, "invocations", "record-outcome", newest.id, step, "OUTCOME")];
 }

@@ -3,11 +3,11 @@
 import { isNamedUndoStep, isWaitingForCallees } from "@holdfast/engine";
 import { HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
-import { meanOf, stepSeriesName } from "../../admin/index.ts";
-import { formatHandler, consolePath, shortenText, type Finding, type HandlerName } from "./finding.ts";
-import { findSeries, type HistoryBaselines } from "./history-baselines.ts";
+import { metricMean, stepMetricName } from "../../admin/index.ts";
+import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
+import { findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { ScannedCall, InvocationScan } from "./invocation-scan.ts";
-import { suggestCancel, suggestDescribe } from "./suggested-actions.ts";
+import { suggestCancel, inspectCallLink } from "./suggested-actions.ts";
 
 /**
  * A step counts as slow after this multiple of its usual duration, but no sooner than `SLOW_STEP_MS_MIN`. If the usual duration
@@ -19,7 +19,7 @@ const SLOW_MS_WITHOUT_PAST = HOUR;
 /** The number of hung calls at which the incident becomes urgent. */
 export const URGENT_HUNG_CALLS = 10;
 
-export const INTERRUPT_ADVICE: string =
+export const STUCK_STEP_ADVICE: string =
   "To interrupt a step and run it again, pause and resume its call. A timeout on the step does this automatically";
 
 type Running = ScannedCall & { readonly step: string; readonly isUndo: boolean; readonly since: number };
@@ -27,7 +27,7 @@ type Running = ScannedCall & { readonly step: string; readonly isUndo: boolean; 
 /** Finds slow steps. `startedAt` is the time at which this server started running attempts. */
 export async function findSlowSteps(
   scan: InvocationScan,
-  baselines: HistoryBaselines,
+  baselines: MetricBaselines,
   startedAt: number,
 ): Promise<Finding[]> {
   const { now } = scan;
@@ -62,11 +62,11 @@ export async function findSlowSteps(
         since: began + rested,
       });
     }
-    for (const [name, calls] of Map.groupBy(running, ({ step }) => stepSeriesName(step))) {
+    for (const [name, calls] of Map.groupBy(running, ({ step }) => stepMetricName(step))) {
       const of = { ...handler, step: name };
       const baselineMs =
-        meanOf(findSeries(await baselines.week(now), "step", of)) ??
-        meanOf(findSeries(await baselines.recent(now), "step", of));
+        metricMean(findSeries(await baselines.week(now), "step", of)) ??
+        metricMean(findSeries(await baselines.recent(now), "step", of));
       // Undo steps run too rarely to establish a normal duration, so they get the shorter threshold.
       const withoutPastMs = calls.some(({ isUndo }) => isUndo) ? SLOW_STEP_MS_MIN : SLOW_MS_WITHOUT_PAST;
       const slowMs =
@@ -80,7 +80,7 @@ export async function findSlowSteps(
 }
 
 function identityOf(of: HandlerName, step: string): string {
-  return `slow-step ${formatHandler(of)} ${stepSeriesName(step)}`;
+  return `slow-step ${formatHandler(of)} ${stepMetricName(step)}`;
 }
 
 async function findingOf(
@@ -101,11 +101,11 @@ async function findingOf(
     since,
     title: `Step "${shortenText(step)}" of ${formatHandler(of)} has been running for ${formatDuration(scan.now - since, 2)}${usually}`,
     impact: who + behind,
-    outlook: `The step keeps running until it returns, or until the step or the handler times out. ${INTERRUPT_ADVICE}`,
+    outlook: `The step keeps running until it returns, or until the step or the handler times out. ${STUCK_STEP_ADVICE}`,
     ...hit,
-    ...(slow.length === 1 ? { page: consolePath(["invocations", id]) } : {}),
+    ...(slow.length === 1 ? { page: consoleHref(["invocations", id]) } : {}),
     actions: [
-      suggestDescribe(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
+      inspectCallLink(slow.length === 1 ? "Inspect the call" : "Inspect the slowest call", id),
       // Suggest cancelling only if a single call hangs, because many hanging calls point to an external cause. Never suggest
       // cancelling an undo step, which must be allowed to finish.
       ...(slow.length === 1 && !isUndo ? [suggestCancel("Cancel the call and undo its steps", id)] : []),

@@ -2,12 +2,12 @@
 
 import { countNoun, DAY, formatDuration, HOUR, MINUTE, type MetricPoint } from "@holdfast/protocol";
 
-import { FINE_STEP_MS, meanOf } from "../../admin/index.ts";
-import { type DurationSeries, OTHER_LABEL } from "../../base/index.ts";
-import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
-import { RECENT_MS, findSeries, type HistoryBaselines } from "./history-baselines.ts";
+import { FINE_TIER_STEP_MS, metricMean } from "../../admin/index.ts";
+import { type DurationSeries, OVERFLOW_LABEL } from "../../base/index.ts";
+import { formatHandler, consoleHref, shortenText, type Finding } from "./finding.ts";
+import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
-import { suggestList } from "./suggested-actions.ts";
+import { callListLink } from "./suggested-actions.ts";
 
 /**
  * A slowdown starts when the median reaches `FACTOR` times the baseline, and ends when it falls below `RECOVERED_FACTOR`
@@ -41,7 +41,7 @@ export class SlowdownDetector {
 
   async find(
     scan: InvocationScan,
-    baselines: HistoryBaselines,
+    baselines: MetricBaselines,
     all: readonly DurationSeries[],
   ): Promise<Finding[]> {
     const { engine, known } = scan;
@@ -50,7 +50,7 @@ export class SlowdownDetector {
     // example, there are none.
     const unevaluated = new Map([...known].filter(([, { finding }]) => finding.kind === "slowdown"));
     for (const series of all) {
-      if (series.latest.length < LATEST_MIN || series.service === OTHER_LABEL) continue;
+      if (series.latest.length < LATEST_MIN || series.service === OVERFLOW_LABEL) continue;
       await engine.pause();
       unevaluated.delete(identityOf(series));
       const finding = await this.#evaluate(scan, baselines, series);
@@ -64,7 +64,7 @@ export class SlowdownDetector {
 
   async #evaluate(
     scan: InvocationScan,
-    baselines: HistoryBaselines,
+    baselines: MetricBaselines,
     series: DurationSeries,
   ): Promise<Finding | undefined> {
     const { now } = scan;
@@ -114,7 +114,7 @@ function identityOf({ service, handler, step }: DurationSeries): string {
 
 /** Returns the mean of the history intervals that ended before `until`. */
 async function storedMean(
-  baselines: HistoryBaselines,
+  baselines: MetricBaselines,
   of: DurationSeries,
   until: number,
   now: number,
@@ -123,11 +123,11 @@ async function storedMean(
   const endedBy = (end: number, stepMs: number) => (point: MetricPoint) => point[0] + stepMs <= end;
   const points = [
     ...findSeries(await baselines.week(now), kind, of).filter(
-      endedBy(Math.min(until, now - RECENT_MS), HOUR),
+      endedBy(Math.min(until, now - RECENT_BASELINE_MS), HOUR),
     ),
-    ...findSeries(await baselines.recent(now), kind, of).filter(endedBy(until, FINE_STEP_MS)),
+    ...findSeries(await baselines.recent(now), kind, of).filter(endedBy(until, FINE_TIER_STEP_MS)),
   ];
-  return meanOf(points, BASELINE_MIN);
+  return metricMean(points, BASELINE_MIN);
 }
 
 /** Omits each handler whose slowdown is explained by one of its steps or by a handler that it calls. */
@@ -171,8 +171,8 @@ function findingOf(series: DurationSeries, medianMs: number, baselineMs: number,
     outlook: "Callers wait longer, and queues may grow",
     calls,
     tags: [],
-    page: consolePath(["services", service]),
-    actions: [suggestList("List the recent calls", { service, handler })],
+    page: consoleHref(["services", service]),
+    actions: [callListLink("List the recent calls", { service, handler })],
     state: { baselineMs },
   };
 }

@@ -8,31 +8,31 @@
 import { scheduleSettings, type ScheduleRow } from "@holdfast/engine";
 import { countNoun, DAY, HoldfastError, MINUTE } from "@holdfast/protocol";
 
-import { meanOf } from "../../admin/index.ts";
+import { metricMean } from "../../admin/index.ts";
 import { RemoteTableOverlay } from "../../runtime/index.ts";
 import {
   failingIncidentKey,
   formatHandler,
-  consolePath,
+  consoleHref,
   severityRank,
   shortenText,
   type Finding,
   type HandlerName,
   type MissedRuns,
 } from "./finding.ts";
-import { findSeries, type HistoryBaselines } from "./history-baselines.ts";
+import { findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
 import {
   missedRunsFinding,
-  missedIncidentKey,
+  missedRunsIncidentKey,
   findMissedRuns,
   LISTED_SCHEDULES_MAX,
 } from "./missed-occurrences.ts";
 import {
-  TITLE_PHRASES,
-  findScheduleProblem,
-  scheduleAction,
-  type Schedule,
+  SCHEDULE_PROBLEM_PHRASES,
+  findScheduleRunProblem,
+  schedulePageAction,
+  type ScheduleFacts,
   type ScheduleProblem,
 } from "./schedule-problems.ts";
 
@@ -54,7 +54,7 @@ type AffectedSchedule = ScheduleProblem & {
   readonly identity: string;
 };
 
-export class StoppedSchedules {
+export class StoppedScheduleDetector {
   /** The last schedule that was scanned. */
   #cursor: string | undefined;
   #failing: readonly string[] = [];
@@ -62,7 +62,7 @@ export class StoppedSchedules {
   /** Finds stopped schedules. `others` holds the findings about invocations. For `closedAt`, see `Ledger`. */
   async find(
     scan: InvocationScan,
-    baselines: HistoryBaselines,
+    baselines: MetricBaselines,
     others: readonly Finding[],
     closedAt: (identity: string) => number,
   ): Promise<Finding[]> {
@@ -83,7 +83,7 @@ export class StoppedSchedules {
       const { service, handler } = scheduleSettings(row);
       const of = { service, handler };
       const schedule = scheduleOf(scan, baselines, row, of);
-      const problem = await findScheduleProblem(await withRemoteRuns(scan, schedule, unavailable));
+      const problem = await findScheduleRunProblem(await withRemoteRuns(scan, schedule, unavailable));
       const identity = `schedule ${problem?.type} ${formatHandler(of)}`;
       const isOld = row.ended !== undefined && now - (problem?.since ?? now) > EVENT_AGE_MS_MAX;
       const isReported =
@@ -98,11 +98,11 @@ export class StoppedSchedules {
         row.ended !== undefined
       )
         continue;
-      const group = missed.get(missedIncidentKey(of)) ?? { of, ranges: [] };
+      const group = missed.get(missedRunsIncidentKey(of)) ?? { of, ranges: [] };
       group.ranges.push(
-        ...findMissedRuns(schedule, Math.max(closedAt(missedIncidentKey(of)), now - EVENT_AGE_MS_MAX)),
+        ...findMissedRuns(schedule, Math.max(closedAt(missedRunsIncidentKey(of)), now - EVENT_AGE_MS_MAX)),
       );
-      missed.set(missedIncidentKey(of), group);
+      missed.set(missedRunsIncidentKey(of), group);
     }
     failing.sort((a, b) => severityRank(a.severity) - severityRank(b.severity) || a.since - b.since);
     this.#failing = failing.slice(0, FAILING_MAX).map(({ name }) => name);
@@ -136,23 +136,23 @@ export class StoppedSchedules {
 
 function scheduleOf(
   { engine: { tables }, now }: InvocationScan,
-  baselines: HistoryBaselines,
+  baselines: MetricBaselines,
   row: Readonly<ScheduleRow>,
   of: HandlerName,
-): Schedule {
+): ScheduleFacts {
   const entries = now - row.counts.lastMissedAt < AFTER_MISS_MS ? ENTRIES_AFTER_MISS : ENTRIES;
   const normalMs = async (): Promise<number | undefined> =>
-    meanOf(findSeries(await baselines.week(now), "duration", of), 1) ??
-    meanOf(findSeries(await baselines.recent(now), "duration", of), 1);
+    metricMean(findSeries(await baselines.week(now), "duration", of), 1) ??
+    metricMean(findSeries(await baselines.recent(now), "duration", of), 1);
   return { tables, now, row, history: tables.schedules.history(row, entries), normalMs };
 }
 
 /** Adds copies of the runs in other partitions that a problem can refer to. */
 async function withRemoteRuns(
   { engine }: InvocationScan,
-  schedule: Schedule,
+  schedule: ScheduleFacts,
   unavailable: Set<number | undefined>,
-): Promise<Schedule> {
+): Promise<ScheduleFacts> {
   const { tables, row, history } = schedule;
   if (tables.partitions.placement === undefined) return schedule;
   const isHeldUp =
@@ -178,7 +178,7 @@ function findingOf(group: readonly AffectedSchedule[], isPart: boolean): Finding
   const [first] = group;
   if (first === undefined) return [];
   const { identity, type, severity, of, name, cause, outlook, actions = [] } = first;
-  const [one, several] = TITLE_PHRASES[type];
+  const [one, several] = SCHEDULE_PROBLEM_PHRASES[type];
   const isOne = group.length === 1;
   const calls = group.reduce((total, { occurrences }) => total + occurrences, 0);
   return [
@@ -204,9 +204,9 @@ function findingOf(group: readonly AffectedSchedule[], isPart: boolean): Finding
       // than resolved.
       callIds: group.map((each) => `schedule ${each.name}`),
       tags: [],
-      page: consolePath(isOne ? ["schedules", name] : ["schedules"]),
+      page: consoleHref(isOne ? ["schedules", name] : ["schedules"]),
       actions: [
-        scheduleAction(isOne ? "Inspect the schedule" : `Inspect ${name}`, "describe", name),
+        schedulePageAction(isOne ? "Inspect the schedule" : `Inspect ${name}`, "describe", name),
         ...actions,
       ],
     },

@@ -7,7 +7,7 @@
 import { findPauseRules, type Invocation, type Tables } from "@holdfast/engine";
 import { countNoun, type IncidentAction } from "@holdfast/protocol";
 
-import { cliCommand, formatHandler, consolePath, type HandlerName } from "./finding.ts";
+import { cliCommandText, formatHandler, consoleHref, type HandlerName } from "./finding.ts";
 
 /**
  * Formats options as arguments. A value that starts with "-" is joined with "=", because the CLI would otherwise parse it as
@@ -21,32 +21,32 @@ export function toCliArguments(options: Readonly<Record<string, string | undefin
 }
 
 export function suggestPage(label: string, page: string, ...args: readonly string[]): IncidentAction {
-  return { kind: "open", label, page, command: cliCommand(...args) };
+  return { kind: "open", label, page, command: cliCommandText(...args) };
 }
 
-export function suggestDescribe(label: string, id: string): IncidentAction {
-  return suggestPage(label, consolePath(["invocations", id]), "invocations", "describe", id);
+export function inspectCallLink(label: string, id: string): IncidentAction {
+  return suggestPage(label, consoleHref(["invocations", id]), "invocations", "describe", id);
 }
 
 /** `filter` may only contain filters whose CLI option has the same name. */
-export function suggestList(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
+export function callListLink(label: string, filter: Readonly<Record<string, string>>): IncidentAction {
   return suggestPage(
     label,
-    consolePath(["invocations"], filter),
+    consoleHref(["invocations"], filter),
     "invocations",
     "list",
     ...toCliArguments(filter),
   );
 }
 
-export const LIST_RULES_ACTION: IncidentAction = suggestPage(
+export const LIMIT_RULES_SUGGESTION: IncidentAction = suggestPage(
   "List the rules",
-  consolePath(["limits"]),
+  consoleHref(["limits"]),
   "rules",
   "list",
 );
 
-export type CallSelection =
+export type IncidentActionTarget =
   | { readonly ids: readonly string[] }
   | (HandlerName & { readonly failureGroup?: string })
   | { readonly deployment: string };
@@ -58,46 +58,46 @@ const BULK = {
   move: { verb: "move", status: ["backing-off", "suspended", "paused"] },
 } as const;
 
-export function suggestBulk(
+export function suggestBulkAction(
   kind: keyof typeof BULK,
   label: string,
-  selection: CallSelection,
+  selection: IncidentActionTarget,
 ): IncidentAction {
   const { verb, status } = BULK[kind];
   const filter = { ...selection, status };
   if ("ids" in selection)
-    return { kind, label, filter, command: cliCommand("invocations", verb, ...selection.ids) };
+    return { kind, label, filter, command: cliCommandText("invocations", verb, ...selection.ids) };
   const { failureGroup, ...options }: Readonly<Record<string, string | undefined>> = selection;
   const args = toCliArguments({ ...options, "failure-group": failureGroup, status: status.join() });
-  return { kind, label, filter, command: cliCommand("invocations", verb, ...args) };
+  return { kind, label, filter, command: cliCommandText("invocations", verb, ...args) };
 }
 
 /** `advice` is appended to the incident's outlook. */
-export type MoveSuggestion = { readonly actions: readonly IncidentAction[]; readonly advice: string };
+export type IncidentMoveAdvice = { readonly actions: readonly IncidentAction[]; readonly advice: string };
 
 /**
  * Suggests moving the calls to the newest code, except those that an earlier move rejected. If every call was rejected,
  * suggests a dry run that shows why.
  */
-export function suggestMoves<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
+export function suggestMoveCalls<Call extends { readonly id: string; readonly wasMoveRejected: boolean }>(
   calls: readonly Call[],
-  select: (calls: readonly Call[]) => CallSelection,
+  select: (calls: readonly Call[]) => IncidentActionTarget,
   caution: string | undefined,
-): MoveSuggestion {
+): IncidentMoveAdvice {
   const movable = calls.filter(({ wasMoveRejected }) => !wasMoveRejected);
   const rejected = calls.length - movable.length;
   const advice =
     rejected === 0
       ? ""
       : `. ${countNoun(rejected, "call")} failed the compatibility check for the newest code. Such calls can still resume on their current code or on a compatible release`;
-  const move = suggestBulk(
+  const move = suggestBulkAction(
     "move",
     "Move compatible calls to the newest code",
     select(movable.length > 0 ? movable : calls),
   );
   if (movable.length > 0) return { actions: [{ ...move, ...(caution && { caution }) }], advice };
   const label = "Show why the calls cannot be moved";
-  const page = consolePath(["invocations", calls[0]?.id ?? ""]);
+  const page = consoleHref(["invocations", calls[0]?.id ?? ""]);
   return { actions: [{ kind: "open", label, page, command: `${move.command} --dry-run` }], advice };
 }
 
@@ -106,13 +106,13 @@ export function suggestCancel(label: string, id: string): IncidentAction {
     kind: "cancel",
     label,
     filter: { ids: [id] },
-    command: cliCommand("invocations", "cancel", id),
+    command: cliCommandText("invocations", "cancel", id),
     caution:
       "The call fails permanently, and so do its callers unless they catch the error. Only steps that have an undo are reversed.",
   };
 }
 
-export function isPaused(tables: Tables, { service, handler }: HandlerName): boolean {
+export function isHandlerPaused(tables: Tables, { service, handler }: HandlerName): boolean {
   return findPauseRules(tables, { service, handler, key: "", kind: "plain" }).length > 0;
 }
 
@@ -120,7 +120,7 @@ export function isPaused(tables: Tables, { service, handler }: HandlerName): boo
  * Returns true if a pause would cause this call to expire, be dropped, or be skipped by its schedule. Incidents do not
  * suggest pausing a handler that has such calls.
  */
-export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean {
+export function wouldPauseDropCall({ extras, source }: Readonly<Invocation>): boolean {
   return (
     source.kind === "schedule" ||
     extras?.queueing?.expireAfterMs !== undefined ||
@@ -129,21 +129,21 @@ export function isLostInPause({ extras, source }: Readonly<Invocation>): boolean
 }
 
 /** Returns true if a call that is held by a pause would block other handlers of its key. */
-export function pauseBlocksKey(tables: Tables, { service, handler }: HandlerName): boolean {
+export function wouldPauseBlockKey(tables: Tables, { service, handler }: HandlerName): boolean {
   const handlers = [...(tables.service(service)?.handlers.values() ?? [])];
   const exclusive = handlers.filter(({ kind }) => kind === "exclusive");
   return exclusive.length > 1 && exclusive.some(({ name }) => name === handler);
 }
 
-export function suggestPause(tables: Tables, { service, handler }: HandlerName): IncidentAction {
+export function suggestPauseAction(tables: Tables, { service, handler }: HandlerName): IncidentAction {
   const name = formatHandler({ service, handler });
   return {
     kind: "pause",
     service,
     handler,
     label: `Pause ${name}`,
-    page: consolePath(["services", service]),
-    command: cliCommand("services", "pause", name, "--reason", "calls are failing"),
-    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${pauseBlocksKey(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
+    page: consoleHref(["services", service]),
+    command: cliCommandText("services", "pause", name, "--reason", "calls are failing"),
+    caution: `All calls to ${name} wait until you end the pause. Their callers also wait, even if they have a fallback for errors.${wouldPauseBlockKey(tables, { service, handler }) ? " A waiting call also blocks calls to other exclusive handlers with the same key." : ""}`,
   };
 }

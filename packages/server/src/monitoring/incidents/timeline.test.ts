@@ -4,8 +4,8 @@ import { test, type TestContext } from "node:test";
 import { handler, service } from "@holdfast/sdk";
 
 import { adminAt } from "../../admin/testing/admin-reader.ts";
-import { documentText } from "../../runtime/engine/documents.ts";
-import { INCIDENT_PREFIX } from "./ledger-entry.ts";
+import { readDocument } from "../../runtime/engine/documents.ts";
+import { INCIDENT_KEY_PREFIX } from "./ledger-entry.ts";
 import { serveAdmin } from "./testing/harness-admin.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
@@ -88,8 +88,8 @@ test("an incident that was stored without a timeline lists the events that its f
   await harness.sent(2);
   await harness.after(0);
   const { engine } = harness.past;
-  const key = INCIDENT_PREFIX + id;
-  const { timeline: _timeline, ...released } = JSON.parse(documentText(engine.tables, key));
+  const key = INCIDENT_KEY_PREFIX + id;
+  const { timeline: _timeline, ...released } = JSON.parse(readDocument(engine.tables, key));
   await engine.propose({ kind: "keep-documents" }, [{ key, text: JSON.stringify(released) }]);
   await harness.release("second", services);
   const { timeline } = await (await connect())(`/incidents/${id}`);

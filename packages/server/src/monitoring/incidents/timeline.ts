@@ -7,9 +7,9 @@ import {
   type IncidentSeverity,
 } from "@holdfast/protocol";
 
-import { FINE_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
+import { FINE_TIER_STEP_MS, type TimelineEvent } from "../../admin/index.ts";
 import type { Alert } from "../alerts/alert.ts";
-import { firstFailureOf, type Acknowledgement, type IncidentEntry } from "./ledger-entry.ts";
+import { incidentFirstFailureAt, type StoredIncidentAck, type StoredIncident } from "./ledger-entry.ts";
 
 /** An entry keeps its first events and its most recent ones. */
 const FIRST_KEPT = 10;
@@ -31,7 +31,7 @@ const ALERT_NAMES: Readonly<Record<Alert["event"], string>> = {
 };
 
 /** Replaces the list instead of changing it, because a prepared copy of the entry shares it. */
-export function addTimelineEvent(entry: IncidentEntry, event: TimelineEvent): void {
+export function addTimelineEvent(entry: StoredIncident, event: TimelineEvent): void {
   const all = [...(entry.timeline ?? []), event];
   entry.timeline = all.length > FIRST_KEPT + LAST_KEPT ? all.toSpliced(FIRST_KEPT, 1) : all;
 }
@@ -40,21 +40,23 @@ export function severityEvent(severity: IncidentSeverity, at: number): TimelineE
   return { at, kind: "severity", text: `Classified as ${SEVERITY_NAMES[severity]}` };
 }
 
-export function alertEvent({ event }: Alert, receiver: string, at: number): TimelineEvent {
+export function alertTimelineEvent({ event }: Alert, receiver: string, at: number): TimelineEvent {
   return { at, kind: "alert", text: `${ALERT_NAMES[event]} delivered to "${receiver}"` };
 }
 
-export function acknowledgedEvent({ at, by, note }: Acknowledgement): TimelineEvent {
+export function ackTimelineEvent({ at, by, note }: StoredIncidentAck): TimelineEvent {
   const text = note === undefined ? "Acknowledged" : `Acknowledged: ${note}`;
   return { at, kind: "acknowledged", text, ...(by === undefined ? {} : { by }) };
 }
 
 /** Returns the recorded events and those that the entry's fields imply. They are not sorted by time. */
-export function timelineEvents(entry: IncidentEntry, incident: Incident): readonly TimelineEvent[] {
+export function storedIncidentEvents(entry: StoredIncident, incident: Incident): readonly TimelineEvent[] {
   const { seenAt, healedAt, acknowledgement, timeline = [] } = entry;
   // Permanent failures are detected from five-minute intervals. The exact time is unknown if there were too many to read.
   const isRounded =
-    incident.kind === "failing" && firstFailureOf(entry) === undefined && entry.since % FINE_STEP_MS === 0;
+    incident.kind === "failing" &&
+    incidentFirstFailureAt(entry) === undefined &&
+    entry.since % FINE_TIER_STEP_MS === 0;
   const first = isRounded ? "First failure (up to five minutes after this time)" : "First failure";
   const started = FAILURE_KINDS.has(incident.kind) ? first : "The problem started";
   const events: TimelineEvent[] = [
@@ -64,7 +66,7 @@ export function timelineEvents(entry: IncidentEntry, incident: Incident): readon
   ];
   // An earlier version stored the acknowledgement without an event, or the event has been dropped.
   const isListed = timeline.some(({ kind, at }) => kind === "acknowledged" && at === acknowledgement?.at);
-  if (acknowledgement !== undefined && !isListed) events.push(acknowledgedEvent(acknowledgement));
+  if (acknowledgement !== undefined && !isListed) events.push(ackTimelineEvent(acknowledgement));
   if (healedAt !== undefined) events.push({ at: healedAt, kind: "resolved", text: endText(incident) });
   return events;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 
 import { object, service, TerminalError } from "@holdfast/sdk";
 
-import { performAction } from "../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../admin/operations/actions/invocation-actions.ts";
 import { WatchHarness } from "./testing/watch-harness.ts";
 
 const DAY_MINUTES = 24 * 60;
@@ -37,7 +37,7 @@ async function start(t) {
   const send = async (...call) => (await harness.past.client.send(...call)).invocationId;
   const act = (id, request) => {
     const { engine } = harness.past;
-    return performAction(engine, engine.tables.invocations.get(id), request);
+    return runCallAction(engine, engine.tables.invocations.get(id), request);
   };
   const restart = async (id, request = {}) =>
     (await act(id, { action: "restart", fromCommand: "failed", ...request })).newInvocationId;

@@ -4,21 +4,21 @@
  */
 
 import { countNoun, HOUR, type InvocationStatus } from "@holdfast/protocol";
-import type { InvocationHit } from "@holdfast/storage";
+import type { CallSearchHit } from "@holdfast/storage";
 
-import { OTHER_LABEL } from "../../base/index.ts";
+import { OVERFLOW_LABEL } from "../../base/index.ts";
 import { SURGE_FAILURES_MIN } from "./failure-surges.ts";
 import {
   failingIncidentKey,
   formatHandler,
-  consolePath,
+  consoleHref,
   shortenText,
   type Finding,
   type HandlerName,
 } from "./finding.ts";
 import { affectedTags, tenantPhrase, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
 import type { IncidentLedger } from "./ledger.ts";
-import { suggestDescribe, suggestList } from "./suggested-actions.ts";
+import { inspectCallLink, callListLink } from "./suggested-actions.ts";
 
 /** Half of the ledger's room for notes. */
 const FINDINGS_MAX = 50;
@@ -29,14 +29,14 @@ const ROWS_MAX = 100;
 const INTERVAL_FACTOR = 200;
 const COMPLETED: readonly InvocationStatus[] = ["completed"];
 
-type Search = { readonly hits: readonly InvocationHit[]; readonly freshUntil: number };
+type Search = { readonly hits: readonly CallSearchHit[]; readonly freshUntil: number };
 type Failed = Pick<ScannedCall, "id" | "tags"> & {
   readonly at: number;
   readonly message: string;
   readonly isOutdated: boolean;
 };
 
-export class UnhandledFailures {
+export class UnhandledFailureDetector {
   #searches = new Map<string, Search>();
 
   /** `earlier` has the findings of the other detectors. */
@@ -58,7 +58,7 @@ export class UnhandledFailures {
       const unread = hits.slice(read.length).map(({ columns }) => columns.completedAt ?? 0);
       const finding = findingOf(identity, handler, failed, unread, hits.length === HITS_MAX);
       // A handler without its own meter has no failure rate, so it never gets a `failing` incident for permanent failures.
-      const isUnmetered = scan.engine.meters.of(handler).handler === OTHER_LABEL;
+      const isUnmetered = scan.engine.meters.of(handler).handler === OVERFLOW_LABEL;
       findings.push(isUnmetered && hasBurst(hits) ? { ...finding, severity: "ticket" } : finding);
     }
     this.#searches = searches;
@@ -83,13 +83,13 @@ export class UnhandledFailures {
   }
 }
 
-function hasBurst(hits: readonly InvocationHit[]): boolean {
+function hasBurst(hits: readonly CallSearchHit[]): boolean {
   const times = hits.map(({ columns }) => columns.completedAt ?? 0).sort((a, b) => a - b);
   return times.some((at, index) => (times[index + SURGE_FAILURES_MIN - 1] ?? Infinity) - at <= HOUR);
 }
 
 /** Returns the hits that are still unhandled failures, oldest first. */
-async function readFailures(scan: InvocationScan, hits: readonly InvocationHit[]): Promise<Failed[]> {
+async function readFailures(scan: InvocationScan, hits: readonly CallSearchHit[]): Promise<Failed[]> {
   const failed: Failed[] = [];
   for await (const { id, completedAt, extras, result, source } of scan.rowsOf(hits.map((hit) => hit.id))) {
     if (extras?.isUnhandledFailure !== true || result?.kind !== "failure") continue;
@@ -139,10 +139,10 @@ function findingOf(
     calls,
     invocations: failed.map((each) => each.id),
     tags,
-    page: calls === 1 ? consolePath(["invocations", id]) : consolePath(["invocations"], list),
+    page: calls === 1 ? consoleHref(["invocations", id]) : consoleHref(["invocations"], list),
     actions: [
-      suggestDescribe(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
-      ...(calls === 1 ? [] : [suggestList("List all failures of the handler", list)]),
+      inspectCallLink(calls === 1 ? "Inspect the call" : "Inspect a recent call", id),
+      ...(calls === 1 ? [] : [callListLink("List all failures of the handler", list)]),
     ],
     state: { newestFailureAt: Math.max(...times) },
   };

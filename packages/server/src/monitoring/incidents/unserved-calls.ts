@@ -5,24 +5,29 @@ import {
   MINUTE,
   OPEN_STATUSES,
   formatIncidentTime,
-  redactAddresses,
+  redactUrlsInText,
   type IncompatibleGroup,
   type CompatibilityReport,
   type IncidentAction,
 } from "@holdfast/protocol";
 
 import {
-  deployedHandlerOf,
-  isBlockedByCode,
-  isUnresponsive,
-  moveTargetOf,
-  REPLACEMENT_WARNING,
+  handlerDeploymentRef,
+  lacksCompatibleCode,
+  isEndpointDown,
+  latestDeploymentToMoveTo,
+  CODE_REPLACEMENT_WARNING,
 } from "../../admin/index.ts";
-import { STOPPED_STATUSES } from "./failing-call-reader.ts";
-import { formatHandler, consolePath, shortenText, type Finding } from "./finding.ts";
-import type { ScannedRow, ScannedCall, InvocationScan } from "./invocation-scan.ts";
-import { isSafeToMove, lastRollbackOf, moveWarning, unreachableRollback } from "./release-attribution.ts";
-import { suggestMoves, suggestPage, type MoveSuggestion } from "./suggested-actions.ts";
+import { STUCK_STATUSES } from "./failing-call-reader.ts";
+import { formatHandler, consoleHref, shortenText, type Finding } from "./finding.ts";
+import type { IncidentCall, ScannedCall, InvocationScan } from "./invocation-scan.ts";
+import {
+  isSafeToMoveCalls,
+  lastRollbackOf,
+  moveCallsWarning,
+  suggestUnreachableRollback,
+} from "./release-attribution.ts";
+import { suggestMoveCalls, suggestPage, type IncidentMoveAdvice } from "./suggested-actions.ts";
 
 /** The time within which a planned restart of a handler process is expected to finish. */
 const RESTART_MS = 2 * MINUTE;
@@ -40,14 +45,14 @@ const ROWS = 200;
 /** The number of overdue calls at which callers are assumed to notice the outage. */
 const DUE_MIN = 3;
 
-export type UnservedReport = {
+export type UnservedCheckResult = {
   readonly away: ReadonlySet<string>;
   readonly report: CompatibilityReport | undefined;
 };
 
 type Read = { readonly seen: readonly ScannedCall[]; readonly due: number; readonly firstStart: number };
 
-const LIST = suggestPage("List the unserved calls", consolePath(["services"]), "deployments", "unserved");
+const LIST = suggestPage("List the unserved calls", consoleHref(["services"]), "deployments", "unserved");
 /** The outlook for calls whose attempts are failing, as opposed to calls that are waiting for an attempt. */
 const FAILING_FORECAST =
   "The calls cannot resume until a deployment serves their code. A call that runs out of retries is paused or killed, depending on its retry policy";
@@ -55,11 +60,11 @@ const FAILING_FORECAST =
 const MOVE_WARNING =
   "Restart the handlers instead if you can. Without them, the check cannot detect whether the newest code uses different items or IDs than the completed steps did.";
 
-export class UnservedCalls {
+export class UnservedCallDetector {
   /** The last probe of each deployment. */
   readonly #probes = new Map<string, { at: number; isSilent: boolean }>();
 
-  async find(scan: InvocationScan, { away, report }: UnservedReport): Promise<Finding[]> {
+  async find(scan: InvocationScan, { away, report }: UnservedCheckResult): Promise<Finding[]> {
     const { tables } = scan.engine;
     const findings: Finding[] = [];
     for (const id of [...new Set([...away, ...(await this.#unresponsive(scan))])].slice(0, FINDINGS_MAX)) {
@@ -120,7 +125,7 @@ export class UnservedCalls {
       if (row === undefined || now - lastProbe.at < (lastProbe.isSilent ? REPROBE_MS : PROBE_MS)) return;
       this.#probes.set(id, lastProbe);
       lastProbe.at = now;
-      lastProbe.isSilent = await isUnresponsive(engine, row);
+      lastProbe.isSilent = await isEndpointDown(engine, row);
     });
     const { promise: late, resolve: giveUp } = Promise.withResolvers<void>();
     const stop = clock.after(RESPONSE_MS, giveUp);
@@ -135,17 +140,17 @@ function movesToHandler(
   { engine }: InvocationScan,
   group: IncompatibleGroup,
   seen: readonly ScannedCall[],
-): MoveSuggestion | undefined {
+): IncidentMoveAdvice | undefined {
   const { cause, service, handler } = group;
   const row = engine.tables.invocations.get(seen[0]?.id ?? "");
   if (cause !== "handler-gone" || row?.deployment === undefined) return undefined;
   if (
-    moveTargetOf(engine.tables, deployedHandlerOf(row)) === undefined ||
-    !isSafeToMove(engine, service, handler)
+    latestDeploymentToMoveTo(engine.tables, handlerDeploymentRef(row)) === undefined ||
+    !isSafeToMoveCalls(engine, service, handler)
   )
     return undefined;
   const { deployment } = row;
-  return suggestMoves(seen, () => ({ service, handler, deployment }), moveWarning(engine, group));
+  return suggestMoveCalls(seen, () => ({ service, handler, deployment }), moveCallsWarning(engine, group));
 }
 
 /**
@@ -175,7 +180,7 @@ function afterRollback(
 }
 
 function groupForecast({ cause }: IncompatibleGroup, firstStart: number): string {
-  if (cause === "replaced") return `${FAILING_FORECAST}. ${REPLACEMENT_WARNING}`;
+  if (cause === "replaced") return `${FAILING_FORECAST}. ${CODE_REPLACEMENT_WARNING}`;
   return describeForecast(firstStart, cause === "handler-gone" ? FAILING_FORECAST : undefined);
 }
 
@@ -186,14 +191,14 @@ function groupForecast({ cause }: IncompatibleGroup, firstStart: number): string
 async function explainUnlisted(scan: InvocationScan, findings: readonly Finding[]): Promise<void> {
   for (const { service, handler } of findings) {
     if (service === undefined || handler === undefined) continue;
-    for await (const row of scan.rows({ service, handler, status: STOPPED_STATUSES }, ROWS, "newest"))
-      if (isBlockedByCode(row)) scan.explained.add(row.id);
+    for await (const row of scan.rows({ service, handler, status: STUCK_STATUSES }, ROWS, "newest"))
+      if (lacksCompatibleCode(row)) scan.explained.add(row.id);
   }
 }
 
 async function read(
   scan: InvocationScan,
-  ...searches: ReadonlyArray<AsyncIterable<ScannedRow>>
+  ...searches: ReadonlyArray<AsyncIterable<IncidentCall>>
 ): Promise<Read> {
   const seen: ScannedCall[] = [];
   let [due, firstStart] = [0, Infinity];
@@ -236,11 +241,11 @@ async function switchedOff(
   } = await scan.impactOf(seen, list, seen.length < ROWS ? 0 : Math.max(0, total - seen.length));
   const services = shortenText([...new Set(seen.map((one) => one.service))].join(", "));
   const rejection = engine.health().deploymentRefusals?.get(id);
-  const rollBack = current.includes(service) ? await unreachableRollback(engine, service) : undefined;
+  const rollBack = current.includes(service) ? await suggestUnreachableRollback(engine, service) : undefined;
   const mayMove =
     current.length === 0 &&
-    [...new Set(seen.map((one) => one.service))].every((name) => isSafeToMove(engine, name));
-  const moves = mayMove ? suggestMoves(seen, () => ({ deployment: id }), MOVE_WARNING) : undefined;
+    [...new Set(seen.map((one) => one.service))].every((name) => isSafeToMoveCalls(engine, name));
+  const moves = mayMove ? suggestMoveCalls(seen, () => ({ deployment: id }), MOVE_WARNING) : undefined;
   return {
     identity: `unserved ${id}`,
     kind: "unserved",
@@ -257,14 +262,14 @@ async function switchedOff(
     impact: who + behind,
     cause: shortenText(
       rejection ??
-        `The deployment at ${redactAddresses(url)} (${id}) did not respond. Start the handler process, or change the deployment's address`,
+        `The deployment at ${redactUrlsInText(url)} (${id}) did not respond. Start the handler process, or change the deployment's address`,
     ),
     outlook: describeForecast(firstStart) + (moves?.advice ?? ""),
     ...hit,
     actions: [
       ...(moves?.actions ?? []),
       ...(rollBack === undefined ? [] : [rollBack]),
-      suggestPage("Inspect the deployment", consolePath(["services"]), "deployments", "describe", id),
+      suggestPage("Inspect the deployment", consoleHref(["services"]), "deployments", "describe", id),
       ...(url.startsWith(IN_PROCESS_SCHEME) ? [] : [addressAction(id)]),
     ],
   };
@@ -274,7 +279,7 @@ function addressAction(id: string): IncidentAction {
   return {
     ...suggestPage(
       "Change the deployment's address (replace URL)",
-      consolePath(["services"]),
+      consoleHref(["services"]),
       "deployments",
       "move",
       id,

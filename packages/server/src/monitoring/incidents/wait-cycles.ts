@@ -5,7 +5,7 @@
 
 import {
   isWaitingForCallees,
-  toObjectKey,
+  toObjectRowKey,
   deriveWaitReason,
   type Invocation,
   type Tables,
@@ -15,13 +15,13 @@ import { countNoun } from "@holdfast/protocol";
 import type { EngineAccess } from "../../runtime/index.ts";
 import {
   collectWaitGraph,
-  disjointCycles,
-  WAIT_OPERATIONS_MAX,
+  disjointWaitCycles,
+  WAIT_GRAPH_OPEN_OPS_MAX,
   WAIT_GRAPH_ROWS_MAX,
-  type WaitsJob,
+  type WaitGraphJob,
 } from "../deadlocks/wait-graph.ts";
-import { consolePath, shortenText, type Finding } from "./finding.ts";
-import { suggestCancel, suggestDescribe } from "./suggested-actions.ts";
+import { consoleHref, shortenText, type Finding } from "./finding.ts";
+import { suggestCancel, inspectCallLink } from "./suggested-actions.ts";
 
 const NAMES_SHOWN = 6;
 
@@ -42,12 +42,12 @@ export type InvocationWait = {
 };
 export type WaitsById = ReadonlyMap<string, InvocationWait>;
 
-export const WAITS_JOB: WaitsJob<InvocationWait> = { job: "waits" };
+export const WAIT_GRAPH_JOB: WaitGraphJob<InvocationWait> = { job: "waits" };
 
-export function waitOf(tables: Tables, row: Readonly<Invocation>): InvocationWait {
+export function toWaitNode(tables: Tables, row: Readonly<Invocation>): InvocationWait {
   const { id, status, target, open, awaiting } = row;
   const { service, key, handler } = target;
-  const object = target.kind === "exclusive" ? tables.objects.get(toObjectKey(target)) : undefined;
+  const object = target.kind === "exclusive" ? tables.objects.get(toObjectRowKey(target)) : undefined;
   const about = {
     id,
     service,
@@ -67,7 +67,9 @@ export function waitOf(tables: Tables, row: Readonly<Invocation>): InvocationWai
       : status === "suspended"
         ? (awaiting?.completions ?? [])
         : [];
-  const operations = [...awaited].slice(0, WAIT_OPERATIONS_MAX).flatMap((number) => open.get(number) ?? []);
+  const operations = [...awaited]
+    .slice(0, WAIT_GRAPH_OPEN_OPS_MAX)
+    .flatMap((number) => open.get(number) ?? []);
   const calls = operations.filter(({ kind }) => kind === "call" || kind === "attach");
   return {
     ...about,
@@ -78,15 +80,15 @@ export function waitOf(tables: Tables, row: Readonly<Invocation>): InvocationWai
 }
 
 /** Returns the confirmed cycles that span partitions. No two of them share an invocation. */
-export async function findCycles(
+export async function findWaitCycles(
   engine: EngineAccess,
   waits: WaitsById,
 ): Promise<Array<readonly InvocationWait[]>> {
   const blocked = new Map([...waits].filter(([, { mayContinue }]) => !mayContinue));
-  const cycles = await disjointCycles(engine, blocked);
+  const cycles = await disjointWaitCycles(engine, blocked);
   const again = await collectWaitGraph(
     engine,
-    WAITS_JOB,
+    WAIT_GRAPH_JOB,
     cycles.flat().map(({ id }) => id),
     1,
   );
@@ -98,7 +100,7 @@ export async function findCycles(
   );
 }
 
-export function deadlockFinding(cycle: readonly InvocationWait[]): Finding {
+export function waitCycleFinding(cycle: readonly InvocationWait[]): Finding {
   // The search can enter a cycle anywhere, but its description must be the same in every check.
   const first = cycle.reduce((a, b) => (a.id < b.id ? a : b));
   const ring = [...cycle.slice(cycle.indexOf(first)), ...cycle.slice(0, cycle.indexOf(first))];
@@ -128,16 +130,16 @@ export function deadlockFinding(cycle: readonly InvocationWait[]): Finding {
     calls,
     callIds: ring.map(({ id }) => id),
     tags: [],
-    page: consolePath(["invocations", first.id]),
+    page: consoleHref(["invocations", first.id]),
     actions: [
       suggestCancel("Cancel one of the calls", victim.id),
-      suggestDescribe("Inspect the call", victim.id),
+      inspectCallLink("Inspect the call", victim.id),
     ],
   };
 }
 
 /** Returns the invocations that `id` waits for, directly or indirectly, as far as they were read. */
-export function awaitedBy(waits: WaitsById, id: string): InvocationWait[] {
+export function transitiveWaitsOf(waits: WaitsById, id: string): InvocationWait[] {
   const ids = new Set([id]);
   for (const each of ids)
     for (const next of waits.get(each)?.next ?? []) if (ids.size < WAIT_GRAPH_ROWS_MAX) ids.add(next);

@@ -4,7 +4,7 @@ import { findPauseRules, type HandlerTarget } from "@holdfast/engine";
 import { MINUTE } from "@holdfast/protocol";
 
 import { waitStartedAt } from "../../base/index.ts";
-import { matchesHandler, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
+import { sameHandlerFilter, type ScannedCall, type InvocationScan } from "./invocation-scan.ts";
 
 /** The maximum number of rows that one search reads. */
 const ROWS_MAX = 100;
@@ -33,7 +33,7 @@ export async function readWaitingCalls(scan: InvocationScan): Promise<readonly W
       const search = (ageMs: number, order: "oldest" | "newest") =>
         scan.rows({ ...handler, status: [status], createdBefore: now - ageMs }, limit, order);
       const hasMore =
-        scan.count((group) => matchesHandler(handler)(group) && group.status === status) > limit;
+        scan.count((group) => sameHandlerFilter(handler)(group) && group.status === status) > limit;
       const searches = [
         search(MINUTE, "oldest"),
         ...(hasMore ? AGES_MS.map((ms) => search(ms, "newest")) : []),

@@ -3,14 +3,14 @@
  * first, because tables are read in key order.
  */
 
-import { documentKey, type DocumentChange } from "@holdfast/engine";
-import { HoldfastError, ROLES, type AuditEntry } from "@holdfast/protocol";
+import { documentRowKey, type DocumentChange } from "@holdfast/engine";
+import { HoldfastError, ADMIN_API_ROLES, type AuditEntry } from "@holdfast/protocol";
 
 import { toIso } from "../../base/clock.ts";
-import { shape, type ShapeCheck, StoredDocument } from "../../base/stored-document.ts";
+import { shape, type ShapeCheck, DocumentCodec } from "../../base/stored-document.ts";
 
 const PREFIX = "audit/";
-export const AUDIT_KEY_PREFIX: string = documentKey(PREFIX);
+export const AUDIT_KEY_PREFIX: string = documentRowKey(PREFIX);
 const TIME_DIGITS = 16;
 const LAST_TIME = 999_999_999_999_999;
 const COUNT_DIGITS = 9;
@@ -22,7 +22,7 @@ type Stored = Omit<AuditEntry, "id" | "at">;
 const optionalString = shape.optional(shape.string);
 const STORED_FIELDS = {
   name: optionalString,
-  role: shape.oneOf(...ROLES),
+  role: shape.oneOf(...ADMIN_API_ROLES),
   from: optionalString,
   action: shape.string,
   target: shape.string,
@@ -33,7 +33,7 @@ const STORED_FIELDS = {
   outcome: shape.string,
   reason: optionalString,
 };
-const ENTRY = new StoredDocument({ name: "audit entry", shape: shape.object<Stored>(STORED_FIELDS) });
+const ENTRY = new DocumentCodec({ name: "audit entry", shape: shape.object<Stored>(STORED_FIELDS) });
 
 /** The shape of an entry that is embedded in another document. */
 export const AUDIT_ENTRY_SHAPE: ShapeCheck<AuditEntry> = shape.object<AuditEntry>({
@@ -57,11 +57,11 @@ export function auditKeyForTime(at: number): string {
 }
 
 /** Returns a change that stores the entry, replacing any entry with the same ID. */
-export function auditDocument({ id, at: _at, ...stored }: AuditEntry): DocumentChange {
+export function auditEntryWrite({ id, at: _at, ...stored }: AuditEntry): DocumentChange {
   return { key: PREFIX + id, text: ENTRY.write(stored) };
 }
 
-export function auditRemoval(id: string): DocumentChange {
+export function auditRemovalChange(id: string): DocumentChange {
   return { key: PREFIX + id, text: undefined };
 }
 

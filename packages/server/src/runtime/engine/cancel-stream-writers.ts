@@ -1,15 +1,15 @@
-import { streamKey, writtenStream } from "@holdfast/engine";
-import { HoldfastError, type StreamName } from "@holdfast/protocol";
+import { streamKey, findStreamRef } from "@holdfast/engine";
+import { HoldfastError, type StreamRef } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "./engine-access.ts";
-import { grantedInvocation, type StreamGrant } from "./stream-tokens.ts";
+import type { EngineAccess, Rpc } from "./engine-access.ts";
+import { grantedCallId, type StreamGrant } from "./stream-tokens.ts";
 
 /** The next slice waits until this many cancellations are durable, so each slice has its own tick. */
-export const CANCELS_PER_SLICE = 32;
+export const WRITER_CANCELS_PER_TICK = 32;
 
 type Candidates = { readonly key: string; readonly ids: readonly string[] };
 
-export const CANCEL_WRITERS: Procedure<Candidates, number> = {
+export const CANCEL_WRITERS_RPC: Rpc<Candidates, number> = {
   name: "cancel-stream-writers",
   run: cancelLocalWriters,
 };
@@ -20,14 +20,14 @@ export const CANCEL_WRITERS: Procedure<Candidates, number> = {
  * Invariant: no grant cancels an invocation that has not written to the stream. An invocation ID is not a secret, because
  * awakeable IDs contain it, and without authentication every caller can create a grant.
  */
-export async function cancelWriters(
+export async function cancelStreamWriters(
   engine: EngineAccess,
-  stream: StreamName,
+  stream: StreamRef,
   grant: StreamGrant,
   requested: string | undefined,
 ): Promise<number> {
   if (!grant.mayCancel) throw new HoldfastError("stream-token-insufficient", { action: "cancellation" });
-  const only = grantedInvocation(grant, requested);
+  const only = grantedCallId(grant, requested);
   const { tables, partitions } = engine;
   const key = streamKey(stream);
   const writers = tables.sequences.streams.get(key)?.writers;
@@ -38,7 +38,9 @@ export async function cancelWriters(
       candidates,
       (id) => tables.partitions.remoteOwnerOf(id) ?? partitions.placement.partition,
     );
-    const counts = [...groups].map(([owner, ids]) => partitions.call(owner, CANCEL_WRITERS, { key, ids }));
+    const counts = [...groups].map(([owner, ids]) =>
+      partitions.call(owner, CANCEL_WRITERS_RPC, { key, ids }),
+    );
     return (await Promise.all(counts)).reduce((sum, count) => sum + count, 0);
   }
   if (writers === undefined || (only !== undefined && !writers.has(only))) return 0;
@@ -49,7 +51,7 @@ export async function cancelWriters(
 function cancelLocalWriters(engine: EngineAccess, { key, ids }: Candidates): Promise<number> {
   return cancelAll(engine, ids, (id) => {
     const row = engine.tables.invocations.get(id);
-    return row?.result === undefined && writtenStream(row, key) !== undefined;
+    return row?.result === undefined && findStreamRef(row, key) !== undefined;
   });
 }
 
@@ -59,8 +61,8 @@ async function cancelAll(
   isWriter: (id: string) => boolean,
 ): Promise<number> {
   let cancelled = 0;
-  for (let at = 0; at < ids.length; at += CANCELS_PER_SLICE) {
-    const slice = ids.slice(at, at + CANCELS_PER_SLICE).filter(isWriter);
+  for (let at = 0; at < ids.length; at += WRITER_CANCELS_PER_TICK) {
+    const slice = ids.slice(at, at + WRITER_CANCELS_PER_TICK).filter(isWriter);
     const outcomes = await Promise.all(slice.map((id) => engine.propose({ kind: "cancel", id })));
     cancelled += outcomes.filter(({ ok }) => ok).length;
   }

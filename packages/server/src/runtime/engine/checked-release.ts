@@ -8,7 +8,7 @@ import { createHash } from "node:crypto";
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
 
-import { documentText } from "./documents.ts";
+import { readDocument } from "./documents.ts";
 import type { EngineOptions } from "./engine-options.ts";
 
 const KEY = "checked-release";
@@ -34,7 +34,7 @@ export class ReplayCheckCache {
 
   /** Returns the invocations that still need a check, or undefined if all do. */
   unresolved(): readonly string[] | undefined {
-    const text = documentText(this.#tables, KEY);
+    const text = readDocument(this.#tables, KEY);
     if (text === undefined) return undefined;
     const stored = JSON.parse(text) as Stored;
     return stored.fingerprint === this.#fingerprint ? stored.unresolved : undefined;
@@ -42,7 +42,7 @@ export class ReplayCheckCache {
 
   /** Returns the change that must be durable before the first attempt, if there is one. */
   changeAtStart(): DocumentChange | undefined {
-    const isStale = documentText(this.#tables, KEY) !== undefined && this.unresolved() === undefined;
+    const isStale = readDocument(this.#tables, KEY) !== undefined && this.unresolved() === undefined;
     return isStale ? { key: KEY, text: undefined } : undefined;
   }
 

@@ -4,9 +4,9 @@
  */
 import {
   EVENT_POSITIONS_PER_MS,
-  checkCanContinueOn,
+  checkCanRunOnDeployment,
   releaseHistory,
-  START_REJECTED,
+  INCOMPATIBLE_UNSENT_CODE,
   type Effect,
   type Invocation,
   type StartAttemptEffect,
@@ -15,27 +15,27 @@ import {
 
 import { DelayedAttempts } from "../invoker/delayed-attempts.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
-import type { NoTransport, Transport } from "../invoker/transport.ts";
-import type { AttemptEffects, PartitionProcessor } from "../processor/processor.ts";
+import type { TransportDown, DeploymentLink } from "../invoker/transport.ts";
+import type { EffectRunner, PartitionProcessor } from "../processor/processor.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
 /** Why a call must not start on the current code. `fallback` is an earlier deployment that can run the call. */
-export type StartRejection = { readonly reason: string; readonly fallback: string | undefined };
+export type IncompatibleStartInfo = { readonly reason: string; readonly fallback: string | undefined };
 
 /** Checks a call. `trials` leads to the current code of its service. */
-export type StartCheck = (
+export type StartCompatibilityCheck = (
   engine: EngineAccess,
   row: Readonly<Invocation>,
   checker: ReplayChecker,
-) => Promise<StartRejection | undefined>;
+) => Promise<IncompatibleStartInfo | undefined>;
 
 export type CompatibilityGateDeps = {
   readonly engine: EngineAccess;
-  readonly invoker: AttemptEffects;
-  readonly check: StartCheck;
+  readonly invoker: EffectRunner;
+  readonly check: StartCompatibilityCheck;
   readonly processor: Pick<PartitionProcessor, "clock" | "submit" | "whenLeading">;
   /** Returns the transport of the deployment's attempts. The check shares it, because it precedes one of them. */
-  readonly transportFor: (deployment: string) => Transport | NoTransport;
+  readonly transportFor: (deployment: string) => DeploymentLink | TransportDown;
 };
 
 /**
@@ -76,7 +76,7 @@ function isUnstarted(row: Readonly<Invocation>): boolean {
   );
 }
 
-export class CompatibilityGate implements AttemptEffects {
+export class FirstAttemptReplayGate implements EffectRunner {
   readonly #options: CompatibilityGateDeps;
   readonly #held = new DelayedAttempts();
   #isClosed = false;
@@ -124,7 +124,7 @@ export class CompatibilityGate implements AttemptEffects {
     return row?.status === "running" && row.attempt === attempt ? row : undefined;
   }
 
-  #release(effect: StartAttemptEffect, rejection: StartRejection | undefined): void {
+  #release(effect: StartAttemptEffect, rejection: IncompatibleStartInfo | undefined): void {
     const { engine, invoker, processor } = this.#options;
     const { id, attempt } = effect;
     const held = this.#held.remove(id, attempt);
@@ -137,7 +137,7 @@ export class CompatibilityGate implements AttemptEffects {
     }
     const { reason, fallback } = rejection;
     const canFallBack =
-      fallback !== undefined && checkCanContinueOn(engine.tables, fallback, row) === undefined;
+      fallback !== undefined && checkCanRunOnDeployment(engine.tables, fallback, row) === undefined;
     const next = canFallBack
       ? `It starts on ${fallback} instead`
       : `Register compatible code, then run: holdfast invocations move ${id} --resume`;
@@ -147,7 +147,7 @@ export class CompatibilityGate implements AttemptEffects {
         kind: "attempt-lost",
         id,
         attempt,
-        code: START_REJECTED,
+        code: INCOMPATIBLE_UNSENT_CODE,
         message,
         counted: false,
         pause: true,

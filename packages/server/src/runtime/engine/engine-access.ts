@@ -1,24 +1,24 @@
 /** The engine's interface for the ingress, the admin API and queries. They never access its log, sessions or timers directly. */
 
 import type {
-  AwaitingSet,
+  AwaitedIds,
   DeploymentRow,
   DocumentChange,
   ApplyOutcome,
   RecordBody,
   Tables,
-  Placement,
+  OwnPartition,
 } from "@holdfast/engine";
-import type { DataUsage, EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
+import type { StorageUsage, EndpointManifest, HoldfastError, Result } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
-import type { BodyProcessor, HandlerMeters, MetricSample } from "../../base/index.ts";
+import type { BodyTaskDispatcher, HandlerMeters, MetricSample } from "../../base/index.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
 import type { ReplayChecker } from "../invoker/replay-checker.ts";
-import type { CollectedResponse } from "../invoker/restate/buffered-request.ts";
+import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
 import type { WebhookVerifications } from "../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../processor/batcher.ts";
-import type { InvocationAddress } from "../processor/invocation-ids.ts";
+import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
 import type { PartitionLinks } from "../processor/partition-links.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
 
@@ -32,17 +32,17 @@ export interface EngineAccess {
    */
   readonly tables: Tables;
   /** Set while the engine serves as one partition of several. */
-  readonly partitions?: PartitionCalls | undefined;
+  readonly partitions?: RpcChannel | undefined;
   readonly links?: PartitionLinks | undefined;
   /** True if handlers run in this process. */
   readonly hasOwnCode?: boolean;
-  readonly bodies: BodyProcessor;
+  readonly bodies: BodyTaskDispatcher;
   readonly verifications: WebhookVerifications;
   readonly meters: Pick<HandlerMeters, "rejected" | "count">;
   /** The rows of the newest checkpoint, for list queries. Rows in `tables.invocations.loaded()` are newer. */
   readonly store: CheckpointStore;
   /** The sizes of the stored data. Absent if the engine does not measure them. */
-  readonly diskBudget?: { readonly usage: DataUsage };
+  readonly diskBudget?: { readonly usage: StorageUsage };
   /** Returns the partition's time, in epoch milliseconds. See `EngineClock`. */
   now(): number;
   /**
@@ -94,7 +94,7 @@ export interface EngineAccess {
    * Returns the ID for a new invocation. The ID is random, or derived deterministically from the idempotency key. Use
    * `runOf` to find a workflow's existing run.
    */
-  invocationIdFor(target: InvocationAddress): string;
+  invocationIdFor(target: InvocationIdInputs): string;
   deploymentId(): string;
   /** Fetches and validates the manifest of an endpoint. Rejects with a `HoldfastError` whose status is never 5xx. */
   discover(
@@ -106,13 +106,13 @@ export interface EngineAccess {
    * Posts bytes to a path under the URL of a deployment that uses Restate's SDK. Rejects with `deployment-unreachable` if
    * there is no response. The response comes from an untrusted program.
    */
-  postToDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse>;
+  postToDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse>;
   /**
    * Asks the handlers of running invocations what they are waiting for, for display. Without `ids`, asks up to a thousand
    * handlers that have been idle for at least a short time. The result omits handlers that cannot report this or do not
    * respond quickly.
    */
-  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>>;
+  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitedIds>>;
   /** Asks the handler of a running invocation to suspend as soon as it has nothing to do but wait. */
   askToSuspend(id: string): void;
   /** Opens a dedicated transport to the code, for replay checks. The caller must close it. */
@@ -147,36 +147,33 @@ export type EngineHealth = {
 };
 
 /** A short call. Its input and output can be any values that `structuredClone` accepts, and exact numbers. */
-export type Procedure<Input, Output> = {
+export type Rpc<Input, Output> = {
   /** Servers of different versions call each other, so the name must not change. */
   readonly name: string;
   /** The implementation. Without it, the procedure can be called only while several partitions serve it. */
   readonly run?: (engine: EngineAccess, input: Input) => Output | Promise<Output>;
 };
 
-export type ProcedureOptions = {
+export type PartitionRpcOptions = {
   /** The time after which the call fails with `partition-unavailable`, in ms. */
   readonly timeoutMs?: number;
 };
 
-export interface PartitionCalls {
-  readonly placement: Placement;
+export interface RpcChannel {
+  readonly placement: OwnPartition;
   /** Implements a procedure for as long as this process is the leader. A `HoldfastError` reaches the caller unchanged. */
-  serve<Input, Output>(
-    procedure: Procedure<Input, Output>,
-    run: (input: Input) => Output | Promise<Output>,
-  ): void;
+  serve<Input, Output>(procedure: Rpc<Input, Output>, run: (input: Input) => Output | Promise<Output>): void;
   /** Runs a procedure in a partition, which may be this one. The call is never retried once it may have arrived. */
   call<Input, Output>(
     partition: number,
-    procedure: Procedure<Input, Output>,
+    procedure: Rpc<Input, Output>,
     input: Input,
-    options?: ProcedureOptions,
+    options?: PartitionRpcOptions,
   ): Promise<Output>;
   /** Runs a procedure in all partitions concurrently. The results are in partition order. */
   callAll<Input, Output>(
-    procedure: Procedure<Input, Output>,
+    procedure: Rpc<Input, Output>,
     input: Input,
-    options?: ProcedureOptions,
+    options?: PartitionRpcOptions,
   ): Promise<Array<PromiseSettledResult<Output>>>;
 }

@@ -8,16 +8,16 @@ import {
   type InvocationStatus,
   type Tables,
 } from "@holdfast/engine";
-import { HANDLER_RULE_PREFIX, formatPattern } from "@holdfast/protocol";
+import { HANDLER_RULE_PREFIX, formatLimitPattern } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import {
   type Clock,
   type HandlerMeters,
   type MetricSample,
-  OTHER_LABEL,
+  OVERFLOW_LABEL,
   readDiskUsage,
-  sample,
+  toSample,
   waitStartedAt,
 } from "../../base/index.ts";
 
@@ -51,7 +51,7 @@ const AGES_MS_MAX = 1_000;
 type Partition = { readonly tables: Tables; readonly store: CheckpointStore; readonly meters: HandlerMeters };
 
 /** Measures the waiting invocations. `attemptsWaiting` is the number of attempts held back by the invoker's limit. */
-export async function measureWaiting(
+export async function waitingCallMetrics(
   partition: Partition,
   clock: Pick<Clock, "now" | "after">,
   attemptsWaiting: number,
@@ -60,14 +60,14 @@ export async function measureWaiting(
   const inBacklog = Math.min(attemptsWaiting, countCapacityWaiters(partition.tables));
   const counts = REASONS.map(({ reason, status }) => {
     const count = partition.meters.count(status) - (status === "ready" ? inBacklog : 0);
-    return sample("holdfast_waiting_invocations", Math.max(0, count), reason);
+    return toSample("holdfast_waiting_invocations", Math.max(0, count), reason);
   });
   const { promise: late, resolve: giveUp } = Promise.withResolvers<readonly MetricSample[]>();
   const stop = clock.after(AGES_MS_MAX, () => giveUp([]));
   // Omit the ages if the store cannot be read. That failure is reported separately, and must not hide the other metrics.
   const ages = await Promise.race([measureAges(partition, clock.now()).catch(() => []), late]);
   stop();
-  return [sample("holdfast_waiting_invocations", attemptsWaiting, "attempt-limit"), ...counts, ...ages];
+  return [toSample("holdfast_waiting_invocations", attemptsWaiting, "attempt-limit"), ...counts, ...ages];
 }
 
 async function measureAges(partition: Partition, now: number): Promise<readonly MetricSample[]> {
@@ -76,7 +76,7 @@ async function measureAges(partition: Partition, now: number): Promise<readonly 
     // Skip scheduled invocations, because their wait is intentional.
     if (status === "scheduled") continue;
     const since = partition.meters.count(status) === 0 ? now : await oldestIn(partition, status, now);
-    samples.push(sample("holdfast_oldest_waiting_seconds", Math.max(0, now - since) / 1_000, reason));
+    samples.push(toSample("holdfast_oldest_waiting_seconds", Math.max(0, now - since) / 1_000, reason));
   }
   return samples;
 }
@@ -103,34 +103,34 @@ async function oldestIn(
  * Measures the schedules. The counts come from the tables, so they include occurrences that were missed before Prometheus
  * first scraped this process.
  */
-export function measureSchedules({ schedules: { totals } }: Tables): MetricSample[] {
+export function scheduleMetrics({ schedules: { totals } }: Tables): MetricSample[] {
   return [
-    sample("holdfast_schedules", totals.schedules),
+    toSample("holdfast_schedules", totals.schedules),
     ...(["ran", "skipped", "missed"] as const).map((outcome) =>
-      sample("holdfast_schedule_times_total", totals[outcome], outcome),
+      toSample("holdfast_schedule_times_total", totals[outcome], outcome),
     ),
-    sample("holdfast_schedule_missed_time_seconds", totals.lastMissedAt / 1_000),
+    toSample("holdfast_schedule_missed_time_seconds", totals.lastMissedAt / 1_000),
   ];
 }
 
-export function measureRules(tables: Tables): MetricSample[] {
+export function limitRuleMetrics(tables: Tables): MetricSample[] {
   const rules = [...tables.limitRules.values()].filter(({ disabled }) => !disabled);
   const ofHandlers = rules
     .filter(({ pattern }) => pattern.startsWith(HANDLER_RULE_PREFIX))
     .slice(0, RULES_MAX);
   return [
-    sample("holdfast_pauses", rules.filter(({ concurrency }) => concurrency === 0).length),
+    toSample("holdfast_pauses", rules.filter(({ concurrency }) => concurrency === 0).length),
     ...ofHandlers.flatMap(({ pattern }) => {
       const row = tables.buckets.get(bucketOfRule(pattern));
       return (["running", "waiting"] as const).map((state) =>
-        sample("holdfast_rule_invocations", row?.[state] ?? 0, formatPattern(pattern), state),
+        toSample("holdfast_rule_invocations", row?.[state] ?? 0, formatLimitPattern(pattern), state),
       );
     }),
   ];
 }
 
 /** Measures only the deployments that new or in-flight invocations need, because old ones may have been shut down. */
-export function measureDeployments(tables: Tables, unreachable: ReadonlySet<string>): MetricSample[] {
+export function deploymentMetrics(tables: Tables, unreachable: ReadonlySet<string>): MetricSample[] {
   const newest = new Set([...tables.services.values()].map(({ deployment }) => deployment));
   const needed = [...tables.deployments.loaded()].flatMap(([, row]) =>
     row !== undefined && (row.live > 0 || newest.has(row.id)) ? [row] : [],
@@ -140,16 +140,16 @@ export function measureDeployments(tables: Tables, unreachable: ReadonlySet<stri
   const series = [...blocked, ...reached].map((row) => ({ row, value: Number(!unreachable.has(row.id)) }));
   const others = series.splice(DEPLOYMENTS_MAX);
   return [
-    sample(
+    toSample(
       "holdfast_blocked_invocations",
       blocked.reduce((sum, { live }) => sum + live, 0),
     ),
-    ...series.map(({ row, value }) => sample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
+    ...series.map(({ row, value }) => toSample("holdfast_deployment_reachable", value, row.id, hostOf(row))),
     // The remaining deployments share one series. Unreachable deployments sort first, so the first of them is unreachable if
     // any of them is.
     ...others
       .slice(0, 1)
-      .map(({ value }) => sample("holdfast_deployment_reachable", value, OTHER_LABEL, OTHER_LABEL)),
+      .map(({ value }) => toSample("holdfast_deployment_reachable", value, OVERFLOW_LABEL, OVERFLOW_LABEL)),
   ];
 }
 
@@ -158,13 +158,13 @@ function hostOf({ url }: Readonly<DeploymentRow>): string {
   return url.startsWith(IN_PROCESS_SCHEME) ? "in-process" : (URL.parse(url)?.host ?? "");
 }
 
-export async function measureDisk(directory: string): Promise<MetricSample[]> {
+export async function diskUsageMetrics(directory: string): Promise<MetricSample[]> {
   const use = await readDiskUsage(directory);
   if (use === undefined) return [];
   return [
-    sample("holdfast_disk_free_bytes", use.freeBytes),
-    sample("holdfast_disk_size_bytes", use.totalBytes),
-    sample("holdfast_log_size_bytes", use.logBytes),
-    sample("holdfast_store_size_bytes", use.usedBytes - use.logBytes),
+    toSample("holdfast_disk_free_bytes", use.freeBytes),
+    toSample("holdfast_disk_size_bytes", use.totalBytes),
+    toSample("holdfast_log_size_bytes", use.logBytes),
+    toSample("holdfast_store_size_bytes", use.usedBytes - use.logBytes),
   ];
 }

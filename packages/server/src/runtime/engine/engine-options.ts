@@ -1,20 +1,20 @@
 import type { KeyObject } from "node:crypto";
 
-import type { ApplySettings, Placement, Tables } from "@holdfast/engine";
+import type { ApplySettings, OwnPartition, Tables } from "@holdfast/engine";
 import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
-import type { FailureListener, FailureLogOptions } from "../invoker/failure-log.ts";
+import type { AttemptFailureSink, AttemptFailureLogOptions } from "../invoker/failure-log.ts";
 import type { WasCodeReplaced } from "../invoker/incompatible-code.ts";
-import type { NetworkSettings } from "../invoker/network-rules.ts";
-import type { WhenLeading, Transport } from "../invoker/transport.ts";
+import type { EgressSettings } from "../invoker/network-rules.ts";
+import type { RunIfLeader, DeploymentLink } from "../invoker/transport.ts";
 import type { CheckpointThresholds } from "../processor/checkpointer.ts";
 import type { CompletionWaiters } from "../processor/completion-waiters.ts";
-import type { IdSecret } from "../processor/id-secret.ts";
+import type { InvocationIdSecret } from "../processor/id-secret.ts";
 import type { SpanSink } from "../tracing/invocation-tracer.ts";
-import type { StartCheck } from "./compatibility-gate.ts";
+import type { StartCompatibilityCheck } from "./compatibility-gate.ts";
 import type { DeployedCode } from "./engine-access.ts";
 
 export type EngineLimits = {
@@ -56,18 +56,18 @@ export type EngineOptions = {
   readonly store: CheckpointStore;
   readonly settings?: ApplySettings;
   /** Makes the engine one partition of several. Default: it is the only one. */
-  readonly placement?: Placement | undefined;
+  readonly placement?: OwnPartition | undefined;
   readonly limits?: Partial<EngineLimits>;
   readonly checkpoints?: Partial<CheckpointThresholds>;
   /** The in-process handler endpoints, keyed by a name that is stable across restarts. */
   readonly endpoints?: ReadonlyMap<string, HandlerEndpoint>;
   /**
-   * The secret that makes IDs derived from keys unguessable. See `InvocationIds`. Default: no secret, and the engine does
+   * The secret that makes IDs derived from keys unguessable. See `InvocationIdGenerator`. Default: no secret, and the engine does
    * not check whether the data requires one.
    */
-  readonly idSecret?: IdSecret;
-  /** The networks in which deployments are allowed. Default: all except those that `networkRules` excludes. */
-  readonly networks?: NetworkSettings;
+  readonly idSecret?: InvocationIdSecret;
+  /** The networks in which deployments are allowed. Default: all except those that `invokerNetworkRules` excludes. */
+  readonly networks?: EgressSettings;
   /** The Ed25519 key that signs requests to handler endpoints. Default: requests are not signed. */
   readonly identity?: KeyObject;
   /** The ID by which handlers identify a log that several servers share. */
@@ -97,18 +97,18 @@ export type EngineOptions = {
   /** Receives a span for every invocation and attempt. Default: no tracing. */
   readonly spans?: SpanSink;
   /**
-   * Receives attempt failures. With `FailureLogOptions`, only failures that the handler processes do not log themselves are
-   * logged. A `FailureListener` receives all failures. Default: failures are not logged.
+   * Receives attempt failures. With `AttemptFailureLogOptions`, only failures that the handler processes do not log themselves are
+   * logged. A `AttemptFailureSink` receives all failures. Default: failures are not logged.
    */
-  readonly failures?: FailureLogOptions | FailureListener;
+  readonly failures?: AttemptFailureLogOptions | AttemptFailureSink;
   /**
    * Returns true if an invocation may have been started by different code. If the current code is incompatible with its
    * journal, such an invocation waits for compatible code. Without this option, the invocation's retry policy applies
    * instead.
    */
   readonly hadOtherCode?: WasCodeReplaced | undefined;
-  /** See `CompatibilityGate`. Without it, a delayed or queued call starts on the current code unchecked. */
-  readonly checkStart?: StartCheck;
+  /** See `FirstAttemptReplayGate`. Without it, a delayed or queued call starts on the current code unchecked. */
+  readonly checkStart?: StartCompatibilityCheck;
   /** Called when the engine has failed. The process must exit, or the embedding program must discard the engine. */
   readonly onFailed: (reason: Error) => void;
   readonly onWarning: (message: string) => void;
@@ -117,7 +117,7 @@ export type EngineOptions = {
 };
 
 export type EngineEnvironment = {
-  readonly connect: (deployment: DeployedCode, whenLeading: WhenLeading | undefined) => Transport;
+  readonly connect: (deployment: DeployedCode, whenLeading: RunIfLeader | undefined) => DeploymentLink;
   readonly discover: (
     url: string,
     headers: Readonly<Record<string, string>>,

@@ -3,9 +3,9 @@
 import { isDeepStrictEqual } from "node:util";
 
 import {
-  nextRunReservation,
+  runReservationId,
   type ApplyOutcome,
-  type Placement,
+  type OwnPartition,
   type Tables,
   type HandlerTarget,
 } from "@holdfast/engine";
@@ -13,7 +13,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { configError } from "../../base/index.ts";
 import type { Invoker } from "../invoker/invoker.ts";
-import type { InvocationIds } from "../processor/invocation-ids.ts";
+import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import { PartitionLinks } from "../processor/partition-links.ts";
 import type { PartitionProcessor } from "../processor/processor.ts";
 
@@ -21,7 +21,10 @@ import type { PartitionProcessor } from "../processor/processor.ts";
 const CONFIGURED_MS = 10_000;
 
 /** Rejects data that belongs to another partition or layout, because its invocations and keys would not be found. */
-export function requirePlacement({ partitions, meta }: Tables, requested: Placement | undefined): void {
+export function requireMatchingPlacement(
+  { partitions, meta }: Tables,
+  requested: OwnPartition | undefined,
+): void {
   const stored = partitions.placement;
   const isNew = stored === undefined && meta.settingsJson === "";
   if (isNew || isDeepStrictEqual(stored, requested)) return;
@@ -36,14 +39,14 @@ export function requirePlacement({ partitions, meta }: Tables, requested: Placem
 /** Records the placement of a new partition, and creates the links. Call it before any other record is proposed. */
 export async function openPartitionLinks(
   processor: PartitionProcessor,
-  ids: InvocationIds,
-  placement: Placement,
+  ids: InvocationIdGenerator,
+  placement: OwnPartition,
 ): Promise<PartitionLinks> {
   const { tables, clock } = processor;
   if (tables.partitions.placement === undefined)
     await processor.propose({ kind: "set-placement", placement });
   const reservedIdOf = ({ target }: { readonly target: HandlerTarget }): string | undefined =>
-    target.kind === "run" && nextRunReservation(tables, target) !== undefined
+    target.kind === "run" && runReservationId(tables, target) !== undefined
       ? ids.forInvocation({ ...target, isRun: true }, tables)
       : undefined;
   const links = new PartitionLinks({
@@ -62,7 +65,10 @@ export async function openPartitionLinks(
 }
 
 /** Resolves with the outcome of a configuration change once every partition has applied it. */
-export async function whenConfigApplied(links: PartitionLinks, outcome: ApplyOutcome): Promise<ApplyOutcome> {
+export async function whenPartitionsConfigured(
+  links: PartitionLinks,
+  outcome: ApplyOutcome,
+): Promise<ApplyOutcome> {
   const late = outcome.ok ? await links.whenDelivered(CONFIGURED_MS) : [];
   if (late.length === 0) return outcome;
   const message = `The change was recorded, but these partitions have not applied it yet: ${late.join(", ")}`;
@@ -70,7 +76,7 @@ export async function whenConfigApplied(links: PartitionLinks, outcome: ApplyOut
   throw new HoldfastError("outcome-unknown", {}, { message, hint });
 }
 
-export function warnOfHeldSteps(ids: readonly string[], warn: (message: string) => void): void {
+export function warnOfUnrecordedSteps(ids: readonly string[], warn: (message: string) => void): void {
   for (const id of ids)
     warn(
       `A step of invocation ${id} was not recorded before the shutdown and can run again. A step can be held until the earlier events of its handler have reached all partitions`,
@@ -85,17 +91,17 @@ export function warnOfHeldSteps(ids: readonly string[], warn: (message: string) 
 const EVENTS_MS = 2_000;
 
 /** Returns false if the event barrier holds a started step. The pause must then not be proposed yet. */
-export function preparePause(invoker: Invoker, id: string): boolean {
+export function prepareInvocationPause(invoker: Invoker, id: string): boolean {
   invoker.askToSuspend(id, true);
   return invoker.flushAttempt(id);
 }
 
-/** Resolves when it is time to call `preparePause` again. Rejects if a partition is unavailable. */
+/** Resolves when it is time to call `prepareInvocationPause` again. Rejects if a partition is unavailable. */
 export async function awaitEventBarrier(links: PartitionLinks | undefined): Promise<void> {
-  if ((await links?.whenFlushed(EVENTS_MS)) !== true) throw pauseRejection();
+  if ((await links?.whenFlushed(EVENTS_MS)) !== true) throw pauseAwaitsEventError();
 }
 
-export function pauseRejection(): HoldfastError {
+export function pauseAwaitsEventError(): HoldfastError {
   const message =
     "The invocation was not paused, because an event that it emitted has not reached all partitions";
   const hint = "Run holdfast health to find the unavailable partition, and retry when it is back.";

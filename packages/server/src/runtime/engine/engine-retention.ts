@@ -1,8 +1,8 @@
 import { dirname } from "node:path";
 
-import type { DataUsage } from "@holdfast/protocol";
+import type { StorageUsage } from "@holdfast/protocol";
 
-import { diskSpace, type MetricSample, sample, usedBytesSync } from "../../base/index.ts";
+import { diskSpace, type MetricSample, toSample, diskUsageSync } from "../../base/index.ts";
 import { DiskBudget, type DiskBudgetDeps } from "../processor/disk-budget.ts";
 import type { LocalDiskSpace } from "../processor/disk-reserve.ts";
 import type { PartitionProcessor } from "../processor/processor.ts";
@@ -12,7 +12,7 @@ import type { EngineSettings } from "./engine-settings.ts";
 
 export const RETENTION_INTERVAL_MS = 5_000;
 
-export function createRetention(
+export function createRetentionSweeper(
   options: EngineOptions & EngineSettings,
   processor: PartitionProcessor,
   { pause, afterSweep }: Pick<DiskBudgetDeps, "pause"> & Required<Pick<RetentionDeps, "afterSweep">>,
@@ -47,16 +47,16 @@ export function localDiskSpace({ log, store: { filePath } }: EngineOptions): Loc
   if (filePath === undefined || log.isShared === true) return undefined;
   const directory = dirname(filePath);
   const space = diskSpace(directory);
-  return space && { freeBytes: space.freeBytes, usedBytes: () => usedBytesSync(directory) };
+  return space && { freeBytes: space.freeBytes, usedBytes: () => diskUsageSync(directory) };
 }
 
-export function measureDataUsage(usage: DataUsage, budgetBytes: number): MetricSample[] {
+export function dataUsageMetrics(usage: StorageUsage, budgetBytes: number): MetricSample[] {
   return [
-    sample("holdfast_retention_bytes", usage.invocationBytes),
-    sample("holdfast_retention_budget_bytes", budgetBytes),
-    sample("holdfast_data_bytes", usage.stateBytes, "state"),
-    sample("holdfast_data_bytes", usage.listBytes, "lists"),
-    sample("holdfast_data_bytes", usage.streamBytes, "streams"),
-    sample("holdfast_data_bytes", usage.eventBytes, "events"),
+    toSample("holdfast_retention_bytes", usage.invocationBytes),
+    toSample("holdfast_retention_budget_bytes", budgetBytes),
+    toSample("holdfast_data_bytes", usage.stateBytes, "state"),
+    toSample("holdfast_data_bytes", usage.listBytes, "lists"),
+    toSample("holdfast_data_bytes", usage.streamBytes, "streams"),
+    toSample("holdfast_data_bytes", usage.eventBytes, "events"),
   ];
 }

@@ -2,18 +2,18 @@
 
 import { defaultApplySettings, RETENTION_NAMES, type ApplySettings } from "@holdfast/engine";
 import {
-  mapDurationOptions,
+  mapEachDurationOption,
   describeNumberRule,
   formatInvalidValue,
   HoldfastError,
-  readNumber,
+  parseNumberOption,
   UNLIMITED,
-  type NumberRule,
+  type NumberOptionRule,
   type OptionNames,
   type RetryPolicy,
 } from "@holdfast/protocol";
 
-import { PROTOCOL_VERSION_MAX, PROTOCOL_VERSION_MIN } from "../invoker/restate/protocol-versions.ts";
+import { RESTATE_PROTOCOL_MAX, RESTATE_PROTOCOL_MIN } from "../invoker/restate/protocol-versions.ts";
 import { checkpointDefaults, type CheckpointThresholds } from "../processor/checkpointer.ts";
 import { defaultEngineLimits, type EngineLimits } from "./engine-options.ts";
 
@@ -28,16 +28,16 @@ export type EngineSettings = {
   readonly checkpoints: CheckpointThresholds;
 };
 
-type Rule = NumberRule | { readonly choices: readonly string[] } | Group;
+type Rule = NumberOptionRule | { readonly choices: readonly string[] } | Group;
 type Group = { readonly fields: Readonly<Record<string, Rule>> };
 
 function group<Values>(fields: Record<keyof Values, Rule>): Group {
   return { fields };
 }
 
-const DURATION: NumberRule = { unit: "ms", min: 0, unlimited: UNLIMITED };
-const SIZE: NumberRule = { unit: "bytes", min: 0, unlimited: UNLIMITED };
-const COUNT: NumberRule = { unit: "count", min: 0, unlimited: UNLIMITED };
+const DURATION: NumberOptionRule = { unit: "ms", min: 0, unlimited: UNLIMITED };
+const SIZE: NumberOptionRule = { unit: "bytes", min: 0, unlimited: UNLIMITED };
+const COUNT: NumberOptionRule = { unit: "count", min: 0, unlimited: UNLIMITED };
 
 /** The minimum is 1 where no invocation could run with 0. */
 const RULES = {
@@ -50,7 +50,7 @@ const RULES = {
       maxAttempts: COUNT,
       onMaxAttempts: { choices: ["pause", "kill"] },
     }),
-    ...mapDurationOptions(() => DURATION),
+    ...mapEachDurationOption(() => DURATION),
     journalEntriesMax: { ...COUNT, min: 1 },
     journalBytesMax: { ...SIZE, min: 1 },
     stateValueBytesMax: SIZE,
@@ -62,7 +62,7 @@ const RULES = {
     // The slice size is multiplied, and the product must be a safe integer.
     sliceSize: { ...COUNT, unlimited: 2 ** 32 },
     rejectionsMax: COUNT,
-    restateVersionMax: { unit: "count", min: PROTOCOL_VERSION_MIN, unlimited: PROTOCOL_VERSION_MAX },
+    restateVersionMax: { unit: "count", min: RESTATE_PROTOCOL_MIN, unlimited: RESTATE_PROTOCOL_MAX },
     edition: { unit: "count", min: 1 },
   }),
   limits: group<EngineLimits>({
@@ -88,7 +88,7 @@ export const SERVER_SETTING_KEYS = {
       maxAttempts: "retry.maxAttempts",
       onMaxAttempts: "retry.onMaxAttempts",
     },
-    ...mapDurationOptions(({ setting }) => setting),
+    ...mapEachDurationOption(({ setting }) => setting),
     journalEntriesMax: "limits.journalEntriesMax",
     journalBytesMax: "limits.journalBytesMax",
     stateValueBytesMax: "limits.stateValueBytesMax",
@@ -114,7 +114,7 @@ export const SERVER_SETTING_KEYS = {
   },
 } as const;
 
-export const SETTING_NAMES: OptionNames<EngineSettings> = {
+export const ENGINE_SETTING_NAMES: OptionNames<EngineSettings> = {
   settings: { ...namesOf(RULES.settings), ...SERVER_SETTING_KEYS.settings },
   limits: { ...namesOf(RULES.limits), ...SERVER_SETTING_KEYS.limits },
   checkpoints: { ...namesOf(RULES.checkpoints), ...SERVER_SETTING_KEYS.checkpoints },
@@ -174,7 +174,7 @@ function read(rule: Rule, raw: unknown, fallback: unknown, key: string): unknown
       { hint: "Correct the setting, or omit it to use its default." },
     );
   };
-  if ("unit" in rule) return readNumber(rule, raw) ?? reject(describeNumberRule(rule, raw));
+  if ("unit" in rule) return parseNumberOption(rule, raw) ?? reject(describeNumberRule(rule, raw));
   if ("choices" in rule)
     return rule.choices.find((choice) => choice === raw) ?? reject(`one of ${rule.choices.join(", ")}`);
   // Programs write `settings: isTest && { … }`.

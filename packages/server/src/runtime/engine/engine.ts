@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import {
   IN_PROCESS_SCHEME,
   isConfigurationRecord,
-  type AwaitingSet,
+  type AwaitedIds,
   type DeploymentRow,
   type DocumentChange,
   type ApplyOutcome,
@@ -19,68 +19,73 @@ import {
   type EndpointManifest,
   type HandlerEndpoint,
   type Result,
-  warnOfWorkflowReplace,
+  warnOfWorkflowSingleton,
 } from "@holdfast/protocol";
 import type { CheckpointStore, LogBatch } from "@holdfast/storage";
 
 import {
-  BodyProcessor,
+  BodyTaskDispatcher,
   type Clock,
   type HandlerMeters,
   type MetricSample,
-  sample,
+  toSample,
 } from "../../base/index.ts";
 import { incompatibleError } from "../invoker/discovery-errors.ts";
-import { checkManifest, discover, discoveryPath, type DiscoveryOptions } from "../invoker/discovery.ts";
-import { EndpointAddresses } from "../invoker/endpoint-address.ts";
-import { FailureLog } from "../invoker/failure-log.ts";
+import {
+  checkManifest,
+  discoverManifest,
+  discoveryPath,
+  type DiscoveryOptions,
+} from "../invoker/discovery.ts";
+import { EndpointResolver } from "../invoker/endpoint-address.ts";
+import { AttemptFailureLog } from "../invoker/failure-log.ts";
 import { FetchTransport } from "../invoker/fetch-transport.ts";
 import { InProcessTransport } from "../invoker/in-process-transport.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
 import { NativeTransport } from "../invoker/native-transport.ts";
-import { networkRules } from "../invoker/network-rules.ts";
+import { invokerNetworkRules } from "../invoker/network-rules.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
-import { authorityOf, RequestSigner } from "../invoker/request-signer.ts";
-import type { CollectedResponse } from "../invoker/restate/buffered-request.ts";
-import { IdentitySigner } from "../invoker/restate/identity-signer.ts";
+import { hostHeaderFor, RequestSigner } from "../invoker/request-signer.ts";
+import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
+import { RestateRequestSigner } from "../invoker/restate/identity-signer.ts";
 import { requestOverTransport, RestateTransport } from "../invoker/restate/restate-transport.ts";
-import type { NoTransport, WhenLeading, Transport } from "../invoker/transport.ts";
+import type { TransportDown, RunIfLeader, DeploymentLink } from "../invoker/transport.ts";
 import { WebhookVerifications } from "../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../processor/batcher.ts";
 import type { DiskBudget } from "../processor/disk-budget.ts";
-import { type InvocationAddress, InvocationIds } from "../processor/invocation-ids.ts";
+import { type InvocationIdInputs, InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import type { PartitionLinks } from "../processor/partition-links.ts";
-import { PartitionProcessor, type Recovery } from "../processor/processor.ts";
+import { PartitionProcessor, type RecoveryStats } from "../processor/processor.ts";
 import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
-import { declaredRejection } from "../schedules/schedule-lint.ts";
+import { scheduleLintError } from "../schedules/schedule-lint.ts";
 import { dueTimerRecords } from "../schedules/ticks.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import { ReplayCheckCache } from "./checked-release.ts";
-import { CompatibilityGate } from "./compatibility-gate.ts";
-import type { DeployedCode, EngineAccess, EngineHealth, PartitionCalls } from "./engine-access.ts";
+import { FirstAttemptReplayGate } from "./compatibility-gate.ts";
+import type { DeployedCode, EngineAccess, EngineHealth, RpcChannel } from "./engine-access.ts";
 import {
-  measureDeployments,
-  measureDisk,
-  measureRules,
-  measureSchedules,
-  measureWaiting,
+  deploymentMetrics,
+  diskUsageMetrics,
+  limitRuleMetrics,
+  scheduleMetrics,
+  waitingCallMetrics,
 } from "./engine-metrics.ts";
 import type { EngineLimits, EngineOptions } from "./engine-options.ts";
 import {
   openPartitionLinks,
-  pauseRejection,
-  preparePause,
-  requirePlacement,
+  pauseAwaitsEventError,
+  prepareInvocationPause,
+  requireMatchingPlacement,
   awaitEventBarrier,
-  warnOfHeldSteps,
-  whenConfigApplied,
+  warnOfUnrecordedSteps,
+  whenPartitionsConfigured,
 } from "./engine-partitions.ts";
-import { createRetention, localDiskSpace, measureDataUsage } from "./engine-retention.ts";
+import { createRetentionSweeper, localDiskSpace, dataUsageMetrics } from "./engine-retention.ts";
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
-import { ExpiredEventSweep } from "./expired-events.ts";
-import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingKey } from "./missing-key-warning.ts";
+import { ExpiredEventMarkerSweep } from "./expired-events.ts";
+import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingCancelKey } from "./missing-key-warning.ts";
 import { TimeSlicer } from "./time-slicer.ts";
 
 /**
@@ -91,14 +96,14 @@ const SHARED_HAND_OVER_MS = 500;
 
 export class Engine implements EngineAccess {
   readonly store: CheckpointStore;
-  readonly bodies: BodyProcessor;
+  readonly bodies: BodyTaskDispatcher;
   readonly #options: EngineOptions;
   readonly #limits: EngineLimits;
   readonly #processor: PartitionProcessor;
   readonly #invoker: Invoker;
-  readonly #gate: CompatibilityGate | undefined;
+  readonly #gate: FirstAttemptReplayGate | undefined;
   readonly #tracer: InvocationTracer | undefined;
-  readonly #ids: InvocationIds;
+  readonly #ids: InvocationIdGenerator;
   readonly #retention: RetentionSweeper;
   readonly diskBudget: DiskBudget;
   readonly #timeSlicer: TimeSlicer;
@@ -107,15 +112,15 @@ export class Engine implements EngineAccess {
     this.#transportFor(id),
   );
   readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
-  readonly #addresses: EndpointAddresses;
+  readonly #addresses: EndpointResolver;
   readonly #signer: RequestSigner | undefined;
   /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
-  readonly #restateSigner: IdentitySigner | undefined;
+  readonly #restateSigner: RestateRequestSigner | undefined;
   /** The transports by deployment ID, created on first use. */
-  readonly #transports = new Map<string, { readonly address: string; readonly transport: Transport }>();
+  readonly #transports = new Map<string, { readonly address: string; readonly transport: DeploymentLink }>();
   /** Set once the engine has started, if it is one partition of several. */
   links: PartitionLinks | undefined;
-  partitions: PartitionCalls | undefined;
+  partitions: RpcChannel | undefined;
 
   private constructor(options: EngineOptions & EngineSettings, processor: PartitionProcessor) {
     const { limits } = options;
@@ -123,20 +128,23 @@ export class Engine implements EngineAccess {
     this.#limits = limits;
     this.#processor = processor;
     this.store = options.store;
-    this.bodies = new BodyProcessor(options.usesBodyThreads === true, options.bodyQueueBytesMax);
+    this.bodies = new BodyTaskDispatcher(options.usesBodyThreads === true, options.bodyQueueBytesMax);
     this.checkedRelease = new ReplayCheckCache(processor.tables, options);
     this.#endpoints = options.endpoints ?? new Map();
     const now = (): number => options.clock.now();
-    this.#addresses = new EndpointAddresses(networkRules(options.networks ?? { allowed: [], denied: [] }));
+    this.#addresses = new EndpointResolver(
+      invokerNetworkRules(options.networks ?? { allowed: [], denied: [] }),
+    );
     this.#signer = options.identity === undefined ? undefined : new RequestSigner(options.identity, now);
     this.#restateSigner =
-      options.identity === undefined ? undefined : new IdentitySigner(options.identity, now);
+      options.identity === undefined ? undefined : new RestateRequestSigner(options.identity, now);
     const { current, former: secret } = options.idSecret ?? {};
     const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
     const former = secret === undefined ? undefined : { secret, exists };
-    this.#ids = new InvocationIds(now, current, options.outside?.fillRandom, former);
+    this.#ids = new InvocationIdGenerator(now, current, options.outside?.fillRandom, former);
     this.#tracer = createTracer(options, processor);
-    const transportFor = (deployment: string): Transport | NoTransport => this.#transportFor(deployment);
+    const transportFor = (deployment: string): DeploymentLink | TransportDown =>
+      this.#transportFor(deployment);
     this.#invoker = new Invoker({
       clock: processor.clock,
       tables: processor.tables,
@@ -162,18 +170,18 @@ export class Engine implements EngineAccess {
           ? undefined
           : "write" in options.failures
             ? options.failures
-            : new FailureLog(options.failures, () => options.clock.elapsed()),
+            : new AttemptFailureLog(options.failures, () => options.clock.elapsed()),
     });
     const check = options.checkStart;
     this.#gate =
       check &&
-      new CompatibilityGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
+      new FirstAttemptReplayGate({ engine: this, invoker: this.#invoker, processor, transportFor, check });
     this.#timeSlicer = new TimeSlicer({ clock: processor.clock, progress: () => processor.appliedPosition });
-    const expiredEvents = new ExpiredEventSweep(this);
+    const expiredEvents = new ExpiredEventMarkerSweep(this);
     const work = { pause: () => this.pause(), afterSweep: () => expiredEvents.run() };
-    [this.#retention, this.diskBudget] = createRetention(options, processor, work);
+    [this.#retention, this.diskBudget] = createRetentionSweeper(options, processor, work);
     const warn = options.onOptionWarning ?? options.onWarning;
-    processor.meters.onAccepted = (row) => warnOfMissingKey(processor.tables, row, warn);
+    processor.meters.onAccepted = (row) => warnOfMissingCancelKey(processor.tables, row, warn);
     const keyless = new KeylessEventWarning();
     processor.meters.onEvent = (event) => {
       warnOfMissingEventKey(processor.tables, event, warn);
@@ -207,7 +215,7 @@ export class Engine implements EngineAccess {
       onWarning: options.onWarning,
     });
     options.idSecret?.requireFor(processor.tables);
-    requirePlacement(processor.tables, options.placement);
+    requireMatchingPlacement(processor.tables, options.placement);
     options.onRecovered?.(processor.tables);
     return new Engine(options, processor);
   }
@@ -229,7 +237,7 @@ export class Engine implements EngineAccess {
     this.#processor.takeOver();
     try {
       const { placement } = this.#options;
-      requirePlacement(this.tables, placement);
+      requireMatchingPlacement(this.tables, placement);
       if (placement !== undefined)
         this.links = await openPartitionLinks(this.#processor, this.#ids, placement);
       for (const change of [
@@ -287,17 +295,19 @@ export class Engine implements EngineAccess {
     if (!this.#prepare(body)) return awaitEventBarrier(links).then(() => this.propose(body, documents));
     let outcome = this.#processor.propose(body, documents);
     if (links !== undefined && isConfigurationRecord(body) && !("dryRun" in body && body.dryRun))
-      outcome = outcome.then((own) => whenConfigApplied(links, own));
+      outcome = outcome.then((own) => whenPartitionsConfigured(links, own));
     return this.#tracer === undefined ? outcome : this.#tracer.proposing(body, outcome);
   }
 
   /** Returns false if the record must wait for the event barrier. */
   #prepare(body: RecordBody): boolean {
     if (body.kind === "pause")
-      return this.#processor.rejectionOf(body) !== undefined || preparePause(this.#invoker, body.id);
+      return (
+        this.#processor.rejectionOf(body) !== undefined || prepareInvocationPause(this.#invoker, body.id)
+      );
     if (body.kind !== "invoke") return true;
     const { onWarning, onOptionWarning = onWarning } = this.#options;
-    warnOfWorkflowReplace(body.target, body.extras?.queueing, onOptionWarning);
+    warnOfWorkflowSingleton(body.target, body.extras?.queueing, onOptionWarning);
     return true;
   }
 
@@ -307,7 +317,7 @@ export class Engine implements EngineAccess {
     urgency?: RecordUrgency,
     documents?: readonly DocumentChange[],
   ): void {
-    if (!this.#prepare(body)) throw pauseRejection();
+    if (!this.#prepare(body)) throw pauseAwaitsEventError();
     const tracer = this.#tracer;
     const onOutcome =
       tracer === undefined
@@ -335,7 +345,7 @@ export class Engine implements EngineAccess {
     return this.#processor.streams.watch(key, listener);
   }
 
-  invocationIdFor(address: InvocationAddress): string {
+  invocationIdFor(address: InvocationIdInputs): string {
     return this.#ids.forInvocation(address, this.tables);
   }
 
@@ -358,7 +368,7 @@ export class Engine implements EngineAccess {
     const restateVersionMax = this.#options.settings?.restateVersionMax;
     const resolved = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
     const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
-    const found = discover(url, headers, this.#addresses, { sign, ...resolved });
+    const found = discoverManifest(url, headers, this.#addresses, { sign, ...resolved });
     return found.then((manifest) => this.#withValidSchedules(url, manifest));
   }
 
@@ -367,12 +377,12 @@ export class Engine implements EngineAccess {
    * schedules that are already registered are accepted.
    */
   #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
-    const rejection = declaredRejection(this.tables, manifest.services);
+    const rejection = scheduleLintError(this.tables, manifest.services);
     if (rejection !== undefined) throw incompatibleError(url, rejection);
     return manifest;
   }
 
-  async postToDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
+  async postToDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse> {
     const url = this.tables.deployments.get(id)?.url ?? id;
     return requestOverTransport(this.#transportFor(id), { url, path, body });
   }
@@ -382,7 +392,7 @@ export class Engine implements EngineAccess {
   }
 
   /** @deprecated Use `postToDeployment`. */
-  askDeployment(id: string, path: string, body: Uint8Array): Promise<CollectedResponse> {
+  askDeployment(id: string, path: string, body: Uint8Array): Promise<BufferedEndpointResponse> {
     return this.postToDeployment(id, path, body);
   }
 
@@ -394,7 +404,7 @@ export class Engine implements EngineAccess {
   #signDiscovery(url: string, headers: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
     const base = URL.parse(url);
     if (base === null || this.#signer === undefined) return {};
-    const request = { method: "GET", authority: authorityOf(base, headers), path: discoveryPath(base) };
+    const request = { method: "GET", authority: hostHeaderFor(base, headers), path: discoveryPath(base) };
     // Sign in both formats, because only the response reveals which SDK the endpoint uses.
     return { ...this.#signer.sign(request), ...this.#restateSigner?.headersFor("/discover", "") };
   }
@@ -417,12 +427,12 @@ export class Engine implements EngineAccess {
     return this.#processor.nextTimerDue();
   }
 
-  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+  queryWaits(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitedIds>> {
     return this.#invoker.awaited(ids);
   }
 
   /** @deprecated Use `queryWaits`. */
-  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitingSet>> {
+  askWhatFor(ids?: readonly string[]): Promise<ReadonlyMap<string, AwaitedIds>> {
     return this.queryWaits(ids);
   }
 
@@ -434,7 +444,7 @@ export class Engine implements EngineAccess {
     return this.#endpoints.size > 0;
   }
 
-  get recovery(): Recovery {
+  get recovery(): RecoveryStats {
     return this.#processor.recovery;
   }
 
@@ -493,15 +503,15 @@ export class Engine implements EngineAccess {
     for (const { transport } of this.#transports.values()) connections += transport.connectionCount ?? 0;
     return [
       ...meters.measure(),
-      ...(await measureWaiting({ tables, store, meters }, clock, this.#invoker.waitingCount)),
-      sample("holdfast_running_attempts", this.#invoker.runningCount),
-      ...measureSchedules(tables),
-      ...measureRules(tables),
-      ...measureDeployments(tables, new Set(deploymentsUnreachable)),
-      sample("holdfast_handler_connections", connections),
+      ...(await waitingCallMetrics({ tables, store, meters }, clock, this.#invoker.waitingCount)),
+      toSample("holdfast_running_attempts", this.#invoker.runningCount),
+      ...scheduleMetrics(tables),
+      ...limitRuleMetrics(tables),
+      ...deploymentMetrics(tables, new Set(deploymentsUnreachable)),
+      toSample("holdfast_handler_connections", connections),
       ...this.#processor.measure(),
-      ...measureDataUsage(this.diskBudget.usage, this.#limits.diskBudgetBytes),
-      ...(filePath === undefined ? [] : await measureDisk(dirname(filePath))),
+      ...dataUsageMetrics(this.diskBudget.usage, this.#limits.diskBudgetBytes),
+      ...(filePath === undefined ? [] : await diskUsageMetrics(dirname(filePath))),
     ];
   }
 
@@ -520,10 +530,10 @@ export class Engine implements EngineAccess {
       breaking: true,
       dryRun: false,
     });
-    if (!outcome.ok) throw outcomeError(outcome);
+    if (!outcome.ok) throw rejectedRecordError(outcome);
   }
 
-  #transportFor(deployment: string): Transport | NoTransport {
+  #transportFor(deployment: string): DeploymentLink | TransportDown {
     const known = this.#transports.get(deployment);
     if (known !== undefined) return known.transport;
     const row = this.tables.deployments.get(deployment);
@@ -541,7 +551,7 @@ export class Engine implements EngineAccess {
     return transport;
   }
 
-  #createTransport(row: DeployedCode): Transport | undefined {
+  #createTransport(row: DeployedCode): DeploymentLink | undefined {
     const { id, url, headers } = row;
     const { messageBytesMax } = this.#limits;
     if (url.startsWith(IN_PROCESS_SCHEME)) {
@@ -549,7 +559,7 @@ export class Engine implements EngineAccess {
       return endpoint === undefined ? undefined : new InProcessTransport(endpoint, messageBytesMax);
     }
     const { clock, outside, sharedLogId, log } = this.#options;
-    const whenLeading: WhenLeading | undefined =
+    const whenLeading: RunIfLeader | undefined =
       log.isShared === true ? (act) => this.#processor.whenLeading(act) : undefined;
     if (outside?.connect !== undefined) return outside.connect(row, whenLeading);
     const common = { clock, url, headers, addresses: this.#addresses, messageBytesMax, whenLeading };
@@ -584,7 +594,7 @@ export class Engine implements EngineAccess {
     const { drainMs = 0, onWarning } = this.#options;
     if (drainMs > 0 && (this.#invoker.runningCount > 0 || this.#invoker.isRecording))
       await this.drain(drainMs);
-    if (this.links !== undefined) warnOfHeldSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
+    if (this.links !== undefined) warnOfUnrecordedSteps(this.#invoker.idsWithUnrecordedSteps(), onWarning);
     this.links?.close();
     this.#endAttempts();
     await this.#processor.close();
@@ -619,7 +629,7 @@ function addressOf({ url, headers, manifest }: DeploymentRow): string {
   return JSON.stringify([url, headers, manifest.restate]);
 }
 
-export function outcomeError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
+export function rejectedRecordError(outcome: Extract<ApplyOutcome, { ok: false }>): HoldfastError {
   const code = isErrorCode(outcome.code) ? outcome.code : "request-invalid";
   return new HoldfastError(code, {}, { message: outcome.message });
 }
@@ -637,7 +647,7 @@ function createTracer(
 function engineHealth(
   processor: PartitionProcessor,
   invoker: Invoker,
-  transports: ReadonlyMap<string, { readonly transport: Transport }>,
+  transports: ReadonlyMap<string, { readonly transport: DeploymentLink }>,
 ): EngineHealth {
   const { failure, isFull, isSlow, logProblem, checkpointFailure } = processor;
   const rejection = processor.rejectionOf();

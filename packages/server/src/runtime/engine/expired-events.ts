@@ -14,7 +14,7 @@ const MARKERS_PER_RECORD = 200;
 
 type Engine = Pick<EngineAccess, "tables" | "store" | "now" | "pause" | "propose" | "checkpoint">;
 
-export class ExpiredEventSweep {
+export class ExpiredEventMarkerSweep {
   readonly #engine: Engine;
   #nextAt = 0;
   /** No marker has expired before this time. */
@@ -38,12 +38,12 @@ export class ExpiredEventSweep {
     );
     const until = Math.min(now, ...oldest.map(({ columns }) => columns.createdAt));
     if (until <= this.#sweptUntil) return;
-    await forgetExpiredEvents(engine, (_topic, { expiredAt }) => expiredAt < until);
+    await removeEventMarkers(engine, (_topic, { expiredAt }) => expiredAt < until);
     this.#sweptUntil = until;
   }
 }
 
-export async function forgetExpiredEvents(
+export async function removeEventMarkers(
   engine: Engine,
   isSelected: (topic: string, marker: Readonly<ExpiredEventRow>) => boolean,
 ): Promise<void> {

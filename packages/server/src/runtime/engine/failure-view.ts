@@ -1,24 +1,24 @@
 /** Describes failures of invocations and attempts for the APIs. */
 
-import type { InvocationEvent } from "@holdfast/engine";
+import type { CallHistoryEvent } from "@holdfast/engine";
 import {
-  errorCauses,
+  formatCauses,
   decodeValue,
   errorCatalogue,
   isErrorCode,
   truncateText,
-  toStopDetails,
+  toCancellationDetails,
   type Failure,
   type FailureInfo,
 } from "@holdfast/protocol";
 
-import { DETAILED_LENGTH_MAX, toIso, truncateForList, truncatePairs } from "../../base/index.ts";
+import { DETAIL_TEXT_MAX, toIso, truncateForList, truncatePairs } from "../../base/index.ts";
 
 /** The maximum length of a stored cause that is decoded. Longer causes are skipped, because a list can contain many failures. */
 const STORED_CAUSE_LENGTH_MAX = 65_536;
 
 /** Describes the failure with which an invocation completed. Each string is truncated to `lengthMax`. */
-export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
+export function failureInfo(failure: Failure, lengthMax = DETAIL_TEXT_MAX): FailureInfo {
   const all = failure.metadata ?? [];
   const own = (name: string): string | undefined => all.findLast(([key]) => key === `holdfast.${name}`)?.[1];
   const [stacktrace, errorCode, notUndone] = [own("stack"), own("code"), own("not-undone")];
@@ -28,7 +28,7 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
   );
   const short = (text: string): string => truncateText(text, lengthMax);
   const causes = storedCauses(failure.message, own("cause"));
-  const { abandonedSteps = [], ...reason } = toStopDetails(failure);
+  const { abandonedSteps = [], ...reason } = toCancellationDetails(failure);
   const steps = truncatePairs(
     abandonedSteps.map((name) => [name, ""]),
     lengthMax,
@@ -54,14 +54,14 @@ export function failureInfo(failure: Failure, lengthMax = DETAILED_LENGTH_MAX): 
 function storedCauses(message: string, stored: string | undefined): string | undefined {
   if (stored === undefined || stored.length > STORED_CAUSE_LENGTH_MAX) return undefined;
   try {
-    return errorCauses(message, { cause: decodeValue(Buffer.from(stored)) });
+    return formatCauses(message, { cause: decodeValue(Buffer.from(stored)) });
   } catch {
     return undefined; // Not written by Holdfast's SDK.
   }
 }
 
 /** Describes why an attempt failed. The code comes from the error catalog. */
-export function attemptFailure(event: InvocationEvent, lengthMax = DETAILED_LENGTH_MAX): FailureInfo {
+export function attemptFailureInfo(event: CallHistoryEvent, lengthMax = DETAIL_TEXT_MAX): FailureInfo {
   const { message, stacktrace } = event;
   const entry = isErrorCode(event.code) ? errorCatalogue[event.code] : undefined;
   return {
@@ -76,7 +76,7 @@ export function attemptFailure(event: InvocationEvent, lengthMax = DETAILED_LENG
   };
 }
 
-function relatedEntry(event: InvocationEvent): NonNullable<FailureInfo["relatedEntry"]> {
+function relatedEntry(event: CallHistoryEvent): NonNullable<FailureInfo["relatedEntry"]> {
   const name = truncateForList(event.relatedCommandName);
   return { index: event.relatedCommandIndex, type: "command", ...(name === "" ? {} : { name }) };
 }

@@ -9,7 +9,7 @@ export function targetText({ service, handler, key, kind }: HandlerTarget): stri
 }
 
 /** A deployment's code can be replaced, so a completed invocation has the release of the time at which it completed. */
-export function releaseName(
+export function invocationReleaseName(
   tables: Tables,
   { target, deployment, completedAt }: Readonly<Invocation>,
 ): string | undefined {

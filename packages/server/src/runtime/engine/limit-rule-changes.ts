@@ -14,9 +14,9 @@ import {
   isErrorCode,
   normalizeLimitPattern,
   limitPatternProblem,
-  readRuleLimits,
-  serviceOfRule,
-  formatPattern,
+  parseRuleLimits,
+  serviceOfLimitPattern,
+  formatLimitPattern,
   type LimitRuleOptions,
 } from "@holdfast/protocol";
 
@@ -28,10 +28,10 @@ type Plain = Omit<LimitRuleContent, "afterPause">;
 /** The expected version of a change that applies to any version of the rule. */
 export const ANY_RULE_VERSION = -1;
 /** Descriptions are kept short, because every change rewrites all rules. */
-export const DESCRIPTION_CHARACTERS_MAX = 500;
+export const RULE_DESCRIPTION_LENGTH_MAX = 500;
 
 /** Returns the normalized pattern. Throws `limit-rule-invalid`. */
-export function requirePattern(text: string, field = "pattern"): string {
+export function requireLimitPattern(text: string, field = "pattern"): string {
   const pattern = normalizeLimitPattern(text);
   const reason = limitPatternProblem(pattern);
   if (reason === undefined) return pattern;
@@ -39,15 +39,15 @@ export function requirePattern(text: string, field = "pattern"): string {
 }
 
 /** Validates a rule's options and returns the rule. Throws `limit-rule-invalid`. */
-export function requireRule(
+export function validateLimitRule(
   pattern: string,
   input: LimitRuleOptions & { readonly description?: string; readonly disabled?: boolean },
 ): Plain {
   const { description = "", disabled = false } = input;
-  const isDescribed = typeof description === "string" && description.length <= DESCRIPTION_CHARACTERS_MAX;
+  const isDescribed = typeof description === "string" && description.length <= RULE_DESCRIPTION_LENGTH_MAX;
   const limits = isDescribed
-    ? readRuleLimits(pattern, input)
-    : `description must be a string of at most ${DESCRIPTION_CHARACTERS_MAX} characters`;
+    ? parseRuleLimits(pattern, input)
+    : `description must be a string of at most ${RULE_DESCRIPTION_LENGTH_MAX} characters`;
   if (typeof limits !== "string") return { ...limits, description, disabled: disabled === true };
   const hint = "For example: concurrency 20, rate 100/1s, burst 20, weight 3.";
   throw new HoldfastError("limit-rule-invalid", { reason: limits, pattern }, { hint });
@@ -70,11 +70,15 @@ export function changeRules(
   return propose(engine, effective);
 }
 
-export type PauseOptions = { readonly because: string; readonly refuse: boolean };
+export type PauseRuleOptions = { readonly because: string; readonly refuse: boolean };
 
-/** Sets a pattern's limit to 0, and saves its previous rule for `resumeRule`. */
-export async function pauseRule(engine: Proposer, pattern: string, pause: PauseOptions): Promise<LimitRule> {
-  const { description } = requireRule(pattern, { description: pause.because });
+/** Sets a pattern's limit to 0, and saves its previous rule for `liftPauseRule`. */
+export async function setPauseRule(
+  engine: Proposer,
+  pattern: string,
+  pause: PauseRuleOptions,
+): Promise<LimitRule> {
+  const { description } = validateLimitRule(pattern, { description: pause.because });
   const known = engine.tables.limitRules.get(pattern);
   const before =
     known === undefined ? null : known.afterPause === undefined ? plainOf(known) : known.afterPause;
@@ -85,7 +89,7 @@ export async function pauseRule(engine: Proposer, pattern: string, pause: PauseO
 }
 
 /** Lifts a pause. Returns the rule that now applies, if any. */
-export async function resumeRule(engine: Proposer, pattern: string): Promise<LimitRule | undefined> {
+export async function liftPauseRule(engine: Proposer, pattern: string): Promise<LimitRule | undefined> {
   const known = engine.tables.limitRules.get(pattern);
   if (known?.concurrency !== 0) throw notPaused(engine.tables, pattern);
   const { refuse: _, ...rest } = plainOf(known);
@@ -98,9 +102,9 @@ export async function resumeRule(engine: Proposer, pattern: string): Promise<Lim
 
 function notPaused({ limitRules }: Tables, pattern: string): HoldfastError {
   const paused = [...limitRules.values()].filter(({ concurrency }) => concurrency === 0).slice(0, 10);
-  const names = paused.map((rule) => formatPattern(rule.pattern)).join(", ");
+  const names = paused.map((rule) => formatLimitPattern(rule.pattern)).join(", ");
   const hint = paused.length === 0 ? "Nothing is paused." : `Currently paused: ${names}.`;
-  const message = `No pause is set directly on ${formatPattern(pattern)}`;
+  const message = `No pause is set directly on ${formatLimitPattern(pattern)}`;
   return new HoldfastError("limit-rule-not-found", { pattern }, { message, hint });
 }
 
@@ -144,7 +148,7 @@ async function propose(
  */
 function withRunning(tables: Tables, changes: readonly LimitRuleChange[]): readonly LimitRuleChange[] {
   const serviceOf = ({ pattern }: LimitRuleChange): string =>
-    pattern.startsWith(HANDLER_RULE_PREFIX) ? serviceOfRule(pattern) : "";
+    pattern.startsWith(HANDLER_RULE_PREFIX) ? serviceOfLimitPattern(pattern) : "";
   const byService = new Map(changes.map((change) => [serviceOf(change), [] as string[]]));
   if (byService.size === 1 && byService.has("")) return changes;
   for (const [id, row] of tables.invocations.loaded(() => false))
@@ -164,7 +168,7 @@ export function rejectIfPaused(
   const rule = findPauseRules(tables, target).find(({ refuse }) => refuse);
   if (rule === undefined || tables.invocations.get(id) !== undefined) return;
   const what = rule.pattern.startsWith(HANDLER_RULE_PREFIX)
-    ? formatPattern(rule.pattern)
+    ? formatLimitPattern(rule.pattern)
     : `The scope ${target.scope}`;
   throw new HoldfastError("paused", { what, reason: rule.description || "no reason was given" });
 }

@@ -3,16 +3,17 @@
  * its deployment is registered.
  */
 
-import type { ServiceRow, Tables } from "@holdfast/engine";
-import { HANDLER_RULE_PREFIX, serviceOfRule, formatPattern } from "@holdfast/protocol";
+import type { ServiceEntry, Tables } from "@holdfast/engine";
+import { HANDLER_RULE_PREFIX, serviceOfLimitPattern, formatLimitPattern } from "@holdfast/protocol";
 
 import { truncateForList } from "../../base/index.ts";
 
 /** Returns a warning if the pattern names a service, handler or key that no deployment serves. */
 export function unmatchedRuleWarning(tables: Tables, pattern: string): string | undefined {
-  const mismatch = findRuleMismatch(tables, pattern);
+  const mismatch = unmatchedRuleReason(tables, pattern);
   return (
-    mismatch && `The rule for ${formatPattern(pattern)} matches no registered handler: ${describe(mismatch)}.`
+    mismatch &&
+    `The rule for ${formatLimitPattern(pattern)} matches no registered handler: ${describe(mismatch)}.`
   );
 }
 
@@ -27,18 +28,18 @@ export function newRuleWarning(tables: Tables, pattern: string): string | undefi
   return `This rule is for a scope named ${scope}. For the service, use the pattern "${HANDLER_RULE_PREFIX}${pattern}".`;
 }
 
-export type RuleMismatch =
+export type UnmatchedRuleReason =
   | { readonly kind: "no service"; readonly name: string }
-  | { readonly kind: "no keys"; readonly service: ServiceRow }
-  | { readonly kind: "no handler"; readonly service: ServiceRow; readonly handler: string };
+  | { readonly kind: "no keys"; readonly service: ServiceEntry }
+  | { readonly kind: "no handler"; readonly service: ServiceEntry; readonly handler: string };
 
 /**
  * Returns the reason why a pattern matches nothing. Returns undefined for a scope pattern, or if the pattern matches a
  * registered handler.
  */
-export function findRuleMismatch(tables: Tables, pattern: string): RuleMismatch | undefined {
+export function unmatchedRuleReason(tables: Tables, pattern: string): UnmatchedRuleReason | undefined {
   if (!pattern.startsWith(HANDLER_RULE_PREFIX)) return undefined;
-  const name = serviceOfRule(pattern);
+  const name = serviceOfLimitPattern(pattern);
   const service = tables.service(name);
   if (service === undefined) return { kind: "no service", name };
   const [, handler = "", ...afterKey] = pattern.split("/");
@@ -49,7 +50,7 @@ export function findRuleMismatch(tables: Tables, pattern: string): RuleMismatch 
     : { kind: "no handler", service, handler };
 }
 
-function describe(mismatch: RuleMismatch): string {
+function describe(mismatch: UnmatchedRuleReason): string {
   if (mismatch.kind === "no service")
     return `no deployment serves "${mismatch.name}". Check the name, or register the service`;
   const { manifest, handlers } = mismatch.service;

@@ -10,9 +10,9 @@ import {
   type QueueWaitEstimate,
   type Tables,
 } from "@holdfast/engine";
-import { formatDuration, truncateText, formatRate, formatPattern } from "@holdfast/protocol";
+import { formatDuration, truncateText, formatRate, formatLimitPattern } from "@holdfast/protocol";
 
-export type LimitWaitText = {
+export type LimitWaitDescription = {
   readonly detail: string;
   readonly sentence: string;
   /** The time at which the rate limits will let the invocation start, unless other invocations overtake it. */
@@ -24,30 +24,30 @@ export type LimitWaitText = {
 const ERROR_LENGTH_MAX = 200;
 const ORDINALS = ["first", "second", "third", "fourth", "fifth", "sixth", "seventh", "eighth", "ninth"];
 
-export function ordinal(place: number): string {
+export function formatOrdinal(place: number): string {
   const word = ORDINALS[place - 1];
   if (word !== undefined) return word;
   const isTeen = Math.floor(place / 10) % 10 === 1;
   return `${place}${(isTeen ? undefined : ["th", "st", "nd", "rd"][place % 10]) ?? "th"}`;
 }
 
-export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: number): LimitWaitText {
+export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: number): LimitWaitDescription {
   if (isInBacklog(row)) return backlogWaitText(tables, row);
   const wait = estimateQueueWait(tables, row, now);
   if (wait === undefined) return unqueuedWaitText(tables, row);
   const { rule, scope, startAt, shared } = wait;
   const isPartial = scope === undefined && tables.partitions.placement !== undefined;
-  const queue = `${wait.isExact ? "" : "about "}${ordinal(wait.place)} in ${isPartial ? "this partition's" : "the"} queue`;
+  const queue = `${wait.isExact ? "" : "about "}${formatOrdinal(wait.place)} in ${isPartial ? "this partition's" : "the"} queue`;
   if (shared !== undefined) {
     const rules = shared
-      .map((each) => `rule \`${formatPattern(each.pattern)}\` (${limitsOf(each)})`)
+      .map((each) => `rule \`${formatLimitPattern(each.pattern)}\` (${limitsOf(each)})`)
       .join(" and ");
     return {
       detail: `capacity under ${rules}, which all partitions share`,
       sentence: `${queue} of ${rules}, which all partitions share`,
     };
   }
-  const name = formatPattern(rule.pattern);
+  const name = formatLimitPattern(rule.pattern);
   const within = scope === undefined || scope === name ? "" : ` for ${scope}`;
   const place = `${queue} of rule \`${name}\`${within}`;
   const because = rule.description === "" ? "" : `: ${rule.description.replaceAll(/\s+/g, " ")}`;
@@ -70,7 +70,7 @@ export function limitWaitText(tables: Tables, row: Readonly<Invocation>, now: nu
   };
 }
 
-function backlogWaitText(tables: Tables, { deployment = "" }: Readonly<Invocation>): LimitWaitText {
+function backlogWaitText(tables: Tables, { deployment = "" }: Readonly<Invocation>): LimitWaitDescription {
   const throttle = deploymentThrottle(tables, deployment);
   const detail =
     throttle === undefined || (!throttle.isDown && throttle.credit > 0)
@@ -92,12 +92,12 @@ function allowedBy({ rule: { concurrency, rate }, isFull }: QueueWaitEstimate): 
 }
 
 /** Returns true if a newer call in its group can still supersede this scheduled call. */
-export function canBeSuperseded(tables: Tables, row: Readonly<Invocation>): boolean {
+export function canCallBeSuperseded(tables: Tables, row: Readonly<Invocation>): boolean {
   const key = callGroupKey(row);
   return key !== undefined && tables.groups.get(key)?.debounced === row.id;
 }
 
-function unqueuedWaitText(tables: Tables, row: Readonly<Invocation>): LimitWaitText {
+function unqueuedWaitText(tables: Tables, row: Readonly<Invocation>): LimitWaitDescription {
   if (row.extras?.partial !== undefined) {
     const detail = `the journal of ${row.source.id} to be copied`;
     return { detail, sentence: `waiting for ${detail}` };

@@ -1,9 +1,9 @@
 /** Warns once about the invocations and events that `cancelOn` or a wait cannot match, because they have no key. */
-import { topicKey, type Invocation, type NewEvent, type Tables } from "@holdfast/engine";
+import { topicKey, type Invocation, type EventInput, type Tables } from "@holdfast/engine";
 import { isFirstWarning } from "@holdfast/protocol";
 
 /** Call this for each new invocation. */
-export function warnOfMissingKey(
+export function warnOfMissingCancelKey(
   tables: Tables,
   { target, extras, source }: Readonly<Invocation>,
   warn: (message: string) => void,
@@ -25,7 +25,7 @@ export function warnOfMissingKey(
 /** Call this for each new event. */
 export function warnOfMissingEventKey(
   tables: Tables,
-  { name, key }: NewEvent,
+  { name, key }: EventInput,
   warn: (message: string) => void,
 ): void {
   if (key === "" && tables.cancelledHandlers.has(name))
@@ -43,7 +43,7 @@ export class KeylessEventWarning {
   #clearAt = 0;
 
   /** Call this for each new event. */
-  check({ events, meta: { now } }: Tables, event: NewEvent, warn: (message: string) => void): void {
+  check({ events, meta: { now } }: Tables, event: EventInput, warn: (message: string) => void): void {
     if (event.key !== "" || now < this.#checkAt) return;
     if (now >= this.#clearAt) {
       this.#checked.clear();

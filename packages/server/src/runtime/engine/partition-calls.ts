@@ -7,22 +7,19 @@
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure, ProcedureOptions } from "./engine-access.ts";
+import type { EngineAccess, Rpc, PartitionRpcOptions } from "./engine-access.ts";
 
 /** The time within which a partition must show that it responds, and the time that its procedure may then take. */
-export const SHORT_TIMEOUT: ProcedureOptions = { timeoutMs: 5_000 };
-export const LONG_TIMEOUT: ProcedureOptions = { timeoutMs: 600_000 };
+export const SHORT_RPC_TIMEOUT: PartitionRpcOptions = { timeoutMs: 5_000 };
+export const LONG_RPC_TIMEOUT: PartitionRpcOptions = { timeoutMs: 600_000 };
 
-export const PING: Procedure<undefined, undefined> = { name: "admin.ping", run: () => undefined };
+export const PING_RPC: Rpc<undefined, undefined> = { name: "admin.ping", run: () => undefined };
 
 export function partitionNumbers({ tables }: Pick<EngineAccess, "tables">): number[] {
   return Array.from({ length: tables.partitions.placement?.count ?? 1 }, (_, partition) => partition);
 }
 
-export function serveProcedures(
-  engine: EngineAccess,
-  procedures: ReadonlyArray<Procedure<never, unknown>>,
-): void {
+export function serveRpcs(engine: EngineAccess, procedures: ReadonlyArray<Rpc<never, unknown>>): void {
   for (const procedure of procedures) {
     const { name, run } = procedure;
     if (run === undefined) throw new Error(`The procedure ${name} has no implementation`);
@@ -34,9 +31,9 @@ export function serveProcedures(
 export async function callPartition<Input, Output>(
   engine: EngineAccess,
   partition: number | undefined,
-  procedure: Procedure<Input, Output>,
+  procedure: Rpc<Input, Output>,
   input: Input,
-  options?: ProcedureOptions,
+  options?: PartitionRpcOptions,
 ): Promise<Output> {
   const own = engine.tables.partitions.placement?.partition ?? 0;
   const target = partition ?? own;
@@ -47,52 +44,52 @@ export async function callPartition<Input, Output>(
 }
 
 /** Runs a procedure in all partitions. Fails if any of them fails, so that a merged response is never partial. */
-export function gatherPartitions<Input, Output>(
+export function gatherFromPartitions<Input, Output>(
   engine: EngineAccess,
-  procedure: Procedure<Input, Output>,
+  procedure: Rpc<Input, Output>,
   input: Input,
-  options?: ProcedureOptions,
+  options?: PartitionRpcOptions,
 ): Promise<Output[]> {
   return Promise.all(
     partitionNumbers(engine).map((each) => callPartition(engine, each, procedure, input, options)),
   );
 }
 
-/** Like `gatherPartitions`, for a procedure that can take long. A partition that is down still fails the request within seconds. */
+/** Like `gatherFromPartitions`, for a procedure that can take long. A partition that is down still fails the request within seconds. */
 export async function callAllPartitions<Input, Output>(
   engine: EngineAccess,
-  procedure: Procedure<Input, Output>,
+  procedure: Rpc<Input, Output>,
   input: Input,
 ): Promise<Output[]> {
-  await gatherPartitions(engine, PING, undefined, SHORT_TIMEOUT);
-  return gatherPartitions(engine, procedure, input, LONG_TIMEOUT);
+  await gatherFromPartitions(engine, PING_RPC, undefined, SHORT_RPC_TIMEOUT);
+  return gatherFromPartitions(engine, procedure, input, LONG_RPC_TIMEOUT);
 }
 
-export function callOwner<Input, Output>(
+export function rpcToOwner<Input, Output>(
   engine: EngineAccess,
   id: string,
-  procedure: Procedure<Input, Output>,
+  procedure: Rpc<Input, Output>,
   input: Input,
-  options?: ProcedureOptions,
+  options?: PartitionRpcOptions,
 ): Promise<Output> {
   return callPartition(engine, engine.tables.partitions.remoteOwnerOf(id), procedure, input, options);
 }
 
-export function groupByOwner({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
+export function groupByPartition({ tables }: EngineAccess, ids: Iterable<string>): string[][] {
   return [...Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id)).values()];
 }
 
 /** Runs a procedure once in each partition that owns any of the invocations, and combines the results by ID. */
-export async function callOwners<Rest, Output>(
+export async function rpcToOwners<Rest, Output>(
   engine: EngineAccess,
   ids: Iterable<string>,
-  procedure: Procedure<Rest & { readonly ids: readonly string[] }, ReadonlyMap<string, Output>>,
+  procedure: Rpc<Rest & { readonly ids: readonly string[] }, ReadonlyMap<string, Output>>,
   rest: Rest,
-  options?: ProcedureOptions,
+  options?: PartitionRpcOptions,
 ): Promise<ReadonlyMap<string, Output>> {
   const results = await Promise.all(
-    groupByOwner(engine, ids).map((own) =>
-      callOwner(engine, own[0] ?? "", procedure, { ...rest, ids: own }, options),
+    groupByPartition(engine, ids).map((own) =>
+      rpcToOwner(engine, own[0] ?? "", procedure, { ...rest, ids: own }, options),
     ),
   );
   return new Map(results.flatMap((result) => [...result]));

@@ -7,7 +7,7 @@ import { randomUUID } from "node:crypto";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "./engine-access.ts";
+import type { EngineAccess, Rpc } from "./engine-access.ts";
 import { partitionNumbers } from "./partition-calls.ts";
 
 /** A poll returns after `HOLD_MS` without progress, and fails after `POLL_MS` without a response. */
@@ -25,10 +25,10 @@ export type PartitionJob<Input, Output> = {
   readonly run?: (
     engine: EngineAccess,
     input: Input,
-    isStopped: IsStopped,
+    isStopped: IsJobStopped,
   ) => Promise<Output> | Outputs<Output>;
 };
-export type IsStopped = () => boolean;
+export type IsJobStopped = () => boolean;
 
 type Start<Input> = { readonly input: Input; readonly configVersion: number };
 type Poll<Input> = { readonly id: string; readonly start?: Start<Input> | undefined; readonly stop?: true };
@@ -42,20 +42,20 @@ type Running<Output> = {
 };
 
 /** Lets other partitions run the implementations of these jobs. */
-export function serveJobs(
+export function serveRemoteJobs(
   engine: EngineAccess,
   closing: AbortSignal | undefined,
   jobs: ReadonlyArray<PartitionJob<never, unknown>>,
 ): void {
   for (const job of jobs)
-    serveJob(engine, closing, job, (input, isStopped) => runLocally(engine, job, input, isStopped));
+    serveRemoteJob(engine, closing, job, (input, isStopped) => runLocally(engine, job, input, isStopped));
 }
 
 function runLocally<Input, Output>(
   engine: EngineAccess,
   { job, run }: PartitionJob<Input, Output>,
   input: Input,
-  isStopped: IsStopped,
+  isStopped: IsJobStopped,
 ): Outputs<Output> {
   if (run === undefined) throw new Error(`The job ${job} has no implementation`);
   return outputsOf(run(engine, input, isStopped));
@@ -66,11 +66,11 @@ async function* outputsOf<Output>(result: Promise<Output> | Outputs<Output>): Ou
 }
 
 /** Implements a job. Does nothing if there is only one partition. */
-export function serveJob<Input, Output>(
+export function serveRemoteJob<Input, Output>(
   engine: EngineAccess,
   closing: AbortSignal | undefined,
   job: PartitionJob<Input, Output>,
-  run: (input: Input, isStopped: IsStopped) => Promise<Output> | Outputs<Output>,
+  run: (input: Input, isStopped: IsJobStopped) => Promise<Output> | Outputs<Output>,
 ): void {
   const { partitions } = engine;
   if (partitions === undefined) return;
@@ -116,12 +116,12 @@ export function serveJob<Input, Output>(
 }
 
 /** Yields the outputs of a streaming job in one partition. Throws `partition-unavailable` instead of ending early. */
-export async function* streamJob<Input, Output>(
+export async function* streamRemoteJob<Input, Output>(
   engine: EngineAccess,
   partition: number,
   job: PartitionJob<Input, Output>,
   input: Input,
-  isStopped?: IsStopped,
+  isStopped?: IsJobStopped,
 ): Outputs<Output> {
   const { partitions } = engine;
   if (partitions === undefined) {
@@ -146,50 +146,52 @@ export async function* streamJob<Input, Output>(
   }
 }
 
-export async function runJob<Input, Output>(
-  ...parameters: Parameters<typeof streamJob<Input, Output>>
+export async function runJobInPartition<Input, Output>(
+  ...parameters: Parameters<typeof streamRemoteJob<Input, Output>>
 ): Promise<Output> {
-  return (await streamJob(...parameters).next()).value as Output;
+  return (await streamRemoteJob(...parameters).next()).value as Output;
 }
 
-/** Like `runJob`, but the output is undefined if the partition is unavailable. */
-export function tryJob<Input, Output>(
-  ...parameters: Parameters<typeof streamJob<Input, Output>>
+/** Like `runJobInPartition`, but the output is undefined if the partition is unavailable. */
+export function tryPartitionJob<Input, Output>(
+  ...parameters: Parameters<typeof streamRemoteJob<Input, Output>>
 ): Promise<Output | undefined> {
-  return runJob(...parameters).catch((error: unknown) => {
+  return runJobInPartition(...parameters).catch((error: unknown) => {
     if (error instanceof HoldfastError && error.status >= 500) return undefined;
     throw error;
   });
 }
 
 /** Runs a job in all partitions concurrently. The output of a partition that is unavailable is undefined. */
-export function tryJobOnAll<Input, Output>(
+export function tryBroadcastJob<Input, Output>(
   engine: EngineAccess,
   job: PartitionJob<Input, Output>,
   inputFor: (partition: number) => Input,
-  isStopped?: IsStopped,
+  isStopped?: IsJobStopped,
 ): Promise<Array<Output | undefined>> {
   return Promise.all(
     partitionNumbers(engine).map((partition) =>
-      tryJob(engine, partition, job, inputFor(partition), isStopped),
+      tryPartitionJob(engine, partition, job, inputFor(partition), isStopped),
     ),
   );
 }
 
 /** Runs a job in all partitions concurrently. If one of them fails, the others finish before its error is thrown. */
-export async function runJobOnAll<Input, Output>(
+export async function broadcastJob<Input, Output>(
   engine: EngineAccess,
   job: PartitionJob<Input, Output>,
   input: Input,
-  isStopped?: IsStopped,
+  isStopped?: IsJobStopped,
 ): Promise<Output[]> {
-  const outputs = partitionNumbers(engine).map((each) => runJob(engine, each, job, input, isStopped));
+  const outputs = partitionNumbers(engine).map((each) =>
+    runJobInPartition(engine, each, job, input, isStopped),
+  );
   await Promise.allSettled(outputs);
   return await Promise.all(outputs);
 }
 
 function procedureOf<Input, Output>({
   job,
-}: PartitionJob<Input, Output>): Procedure<Poll<Input>, Progress<Output>> {
+}: PartitionJob<Input, Output>): Rpc<Poll<Input>, Progress<Output>> {
   return { name: `job.${job}` };
 }

@@ -1,11 +1,11 @@
 /** Starts and reads invocations that belong to other partitions, for the components that run in the server. */
 
 import {
-  aliasKey,
+  idAliasKey,
   objectLists,
-  toObjectKey,
-  toRoutedId,
-  groupedRoutingKey,
+  toObjectRowKey,
+  routeNewId,
+  callGroupRoutingKey,
   latestRestartId,
   type Invocation,
   type JournalEntry,
@@ -15,7 +15,7 @@ import {
 } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "./engine-access.ts";
+import type { EngineAccess, Rpc } from "./engine-access.ts";
 
 type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
 
@@ -23,7 +23,7 @@ type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;
  * Spreads a call that any partition can run. If the call belongs to another partition, the state machine sends it there, and
  * later stores the outcome in the document `replyTo`.
  */
-export function assignPartition(
+export function assignCallPartition(
   tables: Tables,
   record: InvokeRecord,
   reply: { readonly replyTo: string; readonly replyIf?: string },
@@ -32,36 +32,36 @@ export function assignPartition(
   const { placement } = tables.partitions;
   if (placement === undefined) return record;
   const { target, idempotencyKey, extras } = record;
-  const routingKey = groupedRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
-  const id = routingKey === undefined && spreads ? toRoutedId(placement, record.id, undefined) : record.id;
+  const routingKey = callGroupRoutingKey(tables, { ...target, idempotencyKey, queueing: extras?.queueing });
+  const id = routingKey === undefined && spreads ? routeNewId(placement, record.id, undefined) : record.id;
   const isRemote = tables.partitions.remoteOwnerOf(id) !== undefined;
   return isRemote ? { ...record, id, extras: { ...extras, ...reply } } : { ...record, id };
 }
 
-export type RemoteObjectCopy = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };
+export type RemoteVirtualObject = ObjectRow & { readonly listRows: ReturnType<typeof objectLists> };
 
 /** What another partition knows about an ID. `row` is undefined if the invocation does not exist. */
-export type InvocationCopy = {
+export type RemoteInvocation = {
   readonly id: string;
   readonly status: Invocation["status"];
   readonly row?: Readonly<Invocation> | undefined;
   readonly journal?: readonly JournalEntry[] | undefined;
-  readonly object?: RemoteObjectCopy | undefined;
+  readonly object?: RemoteVirtualObject | undefined;
   readonly bytes: number;
 };
 
 /** "rows" adds the rows and those of their restarts. "journals" also adds their journals and objects. */
-export type RemoteReadDetail = "status" | "rows" | "journals";
+export type RemoteReadLevel = "status" | "rows" | "journals";
 
 type Request = {
   readonly from: number;
   readonly sent: number;
   readonly ids: string[];
-  readonly detail: RemoteReadDetail;
+  readonly detail: RemoteReadLevel;
 };
 
 /** The response can omit the last IDs, but always includes the first. */
-const READ: Procedure<Request, InvocationCopy[]> = { name: "read-invocations" };
+const READ: Rpc<Request, RemoteInvocation[]> = { name: "read-invocations" };
 const PAGE_IDS = 250;
 const PAGE_BYTES = 4 * 1024 * 1024;
 const ROW_BYTES = 1_024;
@@ -75,8 +75,8 @@ const [DELIVERED_MS, POLL_MS] = [5_000, 2];
 export async function* readRemoteInvocations(
   { tables, partitions }: Pick<EngineAccess, "tables" | "partitions">,
   ids: readonly string[],
-  detail: RemoteReadDetail,
-): AsyncGenerator<InvocationCopy> {
+  detail: RemoteReadLevel,
+): AsyncGenerator<RemoteInvocation> {
   for (const [to, own] of Map.groupBy(ids, (id) => tables.partitions.remoteOwnerOf(id))) {
     if (to === undefined) continue;
     if (partitions === undefined) throw new HoldfastError("partition-unavailable", { partition: to });
@@ -101,7 +101,7 @@ export function serveRemoteReads(engine: EngineAccess): void {
         throw new HoldfastError("partition-unavailable", { partition: partitions.placement.partition });
       await engine.delay(POLL_MS);
     }
-    const copies: InvocationCopy[] = [];
+    const copies: RemoteInvocation[] = [];
     let bytes = 0;
     for (const first of ids) {
       if (bytes >= PAGE_BYTES) break;
@@ -118,14 +118,14 @@ export function serveRemoteReads(engine: EngineAccess): void {
 }
 
 /** The result must not share mutable data with the tables, because it is serialized later. */
-function copyOf(tables: Tables, id: string, detail: RemoteReadDetail): InvocationCopy {
-  const alias = detail === "status" ? tables.partitions.aliases.get(aliasKey(id)) : undefined;
+function copyOf(tables: Tables, id: string, detail: RemoteReadLevel): RemoteInvocation {
+  const alias = detail === "status" ? tables.partitions.aliases.get(idAliasKey(id)) : undefined;
   const known = tables.invocations.get(alias ?? id);
   const status = known?.status ?? "completed";
   if (known === undefined || detail === "status") return { id, status, bytes: ROW_BYTES };
   const row = { ...known, tail: [], open: new Map(), waiters: [], events: [...known.events] };
   if (detail === "rows") return { id, status, row, bytes: ROW_BYTES };
-  const own = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(known.target));
+  const own = known.target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(known.target));
   const object = own && {
     ...own,
     state: new Map(own.state),

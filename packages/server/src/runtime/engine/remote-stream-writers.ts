@@ -1,8 +1,8 @@
 /** Tells the reader of a stream about a writer in another partition. The items themselves arrive as messages. */
-import { remoteOwnerOfStream, streamOutcome, writtenStream, type WrittenStream } from "@holdfast/engine";
+import { remoteOwnerOfStream, streamOutcome, findStreamRef, type WrittenStreamRef } from "@holdfast/engine";
 import { HoldfastError, type Result, type StreamOutcome } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "./engine-access.ts";
+import type { EngineAccess, Rpc } from "./engine-access.ts";
 
 /** How long one call waits for the outcome of an invocation that has not written, in ms. */
 const WAIT_MS = 8_000;
@@ -14,11 +14,11 @@ const [POLL_MS, CONFIRM_POLLS_MAX] = [5, 1_000];
 export type StreamWriterEngine = Pick<EngineAccess, "tables" | "partitions" | "delay" | "whenDurable">;
 export type Writer = { readonly id: string; readonly key: string };
 type WriterState = {
-  readonly written: WrittenStream | undefined;
+  readonly written: WrittenStreamRef | undefined;
   readonly outcome: StreamOutcome | undefined;
 };
 
-export type RemoteStreamWriter = WriterState & {
+export type RemoteWriterState = WriterState & {
   /** The end of the stream before the writer's partition was asked. All entries that `written` and `outcome` omit follow it. */
   readonly now: number;
 };
@@ -30,17 +30,17 @@ type WriterEnd = {
   readonly sent: number;
 };
 
-export const DESCRIBE_WRITER: Procedure<Writer, WriterState> = {
+export const DESCRIBE_STREAM_WRITER_RPC: Rpc<Writer, WriterState> = {
   name: "describe-stream-writer",
   run: describeWriter,
 };
-export const AWAIT_WRITER: Procedure<Writer, WriterEnd> = { name: "await-stream-writer", run: awaitWriter };
+export const AWAIT_WRITER_RPC: Rpc<Writer, WriterEnd> = { name: "await-stream-writer", run: awaitWriter };
 
 async function describeWriter(engine: EngineAccess, { id, key }: Writer): Promise<WriterState> {
   const read = (): WriterState => {
     const row = engine.tables.invocations.get(id);
     if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-    return { written: writtenStream(row, key), outcome: row.result && streamOutcome(row, row.result) };
+    return { written: findStreamRef(row, key), outcome: row.result && streamOutcome(row, row.result) };
   };
   let state = read();
   for (let polls = 0; state.written?.request !== undefined; polls++) {
@@ -60,7 +60,7 @@ async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<W
   const { tables } = engine;
   const known = tables.invocations.get(id);
   let result = known?.result;
-  if (known !== undefined && result === undefined && writtenStream(known, key) === undefined) {
+  if (known !== undefined && result === undefined && findStreamRef(known, key) === undefined) {
     const { promise, resolve } = Promise.withResolvers<Result>();
     const stop = engine.onCompleted(id, resolve);
     result = await Promise.race([promise, engine.delay(WAIT_MS).then(() => undefined)]).finally(stop);
@@ -68,18 +68,18 @@ async function awaitWriter(engine: EngineAccess, { id, key }: Writer): Promise<W
   const row = tables.invocations.get(id) ?? known;
   const outcome = row === undefined ? "removed" : result && streamOutcome(row, result);
   const sent = tables.partitions.link(remoteOwnerOfStream(tables, key) ?? 0).tail - 1;
-  const hasWritten = writtenStream(row, key) !== undefined;
+  const hasWritten = findStreamRef(row, key) !== undefined;
   await durable(engine);
   return { hasWritten, outcome, sent };
 }
 
-export async function findRemoteWriter(
+export async function findRemoteStreamWriter(
   engine: StreamWriterEngine,
   writer: Writer,
-): Promise<RemoteStreamWriter> {
+): Promise<RemoteWriterState> {
   const { streams } = engine.tables.sequences;
   const { createdAt, next = 0 } = streams.get(writer.key) ?? {};
-  const state = await callWriterOwner(engine, DESCRIBE_WRITER, writer);
+  const state = await callWriterOwner(engine, DESCRIBE_STREAM_WRITER_RPC, writer);
   return { ...state, now: streams.get(writer.key)?.createdAt === createdAt ? next : 0 };
 }
 
@@ -87,7 +87,7 @@ export async function findRemoteWriter(
  * Reports the outcome of an invocation that completes without writing, or the error if it was removed. An invocation that
  * writes needs no report, because its outcome is an entry of the stream. The returned function ends the watch.
  */
-export function watchSilentWriter(
+export function watchWriterWithoutOutput(
   engine: StreamWriterEngine,
   writer: Writer,
   report: (outcome: StreamOutcome | HoldfastError) => void,
@@ -99,7 +99,7 @@ export function watchSilentWriter(
   const check = async (): Promise<void> => {
     await engine.delay(PAUSE_MS);
     while (isNeeded()) {
-      const { hasWritten, outcome, sent } = await callWriterOwner(engine, AWAIT_WRITER, writer);
+      const { hasWritten, outcome, sent } = await callWriterOwner(engine, AWAIT_WRITER_RPC, writer);
       if (hasWritten) return;
       if (outcome === undefined) continue;
       // A removed invocation may have written, so the report must not overtake its messages.
@@ -119,7 +119,7 @@ export function watchSilentWriter(
 
 function callWriterOwner<Output>(
   { tables, partitions }: StreamWriterEngine,
-  procedure: Procedure<Writer, Output>,
+  procedure: Rpc<Writer, Output>,
   writer: Writer,
 ): Promise<Output> {
   const partition = tables.partitions.remoteOwnerOf(writer.id);

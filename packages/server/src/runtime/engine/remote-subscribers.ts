@@ -2,20 +2,20 @@
  * Confirms the subscribers that an event starts in other partitions. Until then, an ID in the response would name an
  * invocation that does not exist yet. A workflow's key can also have a run or a reserved ID that only its partition knows.
  */
-import { COORDINATOR, latestWorkflowRun, type NewEvent, type ObjectName } from "@holdfast/engine";
+import { COORDINATOR_ID, latestWorkflowRun, type EventInput, type ObjectRef } from "@holdfast/engine";
 import type { EmitResult, StartedHandler } from "@holdfast/protocol";
 
-import type { EngineAccess, Procedure } from "./engine-access.ts";
+import type { EngineAccess, Rpc } from "./engine-access.ts";
 
 /** The event is already accepted, so its response waits only this long for a partition, in ms. */
 const TIMEOUT_MS = 2_000;
 const POLL_MS = 2;
 
-type Subscriber = { readonly id: string; readonly workflow: ObjectName | undefined };
+type Subscriber = { readonly id: string; readonly workflow: ObjectRef | undefined };
 /** `last` is the number of the coordinator's newest message to the partition. */
 type SubscriberQuery = { readonly last: number; readonly subscribers: readonly Subscriber[] };
 
-export const FIND_SUBSCRIBERS: Procedure<SubscriberQuery, Array<string | undefined>> = {
+export const FIND_SUBSCRIBERS_RPC: Rpc<SubscriberQuery, Array<string | undefined>> = {
   name: "find-subscribers",
   run: findSubscribers,
 };
@@ -23,7 +23,7 @@ export const FIND_SUBSCRIBERS: Procedure<SubscriberQuery, Array<string | undefin
 /** Waits until this partition has applied a message of the coordinator, or until a timeout. */
 async function awaitCoordinator(engine: EngineAccess, last: number): Promise<void> {
   const until = engine.now() + TIMEOUT_MS;
-  const isReceived = (): boolean => engine.tables.partitions.link(COORDINATOR).received >= last;
+  const isReceived = (): boolean => engine.tables.partitions.link(COORDINATOR_ID).received >= last;
   while (!isReceived() && engine.now() < until) await engine.delay(POLL_MS);
 }
 
@@ -45,7 +45,7 @@ async function findSubscribers(
 /** Returns the results of events without the IDs that could not be confirmed. Makes one call for each partition. */
 export async function confirmSubscribers(
   { tables, partitions }: EngineAccess,
-  events: readonly NewEvent[],
+  events: readonly EventInput[],
   results: readonly EmitResult[],
 ): Promise<readonly EmitResult[]> {
   if (partitions === undefined) return results;
@@ -65,7 +65,7 @@ export async function confirmSubscribers(
     const subscribers = group.map(({ id, workflow }) => ({ id, workflow }));
     const query = { last: tables.partitions.link(owner).tail - 1, subscribers };
     const ids = await partitions
-      .call(owner, FIND_SUBSCRIBERS, query, { timeoutMs: TIMEOUT_MS })
+      .call(owner, FIND_SUBSCRIBERS_RPC, query, { timeoutMs: TIMEOUT_MS })
       .catch(() => []); // The subscribers start when their partition is available.
     for (const [index, { started }] of group.entries()) {
       const [{ service, handler }, invocationId] = [started, ids[index]];
@@ -84,11 +84,11 @@ export async function confirmSubscribers(
 }
 
 /** During a rolling upgrade, an older coordinator asks whether this partition has durably applied the message with this number. */
-export const CONFIRM_RECEIPT: Procedure<number, boolean> = { name: "confirm-receipt", run: confirmReceipt };
+export const CONFIRM_APPLIED_RPC: Rpc<number, boolean> = { name: "confirm-receipt", run: confirmReceipt };
 
 async function confirmReceipt(engine: EngineAccess, last: number): Promise<boolean> {
   await awaitCoordinator(engine, last);
-  const { received } = engine.tables.partitions.link(COORDINATOR);
+  const { received } = engine.tables.partitions.link(COORDINATOR_ID);
   await new Promise<void>((resolve, reject) => engine.whenDurable(resolve, reject));
   return received >= last;
 }

@@ -1,13 +1,13 @@
 /** A view of the tables in which the copied invocations of other partitions appear to be local. */
 
-import { toObjectKey, type Invocation, type Tables } from "@holdfast/engine";
+import { toObjectRowKey, type Invocation, type Tables } from "@holdfast/engine";
 
 import type { EngineAccess } from "./engine-access.ts";
 import {
   readRemoteInvocations,
-  type RemoteObjectCopy,
-  type InvocationCopy,
-  type RemoteReadDetail,
+  type RemoteVirtualObject,
+  type RemoteInvocation,
+  type RemoteReadLevel,
 } from "./remote-invocations.ts";
 
 export class RemoteTableOverlay {
@@ -17,8 +17,8 @@ export class RemoteTableOverlay {
   readonly missing = new Set<string>();
   bytes = 0;
   readonly #engine: EngineAccess;
-  readonly #copies = new Map<string, InvocationCopy>();
-  readonly #objects = new Map<string, RemoteObjectCopy>();
+  readonly #copies = new Map<string, RemoteInvocation>();
+  readonly #objects = new Map<string, RemoteVirtualObject>();
 
   /** `onRead` is called for each row that is looked up. */
   constructor(engine: EngineAccess, onRead?: (row: Readonly<Invocation>) => void) {
@@ -45,12 +45,12 @@ export class RemoteTableOverlay {
   }
 
   /** Copies the remote invocations among `ids`, or refreshes their copies. Stops once the copies exceed `bytesMax`. */
-  async load(ids: readonly string[], detail: RemoteReadDetail, bytesMax = Infinity): Promise<void> {
+  async load(ids: readonly string[], detail: RemoteReadLevel, bytesMax = Infinity): Promise<void> {
     for await (const copy of readRemoteInvocations(this.#engine, ids, detail)) {
       const { id, row, object, bytes } = copy;
       this.bytes += bytes - (this.#copies.get(id)?.bytes ?? 0);
       this.#copies.set(id, copy);
-      if (row !== undefined && object !== undefined) this.#objects.set(toObjectKey(row.target), object);
+      if (row !== undefined && object !== undefined) this.#objects.set(toObjectRowKey(row.target), object);
       if (this.bytes > bytesMax) return;
     }
   }

@@ -1,5 +1,5 @@
 /** Proposes events that come from outside a handler: from the ingress, the embedded engine and the outbox. */
-import type { ApplyOutcome, DocumentChange, EmitEventRecord, NewEvent } from "@holdfast/engine";
+import type { ApplyOutcome, DocumentChange, EmitEventRecord, EventInput } from "@holdfast/engine";
 import { type EmitResponse, type EmitResult, HoldfastError, isErrorCode } from "@holdfast/protocol";
 
 import { eventRecipients } from "../processor/event-recipients.ts";
@@ -8,10 +8,10 @@ import type { EngineAccess } from "./engine-access.ts";
 /** Proposes the event synchronously, and resolves once it is durable. Rejects with a HoldfastError. */
 export async function sendEvent(
   engine: EngineAccess,
-  event: NewEvent,
+  event: EventInput,
   documents?: readonly DocumentChange[],
 ): Promise<EmitResponse> {
-  const result = resultOf(await engine.propose(eventRecord(engine, event), documents));
+  const result = resultOf(await engine.propose(buildEmitEventRecord(engine, event), documents));
   if (result.status !== "Rejected") return result;
   const { error, message } = result;
   throw new HoldfastError(isErrorCode(error) ? error : "internal-error", { name: event.name }, { message });
@@ -21,13 +21,13 @@ export async function sendEvent(
  * Proposes the events in order. Each is accepted or rejected independently. If the call rejects, no event was accepted,
  * unless the code is `outcome-unknown`. `isRepeated` is true if an earlier leader may have accepted some of the events.
  */
-export async function sendEvents(
+export async function proposeEvents(
   engine: EngineAccess,
-  events: readonly NewEvent[],
+  events: readonly EventInput[],
   isRepeated = false,
 ): Promise<EmitResult[]> {
   const settled = await Promise.allSettled(
-    events.map(async (event) => resultOf(await engine.propose(eventRecord(engine, event)))),
+    events.map(async (event) => resultOf(await engine.propose(buildEmitEventRecord(engine, event)))),
   );
   const results = settled.map((one): EmitResult => {
     if (one.status === "fulfilled") return one.value;
@@ -56,9 +56,9 @@ function resultOf(outcome: ApplyOutcome): EmitResult {
 }
 
 /** Builds the record for an event. Propose it in the same tick, because it lists the current subscribers. */
-export function eventRecord(
+export function buildEmitEventRecord(
   engine: Pick<EngineAccess, "tables" | "invocationIdFor">,
-  event: NewEvent,
+  event: EventInput,
 ): EmitEventRecord {
   const recipients = eventRecipients(engine.tables, event, (address) =>
     engine.invocationIdFor({ ...address, isSpread: true }),
@@ -73,16 +73,19 @@ const REQUIRED_MS = 5_000;
 const OPTIONAL_MS = 2_000;
 
 /** Only a `cancelOn` event requires the confirmation. A duplicate of the event waits for it again. */
-export async function confirmEvents(engine: EngineAccess, events: readonly NewEvent[]): Promise<void> {
+export async function awaitCancelOnDelivery(
+  engine: EngineAccess,
+  events: readonly EventInput[],
+): Promise<void> {
   if (engine.partitions === undefined) return;
   const problem = "has not confirmed the event yet, so the event can still cancel new calls there";
   if (events.some(({ name, key }) => key !== "" && engine.tables.cancelledHandlers.has(name)))
-    await confirmMessages(engine, problem, "Send the event again with the same ID.");
+    await syncPartitions(engine, problem, "Send the event again with the same ID.");
   else await engine.links?.whenFlushed(OPTIONAL_MS);
 }
 
 /** Waits until every partition has applied the coordinator's messages. Otherwise throws `outcome-unknown` with the texts. */
-export async function confirmMessages({ links }: EngineAccess, problem: string, hint: string): Promise<void> {
+export async function syncPartitions({ links }: EngineAccess, problem: string, hint: string): Promise<void> {
   if (links === undefined || (await links.whenFlushed(REQUIRED_MS))) return;
   const [slowest] = links
     .outboxes()

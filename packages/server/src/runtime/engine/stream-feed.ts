@@ -5,32 +5,32 @@
  * Invariant: the feed returns only durable entries, so a reader never sees an item that a crash could undo.
  */
 import {
-  firstOffset,
-  type SequenceEntry,
+  oldestOffset,
+  type StreamPageEntry,
   streamKey,
   streamOutcome,
   type StreamRow,
-  type WrittenStream,
+  type WrittenStreamRef,
 } from "@holdfast/engine";
 import {
   HoldfastError,
-  STREAM_END_ID,
+  STREAM_END_EVENT_ID,
   type StreamEvent,
-  type StreamName,
+  type StreamRef,
   type StreamOutcome,
 } from "@holdfast/protocol";
 
 import { invalidRequest } from "../../base/index.ts";
 import type { EngineAccess } from "./engine-access.ts";
 import {
-  findRemoteWriter,
-  type RemoteStreamWriter,
-  watchSilentWriter,
+  findRemoteStreamWriter,
+  type RemoteWriterState,
+  watchWriterWithoutOutput,
   type StreamWriterEngine,
   type Writer,
 } from "./remote-stream-writers.ts";
 
-export type StreamRequest = StreamName & {
+export type StreamReadRequest = StreamRef & {
   /** The `id` of the last event that the reader has. It takes precedence over `from`. */
   readonly after?: string | undefined;
   /** Where a reader without `after` starts. Defaults to the oldest retained item. */
@@ -40,17 +40,17 @@ export type StreamRequest = StreamName & {
 };
 
 /** The value of an item is in its stored form. */
-export type FeedEvent = StreamEvent<Uint8Array>;
+export type RawStreamEvent = StreamEvent<Uint8Array>;
 
 type FeedEngine = Pick<EngineAccess, "tables" | "watchStream" | "onCompleted" | "pause"> & StreamWriterEngine;
 
 /** The position before the first entry of a stream that does not exist yet. */
 const NO_STREAM = "0-0";
 const POSITION = /^([0-9a-z]{1,11})-(\d{1,15})$/;
-const NONE: readonly FeedEvent[] = [];
+const NONE: readonly RawStreamEvent[] = [];
 
 /** Returns the value of `after` with which a feed starts at an offset. */
-export function streamPosition(createdAt: number, offset: number): string {
+export function streamFeedCursor(createdAt: number, offset: number): string {
   return positionPrefix(createdAt) + String(offset);
 }
 
@@ -60,7 +60,7 @@ function positionPrefix(createdAt: number): string {
 
 export class StreamFeed {
   readonly #engine: FeedEngine;
-  readonly #request: StreamRequest;
+  readonly #request: StreamReadRequest;
   readonly #key: string;
   readonly #stops: Array<() => void> = [];
   /** Identifies the stream that the offsets belong to. Undefined until the stream exists. */
@@ -78,7 +78,7 @@ export class StreamFeed {
   #outcome: StreamOutcome | HoldfastError | undefined;
   #isOver = false;
 
-  private constructor(engine: FeedEngine, request: StreamRequest) {
+  private constructor(engine: FeedEngine, request: StreamReadRequest) {
     this.#engine = engine;
     this.#request = request;
     this.#key = streamKey(request);
@@ -88,7 +88,7 @@ export class StreamFeed {
    * Opens a feed. `wake` is called whenever `take` may have more to return. It is called while the engine performs its
    * effects, so it should only schedule the read. Rejects with `stream-trimmed`, `request-invalid` or `invocation-not-found`.
    */
-  static async open(engine: FeedEngine, request: StreamRequest, wake: () => void): Promise<StreamFeed> {
+  static async open(engine: FeedEngine, request: StreamReadRequest, wake: () => void): Promise<StreamFeed> {
     const feed = new StreamFeed(engine, request);
     try {
       const { invocationId: id } = request;
@@ -104,7 +104,7 @@ export class StreamFeed {
 
   /** The value of `after` with which a new feed would continue from here. */
   get position(): string {
-    if (this.#isOver) return STREAM_END_ID;
+    if (this.#isOver) return STREAM_END_EVENT_ID;
     if (this.#createdAt === undefined) return NO_STREAM;
     return (this.#prefix ??= positionPrefix(this.#createdAt)) + String(this.#offset);
   }
@@ -121,7 +121,7 @@ export class StreamFeed {
   }
 
   /** Returns the events of at most one page. Throws `stream-trimmed` if retention has overtaken the reader. */
-  take(): readonly FeedEvent[] {
+  take(): readonly RawStreamEvent[] {
     if (!this.hasMore) return NONE;
     if (this.#offset >= this.#durableOffset && !this.#hasGap) {
       if (this.#outcome instanceof HoldfastError) throw this.#outcome;
@@ -130,13 +130,13 @@ export class StreamFeed {
     const { sequences } = this.#engine.tables;
     const stream = sequences.streams.get(this.#key);
     if (this.#hasGap || stream === undefined || stream.createdAt !== this.#createdAt) throw this.#trimmed();
-    if (this.#offset < firstOffset(stream)) {
+    if (this.#offset < oldestOffset(stream)) {
       if (!this.#reportsTrimmed) throw this.#trimmed();
-      this.#offset = Math.min(firstOffset(stream), this.#durableOffset);
+      this.#offset = Math.min(oldestOffset(stream), this.#durableOffset);
       return [{ type: "trimmed", id: this.position }];
     }
     this.#reportsTrimmed = false;
-    const events: FeedEvent[] = [];
+    const events: RawStreamEvent[] = [];
     for (const entry of sequences.read(stream, this.#offset, this.#durableOffset)) {
       this.#offset += 1;
       if (this.#isSkipped(stream, entry)) continue;
@@ -151,7 +151,7 @@ export class StreamFeed {
   }
 
   /** The tables may be ahead of the log, but the feed is not used until everything in them is durable. */
-  #start(wake: () => void, remote: RemoteStreamWriter | undefined): void {
+  #start(wake: () => void, remote: RemoteWriterState | undefined): void {
     const engine = this.#engine;
     const { after, from, invocationId } = this.#request;
     const stream = engine.tables.sequences.streams.get(this.#key);
@@ -161,7 +161,7 @@ export class StreamFeed {
     if (invocationId !== undefined && remote !== undefined)
       this.#followRemote(invocationId, remote, stream, wake);
     else if (invocationId !== undefined) this.#follow(invocationId, stream, wake);
-    if (after === STREAM_END_ID && invocationId !== undefined) this.#isOver = true;
+    if (after === STREAM_END_EVENT_ID && invocationId !== undefined) this.#isOver = true;
     else if (after === undefined || after === NO_STREAM) this.#reportsTrimmed = true;
     else this.#resume(after, stream);
     this.#stops.push(
@@ -199,7 +199,7 @@ export class StreamFeed {
 
   #followRemote(
     id: string,
-    { written, outcome, now }: RemoteStreamWriter,
+    { written, outcome, now }: RemoteWriterState,
     stream: Readonly<StreamRow> | undefined,
     wake: () => void,
   ): void {
@@ -208,7 +208,7 @@ export class StreamFeed {
     if (stream?.writers.has(id) === true) return;
     this.#outcome = outcome;
     if (outcome !== undefined || written !== undefined) return;
-    const stop = watchSilentWriter(this.#engine, { id, key: this.#key }, (reported) => {
+    const stop = watchWriterWithoutOutput(this.#engine, { id, key: this.#key }, (reported) => {
       this.#outcome = reported;
       wake();
     });
@@ -216,11 +216,11 @@ export class StreamFeed {
   }
 
   /** Skips to the first entry of the invocation, or to `end` if it has not written. */
-  #skipTo(written: WrittenStream | undefined, stream: Readonly<StreamRow> | undefined, end: number): void {
+  #skipTo(written: WrittenStreamRef | undefined, stream: Readonly<StreamRow> | undefined, end: number): void {
     if (
       written !== undefined &&
       written.createdAt !== stream?.createdAt &&
-      this.#request.after !== STREAM_END_ID
+      this.#request.after !== STREAM_END_EVENT_ID
     )
       throw this.#trimmed();
     this.#offset = Math.max(this.#offset, written?.offset ?? end);
@@ -232,10 +232,10 @@ export class StreamFeed {
       throw invalidRequest("the position to resume from is not the ID of a stream event");
     if (stream?.createdAt !== Number.parseInt(createdAt, 36)) throw this.#trimmed();
     this.#offset = Math.max(this.#offset, Number(offset));
-    if (this.#offset < firstOffset(stream) || this.#offset > stream.next) throw this.#trimmed();
+    if (this.#offset < oldestOffset(stream) || this.#offset > stream.next) throw this.#trimmed();
   }
 
-  #isSkipped(stream: Readonly<StreamRow>, { kind, writer, tag }: SequenceEntry): boolean {
+  #isSkipped(stream: Readonly<StreamRow>, { kind, writer, tag }: StreamPageEntry): boolean {
     const { invocationId } = this.#request;
     if (invocationId !== undefined && writer !== invocationId) return true;
     if (kind === "withdrawn") return this.#skipped.delete(tag);
@@ -246,7 +246,7 @@ export class StreamFeed {
     return true;
   }
 
-  #eventOf({ kind, writer: invocationId, tag: execution, value }: SequenceEntry): FeedEvent {
+  #eventOf({ kind, writer: invocationId, tag: execution, value }: StreamPageEntry): RawStreamEvent {
     const id = this.position;
     switch (kind) {
       case "item":
@@ -266,9 +266,9 @@ export class StreamFeed {
     }
   }
 
-  #end(outcome: StreamOutcome): FeedEvent {
+  #end(outcome: StreamOutcome): RawStreamEvent {
     this.#isOver = true;
-    return { type: "end", id: STREAM_END_ID, invocationId: this.#request.invocationId ?? "", outcome };
+    return { type: "end", id: STREAM_END_EVENT_ID, invocationId: this.#request.invocationId ?? "", outcome };
   }
 
   #trimmed(): HoldfastError {
@@ -279,10 +279,10 @@ export class StreamFeed {
 // Finds the entries of an invocation that this partition has no row for. A stream can outlive the invocations that wrote it.
 
 /** Rejects with `invocation-not-found` if neither the invocation nor any of its entries is retained. */
-async function findWriter(engine: FeedEngine, writer: Writer): Promise<RemoteStreamWriter> {
+async function findWriter(engine: FeedEngine, writer: Writer): Promise<RemoteWriterState> {
   if (engine.tables.partitions.remoteOwnerOf(writer.id) !== undefined) {
     try {
-      return await findRemoteWriter(engine, writer);
+      return await findRemoteStreamWriter(engine, writer);
     } catch (error) {
       if (!(error instanceof HoldfastError && error.code === "invocation-not-found")) throw error;
     }
@@ -296,15 +296,15 @@ async function findWriter(engine: FeedEngine, writer: Writer): Promise<RemoteStr
 async function searchEntries(
   engine: FeedEngine,
   { id, key }: Writer,
-): Promise<RemoteStreamWriter | undefined> {
+): Promise<RemoteWriterState | undefined> {
   const { sequences } = engine.tables;
   const { createdAt, next: now = 0, pages = [] } = sequences.streams.get(key) ?? {};
-  let newest: SequenceEntry | undefined;
+  let newest: StreamPageEntry | undefined;
   // Unless the end of such an earlier invocation is found, the first entries may have been trimmed.
   let offset = 0;
   for (const { first } of pages.toReversed()) {
     const stream = sequences.streams.get(key);
-    if (offset > 0 || stream === undefined || stream.createdAt !== createdAt || first < firstOffset(stream))
+    if (offset > 0 || stream === undefined || stream.createdAt !== createdAt || first < oldestOffset(stream))
       break;
     for (const [index, entry] of [...sequences.read(stream, first, now).entries()].toReversed()) {
       if (entry.writer !== id) continue;
@@ -317,6 +317,6 @@ async function searchEntries(
   return { written: { key, createdAt, offset }, outcome: outcomeOf(newest), now };
 }
 
-function outcomeOf({ kind }: SequenceEntry): StreamOutcome | undefined {
+function outcomeOf({ kind }: StreamPageEntry): StreamOutcome | undefined {
   return kind === "succeeded" || kind === "failed" || kind === "cancelled" ? kind : undefined;
 }

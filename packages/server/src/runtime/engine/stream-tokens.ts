@@ -13,14 +13,14 @@ import {
   MINUTE,
   parseDuration,
   streamNameProblem,
-  durationOption,
-  type StreamName,
+  durationOptionToString,
+  type StreamRef,
   type StreamTokenOptions,
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
 import { invalidRequest } from "../../base/index.ts";
-import { documentText } from "./documents.ts";
+import { readDocument } from "./documents.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
 /** The rights of a request on one stream. */
@@ -32,7 +32,11 @@ export type StreamGrant = {
   readonly invocationId: string | undefined;
 };
 
-export const FULL_GRANT: StreamGrant = { expiresAt: Infinity, mayCancel: true, invocationId: undefined };
+export const FULL_STREAM_GRANT: StreamGrant = {
+  expiresAt: Infinity,
+  mayCancel: true,
+  invocationId: undefined,
+};
 export const STREAM_TOKEN_PREFIX = "hfs_";
 
 const SECRET = "stream-tokens/secret";
@@ -50,13 +54,13 @@ export function requireStreamName(name: string): string {
   throw new HoldfastError("request-invalid", { reason }, { message: reason });
 }
 
-export async function createStreamToken(
+export async function issueStreamToken(
   engine: EngineAccess,
-  stream: StreamName,
+  stream: StreamRef,
   options: Omit<StreamTokenOptions, "expiresIn"> & { readonly expiresIn?: string | number | undefined },
 ): Promise<StreamTokenResponse> {
   const { expiresIn, cancel, invocationId } = options;
-  const ms = parseDuration(durationOption(expiresIn ?? LIFETIME_MS));
+  const ms = parseDuration(durationOptionToString(expiresIn ?? LIFETIME_MS));
   if (ms === undefined || !(ms > 0 && ms <= LIFETIME_MS_MAX)) {
     throw invalidRequest(
       'the lifetime of a stream token must be a positive duration of at most 24 hours, such as "15m"',
@@ -71,9 +75,9 @@ export async function createStreamToken(
 }
 
 /** Throws `stream-token-invalid`. The error never contains the token. */
-export function verifyStreamToken(engine: EngineAccess, stream: StreamName, token: string): StreamGrant {
+export function verifyStreamToken(engine: EngineAccess, stream: StreamRef, token: string): StreamGrant {
   const [, claims, expiry, right, invocationId, signature = ""] = TOKEN.exec(token) ?? [];
-  const secret = documentText(engine.tables, SECRET);
+  const secret = readDocument(engine.tables, SECRET);
   const isGenuine =
     claims !== undefined &&
     secret !== undefined &&
@@ -85,14 +89,14 @@ export function verifyStreamToken(engine: EngineAccess, stream: StreamName, toke
 }
 
 /** Returns the invocation to which a request applies, if any. Throws `stream-token-insufficient`. */
-export function grantedInvocation(grant: StreamGrant, requested: string | undefined): string | undefined {
+export function grantedCallId(grant: StreamGrant, requested: string | undefined): string | undefined {
   const { invocationId = requested } = grant;
   if (requested === undefined || requested === invocationId) return invocationId;
   throw new HoldfastError("stream-token-insufficient", { action: "access to another invocation" });
 }
 
 async function durableSecret(engine: EngineAccess): Promise<string> {
-  if (documentText(engine.tables, SECRET) === undefined && !creations.has(engine)) {
+  if (readDocument(engine.tables, SECRET) === undefined && !creations.has(engine)) {
     const document = { key: SECRET, text: randomBytes(32).toString("hex") };
     const creation = engine.propose({ kind: "keep-documents" }, [document]);
     creations.set(
@@ -101,12 +105,12 @@ async function durableSecret(engine: EngineAccess): Promise<string> {
     );
   }
   await creations.get(engine);
-  const secret = documentText(engine.tables, SECRET);
+  const secret = readDocument(engine.tables, SECRET);
   if (secret === undefined) throw new Error("The secret for stream tokens was not stored");
   return secret;
 }
 
-function sign(secret: string, stream: StreamName, claims: string): string {
+function sign(secret: string, stream: StreamRef, claims: string): string {
   // The claims cannot contain a line break, so the signed text is unambiguous.
   return createHmac("sha256", secret)
     .update(`${claims}\n${streamKey(stream)}`)

@@ -3,22 +3,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import type { WaitInfo, WaitReason } from "@holdfast/protocol";
+import type { CallWaitInfo, WaitReason } from "@holdfast/protocol";
 import { handler, object, service, workflow } from "@holdfast/sdk";
 import { z } from "zod";
 
 import { countInvocations } from "../../admin/operations/invocations/invocation-counts.ts";
 import {
-  findPartitionPage,
+  findLocalInvocationPage,
   mergeInvocationPage,
-  withWaitReasons,
+  filterWithWaitInfo,
 } from "../../admin/operations/invocations/invocation-search.ts";
-import { waitContextOf } from "../../admin/operations/invocations/invocation-view.ts";
+import { loadWaitContext } from "../../admin/operations/invocations/invocation-view.ts";
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
-import { waitReason, waitingFor } from "./wait-reasons.ts";
+import { waitReason, listCallWaits } from "./wait-reasons.ts";
 
-const WORDS: Readonly<Record<WaitInfo["kind"], WaitReason>> = {
+const WORDS: Readonly<Record<CallWaitInfo["kind"], WaitReason>> = {
   timer: "timer",
   call: "call",
   promise: "decision",
@@ -36,10 +36,10 @@ const WORDS: Readonly<Record<WaitInfo["kind"], WaitReason>> = {
 async function waits(engine: TestEngine, id: string): Promise<string> {
   await engine.settle();
   const row = rowOf(engine, id);
-  const context = await waitContextOf(engine.engine, [row]);
+  const context = await loadWaitContext(engine.engine, [row]);
   const reason = waitReason(context, row);
   // The reason's kind corresponds to the first part of the sentence.
-  const [first] = waitingFor(context, row);
+  const [first] = listCallWaits(context, row);
   assert.equal(reason?.kind, first === undefined ? undefined : WORDS[first.kind], reason?.text);
   return reason?.text ?? "";
 }
@@ -116,7 +116,7 @@ test("a failing handler is reported as retrying, unless no process serves its de
   const { invocationId: id } = await engine.send(fails.again);
   assert.match(await waits(engine, id), /^failed once, next attempt in \d+s: (Error: )?connection refused$/);
   const row = rowOf(engine, id);
-  const context = await waitContextOf(engine.engine, [row]);
+  const context = await loadWaitContext(engine.engine, [row]);
   const reason = waitReason({ ...context, unreachable: new Set([row.deployment ?? ""]) }, row);
   assert.equal(reason?.kind, "no-process");
   assert.match(reason.text, /^deployment dp_\w+ is unreachable at in-process:/);
@@ -167,7 +167,7 @@ test("lists and counts by reason use the reports of running handlers, and stay t
     const found = async (reason: WaitReason): Promise<readonly string[]> => {
       const request = { filter: { reason: [reason] }, limit: 10 };
       return mergeInvocationPage(
-        [await findPartitionPage(engine.engine, request, (_, { id }) => [id])],
+        [await findLocalInvocationPage(engine.engine, request, (_, { id }) => [id])],
         request,
       ).items;
     };
@@ -179,7 +179,7 @@ test("lists and counts by reason use the reports of running handlers, and stay t
       [3, true, true],
     );
     const counts: Record<string, number> = {};
-    const everything = await withWaitReasons(engine.engine, {}, true);
+    const everything = await filterWithWaitInfo(engine.engine, {}, true);
     await countInvocations(engine.engine, everything, ({ reason }, count) => {
       counts[reason] = (counts[reason] ?? 0) + count;
     });

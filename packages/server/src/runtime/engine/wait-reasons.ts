@@ -9,40 +9,40 @@ import {
   ENGINE_RESTARTED,
   isInBacklog,
   isWaitingForCallees,
-  newestFailure,
-  toObjectKey,
+  lastAttemptFailure,
+  toObjectRowKey,
   deriveWaitReason,
   splitTopicKey,
-  timerDue,
-  type AwaitingSet,
+  timerDueAt,
+  type AwaitedIds,
   type Invocation,
   type ObjectRow,
-  type OpenOperation,
+  type OpenCommand,
   type Tables,
 } from "@holdfast/engine";
 import {
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   formatAwakeableId,
   formatDuration,
   type WaitReasonInfo,
-  type WaitInfo,
+  type CallWaitInfo,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../base/clock.ts";
 import { truncateForList } from "../../base/truncation.ts";
-import { releaseName, targetText } from "./invocation-names.ts";
-import { canBeSuperseded, limitWaitText, ordinal } from "./limit-wait-text.ts";
+import { invocationReleaseName, targetText } from "./invocation-names.ts";
+import { canCallBeSuperseded, limitWaitText, formatOrdinal } from "./limit-wait-text.ts";
 
 export type WaitContext = {
   readonly tables: Tables;
   readonly now: number;
   readonly unreachable: ReadonlySet<string>;
   /** The waits that running handlers have reported, by invocation ID. Not every handler can report its waits. */
-  readonly awaited: ReadonlyMap<string, AwaitingSet>;
+  readonly awaited: ReadonlyMap<string, AwaitedIds>;
 };
 
 /** One wait, and the phrase that describes it in the summary sentence. A phrase that reads another row is computed on demand. */
-type Wait = { readonly info: WaitInfo; readonly sentence: string | ((tables: Tables) => string) };
+type Wait = { readonly info: CallWaitInfo; readonly sentence: string | ((tables: Tables) => string) };
 
 /** The maximum number of waits named in a sentence. The rest are only counted. */
 const PARTS_MAX = 2;
@@ -50,7 +50,7 @@ const MESSAGE_LENGTH_MAX = 200;
 /** A shorter wait outside `ctx` is not shown. */
 const OUTSIDE_WAIT_MS_MIN = 8_000;
 
-export function waitingFor(context: WaitContext, row: Readonly<Invocation>): readonly WaitInfo[] {
+export function listCallWaits(context: WaitContext, row: Readonly<Invocation>): readonly CallWaitInfo[] {
   return waitsOf(context, row).map(({ info }) => info);
 }
 
@@ -88,7 +88,7 @@ function waitsOf(context: WaitContext, row: Readonly<Invocation>): readonly Wait
             since: toIso(row.createdAt),
             until: toIso(row.scheduledAt),
           },
-          sentence: `starts ${formatDueIn(row.scheduledAt, now)}${canBeSuperseded(context.tables, row) ? ", unless a newer call in its group replaces it" : ""}`,
+          sentence: `starts ${formatDueIn(row.scheduledAt, now)}${canCallBeSuperseded(context.tables, row) ? ", unless a newer call in its group replaces it" : ""}`,
         },
       ];
     case "queued":
@@ -133,7 +133,7 @@ function toOneLine(message: string): string {
 }
 
 function retryWait(row: Readonly<Invocation>, now: number): Wait {
-  const failure = newestFailure(row);
+  const failure = lastAttemptFailure(row);
   // A retry timer without a failure means that the state machine postponed the attempt.
   if (failure === undefined && row.timer !== "") {
     const sentence = "postponed while a cancellation or kill is in progress";
@@ -172,11 +172,11 @@ function failuresOf({ open }: Readonly<Invocation>, step: string): readonly numb
 function lockWait({ tables, now }: WaitContext, row: Readonly<Invocation>): Wait {
   const { service } = row.target;
   const key = truncateForList(row.target.key);
-  const object = tables.objects.get(toObjectKey(row.target));
+  const object = tables.objects.get(toObjectRowKey(row.target));
   const holder = object?.holder === undefined ? undefined : tables.invocations.get(object.holder);
   const { ahead, isExact } = object === undefined ? NONE_AHEAD : countAhead(object, row.inboxSeq);
   const others = `, behind ${isExact ? "" : "at most "}${ahead} ${ahead === 1 ? "other" : "others"}`;
-  const position = `${ordinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
+  const position = `${formatOrdinal(ahead + 1)}${isExact ? "" : " or earlier"} in the queue of \`${service}/${key}\``;
   const held =
     holder === undefined
       ? ""
@@ -234,7 +234,7 @@ function deploymentWaits({ tables, unreachable }: WaitContext, row: Readonly<Inv
   if (!unreachable.has(deployment)) return [];
   return wait(
     `deployment ${deployment} is unreachable`,
-    `deployment ${releaseName(tables, row) ?? deployment} is unreachable at ${known.url}`,
+    `deployment ${invocationReleaseName(tables, row) ?? deployment} is unreachable at ${known.url}`,
   );
 }
 
@@ -255,7 +255,7 @@ function runningWaits(context: WaitContext, row: Readonly<Invocation>): readonly
 }
 
 /** If the handler does not report what it is waiting for, assume that it is waiting for all of its open operations. */
-function allOpenOperations({ open }: Readonly<Invocation>): AwaitingSet {
+function allOpenOperations({ open }: Readonly<Invocation>): AwaitedIds {
   return { completions: [...open.keys()], signals: [], namedSignals: [] };
 }
 
@@ -266,7 +266,7 @@ function allOpenOperations({ open }: Readonly<Invocation>): AwaitingSet {
 function awaitedWaits(
   { now }: WaitContext,
   row: Readonly<Invocation>,
-  awaiting: AwaitingSet | undefined,
+  awaiting: AwaitedIds | undefined,
 ): readonly Wait[] {
   if (awaiting === undefined) return [];
   if (isWaitingForCallees(row)) return calleeWaits(row, now);
@@ -299,14 +299,14 @@ function calleeWaits({ open, extras }: Readonly<Invocation>, now: number): Wait[
     }));
 }
 
-function operationWait(operation: OpenOperation, now: number): Wait {
+function operationWait(operation: OpenCommand, now: number): Wait {
   const { kind } = operation;
   const detail = truncateForList(operation.detail);
   const since = toIso(operation.since);
   const long = `(${formatElapsed(operation.since, now)} so far)`;
   switch (kind) {
     case "sleep": {
-      const due = operation.timer === "" ? undefined : timerDue(operation.timer);
+      const due = operation.timer === "" ? undefined : timerDueAt(operation.timer);
       return {
         info: {
           kind: "timer",
@@ -356,7 +356,7 @@ function calleeName(tables: Tables, id: string): string {
   return callee === undefined ? id : `\`${targetText(callee.target)}\``;
 }
 
-function stepWait(operation: OpenOperation, now: number): Wait {
+function stepWait(operation: OpenCommand, now: number): Wait {
   const { failures, nextTryAt, since } = operation;
   const [detail, lastFailure] = [truncateForList(operation.detail), truncateForList(operation.lastFailure)];
   if (failures === 0) {
@@ -377,13 +377,13 @@ function stepWait(operation: OpenOperation, now: number): Wait {
   };
 }
 
-function signalWaits(row: Readonly<Invocation>, awaiting: AwaitingSet, now: number): Wait[] {
+function signalWaits(row: Readonly<Invocation>, awaiting: AwaitedIds, now: number): Wait[] {
   const since = toIso(row.modifiedAt);
   const long = `(${formatElapsed(row.modifiedAt, now)} so far)`;
   const waits: Wait[] = [];
   for (const index of awaiting.signals) {
     // Lower indexes are reserved for the engine's own signals, such as cancel, which a handler does not await.
-    if (index < FIRST_AWAKEABLE_SIGNAL) continue;
+    if (index < FIRST_AWAKEABLE_INDEX) continue;
     const awakeableId = formatAwakeableId(row.id, index);
     waits.push({
       info: { kind: "awakeable", detail: `the awakeable ${awakeableId}`, since, awakeableId },

@@ -1,7 +1,12 @@
 /** Classifies attempts that ended without a final message from their handler. */
-import { DEPLOYMENT_BUSY, DEPLOYMENT_UNAVAILABLE, SESSION_CLOSED, type Invocation } from "@holdfast/engine";
+import {
+  DEPLOYMENT_BUSY_CODE,
+  DEPLOYMENT_UNAVAILABLE,
+  SESSION_CLOSED,
+  type Invocation,
+} from "@holdfast/engine";
 
-import type { LossCode, RetryOverride, SessionListener, Transport } from "./transport.ts";
+import type { SessionLoss, LostAttemptRetry, SessionListener, DeploymentLink } from "./transport.ts";
 
 export type AttemptLoss = {
   readonly code: string;
@@ -13,22 +18,22 @@ export type AttemptLoss = {
 };
 
 /** The maximum number of lost sessions that are handled in one tick. A broken connection loses all of its sessions at once. */
-export const LOSSES_PER_TICK = 100;
+export const LOST_SESSIONS_PER_TICK = 100;
 /** The delay between two such ticks. Without it, checkpoints fall behind, which delays all new calls. */
-export const LOSSES_PAUSE_MS = 10;
+export const LOST_SESSION_DELAY_MS = 10;
 
 /** Returns true if another attempt with the same input would be lost in the same way. */
-export function isPermanentLoss(code: LossCode, next: RetryOverride | undefined): boolean {
+export function isPermanentLoss(code: SessionLoss, next: LostAttemptRetry | undefined): boolean {
   return next === undefined && code !== "connection-lost";
 }
 
-export function sessionLoss(
+export function attemptLossFromSession(
   wasWaiting: boolean,
-  transport: Transport,
+  transport: DeploymentLink,
   [code, message, reached, next]: Parameters<SessionListener["onLost"]>,
 ): AttemptLoss {
   const isHopeless = isPermanentLoss(code, next);
-  const unreached = transport.isReachable ? DEPLOYMENT_BUSY : DEPLOYMENT_UNAVAILABLE;
+  const unreached = transport.isReachable ? DEPLOYMENT_BUSY_CODE : DEPLOYMENT_UNAVAILABLE;
   const rejection = next?.mayHaveStarted === true ? SESSION_CLOSED : unreached;
   return {
     code: reached || code !== "connection-lost" ? code : rejection,
@@ -40,7 +45,7 @@ export function sessionLoss(
 }
 
 /** Returns the loss of an attempt that exceeded its abort timeout. `step` is the name of a step that has no result. */
-export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): AttemptLoss {
+export function attemptLossFromTimeout(step: string | undefined, abortTimeoutMs: number): AttemptLoss {
   const what =
     step === undefined
       ? "The handler did not make progress or suspend"
@@ -49,8 +54,8 @@ export function timeoutLoss(step: string | undefined, abortTimeoutMs: number): A
   return { code: "abort-timeout", message, counted: true, pause: false };
 }
 
-export function publicLossCode({ code }: AttemptLoss): string {
-  return code === DEPLOYMENT_BUSY || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
+export function lostAttemptErrorCode({ code }: AttemptLoss): string {
+  return code === DEPLOYMENT_BUSY_CODE || code === SESSION_CLOSED ? DEPLOYMENT_UNAVAILABLE : code;
 }
 
 /** Returns true if the invocation was not executing anything and therefore cannot have caused the connection loss. */

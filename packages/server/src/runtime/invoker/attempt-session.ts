@@ -15,21 +15,21 @@ import {
   type HandlerTarget,
 } from "@holdfast/engine";
 import {
-  endsAttempt,
+  isFinalAttemptMessage,
   MessageType,
-  type EarlySuspension,
+  type SuspendMode,
   type ErrorMessage,
   type RunAttemptFailedMessage,
   type SdkMessage,
 } from "@holdfast/protocol";
 
-import type { AttemptOutcome, HandlerMeter } from "../../base/index.ts";
-import { isEmit, needsEventBarrier, type EventBarrier } from "../processor/event-barrier.ts";
+import type { AttemptOutcomeLabel, HandlerMeter } from "../../base/index.ts";
+import { isEmitEventMessage, mustWaitForEmits, type EventBarrier } from "../processor/event-barrier.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { AttemptCapacity } from "./early-suspension.ts";
-import type { HashingListener } from "./hashing-listener.ts";
-import type { Session } from "./transport.ts";
-import type { EncodedMessage } from "./truncate-failure.ts";
+import type { InputHashingListener } from "./hashing-listener.ts";
+import type { SdkSession } from "./transport.ts";
+import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 export type AttemptTimeouts = {
   readonly inactivityTimeoutMs: number;
@@ -41,13 +41,13 @@ export type AttemptTimeouts = {
 type MessagesRecord = Extract<RecordBody, { readonly kind: "attempt-messages" }>;
 
 /** The messages that report a retryable failure of the handler or of one of its steps. */
-export type FailureMessage = ErrorMessage | RunAttemptFailedMessage;
+export type RetryableFailure = ErrorMessage | RunAttemptFailedMessage;
 
-const NO_FAILURES: readonly FailureMessage[] = [];
+const NO_FAILURES: readonly RetryableFailure[] = [];
 
-export const RECORD_MESSAGES_MAX = 250;
+export const SDK_MESSAGES_PER_RECORD_MAX = 250;
 /** A command for an existing invocation counts as this many messages, because that invocation may have to be read from the store. */
-export const ADDRESSED_COMMAND_COST = 5;
+export const CROSS_INVOCATION_COMMAND_COST = 5;
 const ADDRESSED_COMMANDS: ReadonlySet<number> = new Set([
   MessageType.SendSignal,
   MessageType.CompleteAwakeable,
@@ -65,15 +65,15 @@ const MESSAGES_PER_CALLEE = 4;
 
 /** The messages of one record, and their size for flow control. */
 type Pending = {
-  readonly messages: Array<EncodedMessage & { readonly type: number }>;
+  readonly messages: Array<EncodedSdkMessage & { readonly type: number }>;
   bytes: number;
-  /** Counts toward `RECORD_MESSAGES_MAX`. */
+  /** Counts toward `SDK_MESSAGES_PER_RECORD_MAX`. */
   cost: number;
   /** The number of calls and sends. */
   calls: number;
 };
 
-export type TimeoutAction = "none" | "request-suspend" | "abort";
+export type AttemptTimeoutAction = "none" | "request-suspend" | "abort";
 
 /** An attempt in flight. All times come from the monotonic `Clock.elapsed`, so a wall-clock jump cannot trigger a timeout. */
 export class AttemptSession {
@@ -81,8 +81,8 @@ export class AttemptSession {
   readonly attempt: number;
   readonly startedAt: number;
   readonly meter: HandlerMeter;
-  session: Session | undefined;
-  listener: HashingListener | undefined;
+  session: SdkSession | undefined;
+  listener: InputHashingListener | undefined;
   readonly target: HandlerTarget;
   readonly usesRestateSdk: boolean;
   /** For Restate's SDKs, the completion IDs of the steps that have no result yet. */
@@ -98,7 +98,7 @@ export class AttemptSession {
   /** The limits that this attempt counts against. */
   capacities: readonly AttemptCapacity[] = [];
   /** The latest early suspension request since the last message. It has no effect on the timeouts. */
-  earlyRequest: EarlySuspension | undefined;
+  earlyRequest: SuspendMode | undefined;
   /** Proposes the loss of the attempt. It must run after the pending messages have been proposed. */
   proposeLoss: (() => void) | undefined;
   /** Set if there are several partitions. */
@@ -152,15 +152,15 @@ export class AttemptSession {
    * Adds a message that counts as `bytes` for flow control. Returns true if no other message was pending, in which case the
    * caller must request a flush.
    */
-  add({ message, body }: EncodedMessage, bytes: number, now: number): boolean {
+  add({ message, body }: EncodedSdkMessage, bytes: number, now: number): boolean {
     const last = this.#pending.at(-1);
     const sent = { type: message.type, body, message };
-    const cost = ADDRESSED_COMMANDS.has(message.type) ? ADDRESSED_COMMAND_COST : 1;
+    const cost = ADDRESSED_COMMANDS.has(message.type) ? CROSS_INVOCATION_COMMAND_COST : 1;
     const calls = message.type === MessageType.Call || message.type === MessageType.OneWayCall ? 1 : 0;
-    const startsRecord = this.#followsEvent && needsEventBarrier(message);
+    const startsRecord = this.#followsEvent && mustWaitForEmits(message);
     if (startsRecord) this.#followsEvent = false;
-    else if (this.barrier !== undefined && isEmit(message)) this.#followsEvent = true;
-    if (last === undefined || startsRecord || last.cost + cost > RECORD_MESSAGES_MAX) {
+    else if (this.barrier !== undefined && isEmitEventMessage(message)) this.#followsEvent = true;
+    if (last === undefined || startsRecord || last.cost + cost > SDK_MESSAGES_PER_RECORD_MAX) {
       this.#pending.push({ messages: [sent], bytes, cost, calls });
     } else {
       last.messages.push(sent);
@@ -171,7 +171,7 @@ export class AttemptSession {
     this.recordActivity(now);
     if (message.type === MessageType.Run) this.#openSteps?.add(message.completionId);
     if (message.type === MessageType.ProposeRunCompletion) this.#openSteps?.delete(message.completionId);
-    if (endsAttempt(message)) this.#isOver = true;
+    if (isFinalAttemptMessage(message)) this.#isOver = true;
     return last === undefined;
   }
 
@@ -181,7 +181,7 @@ export class AttemptSession {
 
   /** True if the next record must not overtake the invocation's events. */
   get waitsForEvents(): boolean {
-    return this.barrier !== undefined && this.#pending[0]?.messages.some(needsEventBarrier) === true;
+    return this.barrier !== undefined && this.#pending[0]?.messages.some(mustWaitForEmits) === true;
   }
 
   /** If the next record is a fan-out, the estimated number of messages that its callees will send. Otherwise, 0. */
@@ -214,7 +214,7 @@ export class AttemptSession {
   take(childIdOf: (message: SdkMessage) => string | undefined):
     | {
         readonly record: MessagesRecord;
-        readonly failures: readonly FailureMessage[];
+        readonly failures: readonly RetryableFailure[];
         readonly bytes: number;
       }
     | undefined {
@@ -240,7 +240,7 @@ export class AttemptSession {
    *
    * Pending messages restart the abort timeout, because the handler may be waiting for the server to acknowledge them.
    */
-  checkTimeouts(now: number, timeoutMs: number): TimeoutAction {
+  checkTimeouts(now: number, timeoutMs: number): AttemptTimeoutAction {
     if (this.#isOver) return "none";
     if (this.hasPending) this.#lastPendingAt = now;
     if (this.#suspendRequestedAt === undefined) {
@@ -260,7 +260,7 @@ export class AttemptSession {
   }
 }
 
-export function attemptOutcome({ type }: SdkMessage): AttemptOutcome {
+export function attemptOutcome({ type }: SdkMessage): AttemptOutcomeLabel {
   if (type === MessageType.Error) return "failed";
   return type === MessageType.Suspension ? "suspended" : "completed";
 }

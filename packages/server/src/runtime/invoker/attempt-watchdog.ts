@@ -4,7 +4,7 @@ import {
   hasDeferredCancel,
   isAnyWaitingForSlot,
   isWaitingForCallees,
-  occupiesAwaitedSlot,
+  isSlotDeadlocked,
   type WaitSearchBudget,
   type Tables,
 } from "@holdfast/engine";
@@ -12,7 +12,7 @@ import type { HighChurnMap } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { SUSPEND_IDLE_MS, SuspensionPass } from "./early-suspension.ts";
+import { SUSPEND_IDLE_MS, IdleSuspensionSelector } from "./early-suspension.ts";
 
 const SWEEP_MS_MIN = 20;
 const SWEEP_MS_MAX = 1_000;
@@ -25,7 +25,7 @@ const VISITS_PER_TICK = 250;
 /** The idle time before a handler with a deferred cancel is asked to suspend, which reveals what it is waiting for. */
 const HELD_CANCEL_SILENCE_MS = 250;
 
-export type AttemptWatchOptions = {
+export type AttemptWatchdogOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
   readonly onTimeout: (attempt: AttemptSession) => void;
@@ -33,12 +33,12 @@ export type AttemptWatchOptions = {
 
 export class AttemptWatchdog {
   readonly #attempts: HighChurnMap<string, AttemptSession>;
-  readonly #options: AttemptWatchOptions;
+  readonly #options: AttemptWatchdogOptions;
   #stopSweeping: (() => void) | undefined;
   #shortestTimeoutMs = Number.POSITIVE_INFINITY;
   #isSweeping = false;
 
-  constructor(attempts: HighChurnMap<string, AttemptSession>, options: AttemptWatchOptions) {
+  constructor(attempts: HighChurnMap<string, AttemptSession>, options: AttemptWatchdogOptions) {
     this.#attempts = attempts;
     this.#options = options;
   }
@@ -98,7 +98,7 @@ export class AttemptWatchdog {
     const areSlotsShort = isAnyWaitingForSlot(tables);
     const budget = { invocations: WAITERS_VISITED_MAX };
     let shortest = Number.POSITIVE_INFINITY;
-    const pass = new SuspensionPass();
+    const pass = new IdleSuspensionSelector();
     const check = (attempt: AttemptSession): void => {
       const now = clock.elapsed();
       const timeoutMs = this.#holdsCancel(attempt)
@@ -125,7 +125,7 @@ export class AttemptWatchdog {
   }
 
   /** Asks a waiting handler to suspend if its attempt is needed. Returns true if the attempt must be checked again soon. */
-  #suspendIfShort(attempt: AttemptSession, pass: SuspensionPass, now: number): boolean {
+  #suspendIfShort(attempt: AttemptSession, pass: IdleSuspensionSelector, now: number): boolean {
     const { session, capacities, earlyRequest: requested } = attempt;
     if (session?.suspendEarly === undefined || !isShort(attempt)) return false;
     if (attempt.hasPending) return true;
@@ -169,7 +169,7 @@ function isShort({ capacities }: AttemptSession): boolean {
 // Suspending releases the slot, so such an attempt is asked to suspend before its inactivity timeout.
 
 /** The idle time after which such a handler is asked to suspend, in ms. This is longer than an intercontinental round trip. */
-export const AWAITED_SLOT_IDLE_MS = 250;
+export const CONTENDED_SLOT_SUSPEND_MS = 250;
 /** The maximum number of invocations visited in one check of all attempts. This takes a few milliseconds. */
 const WAITERS_VISITED_MAX = 1_000;
 
@@ -183,5 +183,5 @@ function allowedIdleMs(tables: Tables, id: string, budget: WaitSearchBudget): nu
   // The open steps of a failed handler were abandoned.
   if (!isWaitingForCallees(row))
     for (const { kind } of row.open.values()) if (kind === "run") return Number.POSITIVE_INFINITY;
-  return occupiesAwaitedSlot(tables, row, budget) ? AWAITED_SLOT_IDLE_MS : Number.POSITIVE_INFINITY;
+  return isSlotDeadlocked(tables, row, budget) ? CONTENDED_SLOT_SUSPEND_MS : Number.POSITIVE_INFINITY;
 }

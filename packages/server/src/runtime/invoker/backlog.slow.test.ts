@@ -4,7 +4,7 @@ import { connect, createServer, type Socket } from "node:net";
 import { it } from "node:test";
 import { setImmediate } from "node:timers/promises";
 
-import { checkTables, defaultApplySettings, deploymentThrottle } from "@holdfast/engine";
+import { verifyTables, defaultApplySettings, deploymentThrottle } from "@holdfast/engine";
 import { serve, service } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
@@ -40,7 +40,7 @@ function isDown({ engine: { tables } }: SessionWorld): boolean | undefined {
 
 async function completion(world: SessionWorld, ids: readonly string[]): Promise<void> {
   await until(() => ids.every((id) => world.status(id) === "completed"));
-  assert.deepEqual([checkTables(world.engine.tables).problems, world.failures], [[], []]);
+  assert.deepEqual([verifyTables(world.engine.tables).problems, world.failures], [[], []]);
 }
 
 it("calls beyond attemptsMax are reported as waiting, and complete after a crash", async () => {

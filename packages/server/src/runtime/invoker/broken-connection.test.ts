@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { after, describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { getCompletionId, MessageType } from "@holdfast/protocol";
 import { serve, service } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
@@ -88,7 +88,7 @@ for (const direction of ["toEngine", "toHandler"] as const) {
         assert.deepEqual(violations, []);
       }
       assert.ok(cutsSeen > SAMPLES * 0.8, `${cutsSeen} cuts`);
-      assert.deepEqual(checkTables(world.engine.tables).problems, []);
+      assert.deepEqual(verifyTables(world.engine.tables).problems, []);
       assert.deepEqual(world.failures, []);
     });
   });

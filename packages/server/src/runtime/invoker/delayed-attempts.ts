@@ -1,10 +1,10 @@
 /** A queue of attempts that the state machine has started, but for which the invoker has not opened a session yet. */
-import { isCancelSignal, type DeliverEffect, type StartAttemptEffect } from "@holdfast/engine";
+import { isCancelSignal, type DeliverNotificationEffect, type StartAttemptEffect } from "@holdfast/engine";
 
 export type DelayedAttempt = {
   readonly effect: StartAttemptEffect;
   /** The entries that were recorded during the delay. They are delivered after the initial journal. */
-  readonly missed: DeliverEffect[];
+  readonly missed: DeliverNotificationEffect[];
 };
 
 export class DelayedAttempts {
@@ -30,7 +30,7 @@ export class DelayedAttempts {
    * Keeps an entry until its attempt starts. A cancel extends the attempt's initial journal instead. Returns false if the
    * attempt is not in this queue.
    */
-  hold(delivery: DeliverEffect): boolean {
+  hold(delivery: DeliverNotificationEffect): boolean {
     const delayed = this.#attempts.get(delivery.id);
     if (delayed?.effect.attempt !== delivery.attempt) return false;
     delayed.missed.push(delivery);

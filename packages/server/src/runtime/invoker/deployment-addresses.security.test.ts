@@ -13,15 +13,15 @@ import { until } from "@holdfast/testkit";
 import "@holdfast/testkit/loopback-only";
 
 import { systemClock } from "../../base/clock.ts";
-import { discover } from "./discovery.ts";
-import { EndpointAddresses, type ResolveHost } from "./endpoint-address.ts";
+import { discoverManifest } from "./discovery.ts";
+import { EndpointResolver, type ResolveHost } from "./endpoint-address.ts";
 import { dialOverHttp } from "./native-dial.ts";
 import { NativeTransport } from "./native-transport.ts";
-import { networkRules, type NetworkSettings } from "./network-rules.ts";
+import { invokerNetworkRules, type EgressSettings } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 
-const EVERYWHERE: NetworkSettings = { allowed: [], denied: [] };
-const PRODUCTION: NetworkSettings = { allowed: [], denied: ["loopback", "private"] };
+const EVERYWHERE: EgressSettings = { allowed: [], denied: [] };
+const PRODUCTION: EgressSettings = { allowed: [], denied: ["loopback", "private"] };
 
 let server: Server;
 /** The paths of the requests that arrived. */
@@ -72,9 +72,9 @@ function resolver(...responses: ReadonlyArray<readonly string[]>): ResolveHost &
 }
 
 /** Runs discovery at `url`, and returns "manifest" or the error's code. */
-async function discovered(url: string, settings: NetworkSettings, resolve: ResolveHost): Promise<string> {
+async function discovered(url: string, settings: EgressSettings, resolve: ResolveHost): Promise<string> {
   try {
-    await discover(url, {}, new EndpointAddresses(networkRules(settings), resolve));
+    await discoverManifest(url, {}, new EndpointResolver(invokerNetworkRules(settings), resolve));
     return "manifest";
   } catch (error) {
     assert.ok(error instanceof HoldfastError, String(error));
@@ -83,8 +83,8 @@ async function discovered(url: string, settings: NetworkSettings, resolve: Resol
 }
 
 /** Opens a session on the native transport, and returns the reason why it was lost. */
-async function lostBecause(url: string, settings: NetworkSettings, resolve: ResolveHost): Promise<string> {
-  const addresses = new EndpointAddresses(networkRules(settings), resolve);
+async function lostBecause(url: string, settings: EgressSettings, resolve: ResolveHost): Promise<string> {
+  const addresses = new EndpointResolver(invokerNetworkRules(settings), resolve);
   const dial = dialOverHttp(addresses);
   const transport = new NativeTransport({
     clock: systemClock,
@@ -171,7 +171,7 @@ describe("an address that is always denied", () => {
 
 describe("an address that the configuration denies", () => {
   freshForEachTest();
-  const rows: ReadonlyArray<readonly [host: string, settings: NetworkSettings, isOpen: boolean]> = [
+  const rows: ReadonlyArray<readonly [host: string, settings: EgressSettings, isOpen: boolean]> = [
     ["127.0.0.1", EVERYWHERE, true],
     ["127.0.0.1", PRODUCTION, false],
     ["2130706433", PRODUCTION, false],
@@ -203,7 +203,7 @@ describe("an address that the configuration denies", () => {
 
   it("must be written as a network", () => {
     for (const text of ["10.0.0.0/33", "::/129", "lan", "10.0.0.0/8/8", "10.0.0.0/-1", "", "10.0.0"]) {
-      assert.throws(() => networkRules({ allowed: [text], denied: [] }), { code: "config-invalid" });
+      assert.throws(() => invokerNetworkRules({ allowed: [text], denied: [] }), { code: "config-invalid" });
     }
   });
 });

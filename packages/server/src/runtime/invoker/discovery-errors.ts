@@ -1,14 +1,14 @@
-import { HoldfastError, redactAddress, explainTlsError } from "@holdfast/protocol";
+import { HoldfastError, redactUrl, explainTlsError } from "@holdfast/protocol";
 
 /** The value of `code` for an incomplete response. */
-export const INCOMPLETE_RESPONSE = "ECONNABORTED";
+export const INCOMPLETE_RESPONSE_CODE = "ECONNABORTED";
 
 /** Creates a `deployment-unreachable` error. `code` is the connection's error code, which determines what to try next. */
 export function unreachableError(url: string, reason: string, code = ""): HoldfastError {
   const fault = explainTlsError(code);
   return new HoldfastError(
     "deployment-unreachable",
-    { url: redactAddress(url), reason: fault === undefined ? reason : `${fault.reason} (${reason})` },
+    { url: redactUrl(url), reason: fault === undefined ? reason : `${fault.reason} (${reason})` },
     { cause: code, ...(fault === undefined ? {} : { hint: fault.hint }) },
   );
 }

@@ -5,8 +5,8 @@ import { request as httpsRequest } from "node:https";
 
 import { errorMessage, HoldfastError } from "@holdfast/protocol";
 
-import { INCOMPLETE_RESPONSE, incompatibleError, unreachableError } from "./discovery-errors.ts";
-import type { EndpointAddresses } from "./endpoint-address.ts";
+import { INCOMPLETE_RESPONSE_CODE, incompatibleError, unreachableError } from "./discovery-errors.ts";
+import type { EndpointResolver } from "./endpoint-address.ts";
 
 export const DISCOVERY_TIMEOUT_MS = 10_000;
 export const MANIFEST_BYTES_MAX: number = 1024 * 1024;
@@ -16,7 +16,7 @@ export type DiscoveryRequest = {
   readonly url: string;
   readonly base: URL;
   readonly headers: Readonly<Record<string, string>>;
-  readonly addresses: EndpointAddresses;
+  readonly addresses: EndpointResolver;
 };
 
 export type DiscoveryResponse = {
@@ -101,7 +101,7 @@ function readResponse(
       unreachableError(
         url,
         `the connection was lost during GET /discover: ${error.message}`,
-        INCOMPLETE_RESPONSE,
+        INCOMPLETE_RESPONSE_CODE,
       ),
     ),
   );

@@ -8,9 +8,9 @@ import { HoldfastError, MANIFEST_MEDIA_TYPE, type ErrorCode } from "@holdfast/pr
 import { freePort } from "@holdfast/testkit";
 
 import { listen } from "../../base/http/testing/loopback.ts";
-import { checkManifest, discover as discoverAt, parseManifest } from "./discovery.ts";
-import { EndpointAddresses } from "./endpoint-address.ts";
-import { networkRules } from "./network-rules.ts";
+import { checkManifest, discoverManifest as discoverAt, parseEndpointManifest } from "./discovery.ts";
+import { EndpointResolver } from "./endpoint-address.ts";
+import { invokerNetworkRules } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 import { anyAddress } from "./testing/session-harness.ts";
 
@@ -83,7 +83,7 @@ describe("discovery", { concurrency: true }, () => {
     const sign = t.mock.fn(() => ({}));
     const notFound = Object.assign(new Error("getaddrinfo ENOTFOUND"), { code: "ENOTFOUND" });
     const resolve = t.mock.fn((_name, done) => setImmediate(() => done(notFound, [])));
-    const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: [] }), resolve);
+    const addresses = new EndpointResolver(invokerNetworkRules({ allowed: [], denied: [] }), resolve);
     const code = "deployment-unreachable";
     const nobody = `http://127.0.0.1:${await freePort()}`;
     await Promise.all([
@@ -206,7 +206,7 @@ describe("a manifest", () => {
     for (const depth of [257, 100_000]) {
       const schema = `${'{"not":'.repeat(depth)}{}${"}".repeat(depth)}`;
       const text = JSON.stringify(handler({ inputSchema: "SCHEMA" })).replace('"SCHEMA"', schema);
-      assert.throws(() => parseManifest("http://there", text), {
+      assert.throws(() => parseEndpointManifest("http://there", text), {
         code: "deployment-incompatible",
         message: /deeper/,
       });
@@ -215,9 +215,9 @@ describe("a manifest", () => {
 
   it("that exceeds the depth or size limits is rejected before parsing, with the specific reason", () => {
     const tooDeep = { code: "deployment-incompatible", message: /manifest is nested deeper than 256 levels/ };
-    assert.throws(() => parseManifest("http://there", "[".repeat(600)), tooDeep);
+    assert.throws(() => parseEndpointManifest("http://there", "[".repeat(600)), tooDeep);
     const tooMany = { code: "deployment-incompatible", message: /manifest has more than 250000 keys/ };
-    assert.throws(() => parseManifest("http://there", `[${'{"a":1},'.repeat(250_001)}1]`), tooMany);
+    assert.throws(() => parseEndpointManifest("http://there", `[${'{"a":1},'.repeat(250_001)}1]`), tooMany);
   });
 
   it("from an unsupported runtime is rejected with the required version", () => {

@@ -17,21 +17,21 @@ import {
   HoldfastError,
   isRestateEndpoint,
   MANIFEST_MEDIA_TYPE,
-  NEGOTIATED_OPTIONS,
+  NEGOTIATED_MANIFEST_FIELDS,
 } from "@holdfast/protocol";
 
 import { jsonLimitReason, normalizeHeaders, systemClock } from "../../base/index.ts";
-import { INCOMPLETE_RESPONSE, incompatibleError, unreachableError } from "./discovery-errors.ts";
+import { INCOMPLETE_RESPONSE_CODE, incompatibleError, unreachableError } from "./discovery-errors.ts";
 import { discoverOverHttp1, type DiscoveryRequest, type DiscoveryResponse } from "./discovery-request.ts";
-import type { EndpointAddresses } from "./endpoint-address.ts";
+import type { EndpointResolver } from "./endpoint-address.ts";
 import { checkManifest } from "./manifest-check.ts";
 import { discoverLambda, discoverOverHttp2 } from "./restate/discovery-exchange.ts";
-import { CLUSTER_HEADERS } from "./restate/http-exchange.ts";
-import { PROTOCOL_VERSION_DEFAULT } from "./restate/protocol-versions.ts";
+import { RESTATE_ENDPOINT_HEADERS } from "./restate/http-exchange.ts";
+import { RESTATE_PROTOCOL_DEFAULT } from "./restate/protocol-versions.ts";
 import {
-  isRestateManifest,
-  RESTATE_MANIFEST_TYPES,
-  translateManifest,
+  isRestateManifestMediaType,
+  RESTATE_MANIFEST_MEDIA_TYPES,
+  translateRestateManifest,
   type ManifestOrigin,
 } from "./restate/restate-manifest.ts";
 
@@ -86,7 +86,7 @@ export { checkManifest } from "./manifest-check.ts";
 /** The maximum nesting depth of a manifest. JSON schemas nest deeper than the values that they describe. */
 const MANIFEST_DEPTH_MAX = 256;
 /** The `Accept` header. It has no quality values, because one of Restate's SDKs compares the elements literally. */
-const ACCEPT: string = [MANIFEST_MEDIA_TYPE, ...RESTATE_MANIFEST_TYPES].join(", ");
+const ACCEPT: string = [MANIFEST_MEDIA_TYPE, ...RESTATE_MANIFEST_MEDIA_TYPES].join(", ");
 /**
  * Status codes that suggest that the server expects another HTTP version or another form of request. Node responds with 403
  * to a TLS client that does not offer HTTP/2.
@@ -96,7 +96,7 @@ const FALLBACK_STATUSES: ReadonlySet<number> = new Set([400, 403, 415, 426, 505]
 export type DiscoveryOptions = {
   /** Never use HTTP/2 with this endpoint. */
   readonly http11Only?: boolean;
-  /** True if the endpoint is a Lambda function. See `RestateEndpoint.lambda`. */
+  /** True if the endpoint is a Lambda function. See `RestateProtocolSupport.lambda`. */
   readonly isLambda?: boolean;
   /** Creates the authentication headers. Called for each request, because endpoints accept a signature only once. */
   readonly sign?: () => Readonly<Record<string, string>>;
@@ -104,10 +104,10 @@ export type DiscoveryOptions = {
 };
 
 /** Returns the manifest of the endpoint at `url`. Every failure is a `HoldfastError` that names the endpoint and the cause. */
-export async function discover(
+export async function discoverManifest(
   url: string,
   headers: Readonly<Record<string, string>>,
-  addresses: EndpointAddresses,
+  addresses: EndpointResolver,
   options: DiscoveryOptions = {},
 ): Promise<EndpointManifest> {
   const base = parseUrl(url);
@@ -119,10 +119,10 @@ export async function discover(
     headers: {
       ...named,
       ...options.sign?.(),
-      ...CLUSTER_HEADERS,
+      ...RESTATE_ENDPOINT_HEADERS,
       accept: ACCEPT,
       [ACCEPTS_RELEASE_HEADER]: "1",
-      [ACCEPTS_OPTIONS_HEADER]: Object.keys(NEGOTIATED_OPTIONS).join(),
+      [ACCEPTS_OPTIONS_HEADER]: Object.keys(NEGOTIATED_MANIFEST_FIELDS).join(),
     },
     addresses,
   });
@@ -131,7 +131,7 @@ export async function discover(
     // AWS function URLs wrap requests in Lambda events themselves, so a function behind such a URL acts as an ordinary
     // endpoint.
     const unwrapped = { ...options, isLambda: false };
-    return await discoverAsLambda(request, read, () => discover(url, headers, addresses, unwrapped));
+    return await discoverAsLambda(request, read, () => discoverManifest(url, headers, addresses, unwrapped));
   }
   const first = await retryDiscovery(() => discoverOnce(request, options));
   if (first.http === "2" || options.http11Only === true) return read(first);
@@ -139,7 +139,7 @@ export async function discover(
   if (!isDrivenByRequests(manifest)) return manifest;
   // The endpoint has just responded over HTTP/1.1. If it does not support HTTP/2, keep using HTTP/1.1.
   const second = await retryDiscovery(() => discoverOverHttp2(request())).catch(() => first);
-  const isManifest = isRestateManifest(second.type) || second.type === MANIFEST_MEDIA_TYPE;
+  const isManifest = isRestateManifestMediaType(second.type) || second.type === MANIFEST_MEDIA_TYPE;
   return second.status === 200 && isManifest ? read(second) : manifest;
 }
 
@@ -164,7 +164,7 @@ async function discoverAsLambda(
     reason = `the endpoint returned status ${response.status}`;
   } catch (error) {
     // If there was no response at all, `otherwise` would also fail.
-    if (!(error instanceof HoldfastError) || error.cause !== INCOMPLETE_RESPONSE) throw error;
+    if (!(error instanceof HoldfastError) || error.cause !== INCOMPLETE_RESPONSE_CODE) throw error;
     reason = String(error.details["reason"]);
   }
   try {
@@ -215,11 +215,11 @@ function readResponse(url: string, response: DiscoveryResponse, options: Discove
     throw incompatibleError(url, `GET /discover returned status ${status}${statusHint(status)}`);
   }
   if (type === MANIFEST_MEDIA_TYPE) {
-    const { http: _, ...manifest } = parseManifest(url, text);
+    const { http: _, ...manifest } = parseEndpointManifest(url, text);
     return response.http === "2" && isDrivenByRequests(manifest) ? { ...manifest, http: "2" } : manifest;
   }
-  if (isRestateManifest(type)) {
-    const { restateVersionMax: versionMax = PROTOCOL_VERSION_DEFAULT, isLambda = false } = options;
+  if (isRestateManifestMediaType(type)) {
+    const { restateVersionMax: versionMax = RESTATE_PROTOCOL_DEFAULT, isLambda = false } = options;
     return parseRestateManifest(url, text, { ...response, versionMax, isLambda });
   }
   throw incompatibleError(
@@ -233,7 +233,7 @@ function statusHint(status: number): string {
   return ". The endpoint may require additional headers, or this server's key in its identityKeys (`holdfast version --server` shows the key)";
 }
 
-export function parseManifest(url: string, text: string): EndpointManifest {
+export function parseEndpointManifest(url: string, text: string): EndpointManifest {
   const manifest = checkManifest(url, parseJson(url, text));
   // Only `parseRestateManifest` may set this field. An endpoint that uses Holdfast's SDK must not send it.
   if (manifest.restate !== undefined)
@@ -242,7 +242,7 @@ export function parseManifest(url: string, text: string): EndpointManifest {
 }
 
 export function parseRestateManifest(url: string, text: string, response: ManifestOrigin): EndpointManifest {
-  return checkManifest(url, translateManifest(url, parseJson(url, text), response));
+  return checkManifest(url, translateRestateManifest(url, parseJson(url, text), response));
 }
 
 function parseJson(url: string, text: string): unknown {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, timerDue } from "@holdfast/engine";
+import { verifyTables, timerDueAt } from "@holdfast/engine";
 import { handler, serve, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -36,7 +36,10 @@ for (const [limit, open] of Object.entries(limited)) {
       const [{ invocationId: oldest }] = handles;
       await until(() => world.status(oldest) === "suspended");
       const { timer, createdAt } = world.row(oldest);
-      assert.ok(timerDue(timer) >= createdAt + 3_600_000, "a blocked handler is not replayed within an hour");
+      assert.ok(
+        timerDueAt(timer) >= createdAt + 3_600_000,
+        "a blocked handler is not replayed within an hour",
+      );
       for (const { invocationId } of handles) await world.signal(invocationId, "go", 2);
       for (const handle of handles) assert.equal(await handle.attach(), 2);
     });
@@ -74,7 +77,7 @@ describe("early suspension", () => {
     assert.ok(ids.some((id) => statusOf(engine, id) === "suspended"));
     for (const id of ids.slice(0, 2))
       assert.deepEqual([statusOf(engine, id), rowOf(engine, id).attempt], ["running", 1]);
-    assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+    assert.deepEqual(verifyTables(engine.engine.tables).problems, []);
     gate.open();
     await engine.advance("30s");
     for (const id of ids) assert.equal(statusOf(engine, id), "completed");

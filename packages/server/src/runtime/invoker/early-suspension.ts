@@ -1,12 +1,12 @@
 /**
  * Selects waiting handlers for suspension when the server runs short of attempts, or a deployment runs short of sessions.
  *
- * A handler is first asked to suspend only if it is blocked (see `EarlySuspension` in the protocol). A handler that stays may
+ * A handler is first asked to suspend only if it is blocked (see `SuspendMode` in the protocol). A handler that stays may
  * be waiting for the rest of a `Promise.all`, or may have left a `Promise.race` and be awaiting a non-`ctx` promise. The
  * oldest of these handlers keep their attempts until the inactivity timeout, so that both kinds make progress. The others are
  * suspended provisionally once the capacity is nearly exhausted. After either request, a timer resumes the handler.
  */
-import type { EarlySuspension } from "@holdfast/protocol";
+import type { SuspendMode } from "@holdfast/protocol";
 
 /** The share of a limit above which blocked handlers are suspended. */
 const SHORT_SHARE = 3 / 4;
@@ -18,7 +18,7 @@ const EXEMPT_SHARE = 1 / 2;
 const UNLIMITED_TARGET = 7_500;
 
 /** The idle time before each kind of request, in ms. */
-export const SUSPEND_IDLE_MS: Readonly<Record<EarlySuspension, number>> = {
+export const SUSPEND_IDLE_MS: Readonly<Record<SuspendMode, number>> = {
   "if-blocked": 100,
   provisional: 500,
 };
@@ -29,7 +29,7 @@ export const SUSPEND_IDLE_MS: Readonly<Record<EarlySuspension, number>> = {
 const IDLE_MS_PER_ENTRY = 0.5;
 
 /** Returns how long an attempt must be idle before it receives the request, in ms. */
-export function requiredIdleMs(request: EarlySuspension, journalLength: number): number {
+export function idleMsBeforeSuspension(request: SuspendMode, journalLength: number): number {
   return SUSPEND_IDLE_MS[request] + journalLength * IDLE_MS_PER_ENTRY;
 }
 
@@ -59,23 +59,18 @@ export type IdleAttempt = {
   readonly idleMs: number;
   readonly journalLength: number;
   /** The latest request since the attempt became idle. */
-  readonly requested: EarlySuspension | undefined;
+  readonly requested: SuspendMode | undefined;
 };
 
 /** The number of requests and exemptions that remain for one capacity. */
 type Quota = { requests: number; exemptions: number; readonly isExhausted: boolean };
 
 /** One pass over the idle attempts, which must be visited oldest first. */
-export class SuspensionPass {
+export class IdleSuspensionSelector {
   readonly #quotas = new Map<AttemptCapacity, Quota>();
 
   /** Returns the request to send, "later" if the attempt has not been idle for long enough, or undefined. */
-  select({
-    capacities,
-    idleMs,
-    journalLength,
-    requested,
-  }: IdleAttempt): EarlySuspension | "later" | undefined {
+  select({ capacities, idleMs, journalLength, requested }: IdleAttempt): SuspendMode | "later" | undefined {
     if (requested === "provisional") return undefined;
     const quotas = capacities.map((capacity) => this.#quotaOf(capacity));
     const isFirst = requested === undefined;
@@ -84,7 +79,7 @@ export class SuspensionPass {
       requests > 0 && (isFirst || (isExhausted && exemptions < 0));
     if (!quotas.some(isNeeded)) return undefined;
     const request = isFirst ? "if-blocked" : "provisional";
-    if (idleMs < requiredIdleMs(request, journalLength)) return "later";
+    if (idleMs < idleMsBeforeSuspension(request, journalLength)) return "later";
     for (const quota of quotas) quota.requests -= 1;
     return request;
   }

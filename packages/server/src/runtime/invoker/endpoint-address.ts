@@ -8,7 +8,7 @@ import { isIP, type LookupFunction } from "node:net";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { NetworkRules } from "./network-rules.ts";
+import type { EgressRules } from "./network-rules.ts";
 
 export type ResolveHost = (
   name: string,
@@ -26,12 +26,12 @@ const METADATA_NAMES = new Set([
   "instance-data.ec2.internal",
 ]);
 
-export class EndpointAddresses {
-  readonly #rules: NetworkRules;
+export class EndpointResolver {
+  readonly #rules: EgressRules;
   readonly #resolve: ResolveHost;
 
   /** `resolve` defaults to the system resolver. */
-  constructor(rules: NetworkRules, resolve: ResolveHost = resolveBySystem) {
+  constructor(rules: EgressRules, resolve: ResolveHost = resolveBySystem) {
     this.#rules = rules;
     this.#resolve = resolve;
   }

@@ -6,7 +6,7 @@ import { handler, service, type Context } from "@holdfast/sdk";
 
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
-import { toEngineTime } from "./engine-time.ts";
+import { messageToEngineTime } from "./engine-time.ts";
 import { fakeConnection } from "./testing/fake-connection.ts";
 
 const HOUR = 3_600_000;
@@ -164,7 +164,7 @@ const send = {
 } as const;
 
 function recorded(message: SdkMessage, clock: { readonly now: () => number; readonly aheadOfWall: number }) {
-  const sent = toEngineTime({ message, body: encodeMessage(message) }, clock);
+  const sent = messageToEngineTime({ message, body: encodeMessage(message) }, clock);
   assert.deepEqual(decodeMessage(sent.message.type, sent.body), sent.message);
   return sent.message;
 }

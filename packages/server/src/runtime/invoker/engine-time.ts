@@ -1,7 +1,7 @@
 import { encodeMessage, MessageType, type SdkMessage } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
-import type { EncodedMessage } from "./truncate-failure.ts";
+import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 /** Differences between engine time and the wall clock up to this value are ignored. */
 const ROUNDING_MS = 2;
@@ -16,10 +16,10 @@ const NEVER = Number.MAX_SAFE_INTEGER;
  * adds the duration to its own time. Otherwise the engine assumes that both wall clocks agree, and adds its own offset from
  * the wall clock.
  */
-export function toEngineTime(
-  sent: EncodedMessage,
+export function messageToEngineTime(
+  sent: EncodedSdkMessage,
   clock: Pick<EngineClock, "now" | "aheadOfWall">,
-): EncodedMessage {
+): EncodedSdkMessage {
   const { message } = sent;
   if (!hasTimestamp(message)) return sent;
   const { afterMs, ...recorded } = message;
@@ -55,6 +55,6 @@ function withTime(message: Timed, time: number): Timed {
   return message.type === MessageType.Sleep ? { ...message, wakeUpAt: at } : { ...message, invokeAt: at };
 }
 
-function encoded(message: Timed): EncodedMessage {
+function encoded(message: Timed): EncodedSdkMessage {
   return { message, body: encodeMessage(message) };
 }

@@ -4,9 +4,9 @@ import { type Invocation, nextRetryTime, type Tables } from "@holdfast/engine";
 import { type LogEntry, type LogSink, MessageType } from "@holdfast/protocol";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
-import type { AttemptSession, FailureMessage } from "./attempt-session.ts";
+import type { AttemptSession, RetryableFailure } from "./attempt-session.ts";
 
-export type AttemptFailure = {
+export type FailureLogEntry = {
   readonly invocation: Readonly<Invocation>;
   readonly attempt: number;
   /**
@@ -25,8 +25,8 @@ export type AttemptFailure = {
   readonly nextTryMs: number | undefined;
 };
 
-export interface FailureListener {
-  write(failure: AttemptFailure): void;
+export interface AttemptFailureSink {
+  write(failure: FailureLogEntry): void;
 }
 
 const PERIOD_MS = 60_000;
@@ -36,7 +36,7 @@ const PERIOD_MS = 60_000;
  */
 const LINES_MAX = 100;
 
-export type FailureLogOptions = {
+export type AttemptFailureLogOptions = {
   readonly log: LogSink;
   readonly howToServe: string;
 };
@@ -45,32 +45,32 @@ export type FailureLogOptions = {
  * Logs attempt failures that the engine detects, such as a call to an unregistered service. The handler process does not log
  * these failures, because its own code did not fail.
  */
-export class FailureLog implements FailureListener {
-  readonly #options: FailureLogOptions;
+export class AttemptFailureLog implements AttemptFailureSink {
+  readonly #options: AttemptFailureLogOptions;
   /** A monotonic clock, in milliseconds. */
   readonly #elapsed: () => number;
   readonly #logged = new Set<string>();
   #periodStart = Number.NEGATIVE_INFINITY;
 
-  constructor(options: FailureLogOptions, elapsed: () => number) {
+  constructor(options: AttemptFailureLogOptions, elapsed: () => number) {
     this.#options = options;
     this.#elapsed = elapsed;
   }
 
-  write(failure: AttemptFailure): void {
+  write(failure: FailureLogEntry): void {
     const { invocation: row, by, attempt } = failure;
     // Lost connections are not logged, because every restart of a handler process breaks many of them.
     if (by === "engine") this.#writeReason(failure);
     if (row.status !== "paused") return;
     const text = `paused; to resume, call \`await engine.handle("${row.id}").resume()\``;
-    logForInvocation(this.#options.log, row, { level: "error", attempt, message: text });
+    logInvocationEntry(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
-  #writeReason({ invocation: row, attempt, code, message }: AttemptFailure): void {
+  #writeReason({ invocation: row, attempt, code, message }: FailureLogEntry): void {
     if (!this.#isNew(`${row.target.service}/${row.target.handler} ${message}`)) return;
     const hint = code === "service-not-found" ? `. ${this.#options.howToServe}` : "";
     const text = `attempt ${attempt} failed: ${message}${hint}`;
-    logForInvocation(this.#options.log, row, { level: "error", attempt, message: text });
+    logInvocationEntry(this.#options.log, row, { level: "error", attempt, message: text });
   }
 
   #isNew(reason: string): boolean {
@@ -85,7 +85,7 @@ export class FailureLog implements FailureListener {
   }
 }
 
-export function logForInvocation(
+export function logInvocationEntry(
   log: LogSink,
   { id, target }: Readonly<Invocation>,
   entry: Pick<LogEntry, "level" | "attempt" | "message">,
@@ -101,14 +101,14 @@ export function logForInvocation(
 type Options = {
   readonly clock: EngineClock;
   readonly tables: Tables;
-  readonly failureLog: FailureListener | undefined;
+  readonly failureLog: AttemptFailureSink | undefined;
 };
 
 /** Call this after the failure has been applied, because the invocation's status then determines what happens next. */
-export function logFailure(
+export function logAttemptFailure(
   options: Options,
   id: string,
-  failure: Omit<AttemptFailure, "invocation" | "nextTryMs">,
+  failure: Omit<FailureLogEntry, "invocation" | "nextTryMs">,
 ): void {
   const { failureLog, tables, clock } = options;
   const invocation = failureLog === undefined ? undefined : tables.invocations.get(id);
@@ -126,7 +126,7 @@ export function logFailure(
 export function logHandlerFailure(
   options: Options,
   { id, attempt }: AttemptSession,
-  message: FailureMessage,
+  message: RetryableFailure,
 ): void {
   const invocation = options.tables.invocations.get(id);
   const by = "handler";
@@ -134,7 +134,7 @@ export function logHandlerFailure(
     const code =
       invocation?.events.findLast(({ kind }) => kind === "attempt-failed")?.code ?? "handler-error";
     const { message: reason, relatedCommandName: step = "" } = message;
-    logFailure(options, id, { attempt, by, code, message: reason, step });
+    logAttemptFailure(options, id, { attempt, by, code, message: reason, step });
     return;
   }
   const { completionId, failure, failures: executions, nextDelayMs: nextTryMs } = message;

@@ -3,7 +3,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   decodeMessage,
   encodeMessage,
   errorMessage,
@@ -11,22 +11,22 @@ import {
   FRAMES_MEDIA_TYPE,
   isUndoStep,
   MessageType,
-  type Frame,
+  type TransportFrame,
   type SdkMessage,
-  endsAttempt,
+  isFinalAttemptMessage,
 } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import {
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
   type HttpTransport,
-  MESSAGE_OVERHEAD,
-  UNCONSUMED_BYTES_MAX,
+  MESSAGE_OVERHEAD_BYTES,
+  RESPONSE_BACKPRESSURE_BYTES,
 } from "./restate/http-exchange.ts";
-import { attemptRejection } from "./restate/rejected-attempt.ts";
-import type { LossCode, RetryOverride, Session, SessionListener } from "./transport.ts";
+import { endpointRejectionOf } from "./restate/rejected-attempt.ts";
+import type { SessionLoss, LostAttemptRetry, SdkSession, SessionListener } from "./transport.ts";
 
 /** How long to wait for a response to end after its last message. */
 const END_TIMEOUT_MS = 5_000;
@@ -44,16 +44,16 @@ const WITHHELD_MS_MAX = 11 * 60_000;
 export type FetchSessionOptions = {
   readonly clock: Clock;
   readonly transport: HttpTransport;
-  readonly request: ExchangeRequest;
+  readonly request: HttpExchangeHead;
   readonly body: Uint8Array;
   readonly messageBytesMax: number;
 };
 
-export class FetchSession implements Session, ExchangeListener {
+export class FetchSession implements SdkSession, HttpExchangeEvents {
   readonly #options: FetchSessionOptions;
   readonly #listener: SessionListener;
   readonly #decoder: FrameDecoder;
-  readonly #exchange: HttpExchange;
+  readonly #exchange: EndpointStream;
   readonly #startedAt: number;
   #body: Uint8Array | undefined;
   #hasHead = false;
@@ -108,7 +108,7 @@ export class FetchSession implements Session, ExchangeListener {
     const suspension = {
       type: MessageType.Suspension,
       completions: [],
-      signals: [CANCEL_SIGNAL],
+      signals: [CANCEL_SIGNAL_INDEX],
       namedSignals: [],
     } as const;
     queueMicrotask(() => {
@@ -134,7 +134,7 @@ export class FetchSession implements Session, ExchangeListener {
 
   consumed(bytes: number): void {
     this.#unconsumed -= bytes;
-    if (!this.#isPaused || this.#unconsumed > UNCONSUMED_BYTES_MAX / 2) return;
+    if (!this.#isPaused || this.#unconsumed > RESPONSE_BACKPRESSURE_BYTES / 2) return;
     this.#isPaused = false;
     this.#lastReceivedAt = this.#options.clock.elapsed();
     this.#exchange.resume();
@@ -152,7 +152,7 @@ export class FetchSession implements Session, ExchangeListener {
 
   onHead(status: number, headers: IncomingHttpHeaders): void {
     this.#hasHead = true;
-    const rejection = attemptRejection(status, headers, FRAMES_MEDIA_TYPE, this.#options.clock.now());
+    const rejection = endpointRejectionOf(status, headers, FRAMES_MEDIA_TYPE, this.#options.clock.now());
     if (rejection === undefined) return;
     const { code, reason, next } = rejection;
     if (status === 413) {
@@ -181,12 +181,12 @@ export class FetchSession implements Session, ExchangeListener {
     } catch (error) {
       this.#lose("protocol-violation", errorMessage(error));
     }
-    if (this.#isOver || this.#isPaused || this.#unconsumed <= UNCONSUMED_BYTES_MAX) return;
+    if (this.#isOver || this.#isPaused || this.#unconsumed <= RESPONSE_BACKPRESSURE_BYTES) return;
     this.#isPaused = true;
     this.#exchange.pause();
   }
 
-  #take({ session, type, body: view, skippedBytes }: Frame): void {
+  #take({ session, type, body: view, skippedBytes }: TransportFrame): void {
     if (this.#isOver) return;
     if (session === 0) {
       this.#hasPings = true;
@@ -200,11 +200,11 @@ export class FetchSession implements Session, ExchangeListener {
     // Copy the body. Otherwise the journal entry would keep the whole chunk in memory.
     const body = view.slice();
     const message = decodeMessage(type, body) as SdkMessage;
-    const bytes = MESSAGE_OVERHEAD + body.length;
+    const bytes = MESSAGE_OVERHEAD_BYTES + body.length;
     this.#unconsumed += bytes;
     if (message.type === MessageType.StepOutput) this.#writingSteps.add(message.completionId);
     if (message.type === MessageType.Run) this.#hasStartedUndo ||= isUndoStep(message);
-    if (endsAttempt(message)) {
+    if (isFinalAttemptMessage(message)) {
       this.#isOver = true;
       if (this.#isPaused) this.#exchange.resume();
       this.#stopWaiting();
@@ -213,7 +213,7 @@ export class FetchSession implements Session, ExchangeListener {
     this.#listener.onMessage(message, body, bytes);
   }
 
-  #lose(code: LossCode, reason: string, next?: RetryOverride): void {
+  #lose(code: SessionLoss, reason: string, next?: LostAttemptRetry): void {
     if (this.#isOver) return;
     this.abort(reason);
     this.#listener.onLost(code, reason, true, next);

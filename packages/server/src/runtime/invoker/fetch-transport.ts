@@ -13,34 +13,34 @@ import {
 } from "@holdfast/protocol";
 
 import { normalizeHeaders } from "../../base/index.ts";
-import type { EndpointAddresses } from "./endpoint-address.ts";
+import type { EndpointResolver } from "./endpoint-address.ts";
 import { FetchSession } from "./fetch-session.ts";
-import type { DialIdentity } from "./native-dial.ts";
-import { authorityOf } from "./request-signer.ts";
+import type { DeploymentSigner } from "./native-dial.ts";
+import { hostHeaderFor } from "./request-signer.ts";
 import { createHttpTransport } from "./restate/fenced-transport.ts";
-import type { ExchangeRequest, HttpTransport } from "./restate/http-exchange.ts";
+import type { HttpExchangeHead, HttpTransport } from "./restate/http-exchange.ts";
 import {
   boundedStartMessage,
-  lossCodeOf,
+  toSessionLoss,
   type RemoteTransportOptions,
-  type RestateAttempt,
-  type Session,
+  type RestateAttemptInfo,
+  type SdkSession,
   type SessionListener,
-  type Transport,
-  unsendableSession,
+  type DeploymentLink,
+  failedSession,
 } from "./transport.ts";
 
 export type FetchTransportOptions = RemoteTransportOptions & {
   readonly http: "1.1" | "2";
-  readonly addresses: EndpointAddresses;
+  readonly addresses: EndpointResolver;
   /** If omitted, requests are not signed. */
-  readonly identity?: DialIdentity | undefined;
+  readonly identity?: DeploymentSigner | undefined;
 };
 
 /** Each request carries a single session. */
 const SESSION = 1;
 
-export class FetchTransport implements Transport {
+export class FetchTransport implements DeploymentLink {
   readonly #options: FetchTransportOptions;
   readonly #base: URL;
   readonly #transport: HttpTransport;
@@ -63,15 +63,15 @@ export class FetchTransport implements Transport {
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
-    { trace }: Pick<RestateAttempt, "trace">,
-  ): Session {
+    { trace }: Pick<RestateAttemptInfo, "trace">,
+  ): SdkSession {
     const { clock, messageBytesMax } = this.#options;
     let body: Uint8Array;
     try {
       body = this.#bodyOf(start, journal);
     } catch (error) {
       // A journal entry exceeds the current size limits.
-      return unsendableSession(listener, lossCodeOf(error), errorMessage(error));
+      return failedSession(listener, toSessionLoss(error), errorMessage(error));
     }
     const request = this.#request(start, body, trace());
     return new FetchSession({ clock, transport: this.#transport, request, body, messageBytesMax }, listener);
@@ -89,11 +89,11 @@ export class FetchTransport implements Transport {
     { service, handler }: StartMessage,
     body: Uint8Array,
     trace: Readonly<Record<string, string>>,
-  ): ExchangeRequest {
+  ): HttpExchangeHead {
     const { headers, identity } = this.#options;
     const method = "POST";
     const path = `${this.#base.pathname.replace(/\/$/, "")}/invoke/${service}/${handler}${this.#base.search}`;
-    const authority = authorityOf(this.#base, headers);
+    const authority = hostHeaderFor(this.#base, headers);
     return {
       method,
       path,

@@ -4,15 +4,15 @@
  * have not been consumed.
  */
 
-import { cacheDigest, type Tables } from "@holdfast/engine";
+import { setInputDigest, type Tables } from "@holdfast/engine";
 import { MessageType, type CallCommand, type OneWayCallCommand, type SdkMessage } from "@holdfast/protocol";
 
-import { type BodyProcessor, inputDigestOptions } from "../../base/index.ts";
-import type { LossCode, RetryOverride, SessionListener } from "./transport.ts";
+import { type BodyTaskDispatcher, inputDigestOptions } from "../../base/index.ts";
+import type { SessionLoss, LostAttemptRetry, SessionListener } from "./transport.ts";
 
-type Deps = { readonly bodies: BodyProcessor; readonly tables: Tables };
+type Deps = { readonly bodies: BodyTaskDispatcher; readonly tables: Tables };
 
-export class HashingListener implements SessionListener {
+export class InputHashingListener implements SessionListener {
   readonly #deps: Deps;
   readonly #next: SessionListener;
   /** Resolves when all delayed events have been delivered. Undefined if there are none. */
@@ -33,7 +33,7 @@ export class HashingListener implements SessionListener {
     else this.#delay(() => this.#next.onMessage(message, body, bytes));
   }
 
-  onLost(code: LossCode, reason: string, reached: boolean, next?: RetryOverride): void {
+  onLost(code: SessionLoss, reason: string, reached: boolean, next?: LostAttemptRetry): void {
     if (this.#delayed === undefined) this.#next.onLost(code, reason, reached, next);
     else this.#delay(() => this.#next.onLost(code, reason, reached, next));
   }
@@ -63,7 +63,7 @@ export class HashingListener implements SessionListener {
     const { bodies, tables } = this.#deps;
     try {
       const request = inputDigestOptions(tables, call, call.idempotencyKey);
-      cacheDigest(call.parameter, await bodies.run("digestInput", call.parameter, request));
+      setInputDigest(call.parameter, await bodies.run("digestInput", call.parameter, request));
     } catch {
       // The thread has failed. Without a digest, the state machine computes the same values itself.
     }

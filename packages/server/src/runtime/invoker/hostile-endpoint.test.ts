@@ -6,9 +6,9 @@
 import assert from "node:assert/strict";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { encodeMessage, ErrorBehavior, FrameWriter, MessageType } from "@holdfast/protocol";
-import type { Message } from "@holdfast/protocol";
+import type { ProtocolMessage } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import {
@@ -58,17 +58,17 @@ async function besideAnother(misbehave: (session: ScriptedSession) => void): Pro
   assert.equal(world.row(other.invocationId).attempt, 1, "the session beside was not lost");
   assert.equal(endpoint.connections.length, 1, "the connection was kept");
   assert.deepEqual(world.failures, []);
-  assert.deepEqual(checkTables(world.engine.tables).problems, []);
+  assert.deepEqual(verifyTables(world.engine.tables).problems, []);
   return invocationId;
 }
 
-const sleep = (completionId: number): Message => ({
+const sleep = (completionId: number): ProtocolMessage => ({
   type: MessageType.Sleep,
   completionId,
   wakeUpAt: Date.now() + 3_600_000,
 });
 
-const output: Message = { type: MessageType.Output, result: { kind: "void" } };
+const output: ProtocolMessage = { type: MessageType.Output, result: { kind: "void" } };
 const NOTHING = new Uint8Array(0);
 
 describe("an invalid message pauses the session's invocation with a reason", () => {
@@ -268,7 +268,7 @@ describe("backpressure", () => {
 
   it("an endpoint that reads without granting credit receives at most the credit plus one message", async () => {
     const chunk = "x".repeat(50_000);
-    const commands: Message[] = [];
+    const commands: ProtocolMessage[] = [];
     for (let id = 1; id <= 15; id++) commands.push(run(id), proposal(id, chunk));
     endpoint.onJournal = (session) => session.send(...commands);
     const { invocationId } = await world.client.send(script.go);

@@ -1,14 +1,14 @@
 import {
-  ENDPOINT_FACTORY,
+  ENDPOINT_FACTORY_KEY,
   formatLogLine,
   escapeLine,
-  type EndpointHost,
+  type EmbeddedHostDeps,
   type HandlerEndpoint,
   type LogSink,
   type Servable,
 } from "@holdfast/protocol";
 
-import type { FailureLogOptions } from "./failure-log.ts";
+import type { AttemptFailureLogOptions } from "./failure-log.ts";
 
 /**
  * The name of the single endpoint that holds all definitions. It must not change, or invocations would not find their
@@ -16,27 +16,27 @@ import type { FailureLogOptions } from "./failure-log.ts";
  */
 const EMBEDDED = "embedded";
 
-export function createEndpoints(
+export function createInProcessEndpoints(
   services: readonly Servable[],
-  host?: EndpointHost,
+  host?: EmbeddedHostDeps,
 ): ReadonlyMap<string, HandlerEndpoint> {
   if (!Array.isArray(services))
     throw new TypeError("services must be an array of definitions, such as [mail].");
   if (services.length === 0) return new Map();
   const [first] = services as ReadonlyArray<Partial<Servable> | undefined>;
-  if (first?.[ENDPOINT_FACTORY] === undefined) {
+  if (first?.[ENDPOINT_FACTORY_KEY] === undefined) {
     throw new TypeError(
       "services[0] is not a definition: pass the return value of service(), object() or workflow().",
     );
   }
-  return new Map([[EMBEDDED, first[ENDPOINT_FACTORY](services, host)]]);
+  return new Map([[EMBEDDED, first[ENDPOINT_FACTORY_KEY](services, host)]]);
 }
 
 /**
  * Returns options that log engine-caused failures to the same place where the SDK logs handler failures. `log` is the user's
  * sink and defaults to the console.
  */
-export function embeddedLogOptions(log: LogSink | undefined): FailureLogOptions {
+export function embeddedLogOptions(log: LogSink | undefined): AttemptFailureLogOptions {
   return {
     log: log ?? ((entry) => console[entry.level](escapeLine(formatLogLine(entry)))),
     howToServe: "Add it to the engine's `services`, which must include every service that your handlers call",

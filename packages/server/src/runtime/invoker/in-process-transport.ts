@@ -5,16 +5,16 @@ import {
   decodeMessage,
   encodeMessage,
   MessageType,
-  STRICT_CANCEL_UNSUPPORTED,
+  NO_STRICT_CANCEL_ERROR,
   type EngineMessage,
   type HandlerEndpoint,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { unsendableSession, type Session, type SessionListener, type Transport } from "./transport.ts";
+import { failedSession, type SdkSession, type SessionListener, type DeploymentLink } from "./transport.ts";
 
-export class InProcessTransport implements Transport {
+export class InProcessTransport implements DeploymentLink {
   readonly #endpoint: HandlerEndpoint;
   readonly #messageBytesMax: number;
   readonly isReachable = true;
@@ -28,10 +28,10 @@ export class InProcessTransport implements Transport {
   /** Does nothing, because messages are delivered immediately. */
   send(): void {}
 
-  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
+  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): SdkSession {
     // The services may come from an older copy of the package.
     if (start.isStrict === true && this.#endpoint.manifest.takesFailures !== true)
-      return unsendableSession(listener, "protocol-violation", STRICT_CANCEL_UNSUPPORTED.message);
+      return failedSession(listener, "protocol-violation", NO_STRICT_CANCEL_ERROR.message);
     let isOver = false;
     const sdk = this.#endpoint.open(start, {
       receive: (message) => {

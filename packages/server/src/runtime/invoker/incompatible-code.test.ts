@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ErrorBehavior, INCOMPATIBLE_CODE, MessageType } from "@holdfast/protocol";
+import { ErrorBehavior, INCOMPATIBLE_ERROR_CODE, MessageType } from "@holdfast/protocol";
 import { handler, service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { isBlockedByCode } from "../../admin/operations/versions/unserved-invocations.ts";
+import { lacksCompatibleCode } from "../../admin/operations/versions/unserved-invocations.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { LEGACY_INCOMPATIBLE_MESSAGE, waitIfIncompatible } from "./incompatible-code.ts";
+import { LEGACY_INCOMPATIBLE_MESSAGE, delayRetryIfIncompatible } from "./incompatible-code.ts";
 
 const tables = {
   invocations: new Map([["inv", { deployment: "dp", createdAt: 0 }]]),
@@ -18,19 +18,20 @@ const tables = {
 function isDelayed(code, message) {
   const error = { type: MessageType.Error, code, message, stacktrace: "", behavior: ErrorBehavior.Pause };
   return (
-    waitIfIncompatible(tables, () => true, "inv", { message: error }).message.nextRetryDelayMs !== undefined
+    delayRetryIfIncompatible(tables, () => true, "inv", { message: error }).message.nextRetryDelayMs !==
+    undefined
   );
 }
 
 test("an attempt waits for compatible code because of its error code, or the message of a released SDK", () => {
-  assert.equal(isDelayed(INCOMPATIBLE_CODE, "any"), true);
+  assert.equal(isDelayed(INCOMPATIBLE_ERROR_CODE, "any"), true);
   assert.equal(isDelayed(500, 'Error: this endpoint serves no handler "a/b" any more.'), true);
   assert.equal(isDelayed(500, "any"), false);
 });
 
 test("a stored failure counts as incompatible code because of its error code", () => {
   const failedWith = (code) =>
-    isBlockedByCode({ status: "backing-off", events: [], lastFailure: { code, message: "any" } });
+    lacksCompatibleCode({ status: "backing-off", events: [], lastFailure: { code, message: "any" } });
   assert.deepEqual([failedWith("incompatible-code"), failedWith("handler-error")], [true, false]);
 });
 

@@ -5,22 +5,22 @@
 
 import type { Tables } from "@holdfast/engine";
 import {
-  INCOMPATIBLE_CODE,
-  JOURNAL_MISMATCH,
+  INCOMPATIBLE_ERROR_CODE,
+  JOURNAL_MISMATCH_CODE,
   encodeMessage,
   ErrorBehavior,
   MessageType,
-  STRICT_CANCEL_UNSUPPORTED,
+  NO_STRICT_CANCEL_ERROR,
   REPLAY_VERDICT_CODE,
 } from "@holdfast/protocol";
 
-import type { EncodedMessage } from "./truncate-failure.ts";
+import type { EncodedSdkMessage } from "./truncate-failure.ts";
 
 /** Returns true if `url` served different code when the invocation was created than it does now. */
 export type WasCodeReplaced = (url: string, createdAt: number) => boolean;
 
 /**
- * Matches the error messages of older SDKs, which did not send `INCOMPATIBLE_CODE`. Stored failures also have these
+ * Matches the error messages of older SDKs, which did not send `INCOMPATIBLE_ERROR_CODE`. Stored failures also have these
  * messages.
  */
 export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
@@ -32,24 +32,24 @@ export const LEGACY_INCOMPATIBLE_MESSAGE: RegExp =
 const WAIT_MS = 3_600_000;
 
 /** Only an SDK without strict cancellation responds to an attempt with a verdict. */
-export function replaceVerdict(sent: EncodedMessage): EncodedMessage {
+export function verdictToError(sent: EncodedSdkMessage): EncodedSdkMessage {
   if (sent.message.type !== MessageType.Error || sent.message.code !== REPLAY_VERDICT_CODE) return sent;
-  return { message: STRICT_CANCEL_UNSUPPORTED, body: encodeMessage(STRICT_CANCEL_UNSUPPORTED) };
+  return { message: NO_STRICT_CANCEL_ERROR, body: encodeMessage(NO_STRICT_CANCEL_ERROR) };
 }
 
 /**
  * Returns the message to record. An incompatibility error gets an explicit retry delay, so that it does not count against
  * the retry policy. Other messages are unchanged.
  */
-export function waitIfIncompatible(
+export function delayRetryIfIncompatible(
   tables: Tables,
   hadOtherCode: WasCodeReplaced | undefined,
   id: string,
-  sent: EncodedMessage,
-): EncodedMessage {
+  sent: EncodedSdkMessage,
+): EncodedSdkMessage {
   const { message: error } = sent;
   if (error.type !== MessageType.Error || hadOtherCode === undefined) return sent;
-  const hasCode = error.code === JOURNAL_MISMATCH || error.code === INCOMPATIBLE_CODE;
+  const hasCode = error.code === JOURNAL_MISMATCH_CODE || error.code === INCOMPATIBLE_ERROR_CODE;
   if (!hasCode && !LEGACY_INCOMPATIBLE_MESSAGE.test(error.message)) return sent;
   const row = tables.invocations.get(id);
   const url = tables.deployments.get(row?.deployment ?? "")?.url;

@@ -21,7 +21,7 @@ import { until } from "@holdfast/testkit";
 
 import { listen } from "../../base/http/testing/loopback.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
-import { createEndpoints } from "./in-process-endpoints.ts";
+import { createInProcessEndpoints } from "./in-process-endpoints.ts";
 import { quickRetries, SessionWorld, settle, type HandlerConnection } from "./testing/session-harness.ts";
 
 const TRANSPORTS = ["in process", "serve", "fetchHandler"] as const;
@@ -49,7 +49,7 @@ async function start(
     log: ({ message }: LogEntry) => void logged.push(message),
   };
   const reach = async (): Promise<HandlerConnection> => {
-    if (transport === "in process") return { endpoints: createEndpoints([app], options) };
+    if (transport === "in process") return { endpoints: createInProcessEndpoints([app], options) };
     if (transport === "serve")
       return await serve({ services: [app], port: 0, drainTimeout: "1ms", ...options });
     const handle = toNodeHandler(fetchHandler([app], options));

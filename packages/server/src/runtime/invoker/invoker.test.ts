@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
-import { FIRST_AWAKEABLE_SIGNAL } from "@holdfast/protocol";
+import { verifyTables } from "@holdfast/engine";
+import { FIRST_AWAKEABLE_INDEX } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -52,7 +52,7 @@ describe("attempts in excess of attemptsMax", () => {
     await request(engine, { ...signal, index: undefined, name: "s", result: value("first") });
     await request(engine, {
       ...signal,
-      index: FIRST_AWAKEABLE_SIGNAL,
+      index: FIRST_AWAKEABLE_INDEX,
       name: undefined,
       result: value("awake"),
     });
@@ -89,7 +89,7 @@ describe("attempts in excess of attemptsMax", () => {
     await assert.rejects(cancelled.attach(), { code: 409 });
     assert.equal(await last.attach(), "done");
     assert.deepEqual(new Set(begun), new Set([cancelled.invocationId, last.invocationId]));
-    assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+    assert.deepEqual(verifyTables(engine.engine.tables).problems, []);
   });
 
   it("all run eventually, whether other attempts fail, suspend or complete", async () => {

@@ -7,7 +7,7 @@
 
 import {
   countCapacityWaiters,
-  type DeliverEffect,
+  type DeliverNotificationEffect,
   DEPLOYMENT_UNAVAILABLE,
   type Effect,
   findPauseRules,
@@ -21,13 +21,13 @@ import {
   type StartAttemptEffect,
   type Tables,
   usesRestateSdk,
-  withListItems,
+  withListReadItems,
 } from "@holdfast/engine";
 import {
   ABORT_REASON_SHUTDOWN,
   ABORT_REASON_KILLED,
   ABORT_REASON_TIMEOUT,
-  type AwaitingSet,
+  type AwaitedIds,
   errorMessage,
   HighChurnMap,
   MessageType,
@@ -35,37 +35,37 @@ import {
   type SdkMessage,
 } from "@holdfast/protocol";
 
-import type { AttemptOutcome, BodyProcessor, Clock, HandlerMeters } from "../../base/index.ts";
+import type { AttemptOutcomeLabel, BodyTaskDispatcher, Clock, HandlerMeters } from "../../base/index.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
-import { type EventBarrier, isEmit } from "../processor/event-barrier.ts";
+import { type EventBarrier, isEmitEventMessage } from "../processor/event-barrier.ts";
 import { eventRecipients } from "../processor/event-recipients.ts";
-import type { InvocationIds } from "../processor/invocation-ids.ts";
-import type { AttemptEffects } from "../processor/processor.ts";
+import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
+import type { EffectRunner } from "../processor/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
 import {
   isOnlyWaiting,
-  LOSSES_PAUSE_MS,
-  LOSSES_PER_TICK,
-  publicLossCode,
-  sessionLoss,
-  timeoutLoss,
+  LOST_SESSION_DELAY_MS,
+  LOST_SESSIONS_PER_TICK,
+  lostAttemptErrorCode,
+  attemptLossFromSession,
+  attemptLossFromTimeout,
   type AttemptLoss,
 } from "./attempt-loss.ts";
-import { attemptOutcome, AttemptSession, type FailureMessage } from "./attempt-session.ts";
-import { AttemptWatchdog, AWAITED_SLOT_IDLE_MS } from "./attempt-watchdog.ts";
+import { attemptOutcome, AttemptSession, type RetryableFailure } from "./attempt-session.ts";
+import { AttemptWatchdog, CONTENDED_SLOT_SUSPEND_MS } from "./attempt-watchdog.ts";
 import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
 import { AttemptCapacity } from "./early-suspension.ts";
-import { toEngineTime } from "./engine-time.ts";
-import { type FailureListener, logFailure, logHandlerFailure } from "./failure-log.ts";
-import { HashingListener } from "./hashing-listener.ts";
-import { replaceVerdict, waitIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
-import { JournalBudget } from "./journal-budget.ts";
-import { KeyCooldowns } from "./key-cooldowns.ts";
+import { messageToEngineTime } from "./engine-time.ts";
+import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
+import { InputHashingListener } from "./hashing-listener.ts";
+import { verdictToError, delayRetryIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
+import { JournalMemoryBudget } from "./journal-budget.ts";
+import { ObjectKeyCooldowns } from "./key-cooldowns.ts";
 import { SessionOpener } from "./session-opener.ts";
-import { TickQueue } from "./tick-queue.ts";
-import type { NoTransport, Session, SessionListener, Transport } from "./transport.ts";
-import { truncateFailure, type EncodedMessage } from "./truncate-failure.ts";
-import { idleAttemptIds, WaitQueries } from "./wait-queries.ts";
+import { FairTickQueue } from "./tick-queue.ts";
+import type { TransportDown, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
+import { boundSdkFailureMessage, type EncodedSdkMessage } from "./truncate-failure.ts";
+import { idleAttemptIds, HandlerWaitQueries } from "./wait-queries.ts";
 
 // Waits for a moment at which a leader can hand over without interrupting a step.
 
@@ -103,12 +103,12 @@ async function waitForSteps(
 type InvokerOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
-  readonly bodies: BodyProcessor;
-  readonly ids: InvocationIds;
+  readonly bodies: BodyTaskDispatcher;
+  readonly ids: InvocationIdGenerator;
   readonly meters: HandlerMeters;
   /** The maximum number of concurrent attempts. Further attempts wait in the order in which they became due. */
   readonly attemptsMax: number;
-  /** See `JournalBudget`. */
+  /** See `JournalMemoryBudget`. */
   readonly journalBudgetBytes: number;
   /** Throws if the record cannot be encoded. */
   readonly submit: (body: RecordBody, done: () => void) => void;
@@ -117,7 +117,7 @@ type InvokerOptions = {
   readonly position: () => number;
   /** Calls `act` once it is certain that no other process has taken over. Waits only if the log is shared. */
   readonly whenLeading: (act: () => void) => void;
-  readonly transportFor: (deployment: string) => Transport | NoTransport;
+  readonly transportFor: (deployment: string) => DeploymentLink | TransportDown;
   /** Returns undefined if there is only one partition. */
   readonly eventBarrier?: () => EventBarrier | undefined;
   readonly onDeploymentsChanged: () => void;
@@ -125,7 +125,7 @@ type InvokerOptions = {
   /** Undefined if tracing is off. */
   readonly tracer: InvocationTracer | undefined;
   /** Undefined if failures are not logged. */
-  readonly failureLog: FailureListener | undefined;
+  readonly failureLog: AttemptFailureSink | undefined;
   readonly hadOtherCode?: WasCodeReplaced | undefined;
 };
 
@@ -141,17 +141,17 @@ const DRAIN_POLL_MS = 10;
 const DRAIN_SILENCE_MS = 500;
 
 /** How long a graceful shutdown waits for running steps, in milliseconds. */
-export type DrainTimes = {
+export type DrainTimeouts = {
   readonly ms: number;
   /** The timeout for steps that can be handed over to the next server. */
   readonly handOverMs: number;
 };
 
-export class Invoker implements AttemptEffects {
+export class Invoker implements EffectRunner {
   readonly #options: InvokerOptions;
   readonly #attempts = new HighChurnMap<string, AttemptSession>();
   /** Attempts with messages or a loss to propose, grouped by the meter of their handler. */
-  readonly #dirty: TickQueue<AttemptSession>;
+  readonly #dirty: FairTickQueue<AttemptSession>;
   /** Attempts whose messages need several records. Each rejoins `#dirty` once its previous record is durable. */
   readonly #continued = new Set<AttemptSession>();
   /** The latest attempt of each invocation that has messages or a loss to propose. The attempt may have ended. */
@@ -160,10 +160,10 @@ export class Invoker implements AttemptEffects {
   readonly #watch: AttemptWatchdog;
   readonly #capacity: AttemptCapacity;
   /** The limits that apply to the attempts on each transport. */
-  readonly #capacities = new WeakMap<Transport, readonly AttemptCapacity[]>();
-  /** Attempts that are waiting because of `attemptsMax` or `KeyCooldowns`. */
+  readonly #capacities = new WeakMap<DeploymentLink, readonly AttemptCapacity[]>();
+  /** Attempts that are waiting because of `attemptsMax` or `ObjectKeyCooldowns`. */
   readonly #waiting = new DelayedAttempts();
-  readonly #budget: JournalBudget;
+  readonly #budget: JournalMemoryBudget;
   /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
   readonly #waitingForBudget = new DelayedAttempts();
   #areLossesPaused = false;
@@ -172,29 +172,29 @@ export class Invoker implements AttemptEffects {
   /** The limit rules as of the last `flush`. Used to detect that the rules have changed. */
   #limits: Tables["limits"] | undefined;
   #closed = false;
-  readonly #awaited: WaitQueries;
-  readonly #cooldowns: KeyCooldowns;
+  readonly #awaited: HandlerWaitQueries;
+  readonly #cooldowns: ObjectKeyCooldowns;
   /** Lost sessions enter `#dirty` gradually, so that they do not delay the messages of other attempts. */
-  readonly #losses: TickQueue<() => void>;
+  readonly #losses: FairTickQueue<() => void>;
 
   constructor(options: InvokerOptions) {
     this.#options = options;
     const { requestTick } = options;
     const submitNext = (attempt: AttemptSession): number =>
       this.#isHeld(attempt) ? 1 : this.#submitNext(attempt);
-    this.#dirty = new TickQueue(MESSAGES_PER_TICK, submitNext, requestTick, (each) => each.fanOutCost);
+    this.#dirty = new FairTickQueue(MESSAGES_PER_TICK, submitNext, requestTick, (each) => each.fanOutCost);
     const handleLoss = (handle: () => void): number => {
       handle();
       return 1;
     };
-    this.#losses = new TickQueue(LOSSES_PER_TICK, handleLoss, requestTick);
+    this.#losses = new FairTickQueue(LOST_SESSIONS_PER_TICK, handleLoss, requestTick);
     this.#opener = new SessionOpener(options);
     this.#watch = new AttemptWatchdog(this.#attempts, {
       ...options,
       onTimeout: (attempt) => this.#abortOverdue(attempt),
     });
     this.#capacity = new AttemptCapacity(() => options.attemptsMax);
-    this.#budget = new JournalBudget({
+    this.#budget = new JournalMemoryBudget({
       clock: options.clock,
       tables: options.tables,
       bytesMax: options.journalBudgetBytes,
@@ -204,8 +204,8 @@ export class Invoker implements AttemptEffects {
         if (this.#waitingForBudget.size > 0) this.#budget.scheduleCheck();
       },
     });
-    this.#awaited = new WaitQueries(options.clock);
-    this.#cooldowns = new KeyCooldowns(options.clock, () => this.#startWaitingAttempts());
+    this.#awaited = new HandlerWaitQueries(options.clock);
+    this.#cooldowns = new ObjectKeyCooldowns(options.clock, () => this.#startWaitingAttempts());
   }
 
   get runningCount(): number {
@@ -225,7 +225,7 @@ export class Invoker implements AttemptEffects {
   /** See `EngineAccess.queryWaits`. */
   awaited(
     ids = idleAttemptIds(this.#attempts.values(), this.#options.clock.elapsed()),
-  ): Promise<ReadonlyMap<string, AwaitingSet>> {
+  ): Promise<ReadonlyMap<string, AwaitedIds>> {
     const { tables } = this.#options;
     const reportsWaits = (id: string): boolean => {
       const row = tables.invocations.get(id);
@@ -270,7 +270,7 @@ export class Invoker implements AttemptEffects {
         this.#abort(effect.id, effect.attempt, effect.reason);
         if (effect.refusal !== undefined) {
           const { attempt, refusal: code, reason: message } = effect;
-          logFailure(this.#options, effect.id, { attempt, by: "engine", code, message, step: "" });
+          logAttemptFailure(this.#options, effect.id, { attempt, by: "engine", code, message, step: "" });
         }
         return;
       case "deployments-changed":
@@ -280,21 +280,21 @@ export class Invoker implements AttemptEffects {
     }
   }
 
-  #deliver(effect: DeliverEffect): void {
+  #deliver(effect: DeliverNotificationEffect): void {
     if (this.#waiting.hold(effect) || this.#waitingForBudget.hold(effect)) return;
     const session = this.#session(effect.id, effect.attempt);
     const { tables } = this.#options;
     // A later record may have removed the journal, and with it the lists that the journal has read.
     if (effect.entry.type !== MessageType.ReadListCompletion) session?.deliver(effect.entry);
     else if (this.#attempts.get(effect.id)?.rowIn(tables) !== undefined)
-      session?.deliver(withListItems(tables, effect.entry, true));
+      session?.deliver(withListReadItems(tables, effect.entry, true));
     // A cancel does not interrupt an undo that is running after a failure.
     if (!isCancelSignal(effect.entry)) return;
     const row = tables.invocations.get(effect.id);
     if (row === undefined || !isUndoing(row)) session?.interrupt?.();
   }
 
-  #session(id: string, attempt: number): Session | undefined {
+  #session(id: string, attempt: number): SdkSession | undefined {
     const running = this.#attempts.get(id);
     if (running === undefined || running.attempt !== attempt) return undefined;
     running.recordActivity(this.#options.clock.elapsed());
@@ -338,7 +338,7 @@ export class Invoker implements AttemptEffects {
     effect.start.fence = this.#options.position();
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
-    attempt.listener = new HashingListener(this.#options, this.#listener(attempt, transport));
+    attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));
     attempt.session = this.#opener.open(attempt, transport, row, effect, attempt.listener);
     // With a timeout of 0, the handler suspends at its first wait.
     if (timeouts.inactivityTimeoutMs === 0) attempt.session.requestSuspend();
@@ -347,7 +347,7 @@ export class Invoker implements AttemptEffects {
     this.#watch.checkIfShort(attempt);
   }
 
-  #capacitiesOf(transport: Transport): readonly AttemptCapacity[] {
+  #capacitiesOf(transport: DeploymentLink): readonly AttemptCapacity[] {
     let capacities = this.#capacities.get(transport);
     if (capacities === undefined) {
       capacities = [this.#capacity, new AttemptCapacity(() => transport.sessionsMax)];
@@ -356,12 +356,15 @@ export class Invoker implements AttemptEffects {
     return capacities;
   }
 
-  #transportTo(deployment: string | undefined, { target }: Readonly<Invocation>): Transport | NoTransport {
+  #transportTo(
+    deployment: string | undefined,
+    { target }: Readonly<Invocation>,
+  ): DeploymentLink | TransportDown {
     if (deployment !== undefined) return this.#options.transportFor(deployment);
     return { isGone: false, reason: `No deployment serves ${target.service}/${target.handler}` };
   }
 
-  #listener(attempt: AttemptSession, transport: Transport): SessionListener {
+  #listener(attempt: AttemptSession, transport: DeploymentLink): SessionListener {
     return {
       onMessage: (message, body, bytes = body.length) => this.#receive(attempt, { message, body }, bytes),
       onLost: (...report) => {
@@ -369,7 +372,7 @@ export class Invoker implements AttemptEffects {
         const wasWaiting = isOnlyWaiting(this.#options.tables.invocations.get(attempt.id));
         this.#losses.add(() => {
           if (attempt.isOver) return;
-          const loss = sessionLoss(wasWaiting, transport, report);
+          const loss = attemptLossFromSession(wasWaiting, transport, report);
           attempt.end();
           this.#count(attempt, "lost");
           attempt.span?.failed(loss.message);
@@ -381,7 +384,7 @@ export class Invoker implements AttemptEffects {
     };
   }
 
-  #receive(attempt: AttemptSession, { message, body }: EncodedMessage, bytes: number): void {
+  #receive(attempt: AttemptSession, { message, body }: EncodedSdkMessage, bytes: number): void {
     if (attempt.isOver || this.#closed) return;
     if (message.type === MessageType.Awaiting) {
       this.#awaited.resolve(attempt, message);
@@ -390,12 +393,12 @@ export class Invoker implements AttemptEffects {
     }
     const { clock, tables } = this.#options;
     attempt.meter.received(message);
-    const bounded = truncateFailure(message, body);
-    const sent = waitIfIncompatible(
+    const bounded = boundSdkFailureMessage(message, body);
+    const sent = delayRetryIfIncompatible(
       tables,
       this.#options.hadOtherCode,
       attempt.id,
-      toEngineTime(attempt.isStrict ? replaceVerdict(bounded) : bounded, clock),
+      messageToEngineTime(attempt.isStrict ? verdictToError(bounded) : bounded, clock),
     );
     if (attempt.add(sent, bytes, clock.elapsed())) this.#markDirty(attempt);
     if (!attempt.isOver) return;
@@ -425,7 +428,7 @@ export class Invoker implements AttemptEffects {
   #handleLosses(): void {
     this.#losses.run();
     this.#areLossesPaused = !this.#losses.isEmpty && !this.#closed;
-    if (this.#areLossesPaused) this.#options.clock.after(LOSSES_PAUSE_MS, () => this.#handleLosses());
+    if (this.#areLossesPaused) this.#options.clock.after(LOST_SESSION_DELAY_MS, () => this.#handleLosses());
   }
 
   flush(): void {
@@ -439,7 +442,7 @@ export class Invoker implements AttemptEffects {
     if (this.#options.tables.limits !== this.#limits) this.#followRules();
     // An invocation may have started waiting for a concurrency slot in this tick, which requires more frequent checks.
     if (!this.#closed && isAnyWaitingForSlot(this.#options.tables))
-      this.#watch.checkWithin(AWAITED_SLOT_IDLE_MS);
+      this.#watch.checkWithin(CONTENDED_SLOT_SUSPEND_MS);
   }
 
   /** Asks the attempts that are affected by a pause to finish their running steps and start no new ones. */
@@ -486,7 +489,7 @@ export class Invoker implements AttemptEffects {
         if (continues && this.#continued.delete(attempt) && !this.#closed)
           this.#dirty.add(attempt, attempt.meter);
       });
-      if (attempt.barrier !== undefined && taken.record.messages.some(isEmit))
+      if (attempt.barrier !== undefined && taken.record.messages.some(isEmitEventMessage))
         attempt.barrier.emitted(attempt.id);
       if (continues) this.#continued.add(attempt);
       if (continues && attempt.rowIn(this.#options.tables) === undefined) attempt.discardPending();
@@ -547,16 +550,16 @@ export class Invoker implements AttemptEffects {
   #lose(id: string, attempt: number, loss: AttemptLoss, by: "connection" | "engine" = "engine"): void {
     if (this.#closed) return;
     this.#options.submit({ kind: "attempt-lost", id, attempt, retryDelayMs: -1, ...loss }, () => {});
-    logFailure(this.#options, id, {
+    logAttemptFailure(this.#options, id, {
       attempt,
       by,
-      code: publicLossCode(loss),
+      code: lostAttemptErrorCode(loss),
       message: loss.message,
       step: "",
     });
   }
 
-  #count({ meter, startedAt }: AttemptSession, outcome: AttemptOutcome): void {
+  #count({ meter, startedAt }: AttemptSession, outcome: AttemptOutcomeLabel): void {
     meter.attemptEnded(outcome, this.#options.clock.elapsed() - startedAt);
   }
 
@@ -607,7 +610,7 @@ export class Invoker implements AttemptEffects {
     this.#abort(attempt.id, attempt.attempt, ABORT_REASON_TIMEOUT);
     const row = this.#options.tables.invocations.get(attempt.id);
     const [step] = row === undefined ? [] : pendingStepNames(row);
-    this.#loseAfterMessages(attempt, timeoutLoss(step, attempt.timeouts.abortTimeoutMs));
+    this.#loseAfterMessages(attempt, attemptLossFromTimeout(step, attempt.timeouts.abortTimeoutMs));
   }
 
   /**
@@ -626,7 +629,7 @@ export class Invoker implements AttemptEffects {
    * Stops starting attempts and lets in-flight attempts finish their running steps. Call `close` after the promise resolves.
    * `shouldContinue` is called on every poll and returns false if results can no longer be recorded.
    */
-  async drain({ ms, handOverMs }: DrainTimes, shouldContinue: () => boolean): Promise<void> {
+  async drain({ ms, handOverMs }: DrainTimeouts, shouldContinue: () => boolean): Promise<void> {
     if (this.#closed) return;
     const { clock } = this.#options;
     this.#isDraining = true;
@@ -675,7 +678,7 @@ export class Invoker implements AttemptEffects {
  * then drains the attempt, which defers the retry to the next attempt. This is needed only for attempts that started before
  * the rate limit was set, because later attempts start with `isRateLimitedOrPaused` set.
  */
-function mustRequeueRetry(tables: Tables, id: string, failures: readonly FailureMessage[]): boolean {
+function mustRequeueRetry(tables: Tables, id: string, failures: readonly RetryableFailure[]): boolean {
   if (failures.length === 0 || failures.at(-1)?.type !== MessageType.RunAttemptFailed) return false;
   const row = tables.invocations.get(id);
   return row?.status === "running" && isRateLimitedOrPaused(tables, row.target);
@@ -692,7 +695,7 @@ function isHeldByPause(tables: Tables, id: string): boolean {
  */
 function childIdOf(
   message: SdkMessage,
-  { ids, tables }: { readonly ids: InvocationIds; readonly tables: Tables },
+  { ids, tables }: { readonly ids: InvocationIdGenerator; readonly tables: Tables },
   sender: string,
 ): string | undefined {
   switch (message.type) {

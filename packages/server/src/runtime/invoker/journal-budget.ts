@@ -6,11 +6,11 @@
  * wait for the budget, blocked handlers are asked to suspend, and reservations expire. Expiry prevents a deadlock, because
  * any handler may depend on an attempt that is waiting, for example through an HTTP request in a step.
  */
-import { isRateLimitedOrPaused, replayBytes, type Invocation, type Tables } from "@holdfast/engine";
+import { isRateLimitedOrPaused, replayLoadBytes, type Invocation, type Tables } from "@holdfast/engine";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { requiredIdleMs } from "./early-suspension.ts";
+import { idleMsBeforeSuspension } from "./early-suspension.ts";
 
 /** A journal of at most this size does not count toward the budget. */
 const SMALL_JOURNAL_BYTES_MAX = 1024 * 1024;
@@ -18,7 +18,7 @@ const SMALL_JOURNAL_BYTES_MAX = 1024 * 1024;
 const RESERVATION_MS_MAX = 10_000;
 const CHECK_INTERVAL_MS = 100;
 
-export type JournalBudgetOptions = {
+export type JournalMemoryBudgetOptions = {
   readonly clock: EngineClock;
   readonly tables: Tables;
   readonly bytesMax: number;
@@ -26,13 +26,13 @@ export type JournalBudgetOptions = {
   readonly onChecked: () => void;
 };
 
-export class JournalBudget {
-  readonly #options: JournalBudgetOptions;
+export class JournalMemoryBudget {
+  readonly #options: JournalMemoryBudgetOptions;
   readonly #reservations = new Map<AttemptSession, number>();
   #reservedBytes = 0;
   #cancelCheck: (() => void) | undefined;
 
-  constructor(options: JournalBudgetOptions) {
+  constructor(options: JournalMemoryBudgetOptions) {
     this.#options = options;
   }
 
@@ -48,8 +48,8 @@ export class JournalBudget {
 
   reserve(attempt: AttemptSession, row: Readonly<Invocation>): void {
     if (!isLarge(row)) return;
-    this.#reservations.set(attempt, replayBytes(row));
-    this.#reservedBytes += replayBytes(row);
+    this.#reservations.set(attempt, replayLoadBytes(row));
+    this.#reservedBytes += replayLoadBytes(row);
   }
 
   release(attempt: AttemptSession): void {
@@ -77,7 +77,7 @@ export class JournalBudget {
     const { tables, isExecutingStep } = this.#options;
     if (attempt.earlyRequest !== undefined || attempt.hasPending || isExecutingStep(attempt)) return;
     const journalLength = attempt.rowIn(tables)?.journalLength ?? 0;
-    if (attempt.silentMs(now) < requiredIdleMs("if-blocked", journalLength)) return;
+    if (attempt.silentMs(now) < idleMsBeforeSuspension("if-blocked", journalLength)) return;
     attempt.earlyRequest = "if-blocked";
     attempt.session?.suspendEarly?.("if-blocked");
   }
@@ -88,5 +88,5 @@ export class JournalBudget {
 }
 
 function isLarge(row: Readonly<Invocation>): boolean {
-  return replayBytes(row) > SMALL_JOURNAL_BYTES_MAX;
+  return replayLoadBytes(row) > SMALL_JOURNAL_BYTES_MAX;
 }

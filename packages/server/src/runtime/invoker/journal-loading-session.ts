@@ -3,20 +3,20 @@
  * queued, and reach the handler in order after the journal.
  */
 import type { JournalEntry } from "@holdfast/engine";
-import type { EarlySuspension } from "@holdfast/protocol";
+import type { SuspendMode } from "@holdfast/protocol";
 
-import type { Session } from "./transport.ts";
+import type { SdkSession } from "./transport.ts";
 
 /** The cost of one slice. A journal up to this cost is sent immediately. */
-export const JOURNAL_SLICE_COST = 500;
+export const JOURNAL_LOAD_BUDGET = 500;
 /** The number of bytes that cost as much as one more entry. */
 const BYTES_PER_COST = 4_096;
 
-export function journalCost(entries: number, bytes: number): number {
+export function journalLoadWorkUnits(entries: number, bytes: number): number {
   return entries + bytes / BYTES_PER_COST;
 }
 
-export type JournalSource = {
+export type SessionJournalSource = {
   /** The number of entries with which the attempt starts. */
   readonly length: number;
   /** See `Transport.streamsJournal`. */
@@ -24,17 +24,17 @@ export type JournalSource = {
   /** Returns at least one entry from `index` on, or undefined if a record has ended the attempt. */
   readonly read: (index: number) => readonly JournalEntry[] | undefined;
   /** Opens the transport's session with `sent`, which is a prefix of `journal`. */
-  readonly open: (journal: readonly JournalEntry[], sent: readonly JournalEntry[]) => Session;
+  readonly open: (journal: readonly JournalEntry[], sent: readonly JournalEntry[]) => SdkSession;
 };
 
-export class JournalLoadingSession implements Session {
+export class JournalLoadingSession implements SdkSession {
   /** Yields the cost of each unit of work. Undefined once loading has finished or was aborted. */
   #work: Iterator<number, void> | undefined;
-  #session: Session | undefined;
+  #session: SdkSession | undefined;
   #isDraining = false;
-  readonly #calls: Array<(session: Session) => void> = [];
+  readonly #calls: Array<(session: SdkSession) => void> = [];
 
-  constructor(source: JournalSource) {
+  constructor(source: SessionJournalSource) {
     this.#work = this.#load(source);
   }
 
@@ -45,7 +45,7 @@ export class JournalLoadingSession implements Session {
   /** Reads or sends one slice, and returns its cost. */
   loadSlice(): number {
     let cost = 0;
-    while (this.#work !== undefined && cost < JOURNAL_SLICE_COST) {
+    while (this.#work !== undefined && cost < JOURNAL_LOAD_BUDGET) {
       const next = this.#work.next();
       if (next.done === true) this.#work = undefined;
       else cost += next.value;
@@ -53,21 +53,21 @@ export class JournalLoadingSession implements Session {
     return cost;
   }
 
-  *#load({ length, isStreamed, read, open }: JournalSource): Generator<number, void> {
+  *#load({ length, isStreamed, read, open }: SessionJournalSource): Generator<number, void> {
     // The whole journal is read first, because the Start message depends on its last entries.
     const journal: JournalEntry[] = [];
     while (journal.length < length) {
       const entries = read(journal.length)?.slice(0, length - journal.length);
       if (entries === undefined) return;
       for (const entry of entries) journal.push(entry);
-      yield entries.reduce((cost, { body }) => cost + journalCost(1, body.length), 0);
+      yield entries.reduce((cost, { body }) => cost + journalLoadWorkUnits(1, body.length), 0);
     }
     const session = open(journal, isStreamed ? [] : journal);
     this.#session = session;
     if (this.#isDraining) session.requestSuspend(true);
     for (const entry of isStreamed ? journal : []) {
       session.deliver(entry);
-      yield journalCost(1, entry.body.length);
+      yield journalLoadWorkUnits(1, entry.body.length);
     }
     for (const call of this.#calls) {
       call(session);
@@ -76,7 +76,7 @@ export class JournalLoadingSession implements Session {
     this.#calls.length = 0;
   }
 
-  #inOrder(call: (session: Session) => void): void {
+  #inOrder(call: (session: SdkSession) => void): void {
     if (this.isLoading) this.#calls.push(call);
     else if (this.#session !== undefined) call(this.#session);
   }
@@ -100,7 +100,7 @@ export class JournalLoadingSession implements Session {
     this.#inOrder((session) => session.interrupt?.());
   }
 
-  suspendEarly(kind: EarlySuspension): void {
+  suspendEarly(kind: SuspendMode): void {
     this.#inOrder((session) => session.suspendEarly?.(kind));
   }
 

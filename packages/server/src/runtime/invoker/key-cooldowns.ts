@@ -6,13 +6,13 @@
  * key's next call. Holdfast's SDK does not need this delay, because it waits for the function to finish.
  */
 
-import { toObjectKey, type HandlerTarget } from "@holdfast/engine";
+import { toObjectRowKey, type HandlerTarget } from "@holdfast/engine";
 
 import type { EngineClock } from "../processor/engine-clock.ts";
 
 const COOLDOWN_MS = 1_000;
 
-export class KeyCooldowns {
+export class ObjectKeyCooldowns {
   readonly #clock: EngineClock;
   readonly #onEnded: () => void;
   /** The function that cancels each key's timer. */
@@ -29,7 +29,7 @@ export class KeyCooldowns {
 
   add(target: HandlerTarget): void {
     if (target.kind !== "exclusive") return;
-    const key = toObjectKey(target);
+    const key = toObjectRowKey(target);
     this.#timers.get(key)?.();
     const end = (): void => {
       this.#timers.delete(key);
@@ -39,7 +39,7 @@ export class KeyCooldowns {
   }
 
   has(target: HandlerTarget): boolean {
-    return target.kind === "exclusive" && this.#timers.has(toObjectKey(target));
+    return target.kind === "exclusive" && this.#timers.has(toObjectRowKey(target));
   }
 
   close(): void {

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { describe, it } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { getCompletionId, MessageType, type HandlerRef } from "@holdfast/protocol";
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
@@ -92,7 +92,7 @@ describe("handlers whose process is killed", () => {
       assert.deepEqual(repeated, [], "recorded steps ran again");
     }
     assert.ok(executions.length > new Set(executions).size, "no kill fell into a step");
-    assert.deepEqual(checkTables(world.engine.tables).problems, []);
+    assert.deepEqual(verifyTables(world.engine.tables).problems, []);
     assert.deepEqual(world.failures, []);
   });
 });

@@ -4,9 +4,9 @@ import {
   EVENT_BATCH_SIZE_MAX,
   type EndpointManifest,
   EVENT_NAME_PATTERN,
-  FLAG_OPTIONS,
+  HANDLER_BOOL_OPTIONS,
   FORMER_NAMES_MAX,
-  HANDLER_DURATIONS,
+  HANDLER_DURATION_OPTIONS,
   HANDLER_NAME_PATTERN,
   type HandlerKind,
   type HandlerManifest,
@@ -15,9 +15,9 @@ import {
   isJsonObject,
   isReleaseName,
   isReservedName,
-  isSafeContentType,
+  isWellFormedMediaType,
   parseJsonPath,
-  RELEASE_NAME_RULE,
+  RELEASE_NAME_RULE_TEXT,
   SERVICE_NAME_PATTERN,
   type ServiceKind,
   type ServiceManifest,
@@ -48,7 +48,7 @@ export type JsonObject = Readonly<Record<string, unknown>>;
  * Returns a truncated form of an unexpected value for error messages. Does not call `toString`, which untrusted objects may
  * override.
  */
-export function formatValue(value: unknown): string {
+export function formatBadValue(value: unknown): string {
   const text = typeof value === "string" ? value : (JSON.stringify(value) ?? "undefined");
   return text.slice(0, DISPLAY_LENGTH);
 }
@@ -78,12 +78,12 @@ function manifestProblem(value: unknown): string | undefined {
     if (typeof value[field] !== "string") return `"${field}" in its manifest must be a string`;
   }
   if (value["release"] !== undefined && !isReleaseName(value["release"]))
-    return `its manifest has an invalid "release": ${RELEASE_NAME_RULE}`;
+    return `its manifest has an invalid "release": ${RELEASE_NAME_RULE_TEXT}`;
   if (!Array.isArray(value["wires"]) || value["wires"].length === 0)
     return 'its manifest does not list any "wires"';
   const speaksRestate = isJsonObject(value["restate"]) && value["wires"].includes("restate");
   if (!speaksRestate && !value["wires"].some((transport) => OWN_TRANSPORTS.has(transport))) {
-    return `it offers the transports ${formatValue(value["wires"])}, but this version supports only "native" and "request-response"`;
+    return `it offers the transports ${formatBadValue(value["wires"])}, but this version supports only "native" and "request-response"`;
   }
   const services: unknown = value["services"];
   if (!Array.isArray(services) || services.length === 0) return "its manifest has no services";
@@ -104,10 +104,10 @@ function serviceProblem(service: unknown): string | undefined {
   if (!isJsonObject(service)) return "a service entry is not a JSON object";
   const { name, kind, handlers } = service;
   if (typeof name !== "string" || !SERVICE_NAME_PATTERN.test(name))
-    return `"${formatValue(name)}" is not a valid service name`;
+    return `"${formatBadValue(name)}" is not a valid service name`;
   if (isReservedName(name)) return `the service name "${name}" is reserved`;
   if (kind !== "service" && kind !== "object" && kind !== "workflow") {
-    return `service "${name}" has the unknown kind "${formatValue(kind)}"`;
+    return `service "${name}" has the unknown kind "${formatBadValue(kind)}"`;
   }
   if (!Array.isArray(handlers) || handlers.length === 0) return `service "${name}" has no handlers`;
   if (handlers.length > HANDLERS_MAX)
@@ -130,10 +130,10 @@ function handlerProblem(service: string, kind: ServiceKind, handler: unknown): s
   if (!isJsonObject(handler)) return `a handler entry of "${service}" is not a JSON object`;
   const { name } = handler;
   if (typeof name !== "string" || !HANDLER_NAME_PATTERN.test(name)) {
-    return `"${formatValue(name)}" in service "${service}" is not a valid handler name`;
+    return `"${formatBadValue(name)}" in service "${service}" is not a valid handler name`;
   }
   if (!HANDLER_KINDS[kind].includes(handler["kind"] as HandlerKind)) {
-    return `handler "${service}/${name}" has the kind "${formatValue(handler["kind"])}", which is not valid for this ${kind}`;
+    return `handler "${service}/${name}" has the kind "${formatBadValue(handler["kind"])}", which is not valid for this ${kind}`;
   }
   const { since = [] } = handler;
   if (!Array.isArray(since) || since.some((each) => typeof each !== "string"))
@@ -157,7 +157,7 @@ function webhookProblem(owner: string, handler: JsonObject): string | undefined 
   );
   if (flag !== undefined) return `${flag} of ${owner} must be true or absent`;
   const { idempotencyHeader: header, secretHeaders = [], responseType } = handler;
-  if (responseType !== undefined && !isSafeContentType(responseType))
+  if (responseType !== undefined && !isWellFormedMediaType(responseType))
     return `responseType of ${owner} must be a content type`;
   const isHeaderName = (name: unknown): boolean => typeof name === "string" && HEADER_NAME_PATTERN.test(name);
   if (!Array.isArray(secretHeaders) || !secretHeaders.every(isHeaderName))
@@ -188,7 +188,7 @@ function subscriptionProblem(
     isCount(withinMs, 0, Number.MAX_SAFE_INTEGER)
   )
     return undefined;
-  return `${owner} has the invalid batch ${formatValue(batch)}`;
+  return `${owner} has the invalid batch ${formatBadValue(batch)}`;
 }
 
 function formerNamesProblem(owner: string, { renamedFrom = [] }: JsonObject): string | undefined {
@@ -203,7 +203,7 @@ function formerNamesProblem(owner: string, { renamedFrom = [] }: JsonObject): st
 
 function timeoutProblem(owner: string, { timeoutMs = 1 }: JsonObject): string | undefined {
   if (Number.isSafeInteger(timeoutMs) && (timeoutMs as number) > 0) return undefined;
-  return `timeoutMs of ${owner} must be a positive whole number of milliseconds, not ${formatValue(timeoutMs)}`;
+  return `timeoutMs of ${owner} must be a positive whole number of milliseconds, not ${formatBadValue(timeoutMs)}`;
 }
 
 function onFailureProblem(owner: string, { onFailure }: JsonObject): string | undefined {
@@ -211,7 +211,7 @@ function onFailureProblem(owner: string, { onFailure }: JsonObject): string | un
   const { service, handler, kind } = isJsonObject(onFailure) ? onFailure : {};
   const isKind = kind === "plain" || kind === "exclusive" || kind === "shared";
   if (isKind && typeof service === "string" && typeof handler === "string") return undefined;
-  return `${owner} has the invalid onFailure ${formatValue(onFailure)}`;
+  return `${owner} has the invalid onFailure ${formatBadValue(onFailure)}`;
 }
 
 function tagsProblem(owner: string, tags: unknown): string | undefined {
@@ -222,17 +222,17 @@ function tagsProblem(owner: string, tags: unknown): string | undefined {
   const invalid = Object.entries(tags).find(
     ([name, path]) => !TAG_NAME_PATTERN.test(name) || !(path === null || isPath(path)),
   );
-  return invalid === undefined ? undefined : `${owner} has the invalid tag ${formatValue(invalid)}`;
+  return invalid === undefined ? undefined : `${owner} has the invalid tag ${formatBadValue(invalid)}`;
 }
 
 function optionsProblem(owner: string, options: JsonObject): string | undefined {
-  for (const { field: name } of HANDLER_DURATIONS) {
+  for (const { field: name } of HANDLER_DURATION_OPTIONS) {
     const value = options[name];
     if (value !== undefined && !(Number.isSafeInteger(value) && (value as number) >= 0)) {
-      return `${name} of ${owner} must be a whole number of milliseconds, not ${formatValue(value)}`;
+      return `${name} of ${owner} must be a whole number of milliseconds, not ${formatBadValue(value)}`;
     }
   }
-  for (const name of FLAG_OPTIONS) {
+  for (const name of HANDLER_BOOL_OPTIONS) {
     if (options[name] !== undefined && typeof options[name] !== "boolean")
       return `${name} of ${owner} must be true or false`;
   }

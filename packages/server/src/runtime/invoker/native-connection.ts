@@ -6,10 +6,10 @@
 import type { JournalEntry } from "@holdfast/engine";
 import {
   HighChurnMap,
-  decodeAtWorkFrame,
-  decodeCredit,
+  decodeRunningStepsFrame,
+  decodeCreditFrame,
   decodeMessage,
-  decodeCloseReason,
+  decodeSessionEndReason,
   encodeMessage,
   errorMessage,
   FRAME_BODY_BYTES_MAX,
@@ -18,15 +18,15 @@ import {
   FrameWriter,
   INITIAL_SESSION_CREDIT_BYTES,
   MessageType,
-  type EarlySuspension,
-  type Frame,
+  type SuspendMode,
+  type TransportFrame,
   type SdkMessage,
   type StartMessage,
-  endsAttempt,
+  isFinalAttemptMessage,
 } from "@holdfast/protocol";
 
 import type { ByteSocket, Clock } from "../../base/index.ts";
-import { boundedStartMessage, lossCodeOf, type Session, type SessionListener } from "./transport.ts";
+import { boundedStartMessage, toSessionLoss, type SdkSession, type SessionListener } from "./transport.ts";
 
 const PING_INTERVAL_MS = 10_000;
 /** The time without incoming data after which the peer is considered dead. This equals three unanswered pings. */
@@ -37,7 +37,7 @@ const CREDIT_PORTION = 1 / 2;
 /** The default `sessionsMax` of the SDK versions that do not announce their limit. */
 const UNANNOUNCED_SESSIONS_MAX = 10_000;
 
-export type NativeConnectionOptions = {
+export type NativeClientConnectionOptions = {
   readonly clock: Clock;
   readonly socket: ByteSocket;
   readonly messageBytesMax: number;
@@ -92,8 +92,8 @@ type OpenSession = {
 const NO_BODY = new Uint8Array(0);
 const DRAINS = encodeMessage({ type: MessageType.SuspendRequest, drains: true });
 
-export class NativeConnection {
-  readonly #options: NativeConnectionOptions;
+export class NativeEndpointLink {
+  readonly #options: NativeClientConnectionOptions;
   readonly #decoder: FrameDecoder;
   readonly #writer: FrameWriter;
   readonly #creditBytes: number;
@@ -116,7 +116,7 @@ export class NativeConnection {
   #lastReceivedAt: number;
   #stopPinging: () => void;
 
-  constructor(options: NativeConnectionOptions) {
+  constructor(options: NativeClientConnectionOptions) {
     this.#options = options;
     this.#creditBytes = options.creditBytes ?? INITIAL_SESSION_CREDIT_BYTES;
     this.#decoder = new FrameDecoder({ maxBodyBytes: options.messageBytesMax, tooLarge: "skip" });
@@ -140,7 +140,7 @@ export class NativeConnection {
     journal: readonly JournalEntry[],
     listener: SessionListener,
     mayBeAtWork: boolean,
-  ): Session {
+  ): SdkSession {
     const number = this.#nextSession;
     this.#nextSession += 1;
     const session: OpenSession = {
@@ -181,7 +181,7 @@ export class NativeConnection {
     };
   }
 
-  #suspendEarly(session: OpenSession, early: EarlySuspension): void {
+  #suspendEarly(session: OpenSession, early: SuspendMode): void {
     const type = MessageType.SuspendRequest;
     if (this.#announcedSessionsMax !== undefined) this.#send(session, type, encodeMessage({ type, early }));
     else if (early === "provisional") {
@@ -225,7 +225,7 @@ export class NativeConnection {
     this.#writer.appendCloseSession(session.number, reason);
     this.#scheduleWrite();
     // The listener must not be called synchronously.
-    queueMicrotask(() => session.listener.onLost(lossCodeOf(error), reason, true));
+    queueMicrotask(() => session.listener.onLost(toSessionLoss(error), reason, true));
   }
 
   #sendAck(session: OpenSession, completionId: number): void {
@@ -273,7 +273,7 @@ export class NativeConnection {
   receive(chunk: Uint8Array): void {
     if (this.#isClosed) return;
     this.#lastReceivedAt = this.#options.clock.elapsed();
-    let frames: readonly Frame[];
+    let frames: readonly TransportFrame[];
     try {
       frames = this.#decoder.push(chunk);
     } catch (error) {
@@ -284,7 +284,7 @@ export class NativeConnection {
     for (const frame of frames) this.#dispatch(frame);
   }
 
-  #dispatch(frame: Frame): void {
+  #dispatch(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type === FrameType.Ping) {
         this.#owedPong = frame.body.slice();
@@ -322,9 +322,9 @@ export class NativeConnection {
   }
 
   #recordActivity(body: Uint8Array): void {
-    let report: ReturnType<typeof decodeAtWorkFrame>;
+    let report: ReturnType<typeof decodeRunningStepsFrame>;
     try {
-      report = decodeAtWorkFrame(body);
+      report = decodeRunningStepsFrame(body);
     } catch {
       // Treat a malformed list as empty.
       report = { invocationIds: [], goesOn: false };
@@ -335,7 +335,7 @@ export class NativeConnection {
 
   #reason(body: Uint8Array): string {
     try {
-      return decodeCloseReason(body) || "The handler's process closed the session";
+      return decodeSessionEndReason(body) || "The handler's process closed the session";
     } catch {
       // Treat a malformed reason as missing.
       return "The handler's process closed the session";
@@ -344,7 +344,7 @@ export class NativeConnection {
 
   #granted(session: OpenSession, body: Uint8Array): void {
     try {
-      session.credit += decodeCredit(body);
+      session.credit += decodeCreditFrame(body);
     } catch (error) {
       this.#violate(session, error);
       return;
@@ -358,7 +358,7 @@ export class NativeConnection {
     queue.splice(0, sent);
   }
 
-  #message(session: OpenSession, frame: Frame): void {
+  #message(session: OpenSession, frame: TransportFrame): void {
     if (frame.skippedBytes !== undefined) {
       const limit = `session.messageBytesMax (${this.#options.messageBytesMax})`;
       this.#abandon(
@@ -383,7 +383,7 @@ export class NativeConnection {
       this.#violate(session, error);
       return;
     }
-    if (endsAttempt(message)) this.#end(session);
+    if (isFinalAttemptMessage(message)) this.#end(session);
     if (session.isProvisional && message.type === MessageType.Suspension) {
       const provisional = { ...message, isProvisional: true } as const;
       session.listener.onMessage(provisional, encodeMessage(provisional), body.length);

@@ -8,15 +8,20 @@ import {
   encodeBase64Url,
   errorMessage,
   HoldfastError,
-  INSTANCE_HEADER,
+  INSTANCE_ID_HEADER,
   NATIVE_TRANSPORT_PATH,
   NATIVE_UPGRADE_TOKEN,
   explainTlsError,
 } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../../base/index.ts";
-import type { EndpointAddresses } from "./endpoint-address.ts";
-import { authorityOf, type ChannelSigner, type RequestSigner, type SignedUpgrade } from "./request-signer.ts";
+import type { EndpointResolver } from "./endpoint-address.ts";
+import {
+  hostHeaderFor,
+  type ChannelSigner,
+  type RequestSigner,
+  type SignedUpgrade,
+} from "./request-signer.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const OWN_INSTANCE = encodeBase64Url(randomBytes(16));
@@ -46,15 +51,15 @@ export type DialListener = {
  * Opens a connection and calls one of the listener's functions, always asynchronously. The returned function cancels the
  * connection attempt, but the listener may still be called afterwards.
  */
-export type Dial = (target: DialTarget, listener: DialListener) => () => void;
+export type DialEndpoint = (target: DialTarget, listener: DialListener) => () => void;
 
-export type DialIdentity = { readonly signer: RequestSigner; readonly deployment: string };
+export type DeploymentSigner = { readonly signer: RequestSigner; readonly deployment: string };
 
 /**
  * Returns a `Dial` that checks the address on every connection, because a name can resolve to another address after
  * registration. If `identity` is given, the upgrade request is signed.
  */
-export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdentity): Dial {
+export function dialOverHttp(addresses: EndpointResolver, identity?: DeploymentSigner): DialEndpoint {
   return (target, listener) => {
     const { url } = target;
     let request: ClientRequest;
@@ -99,15 +104,15 @@ export function dialOverHttp(addresses: EndpointAddresses, identity?: DialIdenti
   };
 }
 
-function sign({ url, headers }: DialTarget, { signer, deployment }: DialIdentity): SignedUpgrade {
+function sign({ url, headers }: DialTarget, { signer, deployment }: DeploymentSigner): SignedUpgrade {
   const base = new URL(url);
-  const request = { method: "GET", authority: authorityOf(base, headers), path: upgradePath(base) };
+  const request = { method: "GET", authority: hostHeaderFor(base, headers), path: upgradePath(base) };
   return signer.signUpgrade(request, deployment);
 }
 
 function upgradeRequest(
   { url, headers }: DialTarget,
-  addresses: EndpointAddresses,
+  addresses: EndpointResolver,
   signature: Readonly<Record<string, string>>,
 ): ClientRequest {
   const base = new URL(url);
@@ -118,7 +123,7 @@ function upgradeRequest(
     headers: {
       ...headers,
       ...signature,
-      [INSTANCE_HEADER]: OWN_INSTANCE,
+      [INSTANCE_ID_HEADER]: OWN_INSTANCE,
       connection: "Upgrade",
       upgrade: NATIVE_UPGRADE_TOKEN,
     },
@@ -136,7 +141,7 @@ function sealerFor(signed: SignedUpgrade | undefined, response: IncomingMessage)
 }
 
 function readInstanceId({ headers }: IncomingMessage): string | undefined {
-  const instance = headers[INSTANCE_HEADER];
+  const instance = headers[INSTANCE_ID_HEADER];
   return typeof instance === "string" && INSTANCE.test(instance) ? instance : undefined;
 }
 

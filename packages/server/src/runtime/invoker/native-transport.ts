@@ -11,10 +11,10 @@ import type { JournalEntry } from "@holdfast/engine";
 import type { StartMessage } from "@holdfast/protocol";
 
 import type { ByteSocket } from "../../base/index.ts";
-import { NativeConnection } from "./native-connection.ts";
-import type { Dial, DialResponse } from "./native-dial.ts";
-import { InstanceSearch, type DialResult } from "./replica-discovery.ts";
-import type { RemoteTransportOptions, Session, SessionListener, Transport } from "./transport.ts";
+import { NativeEndpointLink } from "./native-connection.ts";
+import type { DialEndpoint, DialResponse } from "./native-dial.ts";
+import { ReplicaSearch, type ReplicaDialResult } from "./replica-discovery.ts";
+import type { RemoteTransportOptions, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
 
 const SEARCH_AGAIN_MS = 10_000;
 /**
@@ -40,33 +40,33 @@ export type NativeTransportOptions = RemoteTransportOptions & {
   readonly sessionNumberMax?: number;
   /** See `NativeConnectionOptions`. */
   readonly creditBytes?: number;
-  readonly dial: Dial;
+  readonly dial: DialEndpoint;
 };
 
 type PendingSession = {
   readonly start: StartMessage;
   readonly journal: readonly JournalEntry[];
   readonly listener: SessionListener;
-  session: Session | undefined;
+  session: SdkSession | undefined;
   /** Calls to the session's methods that were made before a connection was available. */
-  readonly backlog: Array<(session: Session) => void>;
+  readonly backlog: Array<(session: SdkSession) => void>;
 };
 
-export class NativeTransport implements Transport {
+export class NativeTransport implements DeploymentLink {
   readonly handsOver = true;
   readonly streamsJournal = true;
   readonly #options: NativeTransportOptions;
   /** The connections by process id, with the most recently chosen last. */
-  readonly #connections = new Map<string, NativeConnection>();
+  readonly #connections = new Map<string, NativeEndpointLink>();
   /** Connections that accept no new sessions and are finishing their open ones. */
-  readonly #draining = new Set<NativeConnection>();
+  readonly #draining = new Set<NativeEndpointLink>();
   /** Connections whose process has not yet reported which steps it is executing. */
-  readonly #unreported = new Set<NativeConnection>();
+  readonly #unreported = new Set<NativeEndpointLink>();
   /** Sessions without a connection, oldest first. */
   readonly #pending = new Set<PendingSession>();
   /** Maps an invocation id to the process that may still be executing its steps. */
   readonly #homes = new Map<string, string>();
-  readonly #search: InstanceSearch;
+  readonly #search: ReplicaSearch;
   /** Cancels the timer that limits how long sessions wait for a specific process. Set while sessions are waiting. */
   #stopHomeWait: (() => void) | undefined;
   /** True once processes that were running before the engine started have had time to respond. */
@@ -85,7 +85,7 @@ export class NativeTransport implements Transport {
 
   constructor(options: NativeTransportOptions) {
     this.#options = options;
-    this.#search = new InstanceSearch({
+    this.#search = new ReplicaSearch({
       clock: options.clock,
       dial: (found, failed) => this.#dial(found, failed),
       connected: () => this.#connections.size,
@@ -121,7 +121,7 @@ export class NativeTransport implements Transport {
     for (const connection of this.#connections.values()) connection.send();
   }
 
-  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): Session {
+  open(start: StartMessage, journal: readonly JournalEntry[], listener: SessionListener): SdkSession {
     this.#isUsed = true;
     if (this.#isCoolingDown) this.#rescan();
     const connection = this.#connectionFor(start);
@@ -133,7 +133,7 @@ export class NativeTransport implements Transport {
   }
 
   /** Picks a connection for an attempt. Returns undefined if there is none, or if other processes must be found first. */
-  #connectionFor({ invocationId, attempt }: StartMessage): NativeConnection | undefined {
+  #connectionFor({ invocationId, attempt }: StartMessage): NativeEndpointLink | undefined {
     const home = this.#homes.size === 0 ? undefined : this.#homes.get(invocationId);
     if (home !== undefined) return this.#connections.get(home);
     if (attempt > 1 && !this.#isDiscoveryDone) return undefined;
@@ -142,8 +142,8 @@ export class NativeTransport implements Transport {
   }
 
   /** Returns the connection with the fewest sessions. Ties go to the least recently chosen. */
-  #leastUsed(): NativeConnection | undefined {
-    let least: NativeConnection | undefined;
+  #leastUsed(): NativeEndpointLink | undefined {
+    let least: NativeEndpointLink | undefined;
     let chosen = UNNAMED;
     for (const [instance, connection] of this.#connections) {
       if (least !== undefined && connection.sessionCount >= least.sessionCount) continue;
@@ -157,11 +157,11 @@ export class NativeTransport implements Transport {
   }
 
   #begin(
-    connection: NativeConnection,
+    connection: NativeEndpointLink,
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
-  ): Session {
+  ): SdkSession {
     const returnsHome = this.#homes.size > 0 && this.#homes.delete(start.invocationId);
     const session = connection.open(start, journal, listener, returnsHome);
     if (connection.isExhausted) this.#replace(connection);
@@ -260,7 +260,7 @@ export class NativeTransport implements Transport {
     if (!this.#isCoolingDown) this.#search.begin(false);
   }
 
-  #dial(found: (what: DialResult) => void, failed: (reason: string) => void): () => void {
+  #dial(found: (what: ReplicaDialResult) => void, failed: (reason: string) => void): () => void {
     let isSettled = false;
     return this.#options.dial(this.#options, {
       opened: (socket, response) => {
@@ -276,7 +276,7 @@ export class NativeTransport implements Transport {
     });
   }
 
-  #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialResponse): DialResult {
+  #connected(socket: ByteSocket, { head, instance = UNNAMED, sealer }: DialResponse): ReplicaDialResult {
     const isNamed = instance !== UNNAMED;
     if (this.#connections.has(instance)) {
       socket.destroy();
@@ -284,7 +284,7 @@ export class NativeTransport implements Transport {
     }
     this.#isReachable = true;
     const { clock, messageBytesMax, sessionNumberMax, creditBytes } = this.#options;
-    const connection = new NativeConnection({
+    const connection = new NativeEndpointLink({
       clock,
       socket,
       messageBytesMax,
@@ -327,19 +327,19 @@ export class NativeTransport implements Transport {
     }
   }
 
-  #onReported(connection: NativeConnection): void {
+  #onReported(connection: NativeEndpointLink): void {
     if (!this.#unreported.delete(connection) || this.#isClosed) return;
     if (this.#unreported.size === 0 && this.#search.isOver) this.#endHomeWait();
     else this.#assign();
   }
 
-  #drain(connection: NativeConnection): void {
+  #drain(connection: NativeEndpointLink): void {
     for (const [instance, one] of this.#connections)
       if (one === connection) this.#connections.delete(instance);
     this.#draining.add(connection);
   }
 
-  #replace(connection: NativeConnection): void {
+  #replace(connection: NativeEndpointLink): void {
     this.#drain(connection);
     connection.closeWhenIdle();
   }
@@ -357,8 +357,8 @@ export class NativeTransport implements Transport {
 }
 
 /** Returns a session that buffers calls until it has a connection. Calls `giveUp` if the session is aborted before then. */
-function deferred(pending: PendingSession, giveUp: () => void): Session {
-  const call = (action: (session: Session) => void): void => {
+function deferred(pending: PendingSession, giveUp: () => void): SdkSession {
+  const call = (action: (session: SdkSession) => void): void => {
     if (pending.session !== undefined) action(pending.session);
     else pending.backlog.push(action);
   };

@@ -8,12 +8,12 @@ import { BlockList, isIP, isIPv4 } from "node:net";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-export type NetworkRules = {
+export type EgressRules = {
   /** Returns the reason if the address is not allowed, otherwise undefined. `address` is an IPv4 or IPv6 address, not a name. */
   rejectionOf(address: string): string | undefined;
 };
 
-export type NetworkSettings = {
+export type EgressSettings = {
   /** If not empty, an address must match one of these. Each entry is "loopback", "private", an address or a CIDR block. */
   readonly allowed: readonly string[];
   /** An address must not match any of these. */
@@ -50,7 +50,7 @@ const EMBEDDING = blockList(["64:ff9b::/96", "64:ff9b:1::/48", "::ffff:0:0/96", 
 const IPV6_GROUPS = 8;
 
 /** Throws `config-invalid` for an invalid network. */
-export function networkRules(settings: NetworkSettings): NetworkRules {
+export function invokerNetworkRules(settings: EgressSettings): EgressRules {
   const never = NEVER.map(([what, blocks]) => [what, blockList(blocks)] as const);
   const denied = blockList(expand(settings.denied, "deployments.deniedNetworks"));
   const allowed = blockList(expand(settings.allowed, "deployments.allowedNetworks"));
@@ -71,10 +71,10 @@ export function networkRules(settings: NetworkSettings): NetworkRules {
 }
 
 /**
- * Returns a predicate that tests whether an address is in `networks`, which use the `NetworkSettings` syntax. Throws
+ * Returns a predicate that tests whether an address is in `networks`, which use the `EgressSettings` syntax. Throws
  * `config-invalid` for an invalid network.
  */
-export function networkCheck(networks: readonly string[], key: string): (address: string) => boolean {
+export function cidrMatcher(networks: readonly string[], key: string): (address: string) => boolean {
   const list = blockList(expand(networks, key));
   return (address) => {
     if (isIP(address) === 0) return false;

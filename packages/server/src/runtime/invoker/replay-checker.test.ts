@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { COMPATIBLE, encodeReplayVerdict } from "@holdfast/protocol";
+import { COMPATIBLE_VERDICT, encodeReplayVerdict } from "@holdfast/protocol";
 
 import { VirtualClock } from "../../base/virtual-clock.ts";
 import { ReplayChecker } from "./replay-checker.ts";
@@ -18,7 +18,7 @@ it("waits for a queued replay check while other verdicts arrive, and gives up wh
   const verdicts = Array.from({ length: 5 }, () => checker.check({}, []));
   for (const listener of listeners.slice(0, 4)) {
     pass(10_000);
-    listener.onMessage(encodeReplayVerdict(COMPATIBLE));
+    listener.onMessage(encodeReplayVerdict(COMPATIBLE_VERDICT));
   }
   pass(30_000);
   const causes = (await Promise.all(verdicts)).map(({ kind, cause }) => cause ?? kind);

@@ -5,7 +5,7 @@ import { noResponseFinding, parseReplayVerdict, type StartMessage, type Verdict 
 
 import type { Clock } from "../../base/index.ts";
 import { InProcessTransport } from "./in-process-transport.ts";
-import { NOT_TRACED, type Transport } from "./transport.ts";
+import { UNTRACED, type DeploymentLink } from "./transport.ts";
 
 /**
  * The maximum time that may pass without any verdict from the deployment. An individual check can take longer, because the
@@ -27,7 +27,7 @@ const BUSY_MAX = 16;
 const BUSY_MS = 10;
 
 export class ReplayChecker {
-  readonly #transport: Transport | undefined;
+  readonly #transport: DeploymentLink | undefined;
   readonly #clock: Pick<Clock, "after" | "soon">;
   /**
    * The failure that stopped further checks, if any. Without this, every further check would wait for the timeout and fail
@@ -41,7 +41,7 @@ export class ReplayChecker {
    * `transport` must be dedicated to replay checks, so that no attempt queues behind a journal. It is undefined if the
    * deployment's code is not running in this process.
    */
-  constructor(transport: Transport | undefined, clock: Pick<Clock, "after" | "soon">) {
+  constructor(transport: DeploymentLink | undefined, clock: Pick<Clock, "after" | "soon">) {
     this.#transport = transport;
     this.#clock = clock;
   }
@@ -122,7 +122,7 @@ export class ReplayChecker {
             else end(this.#pause().then(() => this.#requestVerdict(start, journal, rejections + 1)));
           },
         },
-        NOT_TRACED,
+        UNTRACED,
       );
     });
   }

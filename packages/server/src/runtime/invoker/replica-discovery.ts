@@ -22,15 +22,15 @@ const THOROUGHNESS = 4;
  * The result of a connection attempt. "new" is a process that was not connected yet, and "known" is one that already was.
  * "unnamed" is a process whose SDK sends no instance id, which makes a search pointless.
  */
-export type DialResult = "new" | "known" | "unnamed";
+export type ReplicaDialResult = "new" | "known" | "unnamed";
 
-export type InstanceSearchOptions = {
+export type ReplicaDiscoveryOptions = {
   readonly clock: Clock;
   /**
    * Opens a connection and asynchronously calls exactly one of the callbacks. The returned function cancels the connection
    * attempt.
    */
-  readonly dial: (found: (what: DialResult) => void, failed: (reason: string) => void) => () => void;
+  readonly dial: (found: (what: ReplicaDialResult) => void, failed: (reason: string) => void) => () => void;
   readonly connected: () => number;
   /** The search ends when this many processes are connected. */
   readonly instancesMax: number;
@@ -38,8 +38,8 @@ export type InstanceSearchOptions = {
   readonly ended: (failure: string | undefined) => void;
 };
 
-export class InstanceSearch {
-  readonly #options: InstanceSearchOptions;
+export class ReplicaSearch {
+  readonly #options: ReplicaDiscoveryOptions;
   /** The cancel functions of the connection attempts in progress. */
   readonly #dials = new Set<() => void>();
   /** The number of consecutive connection attempts that found no new process. */
@@ -47,7 +47,7 @@ export class InstanceSearch {
   #isThorough = false;
   #isOver = true;
 
-  constructor(options: InstanceSearchOptions) {
+  constructor(options: ReplicaDiscoveryOptions) {
     this.#options = options;
   }
 

@@ -19,14 +19,14 @@ import {
   encodeBase64Url,
   formatPublicKey,
   formatSignature,
-  CHANNEL_HEADER_BYTES,
-  CHANNEL_PAYLOAD_BYTES_MAX,
+  AUTH_RECORD_HEADER_BYTES,
+  SIGNED_WRITE_BYTES_MAX,
   AUTH_TAG_BYTES,
   SIGNATURE_HEADER,
   SIGNATURE_LIFETIME_MS,
   type SignatureClaims,
-  type SignedRequest,
-  stringToSign,
+  type SignedRequestParts,
+  signedRequestText,
 } from "@holdfast/protocol";
 
 import { trimHeaderValue } from "../../base/index.ts";
@@ -57,11 +57,11 @@ export class RequestSigner {
   }
 
   /** Signs a request that does not open a channel. Discovery requests have neither a deployment nor a body. */
-  sign(request: SignedRequest, deployment = "", body?: Uint8Array): SignedHeaders {
+  sign(request: SignedRequestParts, deployment = "", body?: Uint8Array): SignedHeaders {
     return this.#sign(request, { deployment, channel: "", bodyHash: hashOf(body) }).headers;
   }
 
-  signUpgrade(request: SignedRequest, deployment: string): SignedUpgrade {
+  signUpgrade(request: SignedRequestParts, deployment: string): SignedUpgrade {
     const own = generateKeyPairSync("x25519");
     const channel = encodeBase64Url(rawPublicKey(own.publicKey));
     const { headers, text } = this.#sign(request, { deployment, channel, bodyHash: EMPTY_BODY_HASH });
@@ -72,7 +72,7 @@ export class RequestSigner {
   }
 
   #sign(
-    request: SignedRequest,
+    request: SignedRequestParts,
     about: Pick<SignatureClaims, "deployment" | "channel" | "bodyHash">,
   ): { readonly headers: SignedHeaders; readonly text: string } {
     const issuedAt = this.#now();
@@ -83,7 +83,7 @@ export class RequestSigner {
       expiresAt: issuedAt + SIGNATURE_LIFETIME_MS,
       nonce: encodeBase64Url(randomBytes(NONCE_BYTES)),
     };
-    const text = stringToSign(request, claims);
+    const text = signedRequestText(request, claims);
     const signature = sign(null, Buffer.from(text), this.#privateKey);
     return { headers: { [SIGNATURE_HEADER]: formatSignature(claims, signature) }, text };
   }
@@ -94,7 +94,7 @@ function hashOf(body: Uint8Array | undefined): string {
 }
 
 /** Returns the Host header for a request to `base`. The operator may override it in `headers`. */
-export function authorityOf(base: URL, headers: Readonly<Record<string, string>>): string {
+export function hostHeaderFor(base: URL, headers: Readonly<Record<string, string>>): string {
   const own = Object.entries(headers).find(([name]) => name.toLowerCase() === "host");
   return own === undefined ? base.host : trimHeaderValue(own[1]);
 }
@@ -133,15 +133,15 @@ export class ChannelSigner {
   }
 
   seal(bytes: Uint8Array): Uint8Array {
-    const records = Math.ceil(bytes.length / CHANNEL_PAYLOAD_BYTES_MAX);
-    const sealed = Buffer.allocUnsafe(bytes.length + records * CHANNEL_HEADER_BYTES);
+    const records = Math.ceil(bytes.length / SIGNED_WRITE_BYTES_MAX);
+    const sealed = Buffer.allocUnsafe(bytes.length + records * AUTH_RECORD_HEADER_BYTES);
     let at = 0;
-    for (let from = 0; from < bytes.length; from += CHANNEL_PAYLOAD_BYTES_MAX) {
-      const payload = bytes.subarray(from, from + CHANNEL_PAYLOAD_BYTES_MAX);
+    for (let from = 0; from < bytes.length; from += SIGNED_WRITE_BYTES_MAX) {
+      const payload = bytes.subarray(from, from + SIGNED_WRITE_BYTES_MAX);
       sealed.writeUInt32BE(payload.length, at);
       this.#tag(payload).copy(sealed, at + 4, 0, AUTH_TAG_BYTES);
-      sealed.set(payload, at + CHANNEL_HEADER_BYTES);
-      at += CHANNEL_HEADER_BYTES + payload.length;
+      sealed.set(payload, at + AUTH_RECORD_HEADER_BYTES);
+      at += AUTH_RECORD_HEADER_BYTES + payload.length;
     }
     return sealed;
   }

@@ -2,9 +2,9 @@
 
 import {
   isUnsupportedFailureHandler,
-  withListItems,
-  addAttemptProgress,
-  addSchemaInfo,
+  withListReadItems,
+  addProgressToStartMessage,
+  addSchemaToStartMessage,
   type Invocation,
   type JournalEntry,
   type StartAttemptEffect,
@@ -24,16 +24,20 @@ import {
 import type { EngineClock } from "../processor/engine-clock.ts";
 import type { InvocationTracer, AttemptSpan } from "../tracing/invocation-tracer.ts";
 import { TraceContexts, type TraceHeaders } from "../tracing/trace-contexts.ts";
-import { readTraceParent, traceParentOf } from "../tracing/trace-ids.ts";
+import { readTraceParent, syntheticTraceParent } from "../tracing/trace-ids.ts";
 import type { AttemptSession } from "./attempt-session.ts";
-import { JOURNAL_SLICE_COST, journalCost, JournalLoadingSession } from "./journal-loading-session.ts";
-import { TickQueue } from "./tick-queue.ts";
 import {
-  unsendableSession,
-  type Session,
+  JOURNAL_LOAD_BUDGET,
+  journalLoadWorkUnits,
+  JournalLoadingSession,
+} from "./journal-loading-session.ts";
+import { FairTickQueue } from "./tick-queue.ts";
+import {
+  failedSession,
+  type SdkSession,
   type SessionListener,
-  type WhenLeading,
-  type Transport,
+  type RunIfLeader,
+  type DeploymentLink,
 } from "./transport.ts";
 
 const JOURNAL_SLICES_PER_TICK = 4;
@@ -43,20 +47,20 @@ export type SessionOpenerOptions = {
   readonly tables: Tables;
   readonly tracer: InvocationTracer | undefined;
   readonly requestTick: () => void;
-  readonly whenLeading: WhenLeading;
+  readonly whenLeading: RunIfLeader;
 };
 
 export class SessionOpener {
   readonly #options: SessionOpenerOptions;
-  readonly #loading: TickQueue<readonly [AttemptSession, JournalLoadingSession]>;
+  readonly #loading: FairTickQueue<readonly [AttemptSession, JournalLoadingSession]>;
   readonly #traces: TraceContexts;
   readonly #attemptTraces: AttemptTraces;
   readonly #replacements: CodeReplacements;
 
   constructor(options: SessionOpenerOptions) {
     this.#options = options;
-    const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_SLICE_COST;
-    this.#loading = new TickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTick);
+    const journalBudget = JOURNAL_SLICES_PER_TICK * JOURNAL_LOAD_BUDGET;
+    this.#loading = new FairTickQueue(journalBudget, (item) => this.#loadSlice(...item), options.requestTick);
     this.#attemptTraces = new AttemptTraces(options.tables);
     this.#replacements = new CodeReplacements(options.tables, options.clock);
     this.#traces = new TraceContexts(options.tables);
@@ -64,22 +68,23 @@ export class SessionOpener {
 
   open(
     attempt: AttemptSession,
-    transport: Transport,
+    transport: DeploymentLink,
     row: Readonly<Invocation>,
     { start }: StartAttemptEffect,
     listener: SessionListener,
-  ): Session {
+  ): SdkSession {
     const { tables, tracer } = this.#options;
     if (isUnsupportedFailureHandler(tables, row)) {
       const reason = `The SDK of ${start.deployment} does not support failure handlers. Resume the invocation on a deployment with a current Holdfast SDK`;
-      return unsendableSession(listener, "protocol-violation", reason);
+      return failedSession(listener, "protocol-violation", reason);
     }
-    const open = (journal: readonly JournalEntry[], sent = journal): Session => {
+    const open = (journal: readonly JournalEntry[], sent = journal): SdkSession => {
       const manifest = tables.deployments.get(start.deployment)?.manifest;
       if (usesStrictCancellation(journal)) attempt.isStrict = start.isStrict = true;
       const input = journal[0];
-      if (input !== undefined) addSchemaInfo(tables, start, input);
-      if (attempt.attempt > 1 && manifest?.takesPassed === true) addAttemptProgress(start, row, journal);
+      if (input !== undefined) addSchemaToStartMessage(tables, start, input);
+      if (attempt.attempt > 1 && manifest?.takesPassed === true)
+        addProgressToStartMessage(start, row, journal);
       if (this.#replacements.mayBeReplaced(start, journal)) start.mayBeReplaced = true;
       const span = tracer?.attempt(row, input);
       attempt.span = span;
@@ -91,7 +96,7 @@ export class SessionOpener {
     };
     const length = start.knownEntries;
     const hasLists = row.extras?.lists !== undefined;
-    if (!hasLists && journalCost(length, row.journalBytes) <= JOURNAL_SLICE_COST)
+    if (!hasLists && journalLoadWorkUnits(length, row.journalBytes) <= JOURNAL_LOAD_BUDGET)
       return open(tables.journal(row, length));
     const read = (index: number): readonly JournalEntry[] | undefined => {
       const current = attempt.rowIn(this.#options.tables);
@@ -100,7 +105,7 @@ export class SessionOpener {
       const part = entries.slice(index - first);
       // The items of a list are not in the journal and can be large, so a part ends with the first read of a list.
       const end = hasLists ? part.findIndex(({ type }) => type === MessageType.ReadListCompletion) + 1 : 0;
-      return end === 0 ? part : part.slice(0, end).map((entry) => withListItems(tables, entry));
+      return end === 0 ? part : part.slice(0, end).map((entry) => withListReadItems(tables, entry));
     };
     const session = new JournalLoadingSession({
       length,
@@ -170,7 +175,7 @@ class AttemptTraces {
 
   constructor(tables: Tables) {
     this.#contexts = new TraceContexts(tables, (root) => {
-      const context = { traceparent: traceParentOf(root) };
+      const context = { traceparent: syntheticTraceParent(root) };
       this.#derived.add(context);
       return context;
     });

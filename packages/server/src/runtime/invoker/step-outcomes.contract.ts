@@ -5,7 +5,12 @@ import { once } from "node:events";
 import { describe } from "node:test";
 import { setTimeout as delay } from "node:timers/promises";
 
-import { FIRST_AWAKEABLE_SIGNAL, MessageType, outcomeOfFailure, stepStartNoteKey } from "@holdfast/protocol";
+import {
+  FIRST_AWAKEABLE_INDEX,
+  MessageType,
+  stepOutcomeOfFailure,
+  stepStartNoteKey,
+} from "@holdfast/protocol";
 import { handler, service, TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
@@ -17,7 +22,7 @@ function outcomesOf(world: SessionWorld, id: string): string[] {
     .journal(id)
     .flatMap((entry) =>
       entry.type === MessageType.RunCompletion && entry.result.kind === "failure"
-        ? [outcomeOfFailure(entry.result.failure)]
+        ? [stepOutcomeOfFailure(entry.result.failure)]
         : [],
     );
 }
@@ -115,7 +120,7 @@ function checkOutsideWaits(check: CheckSession): void {
           const flow = service("flow", { cancellation }, { go });
           const world = await open([flow]);
           const { invocationId } = await world.client.send(flow.go);
-          if (usesAwakeable) await world.signal(invocationId, FIRST_AWAKEABLE_SIGNAL, "go");
+          if (usesAwakeable) await world.signal(invocationId, FIRST_AWAKEABLE_INDEX, "go");
           await until(
             () => world.journal(invocationId).some(({ type }) => type === MessageType.Run),
             "the start of the step",

@@ -64,7 +64,7 @@ class RoundRobinQueue<Item> {
   }
 }
 
-export class TickQueue<Item> {
+export class FairTickQueue<Item> {
   readonly #budget: number;
   readonly #serve: (item: Item) => number;
   readonly #requestTick: () => void;

@@ -1,7 +1,7 @@
 /** The interface between the invoker and the transports. It defines how an attempt is driven, regardless of transport. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import { type EarlySuspension, ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
+import { type SuspendMode, ProtocolError, type SdkMessage, type StartMessage } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { TraceHeaders } from "../tracing/trace-contexts.ts";
@@ -17,12 +17,12 @@ export interface SessionListener {
    * Called when the session ends without Suspension, Error or End. `reached` is false if the session never reached the
    * handler's side. Called at most once, and never after `abort`.
    */
-  onLost(code: LossCode, reason: string, reached: boolean, next?: RetryOverride): void;
+  onLost(code: SessionLoss, reason: string, reached: boolean, next?: LostAttemptRetry): void;
 }
 
-export type LossCode = "connection-lost" | "protocol-violation" | "message-too-large" | "endpoint-refused";
+export type SessionLoss = "connection-lost" | "protocol-violation" | "message-too-large" | "endpoint-refused";
 
-export type RetryOverride = {
+export type LostAttemptRetry = {
   /** True if the attempt counts against the retry policy, which eventually pauses the invocation. */
   readonly isCounted: boolean;
   readonly delayMs?: number;
@@ -31,7 +31,7 @@ export type RetryOverride = {
 };
 
 /** The SDK's side of a session, as the engine uses it. No method throws or calls the listener synchronously. */
-export interface Session {
+export interface SdkSession {
   deliver(entry: JournalEntry): void;
   /** Reports that a step's result is durable. `entry` is its recorded completion. Must be called in order with `deliver`. */
   ackRun(completionId: number, entry: JournalEntry): void;
@@ -40,7 +40,7 @@ export interface Session {
   /**
    * Asks an idle handler to suspend before its inactivity timeout. Absent if the handler suspends at every wait anyway.
    */
-  suspendEarly?(kind: EarlySuspension): void;
+  suspendEarly?(kind: SuspendMode): void;
   /**
    * Returns true if the handler is waiting for one of these steps, and `requestSuspend` would prevent a cancel from reaching
    * it. Absent if the transport can still deliver entries after that request.
@@ -61,13 +61,13 @@ export interface Session {
   consumed(bytes: number): void;
 }
 
-export function lossCodeOf(error: unknown): LossCode {
+export function toSessionLoss(error: unknown): SessionLoss {
   const isTooLarge = error instanceof ProtocolError && error.reason === "frame-too-large";
   return isTooLarge ? "message-too-large" : "protocol-violation";
 }
 
 /** Returns a session that fails immediately because its journal cannot be sent. Every retry would fail in the same way. */
-export function unsendableSession(listener: SessionListener, code: LossCode, reason: string): Session {
+export function failedSession(listener: SessionListener, code: SessionLoss, reason: string): SdkSession {
   queueMicrotask(() => listener.onLost(code, reason, true));
   const ignore = (): void => {};
   return {
@@ -81,20 +81,20 @@ export function unsendableSession(listener: SessionListener, code: LossCode, rea
 }
 
 /** The attempt data that Restate's SDKs receive in addition to the messages. */
-export type RestateAttempt = {
+export type RestateAttemptInfo = {
   /** The Restate protocol version that the invocation is pinned to. */
   readonly version: number;
   /** Returns the trace headers. They are computed only if they are sent. */
   readonly trace: () => TraceHeaders;
 };
 
-export const NOT_TRACED: RestateAttempt = { version: 0, trace: () => ({}) };
+export const UNTRACED: RestateAttemptInfo = { version: 0, trace: () => ({}) };
 
 /**
  * Calls `act` once it is certain that no other server has taken over, which is usually immediately. Never calls `act` after
  * a takeover. A transport uses this before it sends delayed data, because the process may have been frozen in the meantime.
  */
-export type WhenLeading = (act: () => void) => void;
+export type RunIfLeader = (act: () => void) => void;
 
 export type RemoteTransportOptions = {
   readonly clock: Clock;
@@ -102,10 +102,10 @@ export type RemoteTransportOptions = {
   readonly headers: Readonly<Record<string, string>>;
   readonly messageBytesMax: number;
   /** If omitted, the transport assumes that no other server can take over. */
-  readonly whenLeading?: WhenLeading | undefined;
+  readonly whenLeading?: RunIfLeader | undefined;
 };
 
-export interface Transport {
+export interface DeploymentLink {
   /**
    * Opens a session and sends `start`, followed by `journal` (exactly `start.knownEntries` entries). `restate` is for
    * handlers that use Restate's SDKs.
@@ -114,8 +114,8 @@ export interface Transport {
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
-    restate: RestateAttempt,
-  ): Session;
+    restate: RestateAttemptInfo,
+  ): SdkSession;
   /** True if `open` also accepts a prefix of the journal. The remaining entries must then follow through `deliver`. */
   readonly streamsJournal?: true;
   /** The number of concurrent sessions that the deployment accepts, or undefined if no limit is known. */
@@ -137,7 +137,7 @@ export interface Transport {
   close(): void;
 }
 
-export type NoTransport = {
+export type TransportDown = {
   /** True if the deployment is no longer registered. Otherwise it may become reachable again. */
   readonly isGone: boolean;
   readonly reason: string;

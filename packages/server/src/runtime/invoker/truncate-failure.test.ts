@@ -12,12 +12,12 @@ import { service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { rowOf } from "../../hosts/embedded/testing/semantics-harness.ts";
-import { truncateFailure } from "./truncate-failure.ts";
+import { boundSdkFailureMessage } from "./truncate-failure.ts";
 
 const HUGE = "x".repeat(1_000_000);
 
 function bounded(message: SdkMessage): SdkMessage {
-  const sent = truncateFailure(message, encodeMessage(message));
+  const sent = boundSdkFailureMessage(message, encodeMessage(message));
   assert.deepEqual(decodeMessage(sent.message.type, sent.body), sent.message, "both forms say the same");
   return sent.message;
 }

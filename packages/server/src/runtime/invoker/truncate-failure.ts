@@ -15,10 +15,10 @@ const TEXT_LENGTH_MAX = 16_384;
  */
 const RETRY_MS_MIN = 10;
 
-export type EncodedMessage = { readonly message: SdkMessage; readonly body: Uint8Array };
+export type EncodedSdkMessage = { readonly message: SdkMessage; readonly body: Uint8Array };
 
 /** Returns the message in the bounded form in which it is recorded. */
-export function truncateFailure(message: SdkMessage, body: Uint8Array): EncodedMessage {
+export function boundSdkFailureMessage(message: SdkMessage, body: Uint8Array): EncodedSdkMessage {
   const retriesTooSoon =
     message.type === MessageType.Error && (message.nextRetryDelayMs ?? RETRY_MS_MIN) < RETRY_MS_MIN;
   if (!retriesTooSoon && body.length <= TEXT_LENGTH_MAX) return { message, body };

@@ -12,14 +12,14 @@ import { LocalClient } from "../../hosts/embedded/local-client.ts";
 import { Engine } from "../engine/engine.ts";
 import { registration } from "../processor/testing/partition-harness.ts";
 import { script, scriptedManifest } from "./testing/scripted-endpoint.ts";
-import type { Session, SessionListener, Transport } from "./transport.ts";
+import type { SdkSession, SessionListener, DeploymentLink } from "./transport.ts";
 
 /** Simulates handlers that complete immediately. One of them sends a message whose type cannot be encoded. */
-class LeakyWire implements Transport {
+class LeakyWire implements DeploymentLink {
   readonly isReachable = true;
   readonly aborted: string[] = [];
 
-  open({ handler }: { readonly handler: string }, _journal: unknown, listener: SessionListener): Session {
+  open({ handler }: { readonly handler: string }, _journal: unknown, listener: SessionListener): SdkSession {
     queueMicrotask(() => {
       const end: SdkMessage = { type: MessageType.End };
       const output: SdkMessage = { type: MessageType.Output, result: { kind: "void" } };

@@ -1,15 +1,15 @@
 /** Asks handlers what they are waiting for, to show it to operators. No engine behavior depends on the responses. */
 
-import type { AwaitingSet } from "@holdfast/protocol";
+import type { AwaitedIds } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { AttemptSession } from "./attempt-session.ts";
 
 const RESPONSE_MS_MAX = 100;
 
-type WaitListener = (awaiting: AwaitingSet | undefined) => void;
+type WaitListener = (awaiting: AwaitedIds | undefined) => void;
 
-export class WaitQueries {
+export class HandlerWaitQueries {
   readonly #clock: Clock;
   readonly #listeners = new Map<AttemptSession, WaitListener[]>();
 
@@ -18,8 +18,8 @@ export class WaitQueries {
   }
 
   /** Returns the responses that arrive in time, by invocation ID. */
-  query(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitingSet>> {
-    const responses = new Map<string, AwaitingSet>();
+  query(attempts: readonly AttemptSession[]): Promise<ReadonlyMap<string, AwaitedIds>> {
+    const responses = new Map<string, AwaitedIds>();
     const pending = new Set(attempts.filter(({ session }) => session?.requestAwaited() === true));
     if (pending.size === 0) return Promise.resolve(responses);
     return new Promise((resolve) => {
@@ -39,7 +39,7 @@ export class WaitQueries {
   }
 
   /** Call this when an attempt has responded or ended. */
-  resolve(attempt: AttemptSession, awaiting: AwaitingSet | undefined): void {
+  resolve(attempt: AttemptSession, awaiting: AwaitedIds | undefined): void {
     const listeners = this.#listeners.get(attempt);
     if (listeners === undefined) return;
     this.#listeners.delete(attempt);

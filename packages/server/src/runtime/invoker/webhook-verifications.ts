@@ -3,39 +3,39 @@
 import type { Tables } from "@holdfast/engine";
 import {
   encodeMessage,
-  endsAttempt,
+  isFinalAttemptMessage,
   HoldfastError,
   MessageType,
-  isVerificationResponse,
-  RECEIVED_AT_HEADER,
+  isWebhookVerdictMessage,
+  WEBHOOK_RECEIVED_AT_HEADER,
   SECOND,
   WEBHOOK_URL_HEADER,
   WEBHOOK_VERIFY_SUFFIX,
   parseWebhookVerdict,
-  type Header,
+  type HeaderPair,
   type StartMessage,
   type Verification,
 } from "@holdfast/protocol";
 
 import { systemClock, WebhookRejections } from "../../base/index.ts";
-import type { InvocationAddress } from "../processor/invocation-ids.ts";
+import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
 import { isPermanentLoss } from "./attempt-loss.ts";
-import { NOT_TRACED, type NoTransport, type SessionListener, type Transport } from "./transport.ts";
+import { UNTRACED, type TransportDown, type SessionListener, type DeploymentLink } from "./transport.ts";
 
-export type UnverifiedRequest = {
+export type UnverifiedWebhook = {
   readonly service: string;
   readonly handler: string;
   readonly key: string;
   /** The path and query. */
   readonly url: string;
-  readonly headers: readonly Header[];
+  readonly headers: readonly HeaderPair[];
   readonly body: Uint8Array;
   /** The engine's time when the request arrived, in epoch milliseconds. */
   readonly receivedAt: number;
 };
 
 /** Both durations are in ms of real time, because a verifier does not wait for the virtual clock of a test engine. */
-export type VerificationLimits = {
+export type WebhookVerifyLimits = {
   /** How long the server keeps looking for a replica. */
   readonly waitMs: number;
   /** The limit on the whole verification, including that wait. */
@@ -43,25 +43,25 @@ export type VerificationLimits = {
 };
 
 /** The detail `failure` of the error `verification-unavailable`. */
-export type VerificationFailure = "unreachable" | "unprocessable" | "verifier-failed" | "timeout";
+export type WebhookVerifierFailure = "unreachable" | "unprocessable" | "verifier-failed" | "timeout";
 
 type Host = {
   readonly tables: Tables;
-  invocationIdFor(target: InvocationAddress): string;
+  invocationIdFor(target: InvocationIdInputs): string;
 };
 
 type VerificationTarget = { readonly invocationId: string; readonly deployment: string };
 
 /** GitHub waits ten seconds for a response. */
-export const VERIFICATION_WAIT_MS: number = 8 * SECOND;
-export const VERIFICATION_TIMEOUT_MS: number = 10 * SECOND;
+export const WEBHOOK_VERIFY_WAIT_MS: number = 8 * SECOND;
+export const WEBHOOK_VERIFY_TIMEOUT_MS: number = 10 * SECOND;
 /** The delay between two attempts doubles within these bounds. */
 const [RETRY_MS_MIN, RETRY_MS_MAX] = [25, 400];
 /** Anyone can cause a verification, so these limits bound the memory and the sessions that forged requests can occupy. */
 const VERIFICATIONS_IN_FLIGHT_MAX = 1_000;
 const BYTES_IN_FLIGHT_MAX = 64 * 1024 * 1024;
 
-const REASONS: Readonly<Record<VerificationFailure, string>> = {
+const REASONS: Readonly<Record<WebhookVerifierFailure, string>> = {
   unreachable: "the handler's deployment is unreachable or busy",
   unprocessable: "the handler's endpoint cannot process the request, which may be too large",
   "verifier-failed": "the handler's verifier failed",
@@ -71,12 +71,12 @@ const REASONS: Readonly<Record<VerificationFailure, string>> = {
 export class WebhookVerifications {
   readonly rejections: WebhookRejections = new WebhookRejections();
   readonly #host: Host;
-  readonly #transportFor: (deployment: string) => Transport | NoTransport;
+  readonly #transportFor: (deployment: string) => DeploymentLink | TransportDown;
   #count = 0;
   #bytes = 0;
   #isClosed = false;
 
-  constructor(host: Host, transportFor: (deployment: string) => Transport | NoTransport) {
+  constructor(host: Host, transportFor: (deployment: string) => DeploymentLink | TransportDown) {
     this.#host = host;
     this.#transportFor = transportFor;
   }
@@ -85,7 +85,7 @@ export class WebhookVerifications {
    * Runs the handler's verifier in the newest deployment of its service. Records nothing. Rejects with `overloaded` or
    * `verification-unavailable`, whose messages are safe to send to an unauthenticated caller.
    */
-  async run(request: UnverifiedRequest, limits: VerificationLimits): Promise<Verification> {
+  async run(request: UnverifiedWebhook, limits: WebhookVerifyLimits): Promise<Verification> {
     if (this.#count >= VERIFICATIONS_IN_FLIGHT_MAX || this.#bytes >= BYTES_IN_FLIGHT_MAX)
       throw new HoldfastError("overloaded", { reason: "too many requests are waiting for verification" });
     const { length } = request.body;
@@ -105,8 +105,8 @@ export class WebhookVerifications {
   }
 
   async #runWithRetries(
-    request: UnverifiedRequest,
-    { waitMs, timeoutMs }: VerificationLimits,
+    request: UnverifiedWebhook,
+    { waitMs, timeoutMs }: WebhookVerifyLimits,
   ): Promise<Verification> {
     const startedAt = systemClock.elapsed();
     const left = (ms: number): number => startedAt + ms - systemClock.elapsed();
@@ -128,13 +128,17 @@ export class WebhookVerifications {
 }
 
 function requestVerification(
-  transport: Transport,
-  request: UnverifiedRequest,
+  transport: DeploymentLink,
+  request: UnverifiedWebhook,
   target: VerificationTarget,
   timeoutMs: number,
-): Promise<Verification | VerificationFailure> {
+): Promise<Verification | WebhookVerifierFailure> {
   const { receivedAt: at, url } = request;
-  const headers: Header[] = [...request.headers, [RECEIVED_AT_HEADER, String(at)], [WEBHOOK_URL_HEADER, url]];
+  const headers: HeaderPair[] = [
+    ...request.headers,
+    [WEBHOOK_RECEIVED_AT_HEADER, String(at)],
+    [WEBHOOK_URL_HEADER, url],
+  ];
   const body = encodeMessage({ type: MessageType.Input, headers, value: request.body });
   const journal = [
     { type: MessageType.Input, body, at, attempt: 0, deployment: target.deployment, cause: "" },
@@ -143,10 +147,10 @@ function requestVerification(
     const listener: SessionListener = {
       onMessage: (message) => {
         stopTimer();
-        if (!endsAttempt(message)) session.abort("the response is not a verification");
+        if (!isFinalAttemptMessage(message)) session.abort("the response is not a verification");
         // Any other response comes from a replica that did not run the verifier, for example because it is shutting down.
         resolve(
-          isVerificationResponse(message)
+          isWebhookVerdictMessage(message)
             ? (parseWebhookVerdict(message) ?? "verifier-failed")
             : "unreachable",
         );
@@ -156,7 +160,7 @@ function requestVerification(
         resolve(isPermanentLoss(code, next) ? "unprocessable" : "unreachable");
       },
     };
-    const session = transport.open(startMessage(request, target), journal, listener, NOT_TRACED);
+    const session = transport.open(startMessage(request, target), journal, listener, UNTRACED);
     const stopTimer = systemClock.after(timeoutMs, () => {
       session.abort("the verification timed out");
       resolve("timeout");
@@ -165,7 +169,7 @@ function requestVerification(
 }
 
 function startMessage(
-  { service, handler, key }: UnverifiedRequest,
+  { service, handler, key }: UnverifiedWebhook,
   { invocationId, deployment }: VerificationTarget,
 ): StartMessage {
   return {
@@ -188,6 +192,6 @@ function startMessage(
   };
 }
 
-function unavailable(failure: VerificationFailure): HoldfastError {
+function unavailable(failure: WebhookVerifierFailure): HoldfastError {
   return new HoldfastError("verification-unavailable", { reason: REASONS[failure], failure });
 }

@@ -5,10 +5,10 @@ import { service } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
 import { waitTicks } from "../processor/testing/partition-harness.ts";
-import { ADDRESSED_COMMAND_COST, RECORD_MESSAGES_MAX } from "./attempt-session.ts";
-import { JOURNAL_SLICE_COST, JournalLoadingSession } from "./journal-loading-session.ts";
+import { CROSS_INVOCATION_COMMAND_COST, SDK_MESSAGES_PER_RECORD_MAX } from "./attempt-session.ts";
+import { JOURNAL_LOAD_BUDGET, JournalLoadingSession } from "./journal-loading-session.ts";
 import { inProcess, overRequests, overSocket, SessionWorld } from "./testing/session-harness.ts";
-import { TickQueue } from "./tick-queue.ts";
+import { FairTickQueue } from "./tick-queue.ts";
 
 const WIDTH = 1_200;
 const range = (length) => Array.from({ length }, (_, n) => n);
@@ -28,7 +28,7 @@ for (const [name, reach] of Object.entries({ inProcess, overSocket, overRequests
       const { invocationId: id } = await world.client.send(wide.go);
       await until(() => world.row(id).commandCount > 1);
       await waitTicks(20);
-      if (name === "inProcess") assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX);
+      if (name === "inProcess") assert.equal(world.row(id).commandCount, 1 + SDK_MESSAGES_PER_RECORD_MAX);
       world.log.resume();
       while (world.row(id).commandCount < WIDTH / 2) await waitTicks(1);
       await world.crash();
@@ -45,7 +45,7 @@ it("a record holds fewer signals than other messages", async () => {
     wait: (ctx) => ctx.signal("done"),
     send: async (ctx, target: string) => {
       world.log.isHeld = true;
-      for (const n of range(RECORD_MESSAGES_MAX)) ctx.sendSignal(target, "progress", n);
+      for (const n of range(SDK_MESSAGES_PER_RECORD_MAX)) ctx.sendSignal(target, "progress", n);
     },
   });
   await using world = await SessionWorld.open(await inProcess([signals]));
@@ -53,10 +53,10 @@ it("a record holds fewer signals than other messages", async () => {
   const { invocationId: id } = await world.client.send(signals.send, target);
   await until(() => world.row(id).commandCount > 1);
   await waitTicks(20);
-  assert.equal(world.row(id).commandCount, 1 + RECORD_MESSAGES_MAX / ADDRESSED_COMMAND_COST);
+  assert.equal(world.row(id).commandCount, 1 + SDK_MESSAGES_PER_RECORD_MAX / CROSS_INVOCATION_COMMAND_COST);
   world.log.resume();
   await until(() => world.status(id) === "completed");
-  assert.equal(world.row(target).namedSignals.get("progress"), RECORD_MESSAGES_MAX);
+  assert.equal(world.row(target).namedSignals.get("progress"), SDK_MESSAGES_PER_RECORD_MAX);
 });
 
 it("a graceful shutdown records the step results of an attempt that has already ended", async () => {
@@ -115,7 +115,7 @@ describe("a session with a long journal", () => {
       session.deliver(entry(later.at(-1)));
       const before = seen.length;
       session.loadSlice();
-      assert.ok(seen.length - before <= JOURNAL_SLICE_COST);
+      assert.ok(seen.length - before <= JOURNAL_LOAD_BUDGET);
     }
     assert.deepEqual(seen, ["drain", ...range(1_950), "suspend", ...later]);
   });
@@ -143,7 +143,7 @@ it("a tick queue stops at its budget and serves its items in rotation", () => {
     queue.add(item);
     return 1;
   };
-  const queue = new TickQueue(2, serve, () => {});
+  const queue = new FairTickQueue(2, serve, () => {});
   for (const item of "abc") queue.add(item);
   queue.run();
   assert.equal(served.join(""), "ab");
@@ -154,7 +154,7 @@ it("a tick queue stops at its budget and serves its items in rotation", () => {
 it("a tick queue that is late serves one item and requests another turn", () => {
   const served = [];
   let turnsRequested = 0;
-  const queue = new TickQueue(
+  const queue = new FairTickQueue(
     100,
     (item) => (served.push(item), 1),
     () => (turnsRequested += 1),
@@ -167,7 +167,7 @@ it("a tick queue that is late serves one item and requests another turn", () => 
 
 it("a burst in one group of a tick queue does not delay another group", () => {
   const served = [];
-  const queue = new TickQueue(
+  const queue = new FairTickQueue(
     4,
     (item) => (served.push(item), 1),
     () => {},
@@ -183,7 +183,7 @@ describe("a paced item of a tick queue", () => {
   function orderOf(items) {
     const served = [];
     const serve = (item) => (served.push(item), 2);
-    const queue = new TickQueue(
+    const queue = new FairTickQueue(
       3,
       serve,
       () => {},
@@ -209,7 +209,7 @@ describe("a paced item of a tick queue", () => {
 
 for (const parents of [1, 40]) {
   it(`fan-outs do not start callees faster than their results are recorded (${parents} concurrently)`, async () => {
-    const callees = 16 * RECORD_MESSAGES_MAX;
+    const callees = 16 * SDK_MESSAGES_PER_RECORD_MAX;
     let runningMax = 0;
     const child = service("child", {
       go: async () => void (runningMax = Math.max(runningMax, world.engine.tables.backlog.running)),

@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { Batcher } from "./batcher.ts";
+import { RecordBatcher } from "./batcher.ts";
 import { waitTicks } from "./testing/partition-harness.ts";
 
 it("a backlog gets one end-of-tick callback, however many appends complete", async () => {
   const scheduled = [];
   const ignore = () => {};
-  const batcher = new Batcher({
+  const batcher = new RecordBatcher({
     clock: { elapsed: () => 0, soon: (run) => scheduled.push(run) },
     log: { tail: () => 0, append: async () => "ok" },
     batchBytesMax: Infinity,

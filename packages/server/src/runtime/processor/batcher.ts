@@ -70,9 +70,9 @@ export type RecordUrgency = "urgent" | "deferrable";
  * A `joining` record waits for the next records of running handlers if they are expected soon, and is otherwise urgent. A
  * call that starts in its own batch tends to need its own sync for each of its steps too.
  */
-export type AppendScheduling = RecordUrgency | "joining";
+export type LogAppendUrgency = RecordUrgency | "joining";
 
-export type BatcherDeps = {
+export type RecordBatcherDeps = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly batchBytesMax: number;
@@ -87,8 +87,8 @@ export type BatcherDeps = {
   readonly onFailed: (reason: Error) => void;
 };
 
-export class Batcher {
-  readonly #deps: BatcherDeps;
+export class RecordBatcher {
+  readonly #deps: RecordBatcherDeps;
   readonly #spareWriters: BinaryWriter[] = [];
   #open: RecordBatch;
   #nextPosition: number;
@@ -121,7 +121,7 @@ export class Batcher {
   #isWaitingForSpace = false;
   #failed = false;
 
-  constructor(deps: BatcherDeps) {
+  constructor(deps: RecordBatcherDeps) {
     this.#deps = deps;
     this.#durable = deps.log.tail();
     this.#nextPosition = this.#durable + 1;
@@ -203,7 +203,7 @@ export class Batcher {
   add(
     { outcome, effects }: ApplyResult,
     done: ((outcome: ApplyOutcome) => void) | undefined,
-    scheduling: AppendScheduling,
+    scheduling: LogAppendUrgency,
   ): void {
     const batch = this.#open;
     for (const effect of effects) {
@@ -370,11 +370,11 @@ function newBatch(position: number, writer: BinaryWriter): RecordBatch {
   return { position, effects: [], proposers: [], outcomes: [], writer, bytes: 0, steps: 0 };
 }
 
-export function appendScheduling(
+export function chooseAppendUrgency(
   { partitions }: Tables,
   { outcome, effects }: ApplyResult,
   urgency: RecordUrgency,
-): AppendScheduling {
+): LogAppendUrgency {
   // The caller of a rejected or existing call is waiting for this outcome.
   if (urgency === "urgent" || !outcome.ok || outcome.detail?.existed !== false) return "urgent";
   // The record has only queued a call.

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables, type ApplyOutcome } from "@holdfast/engine";
+import { verifyTables, type ApplyOutcome } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { MemoryStoreData } from "@holdfast/storage";
 
@@ -204,8 +204,8 @@ describe("a failing store", () => {
     await harness.advance(5_000);
     await closed;
     await using again = await harness.reopen();
-    assert.deepEqual(checkTables(again.processor.tables).problems, []);
-    assert.equal(checkTables(again.processor.tables).invocations, 1);
+    assert.deepEqual(verifyTables(again.processor.tables).problems, []);
+    assert.equal(verifyTables(again.processor.tables).invocations, 1);
   });
 });
 
@@ -241,6 +241,6 @@ describe("memory", () => {
     assert.equal([...tables.timers.loaded()].length, 0);
     await harness.advance(3_600_000);
     assert.equal(harness.performed.filter(({ kind }) => kind === "start-attempt").length, 600);
-    assert.deepEqual(checkTables(tables).problems, []);
+    assert.deepEqual(verifyTables(tables).problems, []);
   });
 });

@@ -14,7 +14,7 @@
  */
 
 import type { Tables } from "@holdfast/engine";
-import { PackedWrites } from "@holdfast/engine/packed-writes";
+import { PackedCheckpointWrites } from "@holdfast/engine/packed-writes";
 import { type PartitionLog, StoreCorruptError, type CheckpointStore, type RowWrite } from "@holdfast/storage";
 
 import { type Clock, Histogram, WAIT_BUCKETS_MS } from "../../base/index.ts";
@@ -26,7 +26,7 @@ const ENCODE_BYTES = 128 * 1024;
 const THAW_ROWS = 2_000;
 /**
  * Changes made during a checkpoint accumulate in memory for the next checkpoint. When they reach this multiple of the
- * checkpoint threshold, the store is considered to be falling behind, and `HeldProposals` applies backpressure.
+ * checkpoint threshold, the store is considered to be falling behind, and `ProposalBackpressure` applies backpressure.
  */
 const BEHIND = 2;
 /** Lower bounds for that backlog limit, so that very low checkpoint thresholds do not make the store count as behind. */
@@ -41,7 +41,7 @@ const RETRY_MS = 1_000;
  * The key in the `meta` table under which each checkpoint stores the shared log's mark, which identifies the log entry at
  * the checkpoint's position.
  */
-export const LOG_MARK_KEY = "log-mark";
+export const LOG_MARK_META_KEY = "log-mark";
 
 export type CheckpointThresholds = {
   /** A checkpoint is due after this many rows have changed. */
@@ -214,8 +214,8 @@ export class Checkpointer {
     const writes = this.#deps.tables.frozenWrites();
     const value = this.#deps.log.markOf?.(position);
     if (value === undefined) return writes as Iterable<RowWrite>;
-    const mark = PackedWrites.of([{ table: "meta", key: LOG_MARK_KEY, value }]);
-    return PackedWrites.joined([writes, mark]) as Iterable<RowWrite>;
+    const mark = PackedCheckpointWrites.of([{ table: "meta", key: LOG_MARK_META_KEY, value }]);
+    return PackedCheckpointWrites.joined([writes, mark]) as Iterable<RowWrite>;
   }
 
   async #trim(position: number): Promise<void> {

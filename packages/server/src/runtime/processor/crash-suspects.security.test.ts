@@ -1,10 +1,15 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { planCrashRestarts, toCrashSuspect, type CrashRules, type CrashSuspect } from "./crash-suspects.ts";
+import {
+  planCrashSuspectResumes,
+  toCrashSuspect,
+  type EngineCrashPolicy,
+  type CrashSuspect,
+} from "./crash-suspects.ts";
 import { PartitionHarness, waitTicks } from "./testing/partition-harness.ts";
 
-const RULES: CrashRules = { crashesMax: 5, holdMs: 30_000 };
+const RULES: EngineCrashPolicy = { crashesMax: 5, holdMs: 30_000 };
 
 /**
  * Simulates a process that restarts after each crash. `culprit` crashes it `fuseMs` after starting to run, and no other
@@ -21,7 +26,7 @@ function crashUntilPaused(
     const crashAfterMs = (all.find(({ id }) => id === culprit)?.waitMs ?? 0) + fuseMs;
     const running = all.filter(({ waitMs }) => waitMs <= crashAfterMs);
     for (const one of running) one.crashes += 1;
-    const plan = planCrashRestarts(running, RULES);
+    const plan = planCrashSuspectResumes(running, RULES);
     for (const one of all) one.waitMs = Math.max(0, one.waitMs - crashAfterMs);
     for (const one of running) {
       const restart = plan.get(one.id);
@@ -59,12 +64,12 @@ describe("the search for the invocation that crashes the process", () => {
   });
 
   it("suspects no invocation before the crash limit is reached", () => {
-    const plan = planCrashRestarts([running("a", 4), running("b", 1)], RULES);
+    const plan = planCrashSuspectResumes([running("a", 4), running("b", 1)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "go on" }]);
   });
 
   it("never delays a suspect for more than an hour", () => {
-    const plan = planCrashRestarts([running("a", 5_000), running("b", 5_000)], RULES);
+    const plan = planCrashSuspectResumes([running("a", 5_000), running("b", 5_000)], RULES);
     assert.deepEqual([...plan.values()], [{ kind: "go on" }, { kind: "wait", delayMs: 3_600_000 }]);
   });
 });
@@ -74,11 +79,11 @@ function running(id: string, crashes: number): CrashSuspect {
 }
 
 describe("an invocation that was running when the engine crashed", () => {
-  const rules: CrashRules = { crashesMax: 3, holdMs: 1_000 };
+  const rules: EngineCrashPolicy = { crashesMax: 3, holdMs: 1_000 };
 
   async function reopen(
     crashed: PartitionHarness,
-    afterCrash: CrashRules | undefined,
+    afterCrash: EngineCrashPolicy | undefined,
   ): Promise<PartitionHarness> {
     const harness = await crashed.reopen(afterCrash === undefined ? {} : { afterCrash });
     await waitTicks();

@@ -30,7 +30,7 @@ const LEGACY_DELAYED =
 /** The maximum delay for the suspects that resume later. */
 const HOLD_MS_MAX = 60 * 60_000;
 
-export type CrashRules = {
+export type EngineCrashPolicy = {
   /** The number of consecutive crashes without a finished step after which an invocation becomes a suspect. */
   readonly crashesMax: number;
   /** The initial delay for the suspects that resume later. It doubles with each crash. */
@@ -46,12 +46,12 @@ export type CrashSuspect = {
   readonly resumedLater: boolean;
 };
 
-export type CrashRestart =
+export type CrashSuspectDecision =
   | { readonly kind: "go on" }
   | { readonly kind: "wait"; readonly delayMs: number }
   | { readonly kind: "pause"; readonly crashes: number };
 
-const GO_ON: CrashRestart = { kind: "go on" };
+const GO_ON: CrashSuspectDecision = { kind: "go on" };
 
 export function toCrashSuspect({
   id,
@@ -66,10 +66,10 @@ export function toCrashSuspect({
 }
 
 /** Decides whether each invocation that was running during the crash resumes now, resumes later or is paused. */
-export function planCrashRestarts(
+export function planCrashSuspectResumes(
   running: readonly CrashSuspect[],
-  { crashesMax, holdMs }: CrashRules,
-): ReadonlyMap<string, CrashRestart> {
+  { crashesMax, holdMs }: EngineCrashPolicy,
+): ReadonlyMap<string, CrashSuspectDecision> {
   const plan = new Map(running.map(({ id }) => [id, GO_ON]));
   const suspects = running.filter(({ crashes }) => crashes >= crashesMax);
   const [only] = suspects;
@@ -102,8 +102,8 @@ type AttemptLost = Extract<RecordBody, { readonly kind: "attempt-lost" }>;
  * Returns the fields of the `attempt-lost` record for an attempt of the previous process: why it ended and what happens
  * next. `restart` is undefined if that process shut down cleanly.
  */
-export function crashLossFields(
-  restart: CrashRestart | undefined,
+export function crashAttemptLostFields(
+  restart: CrashSuspectDecision | undefined,
 ): Pick<AttemptLost, "code" | "message" | "pause" | "retryDelayMs"> {
   if (restart === undefined)
     return { code: ENGINE_RESTARTED, message: "The engine was restarted", pause: false, retryDelayMs: 0 };

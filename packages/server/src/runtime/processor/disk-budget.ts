@@ -12,7 +12,7 @@ import {
   type Tables,
   type TrimStreamsRecord,
 } from "@holdfast/engine";
-import type { DataUsage } from "@holdfast/protocol";
+import type { StorageUsage } from "@holdfast/protocol";
 import type { CheckpointStore } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
@@ -52,7 +52,7 @@ export class DiskBudget {
   }
 
   /** The sizes as of the latest scan. Those of invocations, state and events also lag by a checkpoint. */
-  get usage(): DataUsage {
+  get usage(): StorageUsage {
     const { bytes: streamBytes, evictableBytes } = this.#streams;
     const { stateBytes, listBytes, eventBytes } = this.#others;
     return {

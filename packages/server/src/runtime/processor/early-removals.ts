@@ -3,29 +3,29 @@
  * an earlier attempt of a forwarded request had no effect.
  */
 
-import { documentKey, type DocumentChange, type RecordBody, type Tables } from "@holdfast/engine";
+import { documentRowKey, type DocumentChange, type RecordBody, type Tables } from "@holdfast/engine";
 
-import { shape, StoredDocument } from "../../base/index.ts";
+import { shape, DocumentCodec } from "../../base/index.ts";
 
 /** The disk budget removes only invocations without a key, so it has its own document. */
 type Cause = "purge" | "budget";
 
 const PREFIX = "early-removals/";
-const REMOVAL = new StoredDocument<{ readonly completedAt: number }>({
+const REMOVAL = new DocumentCodec<{ readonly completedAt: number }>({
   name: "early removal",
   shape: shape.object({ completedAt: shape.number }),
 });
 
 /** Returns the latest completion time of a removed invocation. An unreadable document rules out nothing, and is kept. */
-export function removedUpTo(tables: Tables, cause: Cause): number {
-  const text = tables.documents.get(documentKey(PREFIX + cause))?.text;
+export function purgedUpToTime(tables: Tables, cause: Cause): number {
+  const text = tables.documents.get(documentRowKey(PREFIX + cause))?.text;
   if (text === undefined) return -Infinity;
   const stored = REMOVAL.tryRead(PREFIX + cause, text);
   return stored instanceof Error ? Infinity : stored.completedAt;
 }
 
 /** Returns the documents to store with a record, so that a crash cannot separate a removal from its document. */
-export function withEarlyRemoval(
+export function withEarlyRemovalWatermark(
   tables: Tables,
   body: RecordBody,
   documents: readonly DocumentChange[] | undefined,
@@ -47,6 +47,6 @@ function removalOf(tables: Tables, cause: Cause, ids: readonly string[]): Docume
     (latest, id) => Math.max(latest, tables.invocations.get(id)?.completedAt ?? 0),
     0,
   );
-  if (completedAt <= removedUpTo(tables, cause)) return undefined;
+  if (completedAt <= purgedUpToTime(tables, cause)) return undefined;
   return { key: PREFIX + cause, text: REMOVAL.write({ completedAt }) };
 }

@@ -26,11 +26,11 @@ const PASSING: ReadonlySet<number> = new Set([
   MessageType.Suspension,
 ]);
 
-export function needsEventBarrier({ type }: { readonly type: number }): boolean {
+export function mustWaitForEmits({ type }: { readonly type: number }): boolean {
   return !PASSING.has(type);
 }
 
-export function isEmit({ type }: { readonly type: number }): boolean {
+export function isEmitEventMessage({ type }: { readonly type: number }): boolean {
   return type === MessageType.EmitEvent;
 }
 
@@ -49,7 +49,7 @@ export class EventBarrier {
 
   attemptStarted(row: Readonly<Invocation>): void {
     if (this.#recovery === "done" || row.commandCount <= 1) return;
-    if (this.#tables.journal(row).some(isEmit)) this.emitted(row.id);
+    if (this.#tables.journal(row).some(isEmitEventMessage)) this.emitted(row.id);
     if (this.#recovery === "requested") return;
     this.#recovery = "requested";
     this.#flushes.request(() => (this.#recovery = "done"));

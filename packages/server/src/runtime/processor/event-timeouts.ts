@@ -19,7 +19,7 @@ type Deps = {
 /** The timers of one record, and their invocations. */
 type Group = { readonly keys: string[]; readonly ids: Set<string> };
 
-export class EventTimeouts {
+export class EventTimeoutBarrier {
   readonly #deps: Deps;
   readonly #flushes: FlushQueue;
   /** The last group of each invocation. Its later timers are postponed too, so that they keep their order. */

@@ -11,7 +11,7 @@ import {
   type StoreCorruptError,
 } from "@holdfast/storage";
 
-import { HeldProposals } from "./held-proposals.ts";
+import { ProposalBackpressure } from "./held-proposals.ts";
 import { PartitionHarness, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
 const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, reason: RegExp]> = [
@@ -256,7 +256,7 @@ describe("a record that cannot be encoded", () => {
     const done = (outcome: ApplyOutcome): number => outcomes.push(outcome);
     let mustWait = true;
     await using harness = await PartitionHarness.open();
-    const held = new HeldProposals({
+    const held = new ProposalBackpressure({
       thresholds: { dirtyRows: 0, logBytes: 0 },
       soon: (run) => setImmediate(run),
       mustWait: () => mustWait,

@@ -4,7 +4,7 @@ import { describe, it } from "node:test";
 import type { ApplyOutcome, RecordBody } from "@holdfast/engine";
 
 import type { RecordUrgency } from "./batcher.ts";
-import { HeldProposals } from "./held-proposals.ts";
+import { ProposalBackpressure } from "./held-proposals.ts";
 
 const COUNT_MAX = 10_000;
 const BYTES_MAX = 32 * 1024 * 1024;
@@ -21,11 +21,11 @@ class World {
   readonly urgencies: RecordUrgency[] = [];
   /** The callbacks that were deferred to the next tick. */
   readonly soon: Array<() => void> = [];
-  readonly held: HeldProposals;
+  readonly held: ProposalBackpressure;
 
   /** Without `dirtyRows`, there is no allowance. */
   constructor(dirtyRows = 0) {
-    this.held = new HeldProposals({
+    this.held = new ProposalBackpressure({
       thresholds: { dirtyRows, logBytes: Infinity },
       soon: (run) => this.soon.push(run),
       mustWait: () => this.isBehind,

@@ -20,7 +20,7 @@ const BYTES_EACH = 500;
 /** The allowance, as a share of the checkpoint thresholds. By default, it covers about 700 small calls. */
 const ALLOWANCE_SHARE = 1 / 20;
 
-export type HeldProposalsDeps = {
+export type ProposalBackpressureDeps = {
   readonly thresholds: Pick<CheckpointThresholds, "dirtyRows" | "logBytes">;
   readonly soon: (run: () => void) => void;
   readonly mustWait: () => boolean;
@@ -40,8 +40,8 @@ type Held = {
   readonly bytes: number;
 };
 
-export class HeldProposals {
-  readonly #deps: HeldProposalsDeps;
+export class ProposalBackpressure {
+  readonly #deps: ProposalBackpressureDeps;
   #held: Held[] = [];
   #next = 0;
   #bytes = 0;
@@ -50,7 +50,7 @@ export class HeldProposals {
   /** The part of the allowance that was used since the last `release`. */
   #allowanceUsedBytes = 0;
 
-  constructor(deps: HeldProposalsDeps) {
+  constructor(deps: ProposalBackpressureDeps) {
     this.#deps = deps;
     const { dirtyRows, logBytes } = deps.thresholds;
     // A small proposal changes about one row.

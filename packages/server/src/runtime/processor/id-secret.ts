@@ -5,11 +5,11 @@
 
 import { createHmac } from "node:crypto";
 
-import { documentKey, type DocumentChange, type Tables } from "@holdfast/engine";
+import { documentRowKey, type DocumentChange, type Tables } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 
 const DOCUMENT = "ids-secret";
-const ROW = documentKey(DOCUMENT);
+const ROW = documentRowKey(DOCUMENT);
 const MARK_LENGTH = 12;
 /** The value of `ids.formerSecret` which specifies that the data previously had no secret. */
 const NONE = "none";
@@ -19,7 +19,7 @@ const NONE = "none";
  */
 const LOST = "lost:";
 
-export class IdSecret {
+export class InvocationIdSecret {
   /** The current secret, or "" if there is none. */
   readonly current: string;
   /**

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { InvocationIds } from "./invocation-ids.ts";
+import { InvocationIdGenerator } from "./invocation-ids.ts";
 
 it("ids of plain calls that start together sort next to each other and are still unique", () => {
   let time = Date.parse("2026-12-20T08:00:00Z");
-  const ids = new InvocationIds(() => time);
+  const ids = new InvocationIdGenerator(() => time);
   const made = Array.from({ length: 2_000 }, () => {
     time += 10;
     return ids.forInvocation({ service: "a", handler: "b", key: "", isRun: false });
@@ -17,7 +17,7 @@ it("ids of plain calls that start together sort next to each other and are still
 });
 
 it("a call that another server forwards twice gets the same id", () => {
-  const ids = new InvocationIds(Date.now);
+  const ids = new InvocationIdGenerator(Date.now);
   const address = { service: "Counter", handler: "add", key: "k", isRun: false, request: "a1b2" };
   assert.equal(ids.forInvocation(address), ids.forInvocation(address));
   assert.notEqual(ids.forInvocation(address), ids.forInvocation({ ...address, request: "other" }));

@@ -3,10 +3,10 @@
 import { createHmac, hash, randomFillSync } from "node:crypto";
 
 import {
-  remapKeyToPartition,
+  remapKeyToOwnSlot,
   callRoutingKey,
-  groupedRoutingKey,
-  nextRunReservation,
+  callGroupRoutingKey,
+  runReservationId,
   type Tables,
 } from "@holdfast/engine";
 import {
@@ -27,7 +27,7 @@ const TIME_BYTES = 3;
 /** Random bytes are generated in bulk, because one system call per id would cost more than building the id. */
 const POOL_BYTES = 8_192;
 
-export type InvocationAddress = {
+export type InvocationIdInputs = {
   readonly service: string;
   readonly handler: string;
   readonly key: string;
@@ -46,15 +46,15 @@ export type InvocationAddress = {
 };
 
 /** A secret that was replaced. Invocations whose ids were derived with it keep their keys. */
-export type FormerSecret = { readonly secret: string; readonly exists: (id: string) => boolean };
+export type FormerCallIdSecret = { readonly secret: string; readonly exists: (id: string) => boolean };
 
 type Digest = (bytes: Uint8Array) => Uint8Array;
 
-export class InvocationIds {
+export class InvocationIdGenerator {
   readonly #now: () => number;
   readonly #fillRandom: (bytes: Uint8Array) => void;
   readonly #digest: Digest;
-  readonly #former: FormerSecret | undefined;
+  readonly #former: FormerCallIdSecret | undefined;
   readonly #pool = new Uint8Array(POOL_BYTES);
   #used = POOL_BYTES;
 
@@ -63,7 +63,7 @@ export class InvocationIds {
     now: () => number,
     secret = "",
     fillRandom: (bytes: Uint8Array) => void = randomFillSync,
-    former?: FormerSecret,
+    former?: FormerCallIdSecret,
   ) {
     this.#now = now;
     this.#fillRandom = fillRandom;
@@ -90,20 +90,20 @@ export class InvocationIds {
    * independent. Each workflow run has its own id. If the workflow key already has a run, the state machine responds with
    * the id of that run.
    */
-  forInvocation(address: InvocationAddress, tables?: Tables): string {
+  forInvocation(address: InvocationIdInputs, tables?: Tables): string {
     const { service, key, handler, idempotencyKey, principal, scope, isRun } = address;
     const within = scope === undefined ? [] : [scope];
     const routingKey =
       tables === undefined || address.isUngrouped === true
         ? callRoutingKey(tables?.partitions.placement, address)
-        : groupedRoutingKey(tables, address);
+        : callGroupRoutingKey(tables, address);
     const partitionKey = this.#partitionKey(
       routingKey,
       address.request,
       address.isSpread === true ? undefined : tables,
     );
     if (isRun && tables !== undefined) {
-      const reserved = nextRunReservation(
+      const reserved = runReservationId(
         tables,
         scope === undefined ? { service, key } : { service, key, scope },
       );
@@ -130,7 +130,7 @@ export class InvocationIds {
     if (routingKey !== undefined) return hashPartitionKey(routingKey);
     const key = request === undefined ? this.#partitionKeyOfNow() : hashPartitionKey(request);
     const placement = tables?.partitions.placement;
-    return placement === undefined ? key : remapKeyToPartition(placement, key);
+    return placement === undefined ? key : remapKeyToOwnSlot(placement, key);
   }
 
   /**

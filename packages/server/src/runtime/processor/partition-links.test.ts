@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { decodePartitionMessage, readSentTime } from "@holdfast/engine";
-import { REPLY_BYTES_MAX, sendToPartition } from "@holdfast/engine/internals";
+import { decodePartitionMessage, readPartitionMessageTime } from "@holdfast/engine";
+import { RECEIVE_REPLY_BUDGET_BYTES, sendToPartition } from "@holdfast/engine/internals";
 
 import { emitKeyed, KEYED_SERVICES, sendKeyed } from "../../../../engine/src/testing/business-keys.ts";
 import { object, service } from "../../../../engine/src/testing/manifest-builders.ts";
@@ -25,7 +25,7 @@ it("retries the removal of acknowledged messages if its record is rejected after
     reservedIdFor: () => undefined,
   });
   const received = tables.partitions.link(1).tail - 1;
-  const sentAt = readSentTime(tables.partitions.message(1, received));
+  const sentAt = readPartitionMessageTime(tables.partitions.message(1, received));
   links.openOutgoing(1, { send() {}, close() {} }).receive({ received, sentAt });
   while (clock.step(10_000));
   assert.equal(tables.partitions.link(1).head, received + 1);
@@ -74,7 +74,7 @@ it("keeps removing a backlog of acknowledged messages while further acknowledgem
 it("spreads large replies over several records, and acknowledges only the requests that were applied", () => {
   const all = new Partitions(2, [service("shop", ["buy"]), object("cart", ["add"])]);
   const callee = all.invoke(`cart/${all.keyIn(1)}/add`);
-  all.attempt(callee).return("x".repeat(REPLY_BYTES_MAX / 2));
+  all.attempt(callee).return("x".repeat(RECEIVE_REPLY_BUDGET_BYTES / 2));
   const attempt = all.attempt(all.invoke("shop/buy"));
   const [sent, receiver] = all.worlds.map(({ tables }) => tables.partitions);
   const first = sent.link(1).tail;
@@ -156,6 +156,6 @@ it("sends no flush request to an older coordinator, and waits for its acknowledg
   const isHeld = () => links.barrier.holds(from, () => {});
   outbox.receive({ received: 0, sentAt: 0 });
   assert.equal(isHeld(), true);
-  outbox.receive({ received: 1, sentAt: readSentTime(sender.tables.partitions.message(0, 1)) });
+  outbox.receive({ received: 1, sentAt: readPartitionMessageTime(sender.tables.partitions.message(0, 1)) });
   assert.equal(isHeld(), false);
 });

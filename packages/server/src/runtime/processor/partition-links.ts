@@ -10,13 +10,13 @@
  */
 
 import {
-  COORDINATOR,
+  COORDINATOR_ID,
   decodePartitionMessage,
-  readSentTime,
+  readPartitionMessageTime,
   type ApplyOutcome,
-  type ReceivedMessage,
+  type ReceivedPeerMessage,
   type RecordBody,
-  type FlushOutboxEffect,
+  type FlushPartitionOutboxEffect,
   type Tables,
   pendingPermitRecounts,
   type CountRunningRecord,
@@ -24,7 +24,7 @@ import {
 
 import type { Clock } from "../../base/index.ts";
 import { EventBarrier } from "./event-barrier.ts";
-import { EventTimeouts } from "./event-timeouts.ts";
+import { EventTimeoutBarrier } from "./event-timeouts.ts";
 import { FlushQueue } from "./flush-queue.ts";
 
 /** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */
@@ -42,7 +42,7 @@ const REMOVED_MAX = 1_000;
 /** The interval at which a batch or a flush checks whether the records that it needs have been applied, in ms. */
 const POLL_MS = 5;
 
-export type FlushRequest = {
+export type PartitionFlushRequest = {
   readonly id: number;
   /** The receiver responds when it has durably applied the messages up to this number. */
   readonly last: number;
@@ -50,7 +50,7 @@ export type FlushRequest = {
   readonly onward: readonly number[];
 };
 
-export type MessageBatch = {
+export type LinkMessageBatch = {
   readonly first: number;
   /** The receiver applies the batch only when it has this many configuration changes. */
   readonly configVersion: number;
@@ -58,11 +58,11 @@ export type MessageBatch = {
   readonly eventPosition?: number;
   readonly messages: readonly Uint8Array[];
   /** A batch with a request has no messages. */
-  readonly flush?: FlushRequest;
+  readonly flush?: PartitionFlushRequest;
 };
 
 /** The number of the last message that the receiver has durably applied, and the time at which it was sent. */
-export type LinkProgress = {
+export type PartitionLinkAck = {
   readonly received: number;
   readonly sentAt: number;
   /** The ID of the flush that has ended, or 0. Absent before format 9. Such a receiver gets no flush requests. */
@@ -70,24 +70,24 @@ export type LinkProgress = {
 };
 
 /** The transport's end of a connection. After `close`, the transport must report the connection as closed. */
-export type LinkChannel<Sent> = { send(value: Sent): void; close(): void };
+export type LinkSender<Sent> = { send(value: Sent): void; close(): void };
 /** This file's end of a connection. */
-export type LinkEndpoint<Received> = { receive(value: Received): void; closed(): void };
+export type LinkReceiver<Received> = { receive(value: Received): void; closed(): void };
 
-export type LinkDeps = {
+export type PartitionLinkDeps = {
   readonly tables: Tables;
   readonly clock: Clock;
   /** Throws if the partition currently accepts no records. */
   readonly submit: (record: RecordBody, done: (outcome: ApplyOutcome) => void) => void;
   /** Also confirms that this process is still the leader. */
   readonly whenDurable: (notify: () => void, reject: () => void) => void;
-  readonly reservedIdFor: (message: NonNullable<ReceivedMessage["decoded"]>) => string | undefined;
+  readonly reservedIdFor: (message: NonNullable<ReceivedPeerMessage["decoded"]>) => string | undefined;
 };
 
 export class PartitionLinks {
   readonly barrier: EventBarrier;
-  readonly timeouts: EventTimeouts;
-  readonly #deps: LinkDeps;
+  readonly timeouts: EventTimeoutBarrier;
+  readonly #deps: PartitionLinkDeps;
   readonly #outboxes = new Map<number, Outbox>();
   readonly #eventFlushes: FlushQueue;
   readonly #counts: RunningCounts;
@@ -97,29 +97,29 @@ export class PartitionLinks {
   isPostponing = false;
 
   /** Create it while everything in the tables is in the log, and open connections only once the engine has started. */
-  constructor(deps: LinkDeps) {
+  constructor(deps: PartitionLinkDeps) {
     this.#deps = deps;
     this.#counts = new RunningCounts(deps);
     for (const to of deps.tables.partitions.others) this.#outboxes.set(to, new Outbox(deps, to));
     const { placement, others } = deps.tables.partitions;
-    const own = placement?.partition ?? COORDINATOR;
+    const own = placement?.partition ?? COORDINATOR_ID;
     const flushesTo = (partitions: readonly number[]): FlushQueue =>
       new FlushQueue((done) =>
         this.#flushEvents(
-          partitions.filter((to) => to !== COORDINATOR),
+          partitions.filter((to) => to !== COORDINATOR_ID),
           done,
         ),
       );
     this.#eventFlushes = flushesTo([own, ...others]);
     this.barrier = new EventBarrier(deps.tables, this.#eventFlushes);
-    this.timeouts = new EventTimeouts(deps, flushesTo([own]));
+    this.timeouts = new EventTimeoutBarrier(deps, flushesTo([own]));
   }
 
   /** Waits until `partitions` have applied the events that this partition has sent or the coordinator has accepted. */
   #flushEvents(partitions: readonly number[], done: () => void): void {
     if (partitions.length === 0) return done();
     const { tables, clock, whenDurable } = this.#deps;
-    if (!tables.partitions.isCoordinator) return this.#outbox(COORDINATOR).requestFlush(partitions, done);
+    if (!tables.partitions.isCoordinator) return this.#outbox(COORDINATOR_ID).requestFlush(partitions, done);
     const { tail } = tables.events.log;
     let remaining = partitions.length + 1;
     const countDown = (): void => {
@@ -139,14 +139,14 @@ export class PartitionLinks {
     flush();
   }
 
-  send(effects: readonly FlushOutboxEffect[]): void {
+  send(effects: readonly FlushPartitionOutboxEffect[]): void {
     for (const effect of effects) this.#outbox(effect.to).add(effect);
     if (effects.length > 0) for (const outbox of this.#outboxes.values()) outbox.sendWhenDue();
     this.#counts.check();
   }
 
   /** Starts to send an outbox over a new connection, which replaces any earlier one. */
-  openOutgoing(to: number, channel: LinkChannel<MessageBatch>): LinkEndpoint<LinkProgress> {
+  openOutgoing(to: number, channel: LinkSender<LinkMessageBatch>): LinkReceiver<PartitionLinkAck> {
     const outbox = this.#outbox(to);
     outbox.connect(channel);
     this.#counts.check();
@@ -159,9 +159,9 @@ export class PartitionLinks {
     };
   }
 
-  openIncoming(from: number, channel: LinkChannel<LinkProgress>): LinkEndpoint<MessageBatch> {
+  openIncoming(from: number, channel: LinkSender<PartitionLinkAck>): LinkReceiver<LinkMessageBatch> {
     const outbox = this.#outbox(from);
-    const submit: LinkDeps["submit"] = (record, done) =>
+    const submit: PartitionLinkDeps["submit"] = (record, done) =>
       this.#deps.submit(record, (outcome) => {
         done(outcome);
         this.#counts.check();
@@ -196,7 +196,7 @@ export class PartitionLinks {
     return promise.finally(stop);
   }
 
-  outboxes(): LinkState[] {
+  outboxes(): PartitionLinkState[] {
     return [...this.#outboxes.values()].map((outbox) => outbox.state());
   }
 
@@ -239,7 +239,7 @@ export class PartitionLinks {
   }
 }
 
-export type LinkState = {
+export type PartitionLinkState = {
   readonly to: number;
   /** The number of unacknowledged messages, and the time at which the oldest one was sent, or 0 if there is none. */
   readonly messages: number;
@@ -254,10 +254,10 @@ class Outbox {
   /** The messages from this number on are deferrable. */
   #urgentTail = 0;
   #stopDeferring: (() => void) | undefined;
-  readonly #deps: LinkDeps;
+  readonly #deps: PartitionLinkDeps;
   readonly #to: number;
   #acknowledged: number;
-  #channel: LinkChannel<MessageBatch> | undefined;
+  #channel: LinkSender<LinkMessageBatch> | undefined;
   /** The number of the next message to send, or 0 until the receiver has reported its progress. */
   #next = 0;
   /** The unacknowledged batches of the current connection. */
@@ -265,11 +265,11 @@ class Outbox {
   #inFlightBytes = 0;
   #hasDiverged = false;
   readonly #waiting = new Set<{ readonly last: number; readonly notify: () => void }>();
-  readonly #flushes = new Map<FlushRequest, () => void>();
+  readonly #flushes = new Map<PartitionFlushRequest, () => void>();
   #lastFlushId = 0;
   #supportsFlushes = true;
 
-  constructor(deps: LinkDeps, to: number) {
+  constructor(deps: PartitionLinkDeps, to: number) {
     this.#deps = deps;
     this.#to = to;
     const { head, tail } = deps.tables.partitions.link(to);
@@ -282,7 +282,7 @@ class Outbox {
     return Math.min(this.#acknowledged, this.#deps.tables.partitions.link(this.#to).head + REMOVED_MAX - 1);
   }
 
-  connect(channel: LinkChannel<MessageBatch>): void {
+  connect(channel: LinkSender<LinkMessageBatch>): void {
     const previous = this.#channel;
     this.#channel = channel;
     this.#next = 0;
@@ -291,11 +291,11 @@ class Outbox {
     previous?.close();
   }
 
-  disconnect(channel: LinkChannel<MessageBatch>): void {
+  disconnect(channel: LinkSender<LinkMessageBatch>): void {
     if (this.#channel === channel) this.#channel = undefined;
   }
 
-  acknowledge(channel: LinkChannel<MessageBatch>, progress: LinkProgress): void {
+  acknowledge(channel: LinkSender<LinkMessageBatch>, progress: PartitionLinkAck): void {
     if (this.#channel !== channel) return;
     if (!this.#isConsistentWith(progress)) {
       this.#channel = undefined;
@@ -333,27 +333,27 @@ class Outbox {
   }
 
   /** During a rolling upgrade, the acknowledgement of an older coordinator has to suffice. */
-  #isSatisfied({ last, onward }: FlushRequest): boolean {
+  #isSatisfied({ last, onward }: PartitionFlushRequest): boolean {
     return last <= this.#acknowledged && (onward.length === 0 || !this.#supportsFlushes);
   }
 
-  #sendRequest(flush: FlushRequest): void {
+  #sendRequest(flush: PartitionFlushRequest): void {
     if (this.#next > 0 && this.#supportsFlushes)
       this.#channel?.send({ first: this.#next, configVersion: 0, messages: [], flush });
   }
 
   /** Returns false if one of the two partitions was restored without the other. */
-  #isConsistentWith({ received, sentAt }: LinkProgress): boolean {
+  #isConsistentWith({ received, sentAt }: PartitionLinkAck): boolean {
     const { partitions } = this.#deps.tables;
     if (received < this.#acknowledged || received >= this.#durableTail) return false;
     // A restored sender reuses message numbers, but at later times.
     return (
       received < partitions.link(this.#to).head ||
-      readSentTime(partitions.message(this.#to, received)) === sentAt
+      readPartitionMessageTime(partitions.message(this.#to, received)) === sentAt
     );
   }
 
-  add({ tail, isDeferrable }: FlushOutboxEffect): void {
+  add({ tail, isDeferrable }: FlushPartitionOutboxEffect): void {
     this.#durableTail = tail;
     if (!isDeferrable) this.#urgentTail = tail;
   }
@@ -404,32 +404,32 @@ class Outbox {
     return () => this.#waiting.delete(waiter);
   }
 
-  state(): LinkState {
+  state(): PartitionLinkState {
     const { partitions } = this.#deps.tables;
     const oldest = this.#acknowledged + 1;
     const messages = this.#durableTail - oldest;
-    const oldestSentAt = messages === 0 ? 0 : readSentTime(partitions.message(this.#to, oldest));
+    const oldestSentAt = messages === 0 ? 0 : readPartitionMessageTime(partitions.message(this.#to, oldest));
     return { to: this.#to, messages, oldestSentAt, hasDiverged: this.#hasDiverged };
   }
 }
 
-type InboxDeps = LinkDeps & {
+type InboxDeps = PartitionLinkDeps & {
   readonly flushEvents: (partitions: readonly number[], done: () => void) => void;
 };
 
-class Inbox implements LinkEndpoint<MessageBatch> {
+class Inbox implements LinkReceiver<LinkMessageBatch> {
   readonly #deps: InboxDeps;
   readonly #from: number;
-  readonly #channel: LinkChannel<LinkProgress>;
+  readonly #channel: LinkSender<PartitionLinkAck>;
   /** Returns undefined while `receive` records are postponed. */
   readonly #removable: () => number | undefined;
   /** The batches that are waiting for their configuration or events. The sender's window bounds them. */
-  readonly #batches: MessageBatch[] = [];
+  readonly #batches: LinkMessageBatch[] = [];
   /** The batches whose records have no outcome yet. */
-  #submitted: MessageBatch[] = [];
+  #submitted: LinkMessageBatch[] = [];
   /** The requests whose messages are not durable yet. */
-  readonly #flushes = new Set<FlushRequest>();
-  #progress: LinkProgress;
+  readonly #flushes = new Set<PartitionFlushRequest>();
+  #progress: PartitionLinkAck;
   #unacknowledged = { messages: 0, bytes: 0 };
   #stopAcknowledging: (() => void) | undefined;
   #isClosed = false;
@@ -437,7 +437,7 @@ class Inbox implements LinkEndpoint<MessageBatch> {
   constructor(
     deps: InboxDeps,
     from: number,
-    channel: LinkChannel<LinkProgress>,
+    channel: LinkSender<PartitionLinkAck>,
     removable: () => number | undefined,
   ) {
     this.#deps = deps;
@@ -452,7 +452,7 @@ class Inbox implements LinkEndpoint<MessageBatch> {
     );
   }
 
-  receive(batch: MessageBatch): void {
+  receive(batch: LinkMessageBatch): void {
     if (batch.flush !== undefined) {
       this.#flushes.add(batch.flush);
       this.#serveFlushes();
@@ -479,7 +479,7 @@ class Inbox implements LinkEndpoint<MessageBatch> {
     for (let batch = this.#batches[0]; batch !== undefined && !this.#isClosed; batch = this.#batches[0]) {
       // The coordinator's own messages contain the changes and the events, in order.
       const isEarly =
-        this.#from !== COORDINATOR &&
+        this.#from !== COORDINATOR_ID &&
         (batch.configVersion > tables.partitions.configVersion ||
           (batch.eventPosition ?? 0) > tables.events.log.position);
       const acknowledged = this.#removable();
@@ -496,8 +496,8 @@ class Inbox implements LinkEndpoint<MessageBatch> {
     }
   }
 
-  #submit(batch: MessageBatch, acknowledged: number): void {
-    const messages = batch.messages.map((bytes): ReceivedMessage => {
+  #submit(batch: LinkMessageBatch, acknowledged: number): void {
+    const messages = batch.messages.map((bytes): ReceivedPeerMessage => {
       const decoded = decodePartitionMessage(bytes);
       return { bytes, decoded, reservedId: this.#deps.reservedIdFor(decoded) };
     });
@@ -522,10 +522,10 @@ class Inbox implements LinkEndpoint<MessageBatch> {
     if (isIdle) this.#submitBatches();
   }
 
-  #acknowledge({ first, messages }: MessageBatch): void {
+  #acknowledge({ first, messages }: LinkMessageBatch): void {
     const last = messages.at(-1);
     if (last === undefined || this.#isClosed) return;
-    this.#progress = { received: first + messages.length - 1, sentAt: readSentTime(last) };
+    this.#progress = { received: first + messages.length - 1, sentAt: readPartitionMessageTime(last) };
     const pending = this.#unacknowledged;
     pending.messages += messages.length;
     for (const { length } of messages) pending.bytes += length;

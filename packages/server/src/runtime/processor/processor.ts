@@ -15,31 +15,31 @@ import {
   type Effect,
   type LogRecord,
   type RecordBody,
-  type FlushOutboxEffect,
+  type FlushPartitionOutboxEffect,
   StateMachine,
   Tables,
   type ApplySettings,
 } from "@holdfast/engine";
 import { HoldfastError, type Result } from "@holdfast/protocol";
-import { rowSource, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
+import { storeRowReader, type LogBatch, type CheckpointStore, type PartitionLog } from "@holdfast/storage";
 
-import { HandlerMeters, type MetricSample, sample, type Clock } from "../../base/index.ts";
-import { appendScheduling, Batcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
+import { HandlerMeters, type MetricSample, toSample, type Clock } from "../../base/index.ts";
+import { chooseAppendUrgency, RecordBatcher, type RecordBatch, type RecordUrgency } from "./batcher.ts";
 import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
 import { CompletionWaiters, type CompletionListener } from "./completion-waiters.ts";
-import type { CrashRules } from "./crash-suspects.ts";
+import type { EngineCrashPolicy } from "./crash-suspects.ts";
 import { DiskReserve, type LocalDiskSpace } from "./disk-reserve.ts";
-import { withEarlyRemoval } from "./early-removals.ts";
+import { withEarlyRemovalWatermark } from "./early-removals.ts";
 import { EngineClock } from "./engine-clock.ts";
-import { HeldProposals } from "./held-proposals.ts";
-import { restartAttempts, runningInvocations } from "./running-invocations.ts";
+import { ProposalBackpressure } from "./held-proposals.ts";
+import { restartInterruptedAttempts, findInterruptedInvocations } from "./running-invocations.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 
 const SHARED_CLOSE_MS = 3_000;
 
 /** Performs the effects that concern attempts. Implemented by the invoker. */
-export interface AttemptEffects {
+export interface EffectRunner {
   perform(effect: Effect): void;
   /** Proposes the messages that sessions have received in this tick. */
   flush(): void;
@@ -50,7 +50,7 @@ export interface AttemptEffects {
 /** Creates the records for timers that are due. Schedule timers need a calendar for this. */
 type TimerRecords = (keys: readonly string[]) => readonly RecordBody[];
 
-export type Recovery = {
+export type RecoveryStats = {
   /** The number of log records that were replayed on top of the checkpoint. */
   readonly records: number;
   /** The number of invocations that were running and got a new attempt. */
@@ -62,15 +62,15 @@ export class PartitionProcessor {
   /** The partition's clock. It timestamps all records and determines when timers are due. */
   readonly clock: EngineClock;
   readonly meters: HandlerMeters;
-  readonly #options: ProcessorOptions;
+  readonly #options: PartitionProcessorOptions;
   readonly #partition: StateMachine;
-  readonly #batcher: Batcher;
+  readonly #batcher: RecordBatcher;
   readonly #checkpointer: Checkpointer;
   readonly #timers: TimerService;
-  readonly #held: HeldProposals;
+  readonly #held: ProposalBackpressure;
   readonly #reserve: DiskReserve;
   readonly streams: StreamWatchers = new StreamWatchers();
-  onMessages: ((effects: readonly FlushOutboxEffect[]) => void) | undefined;
+  onMessages: ((effects: readonly FlushPartitionOutboxEffect[]) => void) | undefined;
   readonly #completions: CompletionWaiters;
   /** Called for every completed invocation, before its waiting callers. */
   onEveryCompletion: ((id: string, result: Result) => void) | undefined;
@@ -84,20 +84,20 @@ export class PartitionProcessor {
   readonly #durableReads = new DurabilityWaits();
   /** Proposers that are still waiting for a response. If the partition fails, they get its error. */
   readonly #unanswered = new Set<(reason: Error) => void>();
-  #recovery: Recovery = { records: 0, continued: 0 };
-  #attempts: AttemptEffects | undefined;
+  #recovery: RecoveryStats = { records: 0, continued: 0 };
+  #attempts: EffectRunner | undefined;
   #recordsOfTimers: TimerRecords = (keys) => [{ kind: "timers-fired", keys }];
   #failure: Error | undefined;
   #closing = false;
 
-  private constructor(options: ProcessorOptions, tables: Tables) {
+  private constructor(options: PartitionProcessorOptions, tables: Tables) {
     this.#options = options;
     this.#completions = options.completions ?? new CompletionWaiters();
     this.tables = tables;
     this.clock = new EngineClock(options.clock);
     this.meters = new HandlerMeters(options.store.countInvocations());
     this.#partition = new StateMachine(tables, this.meters);
-    this.#batcher = new Batcher({
+    this.#batcher = new RecordBatcher({
       clock: options.clock,
       log: options.log,
       batchBytesMax: options.batchBytesMax,
@@ -138,7 +138,7 @@ export class PartitionProcessor {
       reclaimSpace: () => void this.#reclaimSpace(),
       onResumed: () => this.#batcher.requestTick(),
     });
-    this.#held = new HeldProposals({
+    this.#held = new ProposalBackpressure({
       thresholds: options.checkpoints,
       soon: (run) => options.clock.soon(run),
       mustWait: () => this.#failure !== undefined || (this.#checkpointer.isBehind && !this.#closing),
@@ -155,8 +155,8 @@ export class PartitionProcessor {
   }
 
   /** Recovers the partition from the latest checkpoint and the log after it. No effects are performed before `start`. */
-  static async recover(options: ProcessorOptions): Promise<PartitionProcessor> {
-    const tables = new Tables(rowSource(options.store));
+  static async recover(options: PartitionProcessorOptions): Promise<PartitionProcessor> {
+    const tables = new Tables(storeRowReader(options.store));
     const processor = new PartitionProcessor(options, tables);
     for await (const batch of options.log.read(options.store.appliedPosition() + 1)) processor.#replay(batch);
     processor.clock.startAt(tables.meta.now);
@@ -190,7 +190,7 @@ export class PartitionProcessor {
    * Starts the partition, or rejects if it fails first. Every invocation that was running when the last process exited gets
    * a new attempt, whose higher number fences off the old attempt's messages. Set `wasCrash` after an unclean shutdown.
    */
-  async start(attempts: AttemptEffects, wasCrash: boolean, recordsOfTimers?: TimerRecords): Promise<void> {
+  async start(attempts: EffectRunner, wasCrash: boolean, recordsOfTimers?: TimerRecords): Promise<void> {
     this.#attempts = attempts;
     this.#recordsOfTimers = recordsOfTimers ?? this.#recordsOfTimers;
     this.meters.start();
@@ -203,7 +203,7 @@ export class PartitionProcessor {
     const nextTick = async (): Promise<boolean> =>
       (await this.#whenDurable(this.#batcher.requestAppend())) && !this.#closing;
     // List these before the timers start, so that invocations started by timers are not restarted.
-    const running = await runningInvocations(this.tables, this.#options.store, nextTick);
+    const running = await findInterruptedInvocations(this.tables, this.#options.store, nextTick);
     this.#recovery = { ...this.#recovery, continued: running.length };
     const started = this.#proposeInternal({
       kind: "engine-started",
@@ -211,7 +211,7 @@ export class PartitionProcessor {
       settings: this.#options.settings,
       ...(running.length === 0 ? {} : { running: running.length }),
     });
-    restartAttempts(running, {
+    restartInterruptedAttempts(running, {
       afterCrash: wasCrash ? this.#options.afterCrash : undefined,
       record: (body) => this.#record(body),
       onWarning: this.#options.onWarning,
@@ -221,7 +221,7 @@ export class PartitionProcessor {
     await started;
   }
 
-  get recovery(): Recovery {
+  get recovery(): RecoveryStats {
     return this.#recovery;
   }
 
@@ -281,16 +281,16 @@ export class PartitionProcessor {
   measure(): MetricSample[] {
     const { ageMs, pendingBytes, failures, durations } = this.#checkpointer;
     return [
-      sample("holdfast_waiting_callers", this.waitingCallers),
-      sample("holdfast_disk_full", Number(this.isFull)),
-      sample("holdfast_log_append_seconds", this.#batcher.appends.read()),
-      sample("holdfast_log_appended_bytes_total", this.#batcher.appendedBytes),
-      sample("holdfast_log_pending_bytes", this.#batcher.pendingBytes),
-      sample("holdfast_checkpoint_seconds", durations.read()),
-      sample("holdfast_checkpoint_age_seconds", ageMs / 1_000),
-      sample("holdfast_checkpoint_pending_bytes", pendingBytes),
-      sample("holdfast_checkpoint_failures_total", failures),
-      sample("holdfast_clock_ahead_seconds", this.clock.aheadOfWall / 1_000),
+      toSample("holdfast_waiting_callers", this.waitingCallers),
+      toSample("holdfast_disk_full", Number(this.isFull)),
+      toSample("holdfast_log_append_seconds", this.#batcher.appends.read()),
+      toSample("holdfast_log_appended_bytes_total", this.#batcher.appendedBytes),
+      toSample("holdfast_log_pending_bytes", this.#batcher.pendingBytes),
+      toSample("holdfast_checkpoint_seconds", durations.read()),
+      toSample("holdfast_checkpoint_age_seconds", ageMs / 1_000),
+      toSample("holdfast_checkpoint_pending_bytes", pendingBytes),
+      toSample("holdfast_checkpoint_failures_total", failures),
+      toSample("holdfast_clock_ahead_seconds", this.clock.aheadOfWall / 1_000),
     ];
   }
 
@@ -401,7 +401,7 @@ export class PartitionProcessor {
     documents?: readonly DocumentChange[],
   ): void {
     if (this.#failure !== undefined) return;
-    const all = withEarlyRemoval(this.tables, body, documents, this.#options.log.isShared === true);
+    const all = withEarlyRemovalWatermark(this.tables, body, documents, this.#options.log.isShared === true);
     const record: LogRecord = { at: this.clock.now(), body, documents: all };
     try {
       this.#batcher.encode(record);
@@ -410,7 +410,7 @@ export class PartitionProcessor {
     }
     try {
       const applied = this.#partition.apply(record);
-      const waits = appendScheduling(this.tables, applied, urgency);
+      const waits = chooseAppendUrgency(this.tables, applied, urgency);
       this.#batcher.add(applied, done === ignore ? undefined : done, waits);
     } catch (error) {
       // The tables may be partially updated. They are discarded with the process, as is the open batch with this record.
@@ -639,7 +639,7 @@ class DurabilityWaits {
   }
 }
 
-export type ProcessorOptions = {
+export type PartitionProcessorOptions = {
   readonly clock: Clock;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
@@ -650,7 +650,7 @@ export type ProcessorOptions = {
   /** External proposals are rejected while more than this many bytes are accepted but not yet durable. */
   readonly pendingBytesMax: number;
   /** How to treat invocations that may have crashed the previous process. */
-  readonly afterCrash: CrashRules;
+  readonly afterCrash: EngineCrashPolicy;
   /** Reads the space on the disk that holds the log and the store. See `DiskReserve`. */
   readonly diskSpace?: () => LocalDiskSpace | undefined;
   readonly timerWindow?: number;

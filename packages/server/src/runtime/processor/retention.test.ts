@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { handler, service, workflow, type Context } from "@holdfast/sdk";
 import { MemoryStore, type RowWrite } from "@holdfast/storage";
 
@@ -21,7 +21,7 @@ const flow = workflow("flow", {}, async (ctx) => {
 });
 
 function remaining(engine: TestEngine): number {
-  return checkTables(engine.engine.tables).invocations;
+  return verifyTables(engine.engine.tables).invocations;
 }
 
 function journalLength(engine: TestEngine, id: string): number | undefined {
@@ -36,7 +36,7 @@ describe("retention by time", () => {
     assert.ok((journalLength(engine, invocationId) ?? 0) > 2);
     await engine.advance("3h");
     assert.equal(journalLength(engine, invocationId), undefined);
-    assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+    assert.deepEqual(verifyTables(engine.engine.tables).problems, []);
   });
 
   it("retries after a rejection, runs its steps without checkpoints, and takes one checkpoint at the end", async () => {

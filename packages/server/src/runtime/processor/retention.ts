@@ -9,7 +9,7 @@
  */
 
 import type { Invocation, ApplyOutcome } from "@holdfast/engine";
-import { sortPosition, type CheckpointStore, type InvocationCursor } from "@holdfast/storage";
+import { sortCursor, type CheckpointStore, type InvocationCursor } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
 import type { DiskBudget } from "./disk-budget.ts";
@@ -144,7 +144,7 @@ export class RetentionSweeper {
       if (last === undefined) break;
       // Continue after the last row found. The store reflects removals only after a checkpoint, and one checkpoint per step
       // would cost more than the steps themselves.
-      after = sortPosition("expiry", last.id, last.columns);
+      after = sortCursor("expiry", last.id, last.columns);
       removed += await this.#expire(due, false);
     }
     if (removed > 0) await checkpoint();
@@ -200,7 +200,7 @@ export class RetentionSweeper {
         ({ id, columns: { completedAt = 0 } }) => completedAt < recentFrom && this.#canShrink(id),
       );
       await this.#expire(shrinkable, true);
-      this.#successesAfter = sortPosition("oldest", last.id, last.columns);
+      this.#successesAfter = sortCursor("oldest", last.id, last.columns);
       for (const { columns } of shrinkable) left -= columns.size;
     }
     return left < bytes;
@@ -230,7 +230,7 @@ export class RetentionSweeper {
       await this.#expire(shrinkable, true);
       this.#passed.splice(0, late.length);
       const last = hits.at(-1);
-      if (last !== undefined) this.#budgetAfter = sortPosition("oldest", last.id, last.columns);
+      if (last !== undefined) this.#budgetAfter = sortCursor("oldest", last.id, last.columns);
       for (const { columns } of shrinkable) left -= columns.size;
     }
     return false;

@@ -1,17 +1,17 @@
 /** Finds the invocations that were running when the last process exited, and gives them new attempts. */
 import type { RecordBody, Tables, HandlerTarget } from "@holdfast/engine";
 import {
-  sortPosition,
+  sortCursor,
   storeCorruptError,
   type CheckpointStore,
   type InvocationCursor,
 } from "@holdfast/storage";
 
 import {
-  crashLossFields,
-  planCrashRestarts,
+  crashAttemptLostFields,
+  planCrashSuspectResumes,
   toCrashSuspect,
-  type CrashRules,
+  type EngineCrashPolicy,
   type CrashSuspect,
 } from "./crash-suspects.ts";
 
@@ -24,7 +24,7 @@ type NextTick = () => Promise<boolean>;
 type Interrupted = CrashSuspect & { readonly attempt: number; readonly target: HandlerTarget };
 
 /** No record may be applied until the result is available. */
-export async function runningInvocations(
+export async function findInterruptedInvocations(
   tables: Tables,
   store: CheckpointStore,
   nextTick: NextTick,
@@ -42,7 +42,7 @@ export async function runningInvocations(
 
 type RestartOptions = {
   /** Undefined after a clean shutdown. */
-  readonly afterCrash: CrashRules | undefined;
+  readonly afterCrash: EngineCrashPolicy | undefined;
   readonly record: (body: RecordBody) => void;
   readonly onWarning: (message: string) => void;
   readonly nextTick: NextTick;
@@ -52,15 +52,15 @@ type RestartOptions = {
  * Ends the interrupted attempts in slices. If another record ends one of them first, the state machine rejects the loss as
  * stale. If the process exits first, the remaining invocations are still running, so the next process finds them.
  */
-export async function restartAttempts(
+export async function restartInterruptedAttempts(
   running: readonly Interrupted[],
   { afterCrash, record, onWarning, nextTick }: RestartOptions,
 ): Promise<void> {
-  const plan = afterCrash === undefined ? undefined : planCrashRestarts(running, afterCrash);
+  const plan = afterCrash === undefined ? undefined : planCrashSuspectResumes(running, afterCrash);
   for (const [index, { id, attempt, target }] of running.entries()) {
     if (index > 0 && index % RESTARTS_PER_TICK === 0 && !(await nextTick())) return;
     const restart = plan?.get(id);
-    record({ kind: "attempt-lost", id, attempt, counted: false, ...crashLossFields(restart) });
+    record({ kind: "attempt-lost", id, attempt, counted: false, ...crashAttemptLostFields(restart) });
     if (restart?.kind !== "pause") continue;
     onWarning(
       `${id} (${target.service}/${target.handler}) was paused because it was running during each of the recent crashes: see its events`,
@@ -86,7 +86,7 @@ function candidates(tables: Tables, store: CheckpointStore): Set<string> {
     found += hits.length;
     const last = hits.at(-1);
     if (last === undefined || hits.length < RECOVERY_PAGE) break;
-    after = sortPosition("oldest", last.id, last.columns);
+    after = sortCursor("oldest", last.id, last.columns);
   }
   checkFound(store, found);
   return ids;

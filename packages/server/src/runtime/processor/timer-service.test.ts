@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { timerDue } from "@holdfast/engine";
+import { timerDueAt } from "@holdfast/engine";
 import fc from "fast-check";
 
 import { VirtualClock } from "../../base/virtual-clock.ts";
@@ -90,10 +90,10 @@ describe("the timer service", () => {
     assert.ok(world.service.liveCount <= 4);
     world.run(START + 1_000);
     assert.deepEqual(
-      world.fired.map(({ key }) => timerDue(key)),
+      world.fired.map(({ key }) => timerDueAt(key)),
       dues.toSorted((a, b) => a - b),
     );
-    for (const { key, at } of world.fired) assert.equal(at, timerDue(key));
+    for (const { key, at } of world.fired) assert.equal(at, timerDueAt(key));
   });
 
   it("fires each timer once and in order for any sequence of set and clear operations", () => {
@@ -136,7 +136,7 @@ describe("the timer service", () => {
           world.run(START + 1_000_000);
           assert.deepEqual(new Set(world.fired.map(({ key }) => key)), expected);
           assert.equal(world.fired.length, expected.size);
-          for (const { key, at } of world.fired) assert.ok(at >= timerDue(key), "early");
+          for (const { key, at } of world.fired) assert.ok(at >= timerDueAt(key), "early");
           assert.equal(world.rows.size, 0);
         },
       ),
@@ -181,7 +181,7 @@ describe("the timer service", () => {
     assert.deepEqual(world.fired, [], "the clock shows 900");
     world.run(START + 1_500);
     assert.deepEqual(
-      world.fired.map(({ key }) => timerDue(key)),
+      world.fired.map(({ key }) => timerDueAt(key)),
       [START + 1_000],
     );
   });

@@ -4,7 +4,7 @@
  * reloaded from the table.
  */
 
-import { timerDue, type Tables } from "@holdfast/engine";
+import { timerDueAt, type Tables } from "@holdfast/engine";
 
 import type { Clock } from "../../base/index.ts";
 
@@ -79,7 +79,7 @@ export class TimerService {
   nextDue(): number {
     this.#dropCleared();
     const next = this.#heap[0] ?? this.#horizon;
-    return next === LAST_KEY ? Number.POSITIVE_INFINITY : timerDue(next);
+    return next === LAST_KEY ? Number.POSITIVE_INFINITY : timerDueAt(next);
   }
 
   set(key: string): void {
@@ -87,7 +87,7 @@ export class TimerService {
     this.#live.add(key);
     this.#push(key);
     if (this.#live.size > this.#window * 2) this.#shrink();
-    if (timerDue(key) < this.#waitingFor || this.#clock.now() - this.#wakeAt > OVERDUE_MS) this.#wait();
+    if (timerDueAt(key) < this.#waitingFor || this.#clock.now() - this.#wakeAt > OVERDUE_MS) this.#wait();
   }
 
   clear(key: string): void {

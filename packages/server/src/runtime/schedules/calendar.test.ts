@@ -3,11 +3,11 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { Calendar } from "./calendar.ts";
+import { Timetable } from "./calendar.ts";
 import { anyMoments, compareTwoYears, FORMS } from "./testing/slow-calendar.ts";
 
 function inBerlin(cron: string, from: string, count: number): string[] {
-  const times = new Calendar({ cron, zone: "Europe/Berlin" }).between(Date.parse(from), Infinity, count);
+  const times = new Timetable({ cron, zone: "Europe/Berlin" }).between(Date.parse(from), Infinity, count);
   return times.map((at) => new Date(at).toISOString().slice(8, 16));
 }
 
@@ -30,11 +30,11 @@ test("an interval counts from its start, and both start and end are inclusive", 
     fc.property(fc.integer({ min: 1, max: 90_000 }), fc.nat(2e9), fc.nat(50), (seconds, begin, count) => {
       const times = Array.from({ length: count + 1 }, (_, index) => (begin + index * seconds) * 1_000);
       const [start, end] = [times[0], times.at(-1)].map((at) => new Date(at).toISOString());
-      assert.deepEqual(new Calendar({ every: `${seconds}s`, start, end }).between(-1, Infinity, 100), times);
+      assert.deepEqual(new Timetable({ every: `${seconds}s`, start, end }).between(-1, Infinity, 100), times);
     }),
   );
   assert.equal(
-    new Calendar({ every: "15m" }).next(Date.parse("2027-01-01T10:07Z")),
+    new Timetable({ every: "15m" }).next(Date.parse("2027-01-01T10:07Z")),
     Date.parse("2027-01-01T10:15Z"),
   );
 });
@@ -81,7 +81,7 @@ test("counting occurrences matches enumerating them, including across DST change
   const span = fc.nat(4 * 3_600_000);
   fc.assert(
     fc.property(changes, timing, span, span, ([zone, change], fields, before, behind) => {
-      const calendar = new Calendar({ ...fields, zone });
+      const calendar = new Timetable({ ...fields, zone });
       const [after, until] = [Date.parse(change) - before, Date.parse(change) + behind];
       const count = calendar.between(after, until, Infinity).length;
       assert.deepEqual(calendar.count(after, until, 20), { count, isMore: false });

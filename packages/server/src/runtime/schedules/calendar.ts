@@ -4,10 +4,10 @@
  * spring and repeats it in autumn.
  */
 
-import { DAY, HOUR, parseInstant, parseStoredDuration, type ScheduleFields } from "@holdfast/protocol";
+import { DAY, HOUR, parseInstant, parseLegacyDuration, type ScheduleJson } from "@holdfast/protocol";
 import type { CronPattern } from "croner";
 
-import { cronRules, NEVER, nextWallTime, type CronRule } from "./cron-rules.ts";
+import { parseCronRules, NEVER_FIRES, nextCronWallTime, type CronRule } from "./cron-rules.ts";
 import { TimeZone } from "./time-zone.ts";
 
 /** Returns the first instant after the given one, or infinity if there is none. */
@@ -19,7 +19,7 @@ type Cron = { readonly next: Next; readonly pattern: CronPattern };
 /** The start of the year 9999. The library supports no later year. */
 const LAST_TIME = 253_370_764_800_000;
 
-export class Calendar {
+export class Timetable {
   readonly #crons: readonly Cron[];
   /** The interval, or 0 if the schedule uses cron expressions. */
   readonly #everyMs: number;
@@ -28,14 +28,14 @@ export class Calendar {
   readonly #end: number;
 
   /** Throws if an expression is invalid or the time zone is unknown. */
-  constructor({ cron = [], every, zone = "UTC", start, end }: ScheduleFields) {
+  constructor({ cron = [], every, zone = "UTC", start, end }: ScheduleJson) {
     this.#start = parseInstant(start ?? "") ?? 0;
     this.#end = Math.min(parseInstant(end ?? "") ?? LAST_TIME, LAST_TIME);
-    this.#everyMs = parseStoredDuration(every ?? "") ?? 0;
+    this.#everyMs = parseLegacyDuration(every ?? "") ?? 0;
     if (every !== undefined && this.#everyMs === 0)
       throw new RangeError(`"${every}" is not a valid interval`);
     this.#zone = new TimeZone(every === undefined ? zone : "UTC");
-    const rules = every === undefined ? [cron].flat().flatMap(cronRules) : [];
+    const rules = every === undefined ? [cron].flat().flatMap(parseCronRules) : [];
     this.#crons = rules.map((rule) => cronTimes(rule, this.#zone));
   }
 
@@ -79,7 +79,7 @@ export class Calendar {
    */
   count(after: number, until: number, hoursMax: number): { count: number; isMore: boolean } {
     const last = Math.min(until, this.#end);
-    let first = this.next(after) ?? NEVER;
+    let first = this.next(after) ?? NEVER_FIRES;
     if (this.#everyMs > 0)
       return { count: Math.max(0, Math.floor((last - first) / this.#everyMs) + 1), isMore: false };
     let count = 0;
@@ -92,7 +92,7 @@ export class Calendar {
       // Count `first` separately, because it might replace times that a DST change skipped. For the rest of the hour, each
       // expression contributes all of its matching seconds, starting with its next occurrence after `first`.
       let seconds = 0n;
-      let following = NEVER;
+      let following = NEVER_FIRES;
       for (const { next, pattern } of this.#crons) {
         const own = next(first);
         if (own <= end) seconds |= secondsInHour(pattern) & (-1n << BigInt(secondOf(own)));
@@ -115,18 +115,18 @@ function secondsInHour({ minute, second }: CronPattern): bigint {
 function cronTimes(rule: CronRule, zone: TimeZone): Cron {
   const { pattern } = rule;
   const isEveryHour = pattern.hour.every((matches) => matches === 1);
-  const nextWall: Next = (wall) => nextWallTime(rule, wall);
+  const nextWall: Next = (wall) => nextCronWallTime(rule, wall);
   return { pattern, next: isEveryHour ? onEveryMatch(nextWall, zone) : oncePerWallTime(nextWall, zone) };
 }
 
 /** Fires once for each wall-clock time, when the clock first reaches it or jumps past it. */
 function oncePerWallTime(nextWall: Next, zone: TimeZone): Next {
   return (after) => {
-    for (let wall = nextWall(after + zone.offsetAt(after)); wall !== NEVER; wall = nextWall(wall)) {
+    for (let wall = nextWall(after + zone.offsetAt(after)); wall !== NEVER_FIRES; wall = nextWall(wall)) {
       const instant = zone.firstReaching(wall);
       if (instant > after) return instant;
     }
-    return NEVER;
+    return NEVER_FIRES;
   };
 }
 
@@ -139,7 +139,7 @@ function onEveryMatch(nextWall: Next, zone: TimeZone): Next {
       const instant = nextWall(from + offset) - offset;
       const until = Math.min(instant, from + DAY);
       if (zone.offsetAt(until) !== offset) from = zone.changeBetween(from + 1, until) - 1;
-      else if (instant === until || instant === NEVER) return instant;
+      else if (instant === until || instant === NEVER_FIRES) return instant;
       else from = Math.max(until, instant - DAY);
     }
   };

@@ -5,7 +5,7 @@
 
 import type { CronPattern } from "croner";
 
-import { cronRules, type LastDayOffset, type CronRule } from "./cron-rules.ts";
+import { parseCronRules, type CronLastDayOffset, type CronRule } from "./cron-rules.ts";
 
 const WEEKDAYS = "Sunday Monday Tuesday Wednesday Thursday Friday Saturday".split(" ");
 const MONTHS = "January February March April May June July August September October November December".split(
@@ -22,7 +22,7 @@ const LIST_ITEMS_MAX = 60;
 
 /** Returns a description such as "at 02:00 on Monday through Friday". Throws if the expression is invalid. */
 export function describeCron(expression: string): string {
-  return cronRules(expression).map(describeRule).join(", and ");
+  return parseCronRules(expression).map(describeRule).join(", and ");
 }
 
 function describeRule(rule: CronRule): string {
@@ -101,7 +101,7 @@ function describeMonthDays({
   return `${joined(items)} of the month`;
 }
 
-function describeLastDay({ days, isNearestWeekday }: LastDayOffset): string {
+function describeLastDay({ days, isNearestWeekday }: CronLastDayOffset): string {
   const distance = ["", "the day before "][days] ?? `the day ${days} days before `;
   return `${isNearestWeekday ? "the weekday nearest to " : ""}${distance}the last day of the month`;
 }

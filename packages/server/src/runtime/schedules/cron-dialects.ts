@@ -4,7 +4,7 @@
  * still has to parse the result.
  */
 
-import { withShortNames } from "./cron-rules.ts";
+import { abbreviateCronNames } from "./cron-rules.ts";
 
 export type CronFields = {
   readonly second: string;
@@ -50,19 +50,19 @@ export function cronFields(parts: readonly string[]): CronFields | undefined {
   if (parts.length < 5 || parts.length > 7) return undefined;
   const [second = "", minute = "", hour = "", day = "", month = "", weekday = "", year = "*"] = (
     parts.length === 5 ? ["0", ...parts] : parts
-  ).map((part) => withShortNames(part).toUpperCase());
+  ).map((part) => abbreviateCronNames(part).toUpperCase());
   return { second, minute, hour, day, month, weekday, year };
 }
 
 /** Formats the fields in their shortest form, omitting a second of 0 and a year of "*". */
-export function cronText({ second, minute, hour, day, month, weekday, year }: CronFields): string {
+export function formatCron({ second, minute, hour, day, month, weekday, year }: CronFields): string {
   const five = [minute, hour, day, month, weekday];
   const parts = year !== "*" ? [second, ...five, year] : second !== "0" ? [second, ...five] : five;
   return parts.join(" ").replaceAll("?", "*");
 }
 
 /** Translates from Quartz. The rules are those of AWS, except that Quartz ignores a step after a name: "JAN/3" is January. */
-export function fromQuartz(fields: CronFields): CronFields | undefined {
+export function fromQuartzCron(fields: CronFields): CronFields | undefined {
   const stepAfterName = /(?<=(?:^|,)[A-Z]{3}(?:-[A-Z]{3})?)\/\d+/g;
   const [month, weekday] = [
     fields.month.replace(stepAfterName, ""),
@@ -98,7 +98,7 @@ export function fromSpringCron(fields: CronFields): CronFields | undefined {
 }
 
 /** Vixie cron requires both day fields to match if either starts with "*". */
-export function fromVixie(fields: CronFields): CronFields {
+export function fromVixieCron(fields: CronFields): CronFields {
   return /^[*?]/.test(fields.day) || /^[*?]/.test(fields.weekday) ? withBothDays(fields) : fields;
 }
 
@@ -112,7 +112,7 @@ export function fromUnixCron(fields: CronFields): CronFields | undefined {
   if (weekday === undefined) return undefined;
   const spelled = { ...withPlainRanges(fields), weekday: plus + weekday };
   // Apply Vixie's rule based on the original fields, because expanding a step removes the "*" that the rule depends on.
-  return fromVixie(fields) === fields ? spelled : withBothDays(spelled);
+  return fromVixieCron(fields) === fields ? spelled : withBothDays(spelled);
 }
 
 function withBothDays(fields: CronFields): CronFields {
@@ -157,7 +157,7 @@ function numberOf(text: string, { first, last, limits, names = [], firstName = 0
   return /^\d+$/.test(text) && Number(text) >= min && Number(text) <= max ? Number(text) : Number.NaN;
 }
 
-export function hasWrappingRange(fields: CronFields, isQuartz: boolean): boolean {
+export function hasWrappingCronRange(fields: CronFields, isQuartz: boolean): boolean {
   // Holdfast reads "SUN" at the end of a range as 7.
   const weekday = fields.weekday.replaceAll("-SUN", "-7");
   return hasItem({ ...fields, weekday }, isQuartz ? QUARTZ_WEEK : UNIX_WEEK, isWrapping);

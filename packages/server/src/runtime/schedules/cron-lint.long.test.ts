@@ -3,10 +3,10 @@ import { test } from "node:test";
 
 import fc from "fast-check";
 
-import { Calendar } from "./calendar.ts";
+import { Timetable } from "./calendar.ts";
 import { describeCron } from "./cron-description.ts";
 import { cronProblem, lintCron } from "./cron-lint.ts";
-import { cronRules } from "./cron-rules.ts";
+import { parseCronRules } from "./cron-rules.ts";
 import { EXPRESSIONS, timesIn, type Dialect } from "./testing/other-schedulers.ts";
 import { lintTimeZone } from "./time-zone-lint.ts";
 
@@ -31,7 +31,7 @@ for (const [dialect, expressions] of Object.entries(EXPRESSIONS) as Array<[Diale
         if (expected.length === 0 && isSaidNever) return;
         assert.ok(cron !== undefined, lintCron(text).error);
         assert.equal(lintCron(cron).error, undefined, cron);
-        assert.deepEqual(new Calendar({ cron }).between(AFTER, UNTIL - 1, COUNT), expected, cron);
+        assert.deepEqual(new Timetable({ cron }).between(AFTER, UNTIL - 1, COUNT), expected, cron);
       }),
       { numRuns: 100 },
     );
@@ -163,7 +163,7 @@ test("the English description matches what the calendar does", () => {
 
 test("L-n is one more day of the month, so a weekday without + adds its own days", () => {
   const days = (cron: string): number[] =>
-    new Calendar({ cron })
+    new Timetable({ cron })
       .between(Date.UTC(2028, 1), Date.UTC(2028, 2), 10)
       .map((at) => new Date(at).getUTCDate());
   assert.deepEqual(days("0 6 L-3 * MON"), [7, 14, 21, 26, 28]);
@@ -177,7 +177,7 @@ test("the parts of a day field that never match are not searched", () => {
     ["0 0 L-1,L-2,1 * +MON#1", "0 0 1 * +MON#1"],
     ["0 0 L-1,30 2 *", "0 0 L-1 2 *"],
   ] as const) {
-    assert.equal(cronRules(text).length, 1, text);
+    assert.equal(parseCronRules(text).length, 1, text);
     assert.equal(describeCron(text), describeCron(same));
   }
 });

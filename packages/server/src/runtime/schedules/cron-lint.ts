@@ -11,18 +11,18 @@ import { formatDuration, parseDuration, parseInstant, truncateText } from "@hold
 import { describeCron } from "./cron-description.ts";
 import {
   cronFields,
-  cronText,
+  formatCron,
   fromAwsCron,
-  fromQuartz,
+  fromQuartzCron,
   fromSpringCron,
   fromUnixCron,
-  fromVixie,
+  fromVixieCron,
   hasOversizedCronStep,
-  hasWrappingRange,
+  hasWrappingCronRange,
   type CronFields,
 } from "./cron-dialects.ts";
-import { cronRules, everFires, withShortNames } from "./cron-rules.ts";
-import type { ScheduleSuggestion, ScheduleLint } from "./lint-result.ts";
+import { parseCronRules, canCronRuleFire, abbreviateCronNames } from "./cron-rules.ts";
+import type { ScheduleSuggestion, ScheduleLintResult } from "./lint-result.ts";
 import { lintTimeZone } from "./time-zone-lint.ts";
 import { isTimeZone } from "./time-zone.ts";
 
@@ -48,7 +48,7 @@ const MACROS: ReadonlyMap<string, string> = new Map([
   ["@every_second", "* * * * * *"],
 ]);
 
-export function lintCron(expression: string): ScheduleLint {
+export function lintCron(expression: string): ScheduleLintResult {
   const { parts, zone, isAws, faults } = cleanPastedCron(expression);
   const text = parts.join(" ");
   const found = nonCronFinding(text) ?? awsFinding(parts, isAws) ?? cronFinding(parts);
@@ -73,7 +73,7 @@ export function lintCron(expression: string): ScheduleLint {
 /** Returns why the calendar cannot use the expression, or undefined if it can. */
 export function cronProblem(expression: string): string | undefined {
   try {
-    const fires = cronRules(expression).some(everFires);
+    const fires = parseCronRules(expression).some(canCronRuleFire);
     return fires ? undefined : "it never fires, because no date matches its day, month, weekday and year";
   } catch (error) {
     const message = (error as Error).message
@@ -165,13 +165,13 @@ function hasQuartzFormat(parts: readonly string[], { day, weekday }: CronFields)
 /** Reviews an expression that the calendar can use. */
 function supportedFinding(parts: readonly string[], fields: CronFields): Finding {
   const words = describeCron(parts.join(" "));
-  const vixie = fromVixie(fields);
+  const vixie = fromVixieCron(fields);
   if (vixie !== fields && interpret(vixie)?.words !== words) return starFinding(parts, fields);
   const isQuartz = hasQuartzFormat(parts, fields);
-  const quartz = isQuartz || fields.day === "?" ? interpret(fromQuartz(fields)) : undefined;
+  const quartz = isQuartz || fields.day === "?" ? interpret(fromQuartzCron(fields)) : undefined;
   if (quartz !== undefined && quartz.words !== words) {
     // Spring also accepts "?" but has no year field, so seven fields can only come from Quartz.
-    if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartz(fields));
+    if (isQuartz && parts.length === 7) return rejected(quartzReason(fields), fromQuartzCron(fields));
     const cause = hasWeekdayNumber(fields) ? QUARTZ_NUMBERS : QUARTZ_STEPS;
     return { warning: `${cause}. In Quartz ${alternative(quartz)}` };
   }
@@ -205,7 +205,7 @@ function quartzReason(fields: CronFields): string {
 
 function starFinding(parts: readonly string[], fields: CronFields): Finding {
   const either = { ...fields, day: fields.day.replace(/^[*?]\//, "1-31/") };
-  const cron = cronText({ ...either, weekday: fields.weekday.replace(/^[*?]\//, "0-6/") });
+  const cron = formatCron({ ...either, weekday: fields.weekday.replace(/^[*?]\//, "0-6/") });
   // Vixie cron has no form with six fields.
   const spring = parts.length === 6 ? fromSpringCron(fields) : undefined;
   const reason =
@@ -228,18 +228,19 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, proble
       advice: 'Use fixed values, and spread the runs with the option "jitter"',
     };
   const isQuartzOnly =
-    fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartz(fields) !== undefined);
+    fields.weekday === "L" || (hasQuartzFormat(parts, fields) && fromQuartzCron(fields) !== undefined);
   const unix = fromUnixCron(fields);
   // Try Spring's dialect if the Unix reading fails. A range such as "7-1" wraps in Holdfast but not in Spring, and Spring's
   // steps can match dates that Unix steps never match.
-  const isSpring = parts.length === 6 && (hasWrappingRange(fields, false) || interpret(unix) === undefined);
+  const isSpring =
+    parts.length === 6 && (hasWrappingCronRange(fields, false) || interpret(unix) === undefined);
   const translated = isQuartzOnly
-    ? fromQuartz(fields)
+    ? fromQuartzCron(fields)
     : ((isSpring ? fromSpringCron(fields) : undefined) ?? unix);
   const reading = interpret(translated);
   if (reading === undefined) {
     // Report the defect that remains after ranges and steps are expanded.
-    const reason = (translated && cronProblem(cronText(translated))) ?? problem;
+    const reason = (translated && cronProblem(formatCron(translated))) ?? problem;
     const names = FIELD_NAMES.slice(0, parts.length).join(", ");
     return parts.length === 5
       ? { reason }
@@ -247,7 +248,7 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, proble
   }
   const hasStep = hasOversizedCronStep(fields);
   const faults = [
-    hasWrappingRange(fields, isQuartzOnly) ? "a range cannot wrap around" : [],
+    hasWrappingCronRange(fields, isQuartzOnly) ? "a range cannot wrap around" : [],
     hasStep ? "a step cannot be larger than its field" : [],
   ].flat();
   const reason =
@@ -269,13 +270,13 @@ function unsupportedFinding(parts: readonly string[], fields: CronFields, proble
 
 function rejected(reason: string, translated: CronFields | undefined): Finding {
   if (translated === undefined) return { reason: `${reason}; its weekday is invalid in that format` };
-  const cron = cronText(translated);
+  const cron = formatCron(translated);
   const problem = cronProblem(cron);
   return problem === undefined ? { reason, equivalent: { cron } } : { reason: `${reason}; ${problem}` };
 }
 
 function interpret(fields: CronFields | undefined): Interpretation | undefined {
-  const cron = fields === undefined ? undefined : cronText(fields);
+  const cron = fields === undefined ? undefined : formatCron(fields);
   return cron === undefined || cronProblem(cron) !== undefined
     ? undefined
     : { cron, words: describeCron(cron) };
@@ -332,7 +333,7 @@ function fieldCount(words: readonly string[]): number {
   if (/^@every$/i.test(first)) return words.length;
   const end = first.startsWith("@")
     ? 1
-    : words.findIndex((word) => !FIELD.test(withShortNames(word).replace(NAMES, "")));
+    : words.findIndex((word) => !FIELD.test(abbreviateCronNames(word).replace(NAMES, "")));
   const trailing = words.slice(end).join(" ");
   const isComplete = first.startsWith("@") || end >= 5;
   // A misspelled weekday before a year is not a command.

@@ -9,15 +9,15 @@ import { DAY } from "@holdfast/protocol";
 import { CronDate, CronPattern } from "croner";
 
 /** A day such as "L-3", or "L-3W" for the nearest weekday (Monday to Friday). The library supports neither. */
-export type LastDayOffset = { readonly days: number; readonly isNearestWeekday: boolean };
+export type CronLastDayOffset = { readonly days: number; readonly isNearestWeekday: boolean };
 
 /**
  * One rule of an expression. The expression fires whenever any of its rules matches. If `beforeLast` is set, a time must
  * fall on that day and also match `pattern`.
  */
-export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: LastDayOffset };
+export type CronRule = { readonly pattern: CronPattern; readonly beforeLast?: CronLastDayOffset };
 
-export const NEVER: number = Number.POSITIVE_INFINITY;
+export const NEVER_FIRES: number = Number.POSITIVE_INFINITY;
 
 const LONG_NAME =
   /\b(?:(?:sun|mon|tues|wednes|thurs|fri|satur)day|january|february|march|april|june|july|august|september|october|november|december)\b/gi;
@@ -37,13 +37,13 @@ const CACHED_EXPRESSIONS_MAX = 10_000;
 const firingRules = new Map<string, readonly boolean[]>();
 
 /** Shortens "MONDAY" to "MON". */
-export function withShortNames(expression: string): string {
+export function abbreviateCronNames(expression: string): string {
   return expression.replace(LONG_NAME, (name) => name.slice(0, 3));
 }
 
 /** Throws if the expression is invalid. */
-export function cronRules(expression: string): CronRule[] {
-  const fields = withShortNames(expression).trim().split(/\s+/);
+export function parseCronRules(expression: string): CronRule[] {
+  const fields = abbreviateCronNames(expression).trim().split(/\s+/);
   const dayAt = fields.length === 5 ? 2 : 3;
   const [days, weekdays = ""] = [fields[dayAt]?.split(",") ?? [], fields[dayAt + 2]];
   const offsets = days.filter((item) => BEFORE_LAST.test(item));
@@ -65,7 +65,7 @@ export function cronRules(expression: string): CronRule[] {
  * never empty.
  */
 function withoutIdleRules(expression: string, rules: readonly CronRule[]): CronRule[] {
-  const fires = firingRules.get(expression) ?? rules.map(everFires);
+  const fires = firingRules.get(expression) ?? rules.map(canCronRuleFire);
   if (firingRules.size >= CACHED_EXPRESSIONS_MAX) firingRules.clear();
   firingRules.set(expression, fires);
   return fires.includes(true) ? rules.filter((_, index) => fires[index]) : rules.slice(0, 1);
@@ -76,7 +76,7 @@ function patternOf(fields: readonly string[]): CronPattern {
   return new CronPattern(fields.join(" "), undefined, { sloppyRanges: true });
 }
 
-function beforeLastOf(item: string): LastDayOffset {
+function beforeLastOf(item: string): CronLastDayOffset {
   const [, days, suffix] = BEFORE_LAST.exec(item) ?? [];
   if (Number(days) > DAYS_BEFORE_LAST_MAX)
     throw new RangeError(`the offset in "${item}" can be at most ${DAYS_BEFORE_LAST_MAX}`);
@@ -84,31 +84,33 @@ function beforeLastOf(item: string): LastDayOffset {
 }
 
 /** Returns false if no date ever matches, such as February 30. */
-export function everFires(rule: CronRule): boolean {
+export function canCronRuleFire(rule: CronRule): boolean {
   // Search only the last decades that the library supports, which contain every kind of year. A search from today would scan
   // centuries before it failed.
   const pattern: CronPattern = Object.assign(Object.create(rule.pattern) as CronPattern, { starYear: true });
-  if (nextWallTime({ ...rule, pattern }, LAST_DECADES) === NEVER) return false;
-  return rule.pattern.starYear || nextWallTime(rule, 0) !== NEVER;
+  if (nextCronWallTime({ ...rule, pattern }, LAST_DECADES) === NEVER_FIRES) return false;
+  return rule.pattern.starYear || nextCronWallTime(rule, 0) !== NEVER_FIRES;
 }
 
 /** Returns the first matching wall-clock time after `wall`, or `NEVER`. */
-export function nextWallTime({ pattern, beforeLast }: CronRule, wall: number): number {
+export function nextCronWallTime({ pattern, beforeLast }: CronRule, wall: number): number {
   if (beforeLast === undefined) return nextOfPattern(pattern, wall);
   for (let [round, from] = [0, wall]; round < SEARCH_ROUNDS_MAX; round++) {
     const next = nextOfPattern(pattern, from);
-    if (next === NEVER) break;
+    if (next === NEVER_FIRES) break;
     const [year, month] = [new Date(next).getUTCFullYear(), new Date(next).getUTCMonth()];
     const day = startOfDay(beforeLast, year, month);
     if (day !== undefined && next >= day && next < day + DAY) return next;
     from = (day !== undefined && next < day ? day : Date.UTC(year, month + 1)) - 1;
   }
-  return NEVER;
+  return NEVER_FIRES;
 }
 
 function nextOfPattern(pattern: CronPattern, wall: number): number {
   // Avoid the library's `Cron` class, which reads the machine's clock.
-  return new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER;
+  return (
+    new CronDate(new Date(wall), 0).increment(pattern, { domAndDow: false }, false)?.getTime() ?? NEVER_FIRES
+  );
 }
 
 /**
@@ -116,7 +118,7 @@ function nextOfPattern(pattern: CronPattern, wall: number): number {
  * weekday never leaves the month.
  */
 function startOfDay(
-  { days, isNearestWeekday }: LastDayOffset,
+  { days, isNearestWeekday }: CronLastDayOffset,
   year: number,
   month: number,
 ): number | undefined {

@@ -1,12 +1,12 @@
 /** Handles dates without a time that are used as the bounds of a schedule or a backfill. */
 
-import { DAY, type ScheduleFields } from "@holdfast/protocol";
+import { DAY, type ScheduleJson } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
-import { Calendar } from "./calendar.ts";
+import { Timetable } from "./calendar.ts";
 import { TimeZone } from "./time-zone.ts";
 
-export function isDate(value: unknown): value is string {
+export function isIsoDate(value: unknown): value is string {
   return typeof value === "string" && /^\d{4}-\d\d-\d\d$/.test(value);
 }
 
@@ -23,8 +23,8 @@ export function dayBounds(
  * A date in `start` or `end` means 00:00 UTC, and existing programs depend on that. Returns a warning if using the whole day
  * in the schedule's zone would give different occurrences. `input` contains the bounds as the user wrote them.
  */
-export function dateWarnings(
-  settings: ScheduleFields,
+export function scheduleStartEndWarnings(
+  settings: ScheduleJson,
   input: { readonly start?: unknown; readonly end?: unknown },
 ): string[] {
   const { start, end: _end, ...timing } = settings;
@@ -32,11 +32,11 @@ export function dateWarnings(
   const unbounded = start === undefined || timing.every === undefined ? timing : { ...timing, start };
   return (["start", "end"] as const).flatMap((field) => {
     const date = input[field];
-    if (!isDate(date)) return [];
+    if (!isIsoDate(date)) return [];
     const [actual, expected] = [Date.parse(date), dayBounds(settings.zone, Date.parse(date))[field]];
     // Both bounds are inclusive.
     const shift = field === "start" ? 1 : 0;
-    const next = new Calendar(unbounded).next(Math.min(actual, expected) - shift);
+    const next = new Timetable(unbounded).next(Math.min(actual, expected) - shift);
     if (next === undefined || next > Math.max(actual, expected) - shift) return [];
     return (
       `The ${field} "${date}" means 00:00 UTC on that day. ` +

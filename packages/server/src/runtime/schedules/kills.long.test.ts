@@ -7,7 +7,7 @@ import { existsSync, readFileSync, statSync } from "node:fs";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { Child, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { Holdfast } from "../../hosts/embedded/holdfast.ts";
@@ -75,6 +75,6 @@ test(`each occurrence of ${COUNT} schedules has one outcome and at most one run,
   }
   const { ran, skipped, missed } = tables.schedules.totals;
   assert.equal(ran, runs.size);
-  assert.deepEqual(checkTables(tables).problems, []);
+  assert.deepEqual(verifyTables(tables).problems, []);
   t.diagnostic(`${kills - 1} kills; ${ran} ran, ${skipped} skipped, ${missed} missed`);
 });

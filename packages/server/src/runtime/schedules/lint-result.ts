@@ -1,10 +1,10 @@
 /** The result of checking one option of a schedule for a meaning that its author might not have intended. */
 
-import type { ScheduleFields } from "@holdfast/protocol";
+import type { ScheduleJson } from "@holdfast/protocol";
 
-export type ScheduleSuggestion = Pick<ScheduleFields, "cron" | "every" | "zone">;
+export type ScheduleSuggestion = Pick<ScheduleJson, "cron" | "every" | "zone">;
 
-export type ScheduleLint = {
+export type ScheduleLintResult = {
   /** Why a new schedule cannot use the value, and what to write instead. A schedule that already has the value keeps it. */
   readonly error?: string;
   /** The Holdfast options that match the meaning of the rejected value in the scheduler it was written for. */

@@ -9,28 +9,28 @@
 import { type ScheduleRow, scheduleSettings, type ScheduleTiming, type Tables } from "@holdfast/engine";
 import {
   declaredScheduleName,
-  durationAmbiguity,
+  explainAmbiguousDuration,
   formatDuration,
-  parseStoredDuration,
+  parseLegacyDuration,
   truncateText,
-  type ScheduleFields,
+  type ScheduleJson,
   type ServiceManifest,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../base/index.ts";
-import { Calendar } from "./calendar.ts";
+import { Timetable } from "./calendar.ts";
 import { describeCron } from "./cron-description.ts";
 import { lintCron } from "./cron-lint.ts";
-import { dateWarnings } from "./date-bounds.ts";
-import type { ScheduleLint } from "./lint-result.ts";
-import { calendarId } from "./schedule-plan.ts";
+import { scheduleStartEndWarnings } from "./date-bounds.ts";
+import type { ScheduleLintResult } from "./lint-result.ts";
+import { scheduleTimingHash } from "./schedule-plan.ts";
 import { lintTimeZone } from "./time-zone-lint.ts";
 
 const REVIEWED = ["cron", "zone", "every", "jitter", "catchUp"] as const;
-export type LintedField = (typeof REVIEWED)[number];
+export type ScheduleLintKey = (typeof REVIEWED)[number];
 
-export type ScheduleRejection = Pick<ScheduleLint, "equivalent"> & {
-  readonly field: LintedField;
+export type ScheduleRejection = Pick<ScheduleLintResult, "equivalent"> & {
+  readonly field: ScheduleLintKey;
   readonly reason: string;
 };
 
@@ -51,26 +51,26 @@ function memoize<Result>(compute: (expression: string) => Result): (expression: 
 const cachedReview = memoize(lintCron);
 const cachedDescription = memoize(describeCron);
 
-function reviewOf(field: LintedField, value: string): ScheduleLint {
+function reviewOf(field: ScheduleLintKey, value: string): ScheduleLintResult {
   if (field === "cron") return cachedReview(value);
   if (field === "zone") return lintTimeZone(value);
-  const ambiguity = durationAmbiguity(value);
+  const ambiguity = explainAmbiguousDuration(value);
   if (ambiguity === undefined) return {};
   return {
     error: field === "every" ? `${ambiguity}. For calendar months, use cron "@monthly"` : ambiguity,
   };
 }
 
-function valuesOf(fields: ScheduleFields, field: LintedField): string[] {
+function valuesOf(fields: ScheduleJson, field: ScheduleLintKey): string[] {
   return [fields[field] ?? []].flat();
 }
 
-function subject(field: LintedField, value: string): string {
+function subject(field: ScheduleLintKey, value: string): string {
   return `${field === "cron" ? "cron expression" : field} "${truncateText(value, DISPLAY_LENGTH)}"`;
 }
 
 /** Returns why a new schedule cannot use this value, or undefined if it can. */
-export function scheduleValueError(field: LintedField, value: string): ScheduleRejection | undefined {
+export function scheduleValueError(field: ScheduleLintKey, value: string): ScheduleRejection | undefined {
   const { error, equivalent } = reviewOf(field, value);
   if (error === undefined) return undefined;
   const reason = `${subject(field, value)} cannot be used: ${error}`;
@@ -81,9 +81,9 @@ export function scheduleValueError(field: LintedField, value: string): ScheduleR
  * Returns the objection to the first rejected value. Values that an `earlier` version of the same schedule already has are
  * exempt.
  */
-export function newValueRejection(
-  fields: ScheduleFields,
-  earlier: () => ReadonlyArray<ScheduleFields | undefined>,
+export function newScheduleValueError(
+  fields: ScheduleJson,
+  earlier: () => ReadonlyArray<ScheduleJson | undefined>,
 ): ScheduleRejection | undefined {
   for (const field of REVIEWED)
     for (const value of valuesOf(fields, field)) {
@@ -98,9 +98,9 @@ export function newValueRejection(
  * Returns an error message if a service declares a schedule with a rejected value. Values that registered code already
  * declares for the same schedule are exempt.
  */
-export function declaredRejection(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
+export function scheduleLintError(tables: Tables, services: readonly ServiceManifest[]): string | undefined {
   for (const { name, fields } of declaredBy(services)) {
-    const rejection = newValueRejection(fields, () => [
+    const rejection = newScheduleValueError(fields, () => [
       tables.schedules.get(name)?.declared,
       ...[...tables.deployments.loaded()]
         .flatMap(([, row]) => declaredBy(row?.manifest.services ?? []))
@@ -111,7 +111,7 @@ export function declaredRejection(tables: Tables, services: readonly ServiceMani
   return undefined;
 }
 
-function declaredBy(services: readonly ServiceManifest[]): Array<{ name: string; fields: ScheduleFields }> {
+function declaredBy(services: readonly ServiceManifest[]): Array<{ name: string; fields: ScheduleJson }> {
   return services.flatMap((service) =>
     service.handlers.flatMap(({ name: handler, schedules = [] }) =>
       schedules.map((fields) => ({ name: declaredScheduleName(service.name, handler, fields.name), fields })),
@@ -119,7 +119,7 @@ function declaredBy(services: readonly ServiceManifest[]): Array<{ name: string;
   );
 }
 
-export function scheduleWarnings(fields: ScheduleFields): string[] {
+export function scheduleWarnings(fields: ScheduleJson): string[] {
   return REVIEWED.flatMap((field) =>
     valuesOf(fields, field).flatMap((value) => {
       const { error, warning } = reviewOf(field, value);
@@ -130,20 +130,20 @@ export function scheduleWarnings(fields: ScheduleFields): string[] {
   );
 }
 
-function retainedMeaning(field: LintedField, value: string): string {
-  const length = formatDuration(parseStoredDuration(value) ?? 0);
+function retainedMeaning(field: ScheduleLintKey, value: string): string {
+  const length = formatDuration(parseLegacyDuration(value) ?? 0);
   const words = field === "zone" ? undefined : field === "cron" ? tryDescribeCron(value) : length;
   return `Until you change it, it keeps its current meaning${words === undefined ? "" : `: ${words}`}.`;
 }
 
-export function withScheduleName(name: string, warning: string): string {
+export function prefixScheduleWarning(name: string, warning: string): string {
   return `Schedule "${name}": ${warning}`;
 }
 
 export function lintDeclaredSchedules(services: readonly ServiceManifest[]): string[] {
   return declaredBy(services).flatMap(({ name, fields }) =>
-    [...scheduleWarnings(fields), ...dateWarnings(fields, fields)].map((warning) =>
-      withScheduleName(name, warning),
+    [...scheduleWarnings(fields), ...scheduleStartEndWarnings(fields, fields)].map((warning) =>
+      prefixScheduleWarning(name, warning),
     ),
   );
 }
@@ -157,8 +157,8 @@ export function describeSchedule({
   every,
   zone = "UTC",
   start,
-}: ScheduleFields): string | undefined {
-  const ms = parseStoredDuration(every ?? "");
+}: ScheduleJson): string | undefined {
+  const ms = parseLegacyDuration(every ?? "");
   if (ms !== undefined) return `Every ${formatDuration(ms)}, counted from ${start ?? "1970-01-01T00:00:00Z"}`;
   const parts = [cron].flat().map(tryDescribeCron);
   if (parts.length === 0 || parts.includes(undefined)) return undefined;
@@ -178,17 +178,17 @@ function tryDescribeCron(expression: string): string | undefined {
 // Detects the additional run that a change of a schedule's timing can cause, such as a second run on the same day.
 
 /** Returns a warning if `timing` fires before the timing of the schedule's last run would have fired again. */
-export function earlyRunWarning(
+export function earlyScheduleRunWarning(
   row: Readonly<ScheduleRow>,
   timing: ScheduleTiming,
   now: number,
 ): string | undefined {
   const last = row.covered?.at(-1);
-  if (last?.calendar === undefined || last.calendar === calendarId(timing)) return undefined;
+  if (last?.calendar === undefined || last.calendar === scheduleTimingHash(timing)) return undefined;
   if (row.paused !== undefined || row.ended !== undefined) return undefined;
   let next: number | undefined;
   try {
-    next = new Calendar(timing).next(now);
+    next = new Timetable(timing).next(now);
   } catch {
     return undefined; // The schedule's status reports a timing that this machine cannot compute.
   }
@@ -221,10 +221,10 @@ export function warnOfStoredSchedules(engine: Source, warn: (message: string) =>
     let [checked, found] = [0, 0];
     for (const row of engine.tables.schedules.all()) {
       const settings = scheduleSettings(row);
-      const isCovered = row.declared !== undefined || newValueRejection(settings, () => []) !== undefined;
+      const isCovered = row.declared !== undefined || newScheduleValueError(settings, () => []) !== undefined;
       const warnings = isCovered && row.ended === undefined ? scheduleWarnings(settings) : [];
       if (warnings.length > 0 && ++found <= LOGGED_MAX)
-        for (const warning of warnings) warn(withScheduleName(row.name, warning));
+        for (const warning of warnings) warn(prefixScheduleWarning(row.name, warning));
       const pause = ++checked < IMMEDIATE_MAX ? undefined : engine.pause();
       if (pause !== undefined) await pause;
       if (isStopped) return;

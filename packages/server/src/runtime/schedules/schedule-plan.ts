@@ -6,12 +6,12 @@ import {
   type DueOccurrence,
   type PlannedOccurrence,
   type ScheduleRow,
-  type ScheduleTick,
+  type DueOccurrences,
   type ScheduleTiming,
 } from "@holdfast/engine";
-import { parseStoredDuration, parseInstant } from "@holdfast/protocol";
+import { parseLegacyDuration, parseInstant } from "@holdfast/protocol";
 
-import { Calendar } from "./calendar.ts";
+import { Timetable } from "./calendar.ts";
 
 /** How late an occurrence may run if `catchUp` is not set. This prevents misses during a restart or leader change. */
 const CATCH_UP_DEFAULT_MS = 60_000;
@@ -23,25 +23,25 @@ const LATE_HOURS_MAX = 200;
 const FOREVER = Number.POSITIVE_INFINITY;
 
 type PlannedRow = Pick<ScheduleRow, "name" | "declared" | "set" | "since" | "next" | "earlier" | "ended">;
-type OccurrenceRange = NonNullable<ScheduleTick["late"]>;
+type OccurrenceRange = NonNullable<DueOccurrences["late"]>;
 type Covers = NonNullable<DueOccurrence["covers"]>;
 
 /** A timing that applies from `after` (exclusive) to `until` (inclusive). */
 type TimingPeriod = {
   readonly timing: ScheduleTiming;
-  readonly calendar: Calendar;
+  readonly calendar: Timetable;
   readonly after: number;
   readonly until: number;
 };
 
 /** Returns the period that an occurrence covers. */
-export function coveredPeriod(timing: ScheduleTiming, calendar: Calendar, due: number): Covers {
-  return { calendar: calendarId(timing), until: calendar.next(due) ?? due + 1 };
+export function periodCoveredByRun(timing: ScheduleTiming, calendar: Timetable, due: number): Covers {
+  return { calendar: scheduleTimingHash(timing), until: calendar.next(due) ?? due + 1 };
 }
 
 /** Returns an id that is equal for timings that differ only in their bounds, their jitter or the spelling of their interval. */
-export function calendarId({ cron, every, zone = "UTC", start }: ScheduleTiming): number {
-  const intervalMs = parseStoredDuration(every ?? "");
+export function scheduleTimingHash({ cron, every, zone = "UTC", start }: ScheduleTiming): number {
+  const intervalMs = parseLegacyDuration(every ?? "");
   const identity =
     intervalMs === undefined
       ? [[cron].flat(), zone]
@@ -60,11 +60,11 @@ export class SchedulePlan {
   constructor(row: PlannedRow) {
     const settings = scheduleSettings(row);
     this.#row = row;
-    this.#catchUpMs = parseStoredDuration(settings.catchUp ?? "");
-    this.#current = { timing: settings, calendar: new Calendar(settings), after: row.since, until: FOREVER };
+    this.#catchUpMs = parseLegacyDuration(settings.catchUp ?? "");
+    this.#current = { timing: settings, calendar: new Timetable(settings), after: row.since, until: FOREVER };
     for (const earlier of row.earlier ?? []) {
       try {
-        this.#stretches.push({ ...earlier, calendar: new Calendar(earlier.timing) });
+        this.#stretches.push({ ...earlier, calendar: new Timetable(earlier.timing) });
       } catch {
         // Skip an earlier timing that this machine cannot parse. It must not block the settings that replaced it.
       }
@@ -88,7 +88,7 @@ export class SchedulePlan {
     for (const { timing, calendar, after, until } of this.#stretches) {
       const due = calendar.next(Math.max(time, after));
       if (due === undefined || due > until) continue;
-      const jitterMs = parseStoredDuration(timing.jitter ?? "") ?? 0;
+      const jitterMs = parseLegacyDuration(timing.jitter ?? "") ?? 0;
       if (jitterMs === 0) return { due, at: due };
       const span = Math.min(jitterMs, (calendar.next(due) ?? FOREVER) - due);
       return { due, at: Math.min(until, due + (hashText(`${this.#row.name} ${due}`) % span)) };
@@ -98,7 +98,7 @@ export class SchedulePlan {
 
   covers(due: number): Covers {
     const { timing, calendar } = this.#stretches.find(({ until }) => due <= until) ?? this.#current;
-    return coveredPeriod(timing, calendar, due);
+    return periodCoveredByRun(timing, calendar, due);
   }
 
   /** Returns the occurrences from `first` on that are too late to run now. Jitter does not make an occurrence late. */

@@ -4,34 +4,34 @@
  */
 
 import {
-  scheduledRunKey,
+  scheduledTargetKey,
   scheduleSettings,
   type DueOccurrence,
   type PlannedOccurrence,
   type RecordBody,
   type ScheduleRow,
-  type ScheduleTick,
+  type DueOccurrences,
   type Tables,
 } from "@holdfast/engine";
 import { errorMessage, MINUTE } from "@holdfast/protocol";
 
-import type { InvocationAddress } from "../processor/invocation-ids.ts";
+import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
 import { SchedulePlan } from "./schedule-plan.ts";
 
 /** The maximum number of occurrences of one schedule in a record. The rest go into the next record. */
 const TIMES_MAX = 100;
 
-export type TickSource = {
+export type DueTimerDeps = {
   readonly tables: Tables;
   now(): number;
-  invocationIdFor(address: InvocationAddress): string;
+  invocationIdFor(address: InvocationIdInputs): string;
 };
 
 /** Returns the records for timers that are due. The records must be applied before anything else changes the tables. */
-export function dueTimerRecords(source: TickSource, keys: readonly string[]): RecordBody[] {
+export function dueTimerRecords(source: DueTimerDeps, keys: readonly string[]): RecordBody[] {
   const { timers, schedules } = source.tables;
   const others: string[] = [];
-  const ticks: ScheduleTick[] = [];
+  const ticks: DueOccurrences[] = [];
   for (const key of keys) {
     const timer = timers.get(key);
     const row = timer?.kind === "schedule" ? schedules.get(timer.id) : undefined;
@@ -43,7 +43,7 @@ export function dueTimerRecords(source: TickSource, keys: readonly string[]): Re
   return records;
 }
 
-function tickOf(source: TickSource, row: Readonly<ScheduleRow>): ScheduleTick {
+function tickOf(source: DueTimerDeps, row: Readonly<ScheduleRow>): DueOccurrences {
   const { timer } = row;
   if (row.ended !== undefined && row.earlier === undefined) return { timer, times: [] };
   let plan: SchedulePlan;
@@ -88,10 +88,10 @@ function isLate(
   return now - at > Math.min(MINUTE, intervalMs / 2);
 }
 
-export function dueOccurrence(source: TickSource, row: Readonly<ScheduleRow>, due: number): DueOccurrence {
+export function dueOccurrence(source: DueTimerDeps, row: Readonly<ScheduleRow>, due: number): DueOccurrence {
   const settings = scheduleSettings(row);
   const { service, handler, scope } = settings;
   const isRun = source.tables.service(service)?.handlers.get(handler)?.kind === "run";
-  const key = scheduledRunKey(source.tables, row.name, settings, due);
+  const key = scheduledTargetKey(source.tables, row.name, settings, due);
   return { due, id: source.invocationIdFor({ service, handler, key, scope, isRun }) };
 }

@@ -2,7 +2,7 @@
 
 import { truncateText } from "@holdfast/protocol";
 
-import type { ScheduleLint } from "./lint-result.ts";
+import type { ScheduleLintResult } from "./lint-result.ts";
 import { isTimeZone } from "./time-zone.ts";
 
 const DISPLAY_LENGTH = 100;
@@ -32,7 +32,7 @@ export function isUsableZone(name: string): boolean {
   return !ABBREVIATION.test(name) && isTimeZone(name);
 }
 
-export function lintTimeZone(name: string): ScheduleLint {
+export function lintTimeZone(name: string): ScheduleLintResult {
   const [location, offset] = PLACES.get(name.toUpperCase()) ?? [];
   if (location !== undefined)
     return {

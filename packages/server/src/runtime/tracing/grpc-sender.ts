@@ -2,7 +2,7 @@
 
 import { connect, type ClientHttp2Session, type IncomingHttpHeaders } from "node:http2";
 
-import { withAuthority } from "../../base/index.ts";
+import { toHttp2Headers } from "../../base/index.ts";
 import type { SpanSender } from "./span-exporter.ts";
 
 const PATH = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
@@ -45,7 +45,7 @@ export class OtlpGrpcSender implements SpanSender {
     return new Promise((resolve, reject) => {
       const request = session.request(
         {
-          ...withAuthority(this.#headers),
+          ...toHttp2Headers(this.#headers),
           ":method": "POST",
           ":path": PATH,
           "content-type": "application/grpc",

@@ -21,9 +21,9 @@ import {
   isSampled,
   readTraceParent,
   spanIdOf,
-  traceParentOf,
+  syntheticTraceParent,
   withParentSpan,
-  type SpanSelector,
+  type InvocationSpanKey,
 } from "./trace-ids.ts";
 
 /** A wall clock with sub-millisecond resolution, because most attempts take less than a millisecond. */
@@ -88,7 +88,7 @@ export class InvocationTracer {
     this.#engineClock = clocks.engine;
     this.#clock = new PreciseClock(clocks.wall);
     this.#spans = spans;
-    this.#contexts = new TraceContexts(tables, (root) => ({ traceparent: traceParentOf(root) }));
+    this.#contexts = new TraceContexts(tables, (root) => ({ traceparent: syntheticTraceParent(root) }));
   }
 
   /** Call this when an external record is durable. */
@@ -187,7 +187,7 @@ export class InvocationTracer {
     return at - this.#engineClock.aheadOfWall;
   }
 
-  #emitSpan(row: Row, context: TraceHeaders, what: SpanSelector, fields: SpanFields): void {
+  #emitSpan(row: Row, context: TraceHeaders, what: InvocationSpanKey, fields: SpanFields): void {
     const parent = readTraceParent(context.traceparent);
     // The trace is not sampled.
     if (!isSampled(parent)) return;

@@ -27,7 +27,7 @@ export type Span = {
 };
 
 /** The service name and version that the spans report. */
-export type TracedService = { readonly name: string; readonly version: string };
+export type OtlpServiceInfo = { readonly name: string; readonly version: string };
 
 const STATUS_ERROR = 2;
 const SCOPE = "holdfast";
@@ -36,7 +36,7 @@ const NANOSECONDS_OF_ONE = 1_000n;
 
 const writer = new ProtobufWriter();
 
-export function encodeSpans(service: TracedService, spans: readonly Span[]): Uint8Array {
+export function encodeSpans(service: OtlpServiceInfo, spans: readonly Span[]): Uint8Array {
   const resourceSpans = writer.begin(1);
   const resource = writer.begin(1);
   attribute(1, "service.name", service.name);

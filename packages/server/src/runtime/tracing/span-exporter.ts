@@ -7,7 +7,7 @@ import { describeError } from "@holdfast/protocol";
 
 import type { Clock } from "../../base/index.ts";
 import type { SpanSink } from "./invocation-tracer.ts";
-import { encodeSpans, type Span, type TracedService } from "./otlp-encoder.ts";
+import { encodeSpans, type Span, type OtlpServiceInfo } from "./otlp-encoder.ts";
 
 export interface SpanSender {
   /** Rejects if the collector does not accept the request, or shortly after `signal` aborts. */
@@ -17,7 +17,7 @@ export interface SpanSender {
 
 export type SpanExporterOptions = {
   readonly clock: Clock;
-  readonly service: TracedService;
+  readonly service: OtlpServiceInfo;
   readonly sender: SpanSender;
   readonly onWarning: (message: string) => void;
 };

@@ -14,7 +14,7 @@ const KNOWN_FLAGS = 3;
 const SAMPLED = 1;
 
 /** Identifies a span of an invocation: its start, an attempt by number, or its end. */
-export type SpanSelector = "start" | "end" | number;
+export type InvocationSpanKey = "start" | "end" | number;
 
 export type TraceParent = { readonly traceId: string; readonly spanId: string; readonly flags: number };
 
@@ -28,7 +28,7 @@ export function traceIdOf(invocation: string): string {
 
 export function spanIdOf(
   { id, createdAt }: Pick<Invocation, "id" | "createdAt">,
-  what: SpanSelector,
+  what: InvocationSpanKey,
 ): string {
   return hash("sha256", `span ${what} ${createdAt} ${id}`, "hex").slice(0, SPAN_ID_LENGTH);
 }
@@ -53,7 +53,7 @@ export function isSampled({ flags }: TraceParent): boolean {
 }
 
 /** Returns the trace context for the callees of an untraced invocation, as if the invocation had its own trace. */
-export function traceParentOf(invocation: string): string {
+export function syntheticTraceParent(invocation: string): string {
   const traceId = traceIdOf(invocation);
   return writeTraceParent({ traceId, spanId: traceId.slice(0, SPAN_ID_LENGTH), flags: SAMPLED });
 }

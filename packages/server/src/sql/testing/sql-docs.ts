@@ -3,7 +3,7 @@
 import { QUERY_EXAMPLES } from "@holdfast/protocol";
 
 import type { SqlView } from "../view.ts";
-import { views } from "../views/views.ts";
+import { sqlViews } from "../views/views.ts";
 import { vqueueViews } from "../views/vqueue-views.ts";
 
 const HEADER = `# SQL reference
@@ -100,7 +100,7 @@ These views exist because Restate's tools read them. They are always empty, beca
 `;
 
 export function generateSqlDocs(): string {
-  const filled = views.filter((view) => !vqueueViews.includes(view));
+  const filled = sqlViews.filter((view) => !vqueueViews.includes(view));
   const sections = filled.map((view, index) => viewSection(view, filled.slice(0, index)));
   const empty = vqueueViews.map(({ name, meaning, columns }) => {
     const names = columns.map((column) => `\`${column.name}\``);

@@ -1,9 +1,9 @@
 /** Views of deployments and services. There are few deployments and services, and all of them are held in memory. */
 
-import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceRow } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceEntry } from "@holdfast/engine";
 import type { ServiceKind } from "@holdfast/protocol";
 
-import { instantCell } from "../cell.ts";
+import { toSqlTime } from "../cell.ts";
 import { column, defineView, sqlColumn, requireRow } from "../view.ts";
 
 const TYPES: Readonly<Record<ServiceKind, string>> = {
@@ -12,7 +12,7 @@ const TYPES: Readonly<Record<ServiceKind, string>> = {
   workflow: "workflow",
 };
 
-export const deploymentView = defineView<DeploymentRow>({
+export const sysDeploymentSqlView = defineView<DeploymentRow>({
   name: "sys_deployment",
   meaning: "Registered deployments.",
   columns: [
@@ -21,7 +21,7 @@ export const deploymentView = defineView<DeploymentRow>({
       url.startsWith(IN_PROCESS_SCHEME) ? "in_process" : "http",
     ),
     column("endpoint", "text", "URL of the deployment", ({ url }) => url),
-    column("created_at", "instant", "Time of registration", ({ createdAt }) => instantCell(createdAt)),
+    column("created_at", "instant", "Time of registration", ({ createdAt }) => toSqlTime(createdAt)),
     column(
       "min_service_protocol_version",
       "integer",
@@ -43,7 +43,7 @@ export const deploymentView = defineView<DeploymentRow>({
   find: ({ tables }, id) => requireRow(tables.deployments.get(String(id))),
 });
 
-export const serviceView = defineView<ServiceRow>({
+export const serviceSqlView = defineView<ServiceEntry>({
   name: "sys_service",
   meaning: "Registered services, each at its newest revision.",
   columns: [

@@ -1,6 +1,6 @@
 /** Columns for failed attempts, using the error codes of Restate's tables. */
 
-import type { InvocationEvent } from "@holdfast/engine";
+import type { CallHistoryEvent } from "@holdfast/engine";
 import { errorCatalogue, isErrorCode, type Failure } from "@holdfast/protocol";
 
 type Named = { readonly status: number; readonly restate: string };
@@ -22,11 +22,11 @@ const NAMED: ReadonlyMap<string, Named> = new Map([
 ]);
 
 /** Returns Restate's documentation code, or Holdfast's code if there is no equivalent. */
-export function documentationCode({ code }: InvocationEvent): string | undefined {
+export function restateDocErrorCode({ code }: CallHistoryEvent): string | undefined {
   return NAMED.get(code)?.restate ?? (code === "" ? undefined : code);
 }
 
-export function failureStatus({ code }: InvocationEvent): number {
+export function eventHttpStatus({ code }: CallHistoryEvent): number {
   const named = NAMED.get(code);
   if (named !== undefined) return named.status;
   return isErrorCode(code) ? errorCatalogue[code].status : 500;

@@ -2,8 +2,8 @@
 
 import {
   failureGroupId,
-  observedFailure,
-  newestFailure,
+  findCurrentFailure,
+  lastAttemptFailure,
   nextRetryTime,
   type HandlerSettings,
   type Invocation,
@@ -12,24 +12,24 @@ import type { HandlerKind } from "@holdfast/protocol";
 
 import { waitReason } from "../../runtime/engine/wait-reasons.ts";
 import {
-  truncateSql,
-  durationCell,
-  instantCell,
-  instantSql,
+  sqlTruncateExpr,
+  toSqlDuration,
+  toSqlTime,
+  isoTimeSql,
   type ColumnType,
-  type CellInput,
+  type SqlCellInput,
 } from "../cell.ts";
-import { entryKind } from "../journal-entry-json.ts";
+import { journalEntryKind } from "../journal-entry-json.ts";
 import { type SnapshotRows, sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
-import { documentationCode, formatFailure } from "./failure-columns.ts";
-import { idPartitionKey } from "./partition-key.ts";
+import { restateDocErrorCode, formatFailure } from "./failure-columns.ts";
+import { partitionKeyColumnFromId } from "./partition-key.ts";
 
 /** An invocation and the row number that is used to look up its journal. */
-export type InvocationRow = { readonly row: Readonly<Invocation>; readonly number: number };
-type Column = ViewColumn<InvocationRow>;
+export type InvocationViewRow = { readonly row: Readonly<Invocation>; readonly number: number };
+type Column = ViewColumn<InvocationViewRow>;
 
 /** Identifies a row of a view by the invocation's row number. */
-export const BY_INVOCATION: Pick<ViewDefinition<InvocationRow>, "row" | "find"> = {
+export const INVOCATION_ROW_LOOKUP: Pick<ViewDefinition<InvocationViewRow>, "row" | "find"> = {
   row: ["i.number"],
   find: (snapshot, number) => ({ row: snapshot.invocation(Number(number)), number: Number(number) }),
 };
@@ -45,7 +45,7 @@ function read(
   name: string,
   type: ColumnType,
   meaning: string,
-  of: (row: Readonly<Invocation>, snapshot: SnapshotRows) => CellInput,
+  of: (row: Readonly<Invocation>, snapshot: SnapshotRows) => SqlCellInput,
 ): Column {
   return { name, type, meaning, read: ({ row }, snapshot) => of(row, snapshot) };
 }
@@ -54,12 +54,12 @@ function nullColumn(name: string, type: ColumnType): Column {
   return { name, type, meaning: "Always NULL. Provided for Restate's tools", sql: "NULL" };
 }
 
-export const partitionKey: Column = idPartitionKey(({ row }) => row.id);
+export const callPartitionColumn: Column = partitionKeyColumnFromId(({ row }) => row.id);
 
-export const idColumn: Column = sqlColumn("id", "text", "ID of the invocation", "i.id");
+export const callIdSqlColumn: Column = sqlColumn("id", "text", "ID of the invocation", "i.id");
 
 /** The key, truncated for display. The ingress limits the length of keys, but handlers can use keys of any length. */
-const KEY = truncateSql("i.key");
+const KEY = sqlTruncateExpr("i.key");
 
 const target: readonly Column[] = [
   sqlColumn(
@@ -142,13 +142,13 @@ const execution: readonly Column[] = [
 ];
 
 const times: readonly Column[] = [
-  sqlColumn("created_at", "instant", "Time at which the invocation was accepted", instantSql("i.created_at")),
+  sqlColumn("created_at", "instant", "Time at which the invocation was accepted", isoTimeSql("i.created_at")),
   nullColumn("created_using_restate_version", "text"),
   sqlColumn(
     "modified_at",
     "instant",
     "Time of the last change to the invocation",
-    instantSql("i.modified_at"),
+    isoTimeSql("i.modified_at"),
   ),
   read(
     "inboxed_at",
@@ -156,30 +156,30 @@ const times: readonly Column[] = [
     "Time at which the invocation began waiting for its key or a concurrency slot. NULL once it has started",
     (row) =>
       row.attempt === 0 && (row.status === "queued" || row.status === "ready")
-        ? instantCell(row.modifiedAt)
+        ? toSqlTime(row.modifiedAt)
         : undefined,
   ),
   read("scheduled_at", "instant", "Time at which a delayed invocation was submitted", (row) =>
-    row.scheduledAt === 0 ? undefined : instantCell(row.createdAt),
+    row.scheduledAt === 0 ? undefined : toSqlTime(row.createdAt),
   ),
   read(
     "scheduled_start_at",
     "instant",
     "Time at which a delayed invocation is due to start",
-    ({ scheduledAt }) => instantCell(scheduledAt),
+    ({ scheduledAt }) => toSqlTime(scheduledAt),
   ),
-  read("running_at", "instant", "Start time of the first attempt", ({ startedAt }) => instantCell(startedAt)),
+  read("running_at", "instant", "Start time of the first attempt", ({ startedAt }) => toSqlTime(startedAt)),
   sqlColumn(
     "completed_at",
     "instant",
     "Time at which the invocation completed",
-    `CASE WHEN i.duration IS NOT NULL THEN ${instantSql("(i.created_at + i.duration)")} END`,
+    `CASE WHEN i.duration IS NOT NULL THEN ${isoTimeSql("(i.created_at + i.duration)")} END`,
   ),
   read("completion_retention", "duration", "Retention period of the outcome", (row, snapshot) =>
-    durationCell(outcomeRetentionMs(row, settingsOf(row, snapshot))),
+    toSqlDuration(outcomeRetentionMs(row, settingsOf(row, snapshot))),
   ),
   read("journal_retention", "duration", "Retention period of the journal after completion", (row, snapshot) =>
-    durationCell(settingsOf(row, snapshot).journalRetentionMs),
+    toSqlDuration(settingsOf(row, snapshot).journalRetentionMs),
   ),
 ];
 
@@ -200,7 +200,7 @@ const waits: readonly Column[] = [
 ];
 
 /** The columns that Restate stores for an invocation, except the status. */
-export const durableColumns: readonly Column[] = [
+export const restateInvocationColumns: readonly Column[] = [
   nullColumn("vqueue_id", "text"),
   ...target,
   read("scope", "text", "Scope of the call", ({ target: { scope } }) => scope),
@@ -216,7 +216,7 @@ export const durableColumns: readonly Column[] = [
   ...waits,
 ];
 
-export const attemptColumns: readonly Column[] = [
+export const attemptSqlColumns: readonly Column[] = [
   read(
     "retry_count",
     "integer",
@@ -232,13 +232,13 @@ export const attemptColumns: readonly Column[] = [
     "last_start_at",
     "instant",
     "Start time of the first attempt. NULL unless the invocation is running or backing off",
-    (row) => (isInvoked(row) ? instantCell(row.startedAt) : undefined),
+    (row) => (isInvoked(row) ? toSqlTime(row.startedAt) : undefined),
   ),
   read(
     "next_retry_at",
     "instant",
     "Time of the next attempt, while the invocation is backing off",
-    (row, { tables }) => (row.status === "backing-off" ? instantCell(nextRetryTime(tables, row)) : undefined),
+    (row, { tables }) => (row.status === "backing-off" ? toSqlTime(nextRetryTime(tables, row)) : undefined),
   ),
   read("last_attempt_deployment_id", "text", "ID of the deployment of the latest attempt", (row) =>
     isInvoked(row) && row.attempt > 0 ? row.deployment : undefined,
@@ -252,15 +252,15 @@ export const attemptColumns: readonly Column[] = [
     "last_failure",
     "text",
     "Error message of the last failed attempt, unless the invocation has made progress since then",
-    (row) => newestFailure(row)?.message,
+    (row) => lastAttemptFailure(row)?.message,
   ),
   read(
     "last_failure_error_code",
     "text",
     "Restate's error code for the last failure. If Restate has none, the code from docs/errors.md",
     (row) => {
-      const failure = newestFailure(row);
-      return failure === undefined ? undefined : documentationCode(failure);
+      const failure = lastAttemptFailure(row);
+      return failure === undefined ? undefined : restateDocErrorCode(failure);
     },
   ),
   related("last_failure_related_entry_index", "integer", "entry", (found) => found.entry?.index),
@@ -285,24 +285,24 @@ export const waitingForColumn: Column = read(
   (row, { tables }) => waitReason({ ...NOTHING, tables, now: Date.now() }, row)?.text,
 );
 
-export const tagsColumn: Column = read(
+export const tagsSqlColumn: Column = read(
   "tags",
   "text",
   "Tags as a JSON object, or NULL if there are none. Read one tag with tags ->> 'customer'",
   ({ extras }) => (extras?.tags === undefined ? undefined : JSON.stringify(extras.tags)),
 );
 
-export const failureGroupColumn: Column = read(
+export const failureGroupSqlColumn: Column = read(
   "failure_group",
   "text",
   "ID shared by failures with the same cause, as in holdfast invocations failures",
   (row, { tables }) => {
-    const seen = observedFailure(row, () => tables.journalFromEnd(row));
+    const seen = findCurrentFailure(row, () => tables.journalFromEnd(row));
     return seen === undefined ? undefined : failureGroupId(row, seen);
   },
 );
 
-export const reasonColumn: Column = sqlColumn(
+export const waitReasonSqlColumn: Column = sqlColumn(
   "reason",
   "text",
   "Category of the wait, such as decision, retry or key. This column does not detect unreachable deployments",
@@ -329,17 +329,17 @@ function related(
   name: string,
   type: ColumnType,
   what: "entry" | "command",
-  of: (found: Related) => CellInput,
+  of: (found: Related) => SqlCellInput,
 ): Column {
   const meaning = `The ${name.split("_").at(-1)} of the ${what} that the last failure relates to`;
-  const valueOf = ({ row, number }: InvocationRow, snapshot: SnapshotRows): CellInput => {
-    const failure = newestFailure(row);
+  const valueOf = ({ row, number }: InvocationViewRow, snapshot: SnapshotRows): SqlCellInput => {
+    const failure = lastAttemptFailure(row);
     if (failure === undefined || failure.relatedCommandIndex < 0) return undefined;
     const entry = snapshot.journal(number).command(failure.relatedCommandIndex);
     return of({
       commandIndex: failure.relatedCommandIndex,
       name: failure.relatedCommandName === "" ? undefined : failure.relatedCommandName,
-      type: entry === undefined ? undefined : entryKind(entry.entry.type),
+      type: entry === undefined ? undefined : journalEntryKind(entry.entry.type),
       entry,
     });
   };

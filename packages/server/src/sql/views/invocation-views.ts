@@ -3,24 +3,24 @@
  * with the attempt columns. Statuses use Restate's names.
  */
 
-import { defineView, sqlColumn, type ViewBranches, type ViewColumn } from "../view.ts";
+import { defineView, sqlColumn, type ViewRowSources, type ViewColumn } from "../view.ts";
 import {
-  attemptColumns,
-  BY_INVOCATION,
-  durableColumns,
-  failureGroupColumn,
-  idColumn,
-  type InvocationRow,
+  attemptSqlColumns,
+  INVOCATION_ROW_LOOKUP,
+  restateInvocationColumns,
+  failureGroupSqlColumn,
+  callIdSqlColumn,
+  type InvocationViewRow,
   outcomeColumns,
-  partitionKey,
-  reasonColumn,
-  tagsColumn,
+  callPartitionColumn,
+  waitReasonSqlColumn,
+  tagsSqlColumn,
   waitingForColumn,
 } from "./invocation-columns.ts";
 
 const FROM = "main.invocations AS i JOIN main.invocation_groups AS g ON g.id = i.group_id";
 
-const status: ViewColumn<InvocationRow> = {
+const status: ViewColumn<InvocationViewRow> = {
   name: "status",
   type: "text",
   meaning:
@@ -29,7 +29,7 @@ const status: ViewColumn<InvocationRow> = {
   sql: "g.status",
 };
 
-const rawStatus: ViewColumn<InvocationRow> = sqlColumn(
+const rawStatus: ViewColumn<InvocationViewRow> = sqlColumn(
   "status",
   "text",
   "One of scheduled, inboxed (pending), invoked (ready, running or backing off), suspended, paused or completed",
@@ -42,7 +42,7 @@ type Renamed = Readonly<Record<string, readonly string[]>>;
 /** The Restate names for the status "ready" before (`fresh`) and after (`begun`) the first attempt. */
 type Ready = { readonly fresh: string; readonly begun: string };
 
-function statusBranches(renamed: Renamed, { fresh, begun }: Ready): ViewBranches {
+function statusBranches(renamed: Renamed, { fresh, begun }: Ready): ViewRowSources {
   const lists = Object.entries(renamed).map(([name, statuses]) => [name, listOf(statuses)] as const);
   const cases = lists.map(([name, list]) => `WHEN g.status IN (${list}) THEN '${name}'`);
   const others = listOf(["ready", ...Object.values(renamed).flat()]);
@@ -68,7 +68,7 @@ function listOf(statuses: readonly string[]): string {
 }
 
 /** Statuses that few invocations have. Filtering by one of them is faster with an index. */
-export const SEARCHED_STATUSES: ReadonlySet<string> = new Set([
+export const INDEX_LOOKUP_STATUSES: ReadonlySet<string> = new Set([
   "pending",
   "ready",
   "scheduled",
@@ -80,44 +80,44 @@ export const SEARCHED_STATUSES: ReadonlySet<string> = new Set([
   "invoked",
 ]);
 
-export const invocationView = defineView<InvocationRow>({
+export const sysInvocationSqlView = defineView<InvocationViewRow>({
   name: "sys_invocation",
   meaning: "All in-flight invocations and all retained completed invocations.",
   columns: [
-    idColumn,
-    ...durableColumns,
-    ...attemptColumns,
+    callIdSqlColumn,
+    ...restateInvocationColumns,
+    ...attemptSqlColumns,
     status,
     waitingForColumn,
-    reasonColumn,
-    failureGroupColumn,
+    waitReasonSqlColumn,
+    failureGroupSqlColumn,
     ...outcomeColumns,
-    tagsColumn,
+    tagsSqlColumn,
   ],
   branches: statusBranches({ pending: ["queued"] }, { fresh: "pending", begun: "ready" }),
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });
 
-export const invocationStatusView = defineView<InvocationRow>({
+export const invocationStatusSqlView = defineView<InvocationViewRow>({
   name: "sys_invocation_status",
   meaning: "The rows of sys_invocation, without the columns about attempts.",
-  columns: [partitionKey, idColumn, rawStatus, ...outcomeColumns, ...durableColumns],
+  columns: [callPartitionColumn, callIdSqlColumn, rawStatus, ...outcomeColumns, ...restateInvocationColumns],
   branches: statusBranches(
     { inboxed: ["queued"], invoked: ["running", "backing-off"] },
     { fresh: "inboxed", begun: "invoked" },
   ),
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });
 
-export const invocationStateView = defineView<InvocationRow>({
+export const invocationStateView = defineView<InvocationViewRow>({
   name: "sys_invocation_state",
   meaning: "Invocations that are running or backing off.",
   columns: [
-    partitionKey,
-    idColumn,
+    callPartitionColumn,
+    callIdSqlColumn,
     sqlColumn("in_flight", "boolean", "Whether an attempt is running", "g.status = 'running'"),
-    ...attemptColumns,
+    ...attemptSqlColumns,
   ],
   branches: { whole: { from: FROM, where: "g.status IN ('running', 'backing-off')" } },
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });

@@ -1,18 +1,18 @@
 /** Views of journal entries, with one entry per row, and of other invocation events. */
 
-import type { Invocation, InvocationEvent } from "@holdfast/engine";
+import type { Invocation, CallHistoryEvent } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
 
-import { instantCell, shortJson } from "../cell.ts";
-import { entryJson, entryKind } from "../journal-entry-json.ts";
+import { toSqlTime, truncatedJson } from "../cell.ts";
+import { journalEntryJson, journalEntryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
 import { column, defineView, sqlColumn } from "../view.ts";
-import { documentationCode, failureStatus } from "./failure-columns.ts";
-import { idPartitionKey } from "./partition-key.ts";
+import { restateDocErrorCode, eventHttpStatus } from "./failure-columns.ts";
+import { partitionKeyColumnFromId } from "./partition-key.ts";
 
 type EntryRow = DecodedEntry & { readonly journal: LazyJournal; readonly index: number };
 type EventRow = {
-  readonly event: InvocationEvent;
+  readonly event: CallHistoryEvent;
   readonly invocation: Readonly<Invocation>;
   readonly number: number;
 };
@@ -24,14 +24,15 @@ export const journalView = defineView<EntryRow>({
   name: "sys_journal",
   meaning: "Journal entries, with one row per entry.",
   columns: [
-    idPartitionKey(({ journal }) => journal.invocation.id),
+    partitionKeyColumnFromId(({ journal }) => journal.invocation.id),
     sqlColumn("id", "text", "ID of the invocation", "i.id"),
     sqlColumn("index", "integer", "Position in the journal, starting at 0", "e.value"),
     column(
       "entry_type",
       "text",
       'Type of the entry, such as "Command: Run" or "Notification: Run"',
-      ({ entry }) => `${isCommandType(entry.type) ? "Command" : "Notification"}: ${entryKind(entry.type)}`,
+      ({ entry }) =>
+        `${isCommandType(entry.type) ? "Command" : "Notification"}: ${journalEntryKind(entry.type)}`,
     ),
     column("name", "text", "Name that the handler gave the command", nameOf),
     column(
@@ -54,7 +55,7 @@ export const journalView = defineView<EntryRow>({
         : undefined,
     ),
     column("sleep_wakeup_at", "instant", "Time at which a sleep ends", ({ message }) =>
-      message?.type === MessageType.Sleep ? instantCell(message.wakeUpAt) : undefined,
+      message?.type === MessageType.Sleep ? toSqlTime(message.wakeUpAt) : undefined,
     ),
     column("promise_name", "text", "Name of the promise that the command refers to", promiseOf),
     {
@@ -71,13 +72,13 @@ export const journalView = defineView<EntryRow>({
       type: "text",
       meaning: "The entry as JSON, with bytes as arrays of numbers",
       isPayload: true,
-      read: (row, { tables }) => entryJson({ ...row, tables }, "whole"),
+      read: (row, { tables }) => journalEntryJson({ ...row, tables }, "whole"),
     },
     column("entry_lite_json", "text", "The entry as JSON, without payloads", (row, { tables }) =>
-      entryJson({ ...row, tables }, "lite"),
+      journalEntryJson({ ...row, tables }, "lite"),
     ),
     column("appended_at", "instant", "Time at which the entry was recorded", ({ entry }) =>
-      instantCell(entry.at),
+      toSqlTime(entry.at),
     ),
   ],
   branches: { whole: { from: "main.invocations AS i, json_each(holdfast_entries(i.number)) AS e" } },
@@ -89,11 +90,11 @@ export const journalView = defineView<EntryRow>({
   },
 });
 
-export const journalEventView = defineView<EventRow>({
+export const sysJournalEventsSqlView = defineView<EventRow>({
   name: "sys_journal_events",
   meaning: "Invocation events that are not journal entries. Consecutive identical events share one row.",
   columns: [
-    idPartitionKey(({ invocation }) => invocation.id),
+    partitionKeyColumnFromId(({ invocation }) => invocation.id),
     sqlColumn("id", "text", "ID of the invocation", "i.id"),
     column(
       "after_journal_entry_index",
@@ -102,7 +103,7 @@ export const journalEventView = defineView<EventRow>({
       ({ event }) => Math.max(0, event.afterEntry - 1),
     ),
     column("appended_at", "instant", "Time of the most recent occurrence of the event", ({ event }) =>
-      instantCell(event.at),
+      toSqlTime(event.at),
     ),
     column(
       "event_type",
@@ -142,7 +143,7 @@ function promiseOf({ message }: EntryRow): string | undefined {
 }
 
 /** Returns the integers below `count` as a JSON array, which `json_each` expands into rows. */
-export function numbersBelow(count: number): string {
+export function integerSequenceJsonArray(count: number): string {
   return JSON.stringify(Array.from({ length: count }, (_, index) => index));
 }
 
@@ -151,7 +152,7 @@ export function numbersBelow(count: number): string {
 type Fields = Readonly<Record<string, unknown>>;
 type FindCommand = (commandIndex: number) => DecodedEntry | undefined;
 
-const TYPES: Readonly<Record<InvocationEvent["kind"], string>> = {
+const TYPES: Readonly<Record<CallHistoryEvent["kind"], string>> = {
   "attempt-failed": "TransientError",
   paused: "Paused",
   resumed: "Resumed",
@@ -160,23 +161,23 @@ const TYPES: Readonly<Record<InvocationEvent["kind"], string>> = {
   restarted: "Restarted",
 };
 
-function eventType({ kind }: InvocationEvent): string {
+function eventType({ kind }: CallHistoryEvent): string {
   return TYPES[kind];
 }
 
 function eventJson(
-  event: InvocationEvent,
+  event: CallHistoryEvent,
   { events, lastFailure }: Readonly<Invocation>,
   findCommand: FindCommand,
 ): string {
   const ty = eventType(event);
   switch (event.kind) {
     case "attempt-failed":
-      return shortJson({ ty, ...failureFields(event, findCommand) });
+      return truncatedJson({ ty, ...failureFields(event, findCommand) });
     case "paused": {
       const last = events.slice(0, events.indexOf(event)).findLast(({ kind }) => kind === "attempt-failed");
       const failure = last ?? lastFailure;
-      return shortJson({
+      return truncatedJson({
         ty,
         ...(failure === undefined ? {} : { last_failure: failureFields(failure, findCommand) }),
       });
@@ -185,22 +186,22 @@ function eventJson(
     case "resumed":
     case "cancel-requested":
     case "restarted":
-      return shortJson({ ty, ...(event.message === "" ? {} : { message: event.message }) });
+      return truncatedJson({ ty, ...(event.message === "" ? {} : { message: event.message }) });
   }
 }
 
-function failureFields(event: InvocationEvent, findCommand: FindCommand): Fields {
+function failureFields(event: CallHistoryEvent, findCommand: FindCommand): Fields {
   const { message, stacktrace, relatedCommandIndex, relatedCommandName } = event;
-  const code = documentationCode(event);
+  const code = restateDocErrorCode(event);
   const isRelated = relatedCommandIndex >= 0;
   const command = isRelated ? findCommand(relatedCommandIndex) : undefined;
   return {
-    error_code: failureStatus(event),
+    error_code: eventHttpStatus(event),
     error_message: message,
     ...(stacktrace === "" ? {} : { error_stacktrace: stacktrace }),
     ...(code === undefined ? {} : { restate_doc_error_code: code }),
     ...(isRelated ? { related_command_index: relatedCommandIndex } : {}),
     ...(isRelated && relatedCommandName !== "" ? { related_command_name: relatedCommandName } : {}),
-    ...(command === undefined ? {} : { related_command_type: entryKind(command.entry.type) }),
+    ...(command === undefined ? {} : { related_command_type: journalEntryKind(command.entry.type) }),
   };
 }

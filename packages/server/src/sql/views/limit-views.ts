@@ -1,9 +1,9 @@
 /** Views of limit rules, and of the scopes and limit keys that they apply to. */
 
-import { ROOT_BUCKET, bucketName, findBucketRule, type BucketRow, type LimitRule } from "@holdfast/engine";
+import { SCOPES_BUCKET, bucketName, findBucketRule, type BucketRow, type LimitRule } from "@holdfast/engine";
 import { toRuleOptions, formatLimitRule } from "@holdfast/protocol";
 
-import { instantCell } from "../cell.ts";
+import { toSqlTime } from "../cell.ts";
 import { column, defineView, requireRow, sqlColumn } from "../view.ts";
 
 type Bucket = {
@@ -14,7 +14,7 @@ type Bucket = {
 
 const LEVELS = ["Scope", "Level1", "Level2"];
 
-export const limitRuleView = defineView<LimitRule>({
+export const sysRulesSqlView = defineView<LimitRule>({
   name: "sys_rules",
   meaning: "Limit rules, which set the concurrency limit and rate limit for a pattern.",
   columns: [
@@ -41,7 +41,7 @@ export const limitRuleView = defineView<LimitRule>({
       ({ version }) => version,
     ),
     column("last_modified", "instant", "Time of the last version change", ({ modifiedAt }) =>
-      instantCell(modifiedAt),
+      toSqlTime(modifiedAt),
     ),
     column("limits", "text", "Text summary of all settings of the rule", (rule) =>
       formatLimitRule(toRuleOptions(rule)),
@@ -52,7 +52,7 @@ export const limitRuleView = defineView<LimitRule>({
   find: ({ tables }, pattern) => requireRow(tables.limitRules.get(String(pattern))),
 });
 
-export const limitBucketView = defineView<Bucket>({
+export const limitBucketSqlView = defineView<Bucket>({
   name: "sys_user_limits",
   meaning: "Scopes and limit keys that have running or waiting invocations.",
   columns: [
@@ -86,7 +86,7 @@ export const limitBucketView = defineView<Bucket>({
   ],
   // "0" follows "/" in ASCII, so this key range contains all bucket keys and none of the table's other rows.
   branches: {
-    whole: { from: "main.meta AS m", where: `m.key > '${ROOT_BUCKET}/' AND m.key < '${ROOT_BUCKET}0'` },
+    whole: { from: "main.meta AS m", where: `m.key > '${SCOPES_BUCKET}/' AND m.key < '${SCOPES_BUCKET}0'` },
   },
   row: ["CAST(m.key AS BLOB)"],
   find: ({ tables }, key) => {

@@ -7,12 +7,12 @@
 
 import type { Invocation } from "@holdfast/engine";
 
-import { instantCell, instantSql } from "../cell.ts";
+import { toSqlTime, isoTimeSql } from "../cell.ts";
 import { column, defineView, sqlColumn, type ViewColumn } from "../view.ts";
-import { BY_INVOCATION, type InvocationRow } from "./invocation-columns.ts";
+import { INVOCATION_ROW_LOOKUP, type InvocationViewRow } from "./invocation-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
 
-type Column = ViewColumn<InvocationRow>;
+type Column = ViewColumn<InvocationViewRow>;
 
 const FROM = "main.invocation_groups AS g JOIN main.invocations AS i ON i.group_id = g.id";
 
@@ -34,7 +34,7 @@ const address: readonly Column[] = [
   sqlColumn("service_key", "text", "Key of the object or workflow", "i.key"),
 ];
 
-export const keyedServiceStatusView = defineView<InvocationRow>({
+export const keyedServiceStatusView = defineView<InvocationViewRow>({
   name: "sys_keyed_service_status",
   meaning: "Object keys that are currently locked.",
   columns: [
@@ -42,10 +42,10 @@ export const keyedServiceStatusView = defineView<InvocationRow>({
     sqlColumn("invocation_id", "text", "ID of the invocation that holds the lock", "i.id"),
   ],
   branches: held,
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });
 
-export const lockView = defineView<InvocationRow>({
+export const sysLocksSqlView = defineView<InvocationViewRow>({
   name: "sys_locks",
   meaning: "The locks of sys_keyed_service_status, in the format that newer Restate tools expect.",
   columns: [
@@ -57,14 +57,14 @@ export const lockView = defineView<InvocationRow>({
       "acquired_at",
       "instant",
       "Time at which the lock was acquired, which is the start of the holder's first attempt",
-      ({ row }) => instantCell(row.startedAt),
+      ({ row }) => toSqlTime(row.startedAt),
     ),
   ],
   branches: held,
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });
 
-export const inboxView = defineView<InvocationRow>({
+export const inboxView = defineView<InvocationViewRow>({
   name: "sys_inbox",
   meaning: "Invocations that are waiting for the lock on their key.",
   columns: [
@@ -80,13 +80,13 @@ export const inboxView = defineView<InvocationRow>({
       "created_at",
       "instant",
       "Time at which the invocation was accepted",
-      instantSql("i.created_at"),
+      isoTimeSql("i.created_at"),
     ),
   ],
   branches: { whole: { from: FROM, where: "g.status = 'queued' AND i.key <> ''" } },
-  ...BY_INVOCATION,
+  ...INVOCATION_ROW_LOOKUP,
 });
 
-export function isExclusive({ target }: Readonly<Invocation>): boolean {
+export function isExclusiveCall({ target }: Readonly<Invocation>): boolean {
   return target.kind === "exclusive";
 }

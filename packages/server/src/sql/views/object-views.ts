@@ -1,14 +1,14 @@
 /** Views of the state and promises of objects and workflows. */
 
-import { splitObjectKey, type ObjectName, type ObjectRow, type PromiseRow } from "@holdfast/engine";
+import { splitObjectRowKey, type ObjectRef, type ObjectRow, type PromiseRow } from "@holdfast/engine";
 
 import { truncateForDetail } from "../../base/truncation.ts";
-import { truncateSql } from "../cell.ts";
+import { sqlTruncateExpr } from "../cell.ts";
 import { column, defineView, requireRow, type SnapshotRows, sqlColumn, type ViewColumn } from "../view.ts";
 import { formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";
 
-type Keyed = ObjectName & { readonly row: Readonly<ObjectRow> };
+type Keyed = ObjectRef & { readonly row: Readonly<ObjectRow> };
 type Named = Keyed & { readonly name: string };
 type StateEntry = Named & { readonly value: Uint8Array };
 type NamedPromise = Named & { readonly promise: PromiseRow };
@@ -16,7 +16,7 @@ type NamedPromise = Named & { readonly promise: PromiseRow };
 const decoder = new TextDecoder("utf-8", { fatal: true });
 
 /** Returns the address columns. They are computed from the row key alone, so filters skip other rows without decoding them. */
-function address<Row extends ObjectName>(): ReadonlyArray<ViewColumn<Row>> {
+function address<Row extends ObjectRef>(): ReadonlyArray<ViewColumn<Row>> {
   return [
     partitionKeyColumn(({ scope, key }) => scope ?? key),
     sqlColumn(
@@ -50,7 +50,7 @@ export const stateView = defineView<StateEntry>({
   columns: [
     ...address<StateEntry>(),
     scope(),
-    sqlColumn("key", "text", "Name of the state entry", truncateSql("e.value")),
+    sqlColumn("key", "text", "Name of the state entry", sqlTruncateExpr("e.value")),
     sqlColumn("key_length", "integer", "Length of the name in bytes", "octet_length(e.value)"),
     {
       name: "value_utf8",
@@ -78,13 +78,13 @@ export const stateView = defineView<StateEntry>({
   },
 });
 
-export const promiseView = defineView<NamedPromise>({
+export const promiseSqlView = defineView<NamedPromise>({
   name: "sys_promise",
   meaning: "Durable workflow promises that are settled or awaited.",
   columns: [
     ...address<NamedPromise>(),
     scope(),
-    sqlColumn("key", "text", "Name of the promise", truncateSql("e.value")),
+    sqlColumn("key", "text", "Name of the promise", sqlTruncateExpr("e.value")),
     column(
       "completed",
       "boolean",
@@ -126,12 +126,12 @@ export const promiseView = defineView<NamedPromise>({
 });
 
 function keyedRow({ tables }: SnapshotRows, key: string | number | undefined): Keyed {
-  return { ...splitObjectKey(String(key)), row: requireRow(tables.objects.get(String(key))) };
+  return { ...splitObjectRowKey(String(key)), row: requireRow(tables.objects.get(String(key))) };
 }
 
 /** Reads the service, key or scope from the key of an object's row. */
 export function objectKeyPart(part: string, rowKey: string): string | undefined {
-  const { service, key, scope } = splitObjectKey(rowKey);
+  const { service, key, scope } = splitObjectRowKey(rowKey);
   return part === "scope" ? scope : part === "service" ? service : truncateForDetail(key);
 }
 
@@ -139,7 +139,7 @@ export function objectKeyPart(part: string, rowKey: string): string | undefined 
  * Returns the names of the services, the limit rules, or an object's state entries or promises, depending on `what`. The
  * result is a JSON array, which `json_each` expands into rows.
  */
-export function listEntryNames({ tables }: SnapshotRows, what: string, key: string): string {
+export function listEntityNamesAsJson({ tables }: SnapshotRows, what: string, key: string): string {
   if (what === "services") return JSON.stringify([...tables.services.keys()].toSorted());
   if (what === "rules") return JSON.stringify([...tables.limitRules.keys()].toSorted());
   const row = requireRow(tables.objects.get(key));

@@ -8,7 +8,7 @@ function signed(bytes: Uint8Array): bigint {
   return view.getBigInt64(0);
 }
 
-export function idPartitionKey<Row>(idOf: (row: Row) => string): ViewColumn<Row> {
+export function partitionKeyColumnFromId<Row>(idOf: (row: Row) => string): ViewColumn<Row> {
   const meaning = "First part of the invocation ID. Provided for Restate's tools";
   return column("partition_key", "unsigned", meaning, (row) => {
     const raw = parseInvocationId(idOf(row));

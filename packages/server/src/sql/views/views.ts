@@ -2,39 +2,39 @@
 
 import type { SqlView } from "../view.ts";
 import { auditView } from "./audit-view.ts";
-import { deploymentView, serviceView } from "./deployment-views.ts";
-import { invocationStateView, invocationStatusView, invocationView } from "./invocation-views.ts";
-import { journalEventView, journalView } from "./journal-views.ts";
-import { limitBucketView, limitRuleView } from "./limit-views.ts";
-import { inboxView, keyedServiceStatusView, lockView } from "./lock-views.ts";
-import { promiseView, stateView } from "./object-views.ts";
+import { sysDeploymentSqlView, serviceSqlView } from "./deployment-views.ts";
+import { invocationStateView, invocationStatusSqlView, sysInvocationSqlView } from "./invocation-views.ts";
+import { sysJournalEventsSqlView, journalView } from "./journal-views.ts";
+import { limitBucketSqlView, sysRulesSqlView } from "./limit-views.ts";
+import { inboxView, keyedServiceStatusView, sysLocksSqlView } from "./lock-views.ts";
+import { promiseSqlView, stateView } from "./object-views.ts";
 import { vqueueViews } from "./vqueue-views.ts";
 
-export const views: readonly SqlView[] = [
-  invocationView,
-  invocationStatusView,
+export const sqlViews: readonly SqlView[] = [
+  sysInvocationSqlView,
+  invocationStatusSqlView,
   invocationStateView,
   journalView,
-  journalEventView,
+  sysJournalEventsSqlView,
   stateView,
   inboxView,
   keyedServiceStatusView,
-  lockView,
-  promiseView,
-  deploymentView,
-  serviceView,
-  limitRuleView,
-  limitBucketView,
+  sysLocksSqlView,
+  promiseSqlView,
+  sysDeploymentSqlView,
+  serviceSqlView,
+  sysRulesSqlView,
+  limitBucketSqlView,
   auditView,
   ...vqueueViews,
 ];
 
 const SAME_EVERYWHERE: ReadonlySet<SqlView> = new Set([
-  deploymentView,
-  serviceView,
-  limitRuleView,
+  sysDeploymentSqlView,
+  serviceSqlView,
+  sysRulesSqlView,
   ...vqueueViews,
 ]);
 
 /** The views in which each partition has its own rows. */
-export const partitionedViews: readonly SqlView[] = views.filter((view) => !SAME_EVERYWHERE.has(view));
+export const partitionedViews: readonly SqlView[] = sqlViews.filter((view) => !SAME_EVERYWHERE.has(view));

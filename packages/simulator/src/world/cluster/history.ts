@@ -10,7 +10,7 @@
 import { hash } from "node:crypto";
 
 import { decodeRecords, type Tables } from "@holdfast/engine";
-import { decodeEntry } from "@holdfast/storage/shared";
+import { decodeLogEntry } from "@holdfast/storage/shared";
 
 import type { EntryMemory } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Effect, LoggedBatch, WorldEvent } from "../../invariants/world-event.ts";
@@ -91,7 +91,7 @@ export class SharedHistory {
     readonly batch: LoggedBatch;
   } {
     const bytes = this.#options.memory.entries.get(position) as Uint8Array;
-    const { kind, epoch, payload } = decodeEntry(bytes, position);
+    const { kind, epoch, payload } = decodeLogEntry(bytes, position);
     const records = kind === "records" ? decodeRecords(payload.slice()) : [];
     return { kind, epoch, batch: { position, records, hash: hash("sha1", bytes) } };
   }

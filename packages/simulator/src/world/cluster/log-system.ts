@@ -3,7 +3,7 @@
  * duplicated. Some arrive long after the sender has timed out or died.
  */
 
-import { decodeEntry } from "@holdfast/storage/shared";
+import { decodeLogEntry } from "@holdfast/storage/shared";
 
 import { EntryMemory, type RequestTransport } from "../../../../storage/src/testing/memory-entry-store.ts";
 import type { Random } from "../../random.ts";
@@ -109,7 +109,7 @@ export class LogSystem {
   #takeLate(): LateResponse | undefined {
     const { entries, last } = this.memory;
     if (this.late.size === 0) return undefined;
-    const { kind } = decodeEntry(entries.get(last) as Uint8Array, last);
+    const { kind } = decodeLogEntry(entries.get(last) as Uint8Array, last);
     const late = this.late.get(kind);
     this.late.delete(kind);
     return late;

@@ -14,13 +14,13 @@ import {
   createStandby,
   Engine,
   type HttpHandler,
-  IdSecret,
+  InvocationIdSecret,
   LeaderEligibility,
-  openReplica,
-  type ReplicaLocation,
+  openStoreReplica,
+  type StoreReplicaLocation,
   SharedCheckpoints,
-  type Standby,
-  toWriterId,
+  type StandbyEngine,
+  toLogWriterId,
 } from "@holdfast/server/internals";
 import { type CheckpointStore, MemoryStore, type MemoryStoreData } from "@holdfast/storage";
 import { SharedLog } from "@holdfast/storage/shared";
@@ -126,7 +126,7 @@ export class ServerProcess {
       openLog: () =>
         SharedLog.open({
           store: this.#entries,
-          writer: toWriterId(node),
+          writer: toLogWriterId(node),
           edition: EDITION,
           trimMax: () => this.#checkpoints.trimMax,
           nonce: () => nonces.bytes(NONCE_BYTES),
@@ -192,10 +192,10 @@ export class ServerProcess {
     void this.#member.handOver();
   }
 
-  async #openStandby(log: SharedLog): Promise<Standby> {
+  async #openStandby(log: SharedLog): Promise<StandbyEngine> {
     await using opened = new AsyncDisposableStack();
     const storage = { backend: this.#entries.files };
-    const store = await openReplica({ place: this.#replicaStorage(), log, storage, onNotice: () => {} });
+    const store = await openStoreReplica({ place: this.#replicaStorage(), log, storage, onNotice: () => {} });
     opened.defer(() => store.close());
     const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
     this.#standbys += 1;
@@ -209,7 +209,7 @@ export class ServerProcess {
       log,
       store,
       completions: this.#completions,
-      idSecret: new IdSecret(this.#machine.idSecret),
+      idSecret: new InvocationIdSecret(this.#machine.idSecret),
       onFailed: fail,
     });
     holder.engine = engine;
@@ -234,7 +234,7 @@ export class ServerProcess {
     };
   }
 
-  #replicaStorage(): ReplicaLocation<CheckpointStore> {
+  #replicaStorage(): StoreReplicaLocation<CheckpointStore> {
     const { storeMemory: memory, commitMs, disk } = this.#machine;
     const commits = new DelayQueue(this.lifetime, commitMs);
     const fill = ({ appliedPosition, tables }: MemoryStoreData): void => {

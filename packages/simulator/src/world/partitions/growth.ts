@@ -1,10 +1,10 @@
-/** Stops all partitions, divides their data with the product's `growPartitions`, and starts the new partitions. */
+/** Stops all partitions, divides their data with the product's `repartitionStores`, and starts the new partitions. */
 
 import { crc32 } from "node:zlib";
 
-import { GrowthError, RUN_SERVER_HINT } from "@holdfast/engine/growth";
-import { MemoryStore, rowSource, type RowWrite, MemoryStoreData } from "@holdfast/storage";
-import { growPartitions, type NewPartition } from "@holdfast/storage/growth";
+import { GrowthError, REPARTITION_RETRY_HINT } from "@holdfast/engine/growth";
+import { MemoryStore, storeRowReader, type RowWrite, MemoryStoreData } from "@holdfast/storage";
+import { repartitionStores, type RepartitionTargetStore } from "@holdfast/storage/growth";
 import { encodeSegmentHeader, SEGMENT_HEADER_BYTES, segmentFileName } from "@holdfast/storage/internals";
 
 import { MemoryRows } from "../../../../engine/src/testing/memory-rows.ts";
@@ -25,12 +25,12 @@ export async function grow(world: World): Promise<boolean> {
   const sources = await Promise.all(
     old.map(async (host) => {
       const store = await MemoryStore.open({ memory: host.machine().storeMemory });
-      return { rows: rowSource(store), records: host.recordsAfter(store.appliedPosition()) };
+      return { rows: storeRowReader(store), records: host.recordsAfter(store.appliedPosition()) };
     }),
   );
   const targets = await Promise.all(tuning.aheadMs.map(() => newPartition(position)));
-  const layout = await growPartitions(layoutOf(tuning), sources, targets).catch((error: unknown) => {
-    if (error instanceof GrowthError && error.hint === RUN_SERVER_HINT) return undefined;
+  const layout = await repartitionStores(layoutOf(tuning), sources, targets).catch((error: unknown) => {
+    if (error instanceof GrowthError && error.hint === REPARTITION_RETRY_HINT) return undefined;
     throw error;
   });
   if (layout === undefined) return false;
@@ -44,14 +44,14 @@ export async function grow(world: World): Promise<boolean> {
 /** `copy` keeps the rows unchanged for the invariants. */
 async function newPartition(
   position: number,
-): Promise<NewPartition & { readonly memory: MemoryStoreData; readonly copy: MemoryRows }> {
+): Promise<RepartitionTargetStore & { readonly memory: MemoryStoreData; readonly copy: MemoryRows }> {
   const memory = new MemoryStoreData();
   const store = await MemoryStore.open({ memory });
   const copy = new MemoryRows();
   return {
     memory,
     copy,
-    rows: rowSource(store),
+    rows: storeRowReader(store),
     commit: (writes) => {
       const all = Array.from(writes, (write) => ({
         ...write,

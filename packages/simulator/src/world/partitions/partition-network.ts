@@ -4,13 +4,13 @@
  */
 
 import {
-  COORDINATOR,
+  COORDINATOR_ID,
   evenLayout,
   partitionOfId,
   type PartitionLayout,
-  type Placement,
+  type OwnPartition,
 } from "@holdfast/engine";
-import type { Engine, HttpHandler, MessageBatch, LinkProgress } from "@holdfast/server/internals";
+import type { Engine, HttpHandler, LinkMessageBatch, PartitionLinkAck } from "@holdfast/server/internals";
 
 import type { WorldEvent } from "../../invariants/world-event.ts";
 import type { Random } from "../../random.ts";
@@ -28,13 +28,13 @@ type Handlers = { readonly ingress: HttpHandler; readonly admin: HttpHandler };
 type Running = Handlers & { readonly engine: Engine; readonly lifetime: Lifetime };
 type Connection = {
   readonly to: number;
-  readonly sender: LinkEnd<LinkProgress>;
-  readonly receiver: LinkEnd<MessageBatch>;
+  readonly sender: LinkEnd<PartitionLinkAck>;
+  readonly receiver: LinkEnd<LinkMessageBatch>;
 };
 
 /** What the process of one partition needs. */
 export type PartitionMember = {
-  readonly placement: Placement;
+  readonly placement: OwnPartition;
   readonly forwarders: readonly HttpHandler[];
   /** Connects an engine that has started. Returns the handlers for the ports that all partitions share. */
   readonly join: (running: Running) => Handlers;
@@ -107,7 +107,7 @@ export class PartitionNetwork {
       },
       admin: (req, res) => {
         const [, , id = ""] = (req.url ?? "").split("/");
-        this.#forwarder(partitionOfId(this.#layout, id) ?? COORDINATOR, "admin")(req, res);
+        this.#forwarder(partitionOfId(this.#layout, id) ?? COORDINATOR_ID, "admin")(req, res);
       },
     };
   }
@@ -127,9 +127,13 @@ export class PartitionNetwork {
     const target = this.#running.get(to);
     if (target?.lifetime.isAlive !== true || target.lifetime.isFrozen) return again(UNREACHABLE_MS);
     const common = { scheduler: this.#world.scheduler, delayMs: this.#delayMs };
-    const sender = new LinkEnd<LinkProgress>({ ...common, lifetime: source.lifetime, stalledUntil: () => 0 });
+    const sender = new LinkEnd<PartitionLinkAck>({
+      ...common,
+      lifetime: source.lifetime,
+      stalledUntil: () => 0,
+    });
     const stalledUntil = (): number => this.#stalledUntil.get(to) ?? 0;
-    const receiver = new LinkEnd<MessageBatch>({ ...common, lifetime: target.lifetime, stalledUntil });
+    const receiver = new LinkEnd<LinkMessageBatch>({ ...common, lifetime: target.lifetime, stalledUntil });
     this.#connections = [...this.#connections.filter((each) => each.sender.isOpen), { to, sender, receiver }];
     source.lifetime.onEnd(() => receiver.carry(undefined));
     target.lifetime.onEnd(() => sender.carry(undefined));

@@ -4,8 +4,8 @@ import { crc32 } from "node:zlib";
 
 import { seededRandom } from "@holdfast/testkit";
 
-import { packFrameGroup } from "../frame-group.ts";
-import { readBatches, type ReadableSegment } from "../log-reader.ts";
+import { packLogFrameGroup } from "../frame-group.ts";
+import { readLogBatches, type ReadableSegment } from "../log-reader.ts";
 import type { LogWriter } from "../log-writer.ts";
 import { batchOf } from "../log.contract.ts";
 import type { LogBatch } from "../log.ts";
@@ -30,7 +30,7 @@ export function newLogFixture(seed: number, segmentBytes: number): LogFixture {
 
 /** Appends one group with batches of these sizes. */
 export function append(writer: LogWriter, ...sizes: number[]): string {
-  return writer.append(packFrameGroup(sizes.map((size, index) => batchOf(writer.tail + 1 + index, size))));
+  return writer.append(packLogFrameGroup(sizes.map((size, index) => batchOf(writer.tail + 1 + index, size))));
 }
 
 export function readLog(
@@ -38,5 +38,5 @@ export function readLog(
   { segments, tail: to }: { readonly segments: readonly ReadableSegment[]; readonly tail: number },
 ): LogBatch[] {
   const from = segments[0]?.firstPosition ?? 1;
-  return [...readBatches({ disk, directory: DIRECTORY, crc32, segments, from, to, head: () => from })];
+  return [...readLogBatches({ disk, directory: DIRECTORY, crc32, segments, from, to, head: () => from })];
 }

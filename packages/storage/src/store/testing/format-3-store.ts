@@ -5,9 +5,9 @@ import { DatabaseSync } from "node:sqlite";
 import { fileURLToPath } from "node:url";
 import { crc32 } from "node:zlib";
 
-import { readBlob, readInvocationColumns } from "../invocation-rows.ts";
-import { chunkChecksum, invocationChecksum } from "../row-checksum.ts";
-import { FORMAT_3 } from "../store-format.ts";
+import { decompressBlob, readStoreSearchColumns } from "../invocation-rows.ts";
+import { journalChunkChecksum, invocationChecksum } from "../row-checksum.ts";
+import { STORE_FORMAT_3 } from "../store-format.ts";
 
 const FIXTURE = fileURLToPath(new URL("../../fixtures/data-format-3/checkpoint.db", import.meta.url));
 
@@ -20,25 +20,25 @@ export function makeFormat3Store(path: string, copies: number): void {
     "INSERT INTO invocations VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
   );
   const insertChunk = database.prepare("INSERT INTO journal VALUES ((CAST(? AS INTEGER) << 30), ?, ?)");
-  const rows = database.prepare(FORMAT_3.selectInvocations).all();
+  const rows = database.prepare(STORE_FORMAT_3.selectInvocations).all();
   let number = rows.length;
   for (let copy = 0; copy < copies; copy++) {
     for (const row of rows) {
       number += 1;
-      const columns = readInvocationColumns(row);
+      const columns = readStoreSearchColumns(row);
       const { status, service, handler, key, deployment, createdAt, modifiedAt, size } = columns;
       const { completedAt = null, nextRemovalAt = null } = columns;
       const random = ((number * 2_654_435_761) % 2 ** 32).toString(36).padStart(8, "0");
       const id = `inv_1${random}${String(number).padStart(25, "0")}`;
-      const value = readBlob(row["value"]);
+      const value = decompressBlob(row["value"]);
       const texts = [id, status, service, handler, key, deployment];
       const numbers = [createdAt, modifiedAt, completedAt, nextRemovalAt, size];
       insert.run(number, ...texts, ...numbers, value, invocationChecksum(id, columns, value));
       const chunk = value.subarray(0, 100);
-      insertChunk.run(number, chunk, chunkChecksum(id, 0, chunk));
+      insertChunk.run(number, chunk, journalChunkChecksum(id, 0, chunk));
     }
   }
-  const summary = FORMAT_3.summaryOf(database.prepare(FORMAT_3.selectState).all());
+  const summary = STORE_FORMAT_3.summaryOf(database.prepare(STORE_FORMAT_3.selectState).all());
   if (summary === undefined) throw new Error("The fixture is damaged");
   const completedBytes = summary.completedBytes * (copies + 1);
   database.exec(`UPDATE invocation_counts SET count = count * ${copies + 1}`);

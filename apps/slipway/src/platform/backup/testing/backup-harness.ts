@@ -7,9 +7,9 @@ import { PassThrough } from "node:stream";
 
 import { until } from "@holdfast/testkit";
 
-import { runCommandLine } from "../../../cli/program.ts";
+import { runSlipwayCli } from "../../../cli/program.ts";
 import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
-import { createStyle } from "../../../text/printable.ts";
+import { ansiColors } from "../../../text/printable.ts";
 
 /**
  * `/add` records a request in three places: a database in DATA_DIR, a database next to the program, and a file next to the
@@ -45,13 +45,13 @@ export function writeShop(folder: string, version: number, settings: object = {}
 export async function attempt(...words: readonly string[]) {
   let output = "";
   const write = (text: string): void => void (output += text);
-  const code = await runCommandLine(words, {
+  const code = await runSlipwayCli(words, {
     environment: {},
     folder: process.cwd(),
     program: "slipway",
     terminal: {
       screen: { isTerminal: false, columns: 100, write },
-      style: createStyle(false),
+      style: ansiColors(false),
       keys: undefined,
     },
     input: new PassThrough() as unknown as NodeJS.ReadStream,

@@ -1,10 +1,10 @@
 import { createReadStream } from "node:fs";
 import { createGunzip } from "node:zlib";
 
-import { unpackTree } from "../../../storage/tar-reader.ts";
+import { unpackFileTree } from "../../../storage/tar-reader.ts";
 
 /** Fills a data directory with data written by an earlier Slipway. See `make-golden.ts` and `make-canary-golden.ts`. */
 export function unpackGolden(directory: string, name: "golden" | "canary-golden" = "golden"): Promise<void> {
   const archive = new URL(`${name}.tar.gz`, import.meta.url);
-  return unpackTree(createReadStream(archive).pipe(createGunzip()), directory);
+  return unpackFileTree(createReadStream(archive).pipe(createGunzip()), directory);
 }

@@ -17,7 +17,7 @@ import { until } from "@holdfast/testkit";
 
 import type { DeploymentDetail } from "../../../operations/views.ts";
 import { SlipwayClient } from "../../../web/api/client.ts";
-import { readServerInfo } from "../../data-lock.ts";
+import { readSlipwayProcessInfo } from "../../data-lock.ts";
 
 const STEPS = [
   { percent: 30, duration: "1s" },
@@ -32,8 +32,8 @@ const main = [join(checkout, "apps/slipway/src/main.ts"), "--data", data];
 const slipway = spawn(node, [...main, "serve", "--edge-port", "0", "--control-port", "0"], {
   stdio: "inherit",
 });
-await until(() => readServerInfo(data)?.control !== undefined, "the API");
-const client = new SlipwayClient({ url: readServerInfo(data)?.control ?? "" });
+await until(() => readSlipwayProcessInfo(data)?.control !== undefined, "the API");
+const client = new SlipwayClient({ url: readSlipwayProcessInfo(data)?.control ?? "" });
 
 for (const project of ["shop", "blog"]) {
   await deploy(project, "one", ({ isLive }) => isLive);

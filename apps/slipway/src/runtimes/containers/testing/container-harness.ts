@@ -4,16 +4,16 @@ import type { TestContext } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { podmanMissing, type Podman } from "../../../../test-servers/podman.ts";
-import type { PullResolver } from "../../../model/interfaces/images.ts";
-import type { RegionsOptions } from "../../local/open-regions.ts";
+import type { PullSpecProvider } from "../../../model/interfaces/images.ts";
+import type { LocalRegionsOptions } from "../../local/open-regions.ts";
 import { HOST, openHarness } from "../../local/testing/region-harness.ts";
-import { Containers } from "../containers.ts";
+import { ContainerManager } from "../containers.ts";
 
 export const goMissing = spawnSync("go", ["version"]).status !== 0 && "go is not installed";
 /** The reason podman tests cannot run on this machine, or false if they can. */
 export const skip = podmanMissing() ?? goMissing;
 
-const AS_NAMED: PullResolver = { pullOf: (reference) => Promise.resolve({ reference }) };
+const AS_NAMED: PullSpecProvider = { pullOf: (reference) => Promise.resolve({ reference }) };
 
 /** Opens a region whose deployments use the given `step-app` image. */
 export async function openContainerHarness(
@@ -22,12 +22,12 @@ export async function openContainerHarness(
     podman,
     image,
     images = AS_NAMED,
-  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: PullResolver },
-  options: Partial<RegionsOptions> = {},
+  }: { podman: Pick<Podman, "address" | "network" | "run">; image: string; images?: PullSpecProvider },
+  options: Partial<LocalRegionsOptions> = {},
 ) {
   const settings = { socket: podman.address.slice("unix://".length), network: podman.network, images };
   const harness = await openHarness(t, options, (dataDirectory) => ({
-    containers: new Containers({ ...settings, dataDirectory }),
+    containers: new ContainerManager({ ...settings, dataDirectory }),
   }));
   const containers = async (): Promise<string> =>
     (await podman.run("ps", "--all", "--quiet", `--filter=label=slipway.data=${harness.root}`)).trim();

@@ -10,10 +10,10 @@ import { Readable } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { inspectImage, IMAGE_PLATFORM, type ImageRunSettings } from "../../../images/inspect-image.ts";
+import { deriveImageConfig, IMAGE_PLATFORM, type ImageRunSettings } from "../../../images/inspect-image.ts";
 import {
   sha256Digest,
-  parseManifest,
+  parseOciManifest,
   type ImageReader,
   type ImageManifest,
 } from "../../../images/manifests.ts";
@@ -96,9 +96,13 @@ export async function openTestImages() {
         layers,
       };
       const image = `127.0.0.1:${(server.address() as AddressInfo).port}/shop@${keep("", jsonOf(content)).digest}`;
-      const { imageConfig } = await inspectImage(reader, parseManifest(jsonOf(content)) as ImageManifest, {
-        image,
-      });
+      const { imageConfig } = await deriveImageConfig(
+        reader,
+        parseOciManifest(jsonOf(content)) as ImageManifest,
+        {
+          image,
+        },
+      );
       return { image, imageConfig };
     },
   };

@@ -4,20 +4,20 @@
  */
 
 import type { DrainOptions, EdgeResponse, HostTraffic } from "../../../model/interfaces/edge.ts";
-import { objectItems } from "../../../model/patch/cluster-patch.ts";
+import { objectsInArray } from "../../../model/patch/cluster-patch.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import type { ClusterApi } from "../cluster-api.ts";
-import { Informer } from "../informer.ts";
+import type { K8sApiClient } from "../cluster-api.ts";
+import { K8sInformer } from "../informer.ts";
 import type { PodHealth } from "../pod-instances.ts";
-import { getCondition, resourcePath, type ClusterObject } from "../resource-kinds.ts";
+import { k8sCondition, k8sApiPath, type K8sObject } from "../resource-kinds.ts";
 
-export const ADMIN_PORT = 8_001;
+export const EDGE_ADMIN_PORT = 8_001;
 /** Carries the token. The API server does not forward the `Authorization` header. */
-export const ADMIN_TOKEN_HEADER = "x-slipway-pass";
-/** A replica that is current sets this response header to the name of its region. See `ReplicaReport.isCurrent`. */
-export const UP_TO_DATE_HEADER = "x-slipway-current";
+export const EDGE_ADMIN_TOKEN_HEADER = "x-slipway-pass";
+/** A replica that is current sets this response header to the name of its region. See `EdgeReplicaReport.isCurrent`. */
+export const EDGE_UP_TO_DATE_HEADER = "x-slipway-current";
 
-export interface DrainRequest {
+export interface EdgeDrainRequest {
   readonly id: string;
   readonly deployment: string;
   /** The drain starts when the replica has at least this version of the routes. */
@@ -32,7 +32,7 @@ export interface EdgeSyncRequest {
   /** The ID of the last batch of samples that this process has received from the replica. */
   readonly received: string | undefined;
   /** All drains that Slipway is waiting for. The replica cancels any other drain. */
-  readonly drains: readonly DrainRequest[];
+  readonly drains: readonly EdgeDrainRequest[];
 }
 
 export interface TrafficBatch {
@@ -41,7 +41,7 @@ export interface TrafficBatch {
 }
 
 /** The response to `POST /sync`. */
-export interface ReplicaReport {
+export interface EdgeReplicaReport {
   readonly version: number;
   /** True if the replica is ready and its view of the cluster is current. */
   readonly isCurrent: boolean;
@@ -65,34 +65,36 @@ export interface SmokeTestRequest {
 
 export type SmokeTestResponse = EdgeResponse | { readonly failure: string };
 
-export function replicaLabels(region: string): Readonly<Record<string, string>> {
+export function edgeReplicaLabels(region: string): Readonly<Record<string, string>> {
   return { "app.kubernetes.io/name": "slipway-edge", "slipway/edge": region };
 }
 
-export function replicaSelector(region: string): string {
-  return Object.entries(replicaLabels(region))
+export function edgePodSelector(region: string): string {
+  return Object.entries(edgeReplicaLabels(region))
     .map((label) => label.join("="))
     .join(",");
 }
 
-export function replicasInformer(
-  { api, name }: { readonly api: ClusterApi; readonly name: string },
+export function edgeReplicasInformer(
+  { api, name }: { readonly api: K8sApiClient; readonly name: string },
   region: string,
-): Informer {
-  const labelSelector = replicaSelector(region);
-  return new Informer({ api, path: resourcePath(name, "Pod"), labelSelector, onChange: () => undefined });
+): K8sInformer {
+  const labelSelector = edgePodSelector(region);
+  return new K8sInformer({ api, path: k8sApiPath(name, "Pod"), labelSelector, onChange: () => undefined });
 }
 
-export function podAdminPort({ spec }: ClusterObject): number {
-  const ports = objectItems(spec?.["containers"]).flatMap((container) => objectItems(container["ports"]));
-  return Number(ports.find(({ name }) => name === "admin")?.["containerPort"] ?? ADMIN_PORT);
+export function edgePodAdminPort({ spec }: K8sObject): number {
+  const ports = objectsInArray(spec?.["containers"]).flatMap((container) =>
+    objectsInArray(container["ports"]),
+  );
+  return Number(ports.find(({ name }) => name === "admin")?.["containerPort"] ?? EDGE_ADMIN_PORT);
 }
 
 /** Returns the path at which the API server proxies requests to the pod's admin port. */
-export function podAdminPath(namespace: string, pod: ClusterObject): string {
-  return `${resourcePath(namespace, "Pod", pod.metadata.name)}:${podAdminPort(pod)}/proxy`;
+export function edgePodAdminPath(namespace: string, pod: K8sObject): string {
+  return `${k8sApiPath(namespace, "Pod", pod.metadata.name)}:${edgePodAdminPort(pod)}/proxy`;
 }
 
-export function isPodReady(pod: ClusterObject): boolean {
-  return getCondition(pod, "Ready")?.status === "True";
+export function isPodReady(pod: K8sObject): boolean {
+  return k8sCondition(pod, "Ready")?.status === "True";
 }

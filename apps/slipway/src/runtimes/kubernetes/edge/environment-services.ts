@@ -5,15 +5,15 @@
 
 import { hash } from "node:crypto";
 
-import { errorReason } from "../../../model/error-reason.ts";
-import { objectAt, objectItems } from "../../../model/patch/cluster-patch.ts";
-import { SERVICE_PORT } from "../../../model/service-discovery.ts";
-import { isApiStatus } from "../cluster-api.ts";
-import { Informer } from "../informer.ts";
-import type { NamespaceCache } from "../namespace-cache.ts";
-import { FIELD_MANAGER, LABELS } from "../resource-kinds.ts";
-import { replicaLabels } from "./admin-protocol.ts";
-import type { ReplicaRoutes } from "./routes-document.ts";
+import { errorSummary } from "../../../model/error-reason.ts";
+import { objectAtPath, objectsInArray } from "../../../model/patch/cluster-patch.ts";
+import { K8S_SERVICE_PORT } from "../../../model/service-discovery.ts";
+import { isK8sApiError } from "../cluster-api.ts";
+import { K8sInformer } from "../informer.ts";
+import type { K8sNamespaceCache } from "../namespace-cache.ts";
+import { FIELD_MANAGER, K8S_LABELS } from "../resource-kinds.ts";
+import { edgeReplicaLabels } from "./admin-protocol.ts";
+import type { EdgeReplicaRoutes } from "./routes-document.ts";
 
 /** The target ports. They are below the ephemeral range, so outbound connections do not occupy them. */
 const PORTS = { from: 10_000, count: 22_768 };
@@ -21,11 +21,11 @@ const SYNC_MS = 500;
 const RETRY_MS = 5_000;
 
 /** Assigns a target port to each host name that has a Service. A host name keeps its port from `previous`. */
-export function withServicePorts(
-  hosts: ReplicaRoutes["hosts"],
+export function assignPortsToHostNames(
+  hosts: EdgeReplicaRoutes["hosts"],
   services: ReadonlyMap<string, string>,
-  previous: ReplicaRoutes["hosts"],
-): ReplicaRoutes["hosts"] {
+  previous: EdgeReplicaRoutes["hosts"],
+): EdgeReplicaRoutes["hosts"] {
   if (services.size > PORTS.count / 2)
     throw new Error(`a region supports at most ${PORTS.count / 2} environments. Delete unused previews`);
   const known = new Map(previous.map(([host, { port }]) => [host, port]));
@@ -46,27 +46,27 @@ export function withServicePorts(
 }
 
 /** Creates, repairs and deletes the Services of a region. Never changes a Service that Slipway does not own. */
-export class EnvironmentServices {
-  readonly mirror: Informer;
+export class K8sServiceReconciler {
+  readonly mirror: K8sInformer;
   /** The reason a Service could not be updated, by the host name of its environment. */
   failures: ReadonlyMap<string, string> = new Map();
-  readonly #namespace: NamespaceCache;
+  readonly #namespace: K8sNamespaceCache;
   readonly #selector: Readonly<Record<string, string>>;
   readonly #owner: string;
   /** The time of the next pass. Infinity while a pass is running. */
   #syncAt = 0;
 
-  constructor(namespace: NamespaceCache, region: string, owner: string) {
+  constructor(namespace: K8sNamespaceCache, region: string, owner: string) {
     this.#namespace = namespace;
-    this.#selector = replicaLabels(region);
+    this.#selector = edgeReplicaLabels(region);
     this.#owner = owner;
     const { api, selector: labelSelector } = namespace;
     const path = namespace.pathOf("Service");
-    this.mirror = new Informer({ api, path, labelSelector, onChange: () => undefined });
+    this.mirror = new K8sInformer({ api, path, labelSelector, onChange: () => undefined });
   }
 
   /** Runs a pass if one is due. `names` has the Service name of each host name. Never rejects. */
-  async sync({ hosts }: ReplicaRoutes, names: ReadonlyMap<string, string>): Promise<void> {
+  async sync({ hosts }: EdgeReplicaRoutes, names: ReadonlyMap<string, string>): Promise<void> {
     if (!this.mirror.isCurrent || performance.now() < this.#syncAt) return;
     this.#syncAt = Number.POSITIVE_INFINITY;
     const namespace = this.#namespace;
@@ -80,9 +80,9 @@ export class EnvironmentServices {
         used.add(name);
         await this.#ensure(name, port);
       } catch (error) {
-        const reason = isApiStatus(error, 409)
+        const reason = isK8sApiError(error, 409)
           ? "Slipway does not own the existing Service with that name. Use another project name, or delete that Service if nothing depends on it"
-          : errorReason(error);
+          : errorSummary(error);
         failures.set(host, `the Service ${name} cannot be updated: ${reason}`);
       }
     }
@@ -90,7 +90,7 @@ export class EnvironmentServices {
       if (used.has(name) || metadata.deletionTimestamp !== undefined) continue;
       const body = { preconditions: { uid: metadata.uid } };
       await namespace.api.call(namespace.pathOf("Service", name), { method: "DELETE", body }).catch(
-        (error: unknown) => failures.set(name, errorReason(error)), // The next pass retries.
+        (error: unknown) => failures.set(name, errorSummary(error)), // The next pass retries.
       );
     }
     this.failures = failures;
@@ -100,16 +100,16 @@ export class EnvironmentServices {
   async #ensure(name: string, targetPort: number): Promise<void> {
     const namespace = this.#namespace;
     const existing = this.mirror.objects.get(name);
-    const spec = { selector: this.#selector, ports: [{ name: "web", port: SERVICE_PORT, targetPort }] };
+    const spec = { selector: this.#selector, ports: [{ name: "web", port: K8S_SERVICE_PORT, targetPort }] };
     if (existing === undefined) {
-      const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [LABELS.owner]: this.#owner };
+      const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [K8S_LABELS.owner]: this.#owner };
       const body = { apiVersion: "v1", kind: "Service", metadata: { name, labels }, spec };
       await namespace.api.call(namespace.pathOf("Service"), { method: "POST", body });
       return;
     }
-    const selector = objectAt(existing.spec, "selector");
+    const selector = objectAtPath(existing.spec, "selector");
     const isCorrect =
-      objectItems(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
+      objectsInArray(existing.spec?.["ports"])[0]?.["targetPort"] === targetPort &&
       Object.entries(this.#selector).every(([label, value]) => selector[label] === value);
     if (isCorrect) return;
     const body = { metadata: { uid: existing.metadata.uid }, spec };

@@ -1,18 +1,18 @@
 import { randomUUID } from "node:crypto";
 
-import { errorReason } from "../../../model/error-reason.ts";
+import { errorSummary } from "../../../model/error-reason.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import type { ClusterRequest } from "../cluster-api.ts";
-import type { Informer } from "../informer.ts";
-import { hasPodEnded, type NamespaceCache } from "../namespace-cache.ts";
-import type { ClusterObject } from "../resource-kinds.ts";
+import type { K8sApiRequest } from "../cluster-api.ts";
+import type { K8sInformer } from "../informer.ts";
+import { hasPodEnded, type K8sNamespaceCache } from "../namespace-cache.ts";
+import type { K8sObject } from "../resource-kinds.ts";
 import {
-  podAdminPath,
+  edgePodAdminPath,
   isPodReady,
-  ADMIN_TOKEN_HEADER,
-  replicasInformer,
-  type DrainRequest,
-  type ReplicaReport,
+  EDGE_ADMIN_TOKEN_HEADER,
+  edgeReplicasInformer,
+  type EdgeDrainRequest,
+  type EdgeReplicaReport,
   type EdgeSyncRequest,
 } from "./admin-protocol.ts";
 
@@ -24,10 +24,10 @@ const POLL_MS_MAX = 5_000;
 /** Slipway stops waiting for a replica that is not ready and has not responded for this many milliseconds. */
 const ABSENT_MS = 10_000;
 
-export interface Replica {
-  pod: ClusterObject;
+export interface PolledEdgeReplica {
+  pod: K8sObject;
   /** The last report. It is kept when a later request fails. */
-  report?: ReplicaReport;
+  report?: EdgeReplicaReport;
   /** The reason the last request failed, if it did. */
   failure?: string | undefined;
   /** The start of the current series of failed requests, from `performance.now()`. */
@@ -39,30 +39,30 @@ export interface Replica {
 }
 
 /** Finds the edge replicas of a region, and polls each one through the API server. */
-export class ReplicaPoller {
-  readonly mirror: Informer;
-  readonly drains = new Set<DrainRequest>();
+export class EdgeReplicaPoller {
+  readonly mirror: K8sInformer;
+  readonly drains = new Set<EdgeDrainRequest>();
   /** The samples that have been received and not taken. */
   readonly samples: TrafficSample[] = [];
   onWanted: (host: string, deployment: string) => void = () => undefined;
-  readonly #namespace: NamespaceCache;
+  readonly #namespace: K8sNamespaceCache;
   readonly #pass: string;
   readonly #session = randomUUID();
   readonly #lastVisits = new Map<string, number>();
   /** Replicas by pod UID. */
-  #replicas = new Map<string, Replica>();
+  #replicas = new Map<string, PolledEdgeReplica>();
 
-  constructor(namespace: NamespaceCache, region: string, pass: string) {
+  constructor(namespace: K8sNamespaceCache, region: string, pass: string) {
     this.#namespace = namespace;
     this.#pass = pass;
-    this.mirror = replicasInformer(namespace, region);
+    this.mirror = edgeReplicasInformer(namespace, region);
   }
 
   /**
    * Returns the replicas that might be serving requests. A replica that is starting or terminating is not ready, but it can
    * become ready or have requests in flight, so it is included for as long as it responds.
    */
-  active(): readonly Replica[] {
+  active(): readonly PolledEdgeReplica[] {
     this.#follow();
     return [...this.#replicas.values()].filter(
       ({ pod, failingSince = Infinity }) =>
@@ -71,7 +71,7 @@ export class ReplicaPoller {
   }
 
   /** Returns the replicas that respond, and whose health checks and routes can be relied on. */
-  current(): readonly Replica[] {
+  current(): readonly PolledEdgeReplica[] {
     return this.active().filter(({ report, failure }) => failure === undefined && report?.isCurrent === true);
   }
 
@@ -87,10 +87,10 @@ export class ReplicaPoller {
     }
   }
 
-  call<Response>({ pod }: Replica, path: string, call: ClusterRequest): Promise<Response> {
+  call<Response>({ pod }: PolledEdgeReplica, path: string, call: K8sApiRequest): Promise<Response> {
     const { api, name } = this.#namespace;
-    const headers = { [ADMIN_TOKEN_HEADER]: this.#pass };
-    return api.call(`${podAdminPath(name, pod)}${path}`, { ...call, method: "POST", headers });
+    const headers = { [EDGE_ADMIN_TOKEN_HEADER]: this.#pass };
+    return api.call(`${edgePodAdminPath(name, pod)}${path}`, { ...call, method: "POST", headers });
   }
 
   /** Returns the time of the host name's last request at any replica, including replicas that have exited since. */
@@ -104,7 +104,7 @@ export class ReplicaPoller {
   }
 
   #follow(): void {
-    const next = new Map<string, Replica>();
+    const next = new Map<string, PolledEdgeReplica>();
     for (const pod of this.mirror.objects.values()) {
       const { uid = "" } = pod.metadata;
       next.set(uid, Object.assign(this.#replicas.get(uid) ?? { polledAt: -Infinity }, { pod }));
@@ -113,7 +113,7 @@ export class ReplicaPoller {
   }
 
   /** Never rejects. */
-  async #sync(replica: Replica): Promise<void> {
+  async #sync(replica: PolledEdgeReplica): Promise<void> {
     replica.polledAt = Number.POSITIVE_INFINITY;
     const body: EdgeSyncRequest = {
       session: this.#session,
@@ -122,7 +122,7 @@ export class ReplicaPoller {
     };
     try {
       const signal = AbortSignal.timeout(POLL_MS_MAX);
-      const report = await this.call<ReplicaReport>(replica, "/sync", { body, signal }).catch(
+      const report = await this.call<EdgeReplicaReport>(replica, "/sync", { body, signal }).catch(
         (error: unknown) => Promise.reject(signal.aborted ? new Error("the request timed out") : error),
       );
       const { batch, traffic, wanted } = report;
@@ -135,14 +135,14 @@ export class ReplicaPoller {
       for (const [deployment, host] of wanted) this.onWanted(host, deployment);
       Object.assign(replica, { report, failure: undefined, failingSince: undefined });
     } catch (error) {
-      replica.failure = errorReason(error);
+      replica.failure = errorSummary(error);
       replica.failingSince ??= performance.now();
     }
     replica.polledAt = performance.now();
   }
 }
 
-function isRunning(pod: ClusterObject): boolean {
+function isRunning(pod: K8sObject): boolean {
   const { podIP, containerStatuses = [] } = pod.status ?? {};
   return (
     podIP !== undefined &&

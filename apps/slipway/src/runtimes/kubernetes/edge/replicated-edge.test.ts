@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { ApiError } from "../cluster-api.ts";
 import { ReplicatedEdge } from "./replicated-edge.ts";
-import { decodeRoutes } from "./routes-document.ts";
+import { decodeRoutesConfigMap } from "./routes-document.ts";
 
 const POD = {
   metadata: { name: "a", uid: "a" },
@@ -27,7 +27,7 @@ function openRegion(t) {
     async call(path, { body } = {}) {
       if (path.endsWith("/sync")) {
         if (!region.isReachable) throw new ApiError(503, "no route to the pod");
-        const { version = 0, programs = [] } = decodeRoutes(region.configMap ?? {}) ?? {};
+        const { version = 0, programs = [] } = decodeRoutesConfigMap(region.configMap ?? {}) ?? {};
         const deployments = programs.map(({ deployment }) => deployment);
         return { version, isCurrent: true, deployments, health: {}, drained: [], wanted: [], traffic: [] };
       }
@@ -51,7 +51,7 @@ function openRegion(t) {
   const publish = async (...deployments) => {
     region.programs = deployments.map((name) => ({ name, role: "web", spec: { deployment: name } }));
     edge.publish({ hosts: new Map([["shop", { deployment: deployments.at(-1) }]]), services: new Map() });
-    await until(() => decodeRoutes(region.configMap ?? {})?.programs.length === deployments.length);
+    await until(() => decodeRoutesConfigMap(region.configMap ?? {})?.programs.length === deployments.length);
   };
   return { region, edge, publish };
 }

@@ -4,20 +4,20 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type {
   DrainOptions,
   EdgeResponse,
-  RegionEdge,
+  RegionEdgeReplicas,
   RegionEdgeStatus,
   RegionRoutes,
 } from "../../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
-import { ownerLabel, appPort, type Workload, type RegionConfig } from "../desired-objects.ts";
-import type { NamespaceCache } from "../namespace-cache.ts";
+import { k8sOwnerLabelValue, appPort, type K8sWorkload, type K8sRegionConfig } from "../desired-objects.ts";
+import type { K8sNamespaceCache } from "../namespace-cache.ts";
 import type { PodHealth } from "../pod-instances.ts";
-import type { ApplyRejection } from "../reconciler.ts";
+import type { K8sApplyRejection } from "../reconciler.ts";
 import { isPodReady, type SmokeTestRequest, type SmokeTestResponse } from "./admin-protocol.ts";
-import { EnvironmentServices } from "./environment-services.ts";
-import { ReplicaPoller, type Replica } from "./replica-poller.ts";
-import { hashAdminToken, type RoutedProgram } from "./routes-document.ts";
-import { RoutesPublisher } from "./routes-publisher.ts";
+import { K8sServiceReconciler } from "./environment-services.ts";
+import { EdgeReplicaPoller, type PolledEdgeReplica } from "./replica-poller.ts";
+import { hashEdgeAdminToken, type RoutedWebProcess } from "./routes-document.ts";
+import { RoutesConfigMapWriter } from "./routes-publisher.ts";
 
 const TICK_MS = 50;
 /** A problem is shown after it has lasted this many milliseconds. Every change causes a shorter lag. */
@@ -25,24 +25,24 @@ const REPORT_AFTER_MS = 3_000;
 const NO_REPLICA = 'no edge replica is ready. Run "slipway doctor" to check the replicas';
 
 export interface ReplicatedEdgeOptions {
-  readonly namespace: NamespaceCache;
-  readonly site: RegionConfig;
+  readonly namespace: K8sNamespaceCache;
+  readonly site: K8sRegionConfig;
   readonly isExclusive: boolean;
   /** Returns the programs that the region must run. */
-  readonly programs: () => readonly Workload[];
+  readonly programs: () => readonly K8sWorkload[];
   /** Called when the result of `status` or `listNotes` changes. */
   readonly onChange: () => void;
 }
 
 /** Slipway's side of a region's edge replicas. All communication goes through the API server. */
-export class ReplicatedEdge implements RegionEdge {
+export class ReplicatedEdge implements RegionEdgeReplicas {
   readonly isExclusive: boolean;
   readonly namespace: string;
   readonly #options: ReplicatedEdgeOptions;
   readonly #passHash: string;
-  readonly #publisher: RoutesPublisher;
-  readonly #replicas: ReplicaPoller;
-  readonly #services: EnvironmentServices;
+  readonly #publisher: RoutesConfigMapWriter;
+  readonly #replicas: EdgeReplicaPoller;
+  readonly #services: K8sServiceReconciler;
   #isClosed = false;
   #waiting = 0;
   #healthyAt = performance.now();
@@ -54,10 +54,10 @@ export class ReplicatedEdge implements RegionEdge {
     this.isExclusive = options.isExclusive;
     this.namespace = namespace.name;
     this.#options = options;
-    this.#passHash = hashAdminToken(pass);
-    this.#publisher = new RoutesPublisher(namespace, site.region, ownerLabel(site));
-    this.#replicas = new ReplicaPoller(namespace, site.region, pass);
-    this.#services = new EnvironmentServices(namespace, site.region, ownerLabel(site));
+    this.#passHash = hashEdgeAdminToken(pass);
+    this.#publisher = new RoutesConfigMapWriter(namespace, site.region, k8sOwnerLabelValue(site));
+    this.#replicas = new EdgeReplicaPoller(namespace, site.region, pass);
+    this.#services = new K8sServiceReconciler(namespace, site.region, k8sOwnerLabelValue(site));
   }
 
   /** Runs until `signal` aborts. Never rejects. */
@@ -89,12 +89,13 @@ export class ReplicatedEdge implements RegionEdge {
 
   get isFullyResponsive(): boolean {
     const replicas = this.#replicas;
-    const responds = ({ report, failure }: Replica): boolean => report !== undefined && failure === undefined;
+    const responds = ({ report, failure }: PolledEdgeReplica): boolean =>
+      report !== undefined && failure === undefined;
     return replicas.mirror.isCurrent && replicas.active().every(responds);
   }
 
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
-  get blocker(): ApplyRejection | undefined {
+  get blocker(): K8sApplyRejection | undefined {
     if (!this.isExclusive) return undefined;
     const { published, failure } = this.#publisher;
     const isWorking = this.isResponsive && (published !== undefined || failure === undefined);
@@ -184,7 +185,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   /** Returns the problems that affect a program, as sentences without their final period. */
-  listNotes({ role, spec }: Workload): readonly string[] {
+  listNotes({ role, spec }: K8sWorkload): readonly string[] {
     const notes = role === "web" ? [this.#problem, this.#services.failures.get(spec.host)] : [];
     return notes.filter((note) => note !== undefined);
   }
@@ -206,12 +207,12 @@ export class ReplicatedEdge implements RegionEdge {
   }
 
   /** A version above the stored one does not count. It comes from a deleted ConfigMap and a clock that was ahead. */
-  #hasVersion({ report }: Replica, version: number): boolean {
+  #hasVersion({ report }: PolledEdgeReplica, version: number): boolean {
     const reported = report?.version ?? 0;
     return version <= reported && reported <= (this.#publisher.stored?.version ?? 0);
   }
 
-  async #untilAll(isDone: (replica: Replica) => boolean, signal: AbortSignal): Promise<void> {
+  async #untilAll(isDone: (replica: PolledEdgeReplica) => boolean, signal: AbortSignal): Promise<void> {
     const replicas = this.#replicas;
     await this.#until(
       () => (replicas.mirror.isCurrent && replicas.active().every(isDone)) || undefined,
@@ -234,7 +235,7 @@ export class ReplicatedEdge implements RegionEdge {
   }
 }
 
-function toRoutedProgram({ name, spec }: Workload): RoutedProgram {
+function toRoutedProgram({ name, spec }: K8sWorkload): RoutedWebProcess {
   const { deployment, host, health, protocol } = spec;
   return {
     name,

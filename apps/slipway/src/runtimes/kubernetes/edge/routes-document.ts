@@ -3,11 +3,11 @@
 import { hash } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
 
-import type { UnversionedRoute } from "../../../model/interfaces/edge.ts";
+import type { EdgeRouteDraft } from "../../../model/interfaces/edge.ts";
 import type { InstanceSpec } from "../../../model/interfaces/region.ts";
-import type { ClusterApi } from "../cluster-api.ts";
-import { Informer } from "../informer.ts";
-import { resourcePath, type ClusterObject } from "../resource-kinds.ts";
+import type { K8sApiClient } from "../cluster-api.ts";
+import { K8sInformer } from "../informer.ts";
+import { k8sApiPath, type K8sObject } from "../resource-kinds.ts";
 
 /** Increases only with a change that older replicas would misinterpret. They ignore unknown fields. */
 const FORMAT = 1;
@@ -18,21 +18,21 @@ const BYTES_MAX = 1_024 * 1_024;
 const UNCOMPRESSED_BYTES_MAX = 32 * BYTES_MAX;
 
 /** The web process of a deployment, with the facts that a replica needs to find and check its pods. */
-export interface RoutedProgram extends Pick<InstanceSpec, "deployment" | "host" | "health" | "protocol"> {
+export interface RoutedWebProcess extends Pick<InstanceSpec, "deployment" | "host" | "health" | "protocol"> {
   /** See `LABELS.program`. */
   readonly name: string;
   readonly port: number;
 }
 
-export interface ReplicaRoutes {
+export interface EdgeReplicaRoutes {
   /** The hash of the token that the admin port requires. */
   readonly passHash: string;
   /** A route's `port` is the target port of the environment's Service. */
-  readonly hosts: readonly (readonly [host: string, route: UnversionedRoute])[];
-  readonly programs: readonly RoutedProgram[];
+  readonly hosts: readonly (readonly [host: string, route: EdgeRouteDraft])[];
+  readonly programs: readonly RoutedWebProcess[];
 }
 
-export interface RoutesDocument extends ReplicaRoutes {
+export interface EdgeRoutesDocument extends EdgeReplicaRoutes {
   /** Increases with each write. */
   readonly version: number;
 }
@@ -41,20 +41,20 @@ export function routesConfigMapName(region: string): string {
   return `slipway-routes-${region}`;
 }
 
-export function hashAdminToken(pass: string): string {
+export function hashEdgeAdminToken(pass: string): string {
   return hash("sha256", pass);
 }
 
 /** Watches the ConfigMap by name, so that a Role can be limited to that name. */
-export function routesInformer(
-  { api, name }: { readonly api: ClusterApi; readonly name: string },
+export function routesConfigMapInformer(
+  { api, name }: { readonly api: K8sApiClient; readonly name: string },
   region: string,
   onChange: () => void,
-): Informer {
+): K8sInformer {
   const fieldSelector = `metadata.name=${routesConfigMapName(region)}`;
-  return new Informer({
+  return new K8sInformer({
     api,
-    path: resourcePath(name, "ConfigMap"),
+    path: k8sApiPath(name, "ConfigMap"),
     labelSelector: "",
     fieldSelector,
     onChange,
@@ -67,7 +67,7 @@ export function routesInformer(
  *
  * @throws Error if the document is too large.
  */
-export function encodeRoutes(document: RoutesDocument): object {
+export function encodeRoutesConfigMap(document: EdgeRoutesDocument): object {
   const json = JSON.stringify({ format: FORMAT, ...document });
   const bytes = Buffer.byteLength(json);
   if (bytes <= BYTES_MAX) return { data: { [PLAIN]: json }, binaryData: null };
@@ -78,13 +78,13 @@ export function encodeRoutes(document: RoutesDocument): object {
 }
 
 /** Returns undefined if the ConfigMap is damaged or has an unknown format. */
-export function decodeRoutes({ data, binaryData }: ClusterObject): RoutesDocument | undefined {
+export function decodeRoutesConfigMap({ data, binaryData }: K8sObject): EdgeRoutesDocument | undefined {
   try {
     const compressed = Buffer.from(binaryData?.[COMPRESSED] ?? "", "base64");
     const json = data?.[PLAIN] ?? gunzipSync(compressed, { maxOutputLength: UNCOMPRESSED_BYTES_MAX });
     const { format, version, passHash, hosts, programs } = JSON.parse(
       (json as string | Buffer).toString(),
-    ) as RoutesDocument & { readonly format: unknown };
+    ) as EdgeRoutesDocument & { readonly format: unknown };
     const isValid =
       format === FORMAT &&
       Number.isSafeInteger(version) &&

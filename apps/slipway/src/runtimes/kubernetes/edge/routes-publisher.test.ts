@@ -3,9 +3,9 @@ import { randomBytes } from "node:crypto";
 import { describe, it } from "node:test";
 
 import { ApiError } from "../cluster-api.ts";
-import { withServicePorts } from "./environment-services.ts";
-import { decodeRoutes, encodeRoutes } from "./routes-document.ts";
-import { RoutesPublisher } from "./routes-publisher.ts";
+import { assignPortsToHostNames } from "./environment-services.ts";
+import { decodeRoutesConfigMap, encodeRoutesConfigMap } from "./routes-document.ts";
+import { RoutesConfigMapWriter } from "./routes-publisher.ts";
 
 const routesTo = (deployment, more = []) => ({
   passHash: "hash",
@@ -28,7 +28,8 @@ function openApi() {
       return api.configMap;
     },
   };
-  const open = (owner = "own") => new RoutesPublisher({ api, name: "apps", pathOf: () => "" }, "eu", owner);
+  const open = (owner = "own") =>
+    new RoutesConfigMapWriter({ api, name: "apps", pathOf: () => "" }, "eu", owner);
   return { api, open };
 }
 
@@ -77,7 +78,7 @@ describe("the routes publisher", () => {
     const publisher = open();
     const large = [["large", { reason: "x".repeat(2_000_000) }]];
     await publish(publisher, routesTo("v1", large));
-    assert.deepEqual(decodeRoutes(api.configMap).hosts.slice(1), large);
+    assert.deepEqual(decodeRoutesConfigMap(api.configMap).hosts.slice(1), large);
     await publish(
       publisher,
       routesTo("v2", [["random", { reason: randomBytes(1_100_000).toString("hex") }]]),
@@ -88,19 +89,21 @@ describe("the routes publisher", () => {
 });
 
 it("rejects a damaged ConfigMap and an unknown format", () => {
-  const json = encodeRoutes({ version: 1, passHash: "", hosts: [], programs: [] }).data["routes.json"];
-  const decode = (text) => decodeRoutes({ data: { "routes.json": text } });
+  const json = encodeRoutesConfigMap({ version: 1, passHash: "", hosts: [], programs: [] }).data[
+    "routes.json"
+  ];
+  const decode = (text) => decodeRoutesConfigMap({ data: { "routes.json": text } });
   assert.equal(decode(json).version, 1);
   for (const text of ["", "null", "{}", json.replace('"format":1', '"format":2'), json.replace("[]", "[1]")])
     assert.equal(decode(text), undefined, text);
-  assert.equal(decodeRoutes({}), undefined);
+  assert.equal(decodeRoutesConfigMap({}), undefined);
 });
 
 it("assigns distinct Service ports that survive the removal of other environments", () => {
   const hosts = Array.from({ length: 2_000 }, (_, index) => [`host-${index}`, { deployment: "v1" }]);
   const services = new Map(hosts.map(([host]) => [host, host]));
-  const first = withServicePorts(hosts, services, []);
+  const first = assignPortsToHostNames(hosts, services, []);
   assert.equal(new Set(first.map(([, { port }]) => port)).size, hosts.length);
-  assert.deepEqual(withServicePorts(hosts.slice(1_000), services, first), first.slice(1_000));
-  assert.deepEqual(withServicePorts([["domain", { port: 1 }]], services, []), [["domain", {}]]);
+  assert.deepEqual(assignPortsToHostNames(hosts.slice(1_000), services, first), first.slice(1_000));
+  assert.deepEqual(assignPortsToHostNames([["domain", { port: 1 }]], services, []), [["domain", {}]]);
 });

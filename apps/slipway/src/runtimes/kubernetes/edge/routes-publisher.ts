@@ -1,32 +1,32 @@
-import { errorReason } from "../../../model/error-reason.ts";
-import { ignoreNotFound } from "../cluster-api.ts";
-import type { Informer } from "../informer.ts";
-import type { NamespaceCache } from "../namespace-cache.ts";
-import { FIELD_MANAGER, getLabel, LABELS, type ClusterObject } from "../resource-kinds.ts";
-import { withServicePorts } from "./environment-services.ts";
+import { errorSummary } from "../../../model/error-reason.ts";
+import { ignoreK8sNotFound } from "../cluster-api.ts";
+import type { K8sInformer } from "../informer.ts";
+import type { K8sNamespaceCache } from "../namespace-cache.ts";
+import { FIELD_MANAGER, labelValue, K8S_LABELS, type K8sObject } from "../resource-kinds.ts";
+import { assignPortsToHostNames } from "./environment-services.ts";
 import {
-  decodeRoutes,
-  encodeRoutes,
-  routesInformer,
+  decodeRoutesConfigMap,
+  encodeRoutesConfigMap,
+  routesConfigMapInformer,
   routesConfigMapName,
-  type ReplicaRoutes,
-  type RoutesDocument,
+  type EdgeReplicaRoutes,
+  type EdgeRoutesDocument,
 } from "./routes-document.ts";
 
 const RETRY_MS = 1_000;
 
-export interface DesiredRoutes extends ReplicaRoutes {
+export interface DesiredRoutes extends EdgeReplicaRoutes {
   readonly services: ReadonlyMap<string, string>;
 }
 
 /** Keeps a region's routes ConfigMap equal to the wanted routes. Writes nothing before the first call to `want`. */
-export class RoutesPublisher {
-  readonly mirror: Informer;
+export class RoutesConfigMapWriter {
+  readonly mirror: K8sInformer;
   /** The last document that the ConfigMap is known to have contained. */
-  stored: RoutesDocument | undefined = undefined;
+  stored: EdgeRoutesDocument | undefined = undefined;
   wanted: DesiredRoutes | undefined = undefined;
   failure: string | undefined = undefined;
-  readonly #namespace: NamespaceCache;
+  readonly #namespace: K8sNamespaceCache;
   readonly #name: string;
   readonly #owner: string;
   /** The value of `wanted` that `stored` corresponds to. Undefined while the ConfigMap's content is uncertain. */
@@ -38,16 +38,16 @@ export class RoutesPublisher {
   /** The earliest time for the next attempt. Infinity while an attempt is in flight. */
   #attemptAt = 0;
 
-  constructor(namespace: NamespaceCache, region: string, owner: string) {
+  constructor(namespace: K8sNamespaceCache, region: string, owner: string) {
     this.#namespace = namespace;
     this.#name = routesConfigMapName(region);
     this.#owner = owner;
     // The watch only triggers a comparison, so that a deleted or edited ConfigMap is repaired.
-    this.mirror = routesInformer(namespace, region, () => (this.#isDue = true));
+    this.mirror = routesConfigMapInformer(namespace, region, () => (this.#isDue = true));
   }
 
   /** The stored document, if it contains the wanted routes. */
-  get published(): RoutesDocument | undefined {
+  get published(): EdgeRoutesDocument | undefined {
     return this.#confirmed !== undefined && this.#confirmed === this.wanted ? this.stored : undefined;
   }
 
@@ -77,36 +77,40 @@ export class RoutesPublisher {
       this.failure = undefined;
       this.#attemptAt = 0;
     } catch (error) {
-      this.failure = errorReason(error);
+      this.failure = errorSummary(error);
       this.#isDue = true;
       this.#attemptAt = performance.now() + RETRY_MS;
     }
   }
 
-  async #write({ passHash, hosts, programs, services }: DesiredRoutes): Promise<RoutesDocument> {
+  async #write({ passHash, hosts, programs, services }: DesiredRoutes): Promise<EdgeRoutesDocument> {
     const namespace = this.#namespace;
     const name = this.#name;
     const path = namespace.pathOf("ConfigMap", name);
-    const existing = await namespace.api.call<ClusterObject>(path).catch(ignoreNotFound);
+    const existing = await namespace.api.call<K8sObject>(path).catch(ignoreK8sNotFound);
     this.#confirmed = undefined;
-    if (existing !== undefined && getLabel(existing, "owner") !== this.#owner)
+    if (existing !== undefined && labelValue(existing, "owner") !== this.#owner)
       throw new Error(
         `the ConfigMap ${name} does not belong to this Slipway server. If this server has lost its data, restore a backup from before the loss (see slipway backup --list). ` +
           "To replace the other server's routes, delete the ConfigMap. That takes the other server's applications offline",
       );
-    const found = existing && decodeRoutes(existing);
+    const found = existing && decodeRoutesConfigMap(existing);
     const previous = found ?? this.stored;
-    const routes = { passHash, hosts: withServicePorts(hosts, services, previous?.hosts ?? []), programs };
+    const routes = {
+      passHash,
+      hosts: assignPortsToHostNames(hosts, services, previous?.hosts ?? []),
+      programs,
+    };
     this.#offered = new Set([...(this.#offered ?? []), ...routedDeployments(found)]);
     if (found && JSON.stringify(found) === JSON.stringify({ version: found.version, ...routes }))
       return found;
     // The clock keeps the version increasing even if the ConfigMap was deleted while Slipway was down.
     const version = Math.max(Date.now(), 1 + (found?.version ?? 0), 1 + (this.stored?.version ?? 0));
     const document = { version, ...routes };
-    const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [LABELS.owner]: this.#owner };
+    const labels = { "app.kubernetes.io/managed-by": FIELD_MANAGER, [K8S_LABELS.owner]: this.#owner };
     // The resource version prevents a delayed request from overwriting newer routes.
     const metadata = { name, labels, resourceVersion: existing?.metadata.resourceVersion };
-    const body = { apiVersion: "v1", kind: "ConfigMap", metadata, ...encodeRoutes(document) };
+    const body = { apiVersion: "v1", kind: "ConfigMap", metadata, ...encodeRoutesConfigMap(document) };
     // A request that fails without a response may still take effect.
     this.#offered = new Set([...this.#offered, ...routedDeployments(document)]);
     if (existing !== undefined) await namespace.api.call(path, { method: "PATCH", isMerge: true, body });
@@ -115,6 +119,6 @@ export class RoutesPublisher {
   }
 }
 
-function routedDeployments(routes: ReplicaRoutes | undefined): readonly string[] {
+function routedDeployments(routes: EdgeReplicaRoutes | undefined): readonly string[] {
   return routes?.programs.map(({ deployment }) => deployment) ?? [];
 }

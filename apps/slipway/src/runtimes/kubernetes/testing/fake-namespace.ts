@@ -1,13 +1,13 @@
-import { NamespaceCache, type NamespaceOptions } from "../namespace-cache.ts";
-import type { ClusterObject, ResourceKind } from "../resource-kinds.ts";
+import { K8sNamespaceCache, type K8sNamespaceCacheOptions } from "../namespace-cache.ts";
+import type { K8sObject, ManagedK8sKind } from "../resource-kinds.ts";
 
 /** A fake namespace. Tests set its objects and its connection state directly. */
-export class FakeNamespace extends NamespaceCache {
-  objects: Partial<Record<ResourceKind, readonly ClusterObject[]>> = {};
+export class FakeNamespace extends K8sNamespaceCache {
+  objects: Partial<Record<ManagedK8sKind, readonly K8sObject[]>> = {};
   isAway = false;
 
   constructor() {
-    super({ name: "apps", selector: "slipway/owner=test", pods: [] } as unknown as NamespaceOptions);
+    super({ name: "apps", selector: "slipway/owner=test", pods: [] } as unknown as K8sNamespaceCacheOptions);
   }
 
   override get isCurrent(): boolean {
@@ -18,11 +18,11 @@ export class FakeNamespace extends NamespaceCache {
     return this.isAway ? "the API server does not answer" : undefined;
   }
 
-  override all(kind: ResourceKind): readonly ClusterObject[] {
+  override all(kind: ManagedK8sKind): readonly K8sObject[] {
     return this.objects[kind] ?? [];
   }
 
-  override get(kind: ResourceKind, name: string): ClusterObject | undefined {
+  override get(kind: ManagedK8sKind, name: string): K8sObject | undefined {
     return this.all(kind).find(({ metadata }) => metadata.name === name);
   }
 }

@@ -5,11 +5,11 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
 import { isInNetns } from "../../../../test-servers/network-namespace.ts";
-import { objectItems } from "../../../model/patch/cluster-patch.ts";
-import { ClusterAccessSource } from "../cluster-access.ts";
-import { ClusterApi, isApiStatus } from "../cluster-api.ts";
-import { Informer } from "../informer.ts";
-import { getLabel, resourcePath, type ClusterObject } from "../resource-kinds.ts";
+import { objectsInArray } from "../../../model/patch/cluster-patch.ts";
+import { K8sConfigLoader } from "../cluster-access.ts";
+import { K8sApiClient, isK8sApiError } from "../cluster-api.ts";
+import { K8sInformer } from "../informer.ts";
+import { labelValue, k8sApiPath, type K8sObject } from "../resource-kinds.ts";
 
 const NETWORK = "10.201.0";
 
@@ -18,12 +18,12 @@ const NETWORK = "10.201.0";
  * its name. A deleted pod closes its connections immediately, so a premature deletion fails requests.
  */
 export class SimulatedPods implements AsyncDisposable {
-  readonly api: ClusterApi;
+  readonly api: K8sApiClient;
   /** The responses to `/slow`, which the test must end. */
   readonly slow: ServerResponse[] = [];
   readonly #closing = new AbortController();
   readonly #namespace: string;
-  readonly #informer: Informer;
+  readonly #informer: K8sInformer;
   readonly #servers = new Map<string, Server>();
   readonly #running: Promise<void>;
   #addresses = 0;
@@ -33,15 +33,20 @@ export class SimulatedPods implements AsyncDisposable {
     // The API server does not proxy to 127.0.0.0/8, so assign the pod network to the loopback interface.
     execFileSync("ip", ["address", "add", `${NETWORK}.0/24`, "dev", "lo"]);
     this.#namespace = namespace;
-    this.api = new ClusterApi(new ClusterAccessSource(cluster, {}), this.#closing.signal);
-    const path = resourcePath(namespace, "Pod");
-    this.#informer = new Informer({ api: this.api, path, labelSelector: "slipway/role=web", onChange() {} });
+    this.api = new K8sApiClient(new K8sConfigLoader(cluster, {}), this.#closing.signal);
+    const path = k8sApiPath(namespace, "Pod");
+    this.#informer = new K8sInformer({
+      api: this.api,
+      path,
+      labelSelector: "slipway/role=web",
+      onChange() {},
+    });
     void this.#informer.run(this.#closing.signal);
     this.#running = this.#run();
   }
 
-  of(deployment: string): readonly ClusterObject[] {
-    return [...this.#informer.objects.values()].filter((pod) => getLabel(pod, "deployment") === deployment);
+  of(deployment: string): readonly K8sObject[] {
+    return [...this.#informer.objects.values()].filter((pod) => labelValue(pod, "deployment") === deployment);
   }
 
   newAddress(): string {
@@ -59,7 +64,7 @@ export class SimulatedPods implements AsyncDisposable {
         { name: "app", image: "app", imageID: "", ready: isReady, restartCount: 0, state: { running: {} } },
       ],
     };
-    const path = `${resourcePath(this.#namespace, "Pod", name)}/status`;
+    const path = `${k8sApiPath(this.#namespace, "Pod", name)}/status`;
     await this.api.call(path, { method: "PATCH", isMerge: true, body: { status } });
   }
 
@@ -74,19 +79,19 @@ export class SimulatedPods implements AsyncDisposable {
     }
   }
 
-  async #start(pod: ClusterObject): Promise<void> {
+  async #start(pod: K8sObject): Promise<void> {
     const { name } = pod.metadata;
-    const [{ containerPort } = {}] = objectItems(objectItems(pod.spec?.["containers"])[0]?.["ports"]);
+    const [{ containerPort } = {}] = objectsInArray(objectsInArray(pod.spec?.["containers"])[0]?.["ports"]);
     const address = this.newAddress();
     const server = createServer((request, response) => {
-      if (request.url !== "/slow") return void response.end(`${getLabel(pod, "deployment")} ${name}`);
+      if (request.url !== "/slow") return void response.end(`${labelValue(pod, "deployment")} ${name}`);
       response.write("begun, "); // The edge proxy applies no timeout to a response that has begun.
       this.slow.push(response);
     });
     this.#servers.set(name, server);
     await once(server.listen(Number(containerPort), address), "listening");
     await this.report(name, address, true).catch((error: unknown) => {
-      if (!isApiStatus(error, 404) && !this.#closing.signal.aborted) throw error;
+      if (!isK8sApiError(error, 404) && !this.#closing.signal.aborted) throw error;
     });
   }
 

@@ -6,13 +6,13 @@ import type { TestContext } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
-import type { Address } from "../../../model/interfaces/region.ts";
-import { systemClock } from "../../../platform/system-clock.ts";
+import type { HostPort } from "../../../model/interfaces/region.ts";
+import { slipwaySystemClock } from "../../../platform/system-clock.ts";
 import { findOwnedProcesses } from "../../../processes/orphans.ts";
 import { BlobTreeStore } from "../../../storage/blob-tree-store.ts";
 import { killProcesses } from "../../../testing/kill-processes.ts";
-import { openRegions, type RegionsOptions } from "../open-regions.ts";
-import type { ProcessRegion } from "../process-region.ts";
+import { openLocalRegions, type LocalRegionsOptions } from "../open-regions.ts";
+import type { LocalRegion } from "../process-region.ts";
 
 enableCompileCache(); // Supervisors inherit the cache, as they do in production.
 
@@ -23,22 +23,22 @@ const HEALTH_TIMEOUT_MS = 60_000;
 /** Opens a region on a new data directory. `more` returns the options that depend on that directory. */
 export async function openHarness(
   t: TestContext,
-  options: Partial<RegionsOptions> = {},
-  more: (root: string) => Partial<RegionsOptions> = () => ({}),
+  options: Partial<LocalRegionsOptions> = {},
+  more: (root: string) => Partial<LocalRegionsOptions> = () => ({}),
 ) {
   const root = new TemporaryDirectory().path;
   const store = await BlobTreeStore.open(join(root, "store"));
-  const opened: ProcessRegion[] = [];
+  const opened: LocalRegion[] = [];
   t.after(async () => {
     await opened.at(-1)?.close();
     killProcesses(root);
   });
 
   /** Opens the data directory as a Slipway process would. Each new region takes over from the previous one. */
-  function openRegion(): ProcessRegion {
-    const { regions } = openRegions({
+  function openRegion(): LocalRegion {
+    const { regions } = openLocalRegions({
       names: ["fra"],
-      clock: systemClock,
+      clock: slipwaySystemClock,
       store,
       dataDirectory: root,
       logPath: (_, deployment) => logOf(deployment),
@@ -48,7 +48,7 @@ export async function openHarness(
       ...options,
     });
     opened.push(...regions);
-    return regions[0] as ProcessRegion;
+    return regions[0] as LocalRegion;
   }
 
   /**
@@ -78,7 +78,7 @@ export async function openHarness(
 }
 
 /** Resolves with the response body or the error message. */
-export function get({ host, port }: Address, path: string, msMax?: number): Promise<string> {
+export function get({ host, port }: HostPort, path: string, msMax?: number): Promise<string> {
   return new Promise((resolve) => {
     const limit = msMax === undefined ? {} : { signal: AbortSignal.timeout(msMax) };
     const visit = request({ host, port, path, agent: false, ...limit }, (response) => {

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { TrafficHistory } from "../../../database/traffic-history.ts";
-import { Logs } from "../../../operations/logs.ts";
-import { viewMachine } from "../../../operations/machine-view.ts";
-import { Operations } from "../../../operations/operations.ts";
+import { DeploymentLogReader } from "../../../operations/logs.ts";
+import { readSlipwayHostView } from "../../../operations/machine-view.ts";
+import { SlipwayOperations } from "../../../operations/operations.ts";
 import { TrafficStats } from "../../../operations/traffic.ts";
-import { systemClock } from "../../../platform/system-clock.ts";
+import { slipwaySystemClock } from "../../../platform/system-clock.ts";
 import { TestSlipway } from "../../../testing/test-slipway.ts";
-import { ApiServer, type ApiOptions } from "../api-server.ts";
+import { SlipwayApiServer, type SlipwayApiOptions } from "../api-server.ts";
 import { SlipwayClient } from "../client.ts";
 import type { ApiBackend } from "../route.ts";
 
@@ -19,12 +19,12 @@ export class ApiHarness implements AsyncDisposable {
   readonly world: TestSlipway;
   readonly url: string;
   readonly client: SlipwayClient;
-  readonly #server: ApiServer;
+  readonly #server: SlipwayApiServer;
 
   /** The log directory, with a subdirectory for each deployment. */
   readonly logs: string;
 
-  private constructor(world: TestSlipway, server: ApiServer, url: string, logs: string) {
+  private constructor(world: TestSlipway, server: SlipwayApiServer, url: string, logs: string) {
     this.logs = logs;
     this.world = world;
     this.url = url;
@@ -32,10 +32,10 @@ export class ApiHarness implements AsyncDisposable {
     this.#server = server;
   }
 
-  static async open(options: Partial<ApiOptions> = {}): Promise<ApiHarness> {
+  static async open(options: Partial<SlipwayApiOptions> = {}): Promise<ApiHarness> {
     const world = await TestSlipway.open();
     const logs = join(new TemporaryDirectory().path, "deployments");
-    const server = new ApiServer({
+    const server = new SlipwayApiServer({
       product: createBackend(world, logs),
       onWarning: (message) => {
         throw new Error(message);
@@ -53,16 +53,20 @@ export class ApiHarness implements AsyncDisposable {
 }
 
 export function createBackend(world: TestSlipway, logs: string): ApiBackend {
-  const operations = new Operations(world.core, logs);
+  const operations = new SlipwayOperations(world.core, logs);
   const urlOf = (host: string): string => `http://${host}`;
-  const own: Omit<ApiBackend, keyof Operations> = {
+  const own: Omit<ApiBackend, keyof SlipwayOperations> = {
     urlOf,
     traffic: new TrafficStats(world.core, new TrafficHistory(undefined, assert.fail)),
     acceptUpload: async (_upload, _pass, content) => {
       for await (const _ of content); // The test decides when a source has arrived.
     },
     machine: (scope) =>
-      viewMachine(world.core, { dataDirectory: import.meta.dirname, program: "npx slipway", urlOf }, scope),
+      readSlipwayHostView(
+        world.core,
+        { dataDirectory: import.meta.dirname, program: "npx slipway", urlOf },
+        scope,
+      ),
     deploy: ({ directory, ...requested }) =>
       operations.deployments.create({
         ...requested,
@@ -72,5 +76,7 @@ export function createBackend(world: TestSlipway, logs: string): ApiBackend {
       }),
   };
   // Logs are followed in real time.
-  return Object.assign(operations, own, { logs: new Logs(logs, ["fra", "iad"], systemClock) });
+  return Object.assign(operations, own, {
+    logs: new DeploymentLogReader(logs, ["fra", "iad"], slipwaySystemClock),
+  });
 }

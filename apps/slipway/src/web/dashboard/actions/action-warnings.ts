@@ -1,9 +1,9 @@
 /** Describes what an action does to the work in flight in its environment. */
-import type { RequestView } from "../../../operations/request-views.ts";
+import type { EnvRequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { requestText } from "../../../text/wait-reasons.ts";
+import { envRequestText } from "../../../text/wait-reasons.ts";
 
-export type ActionImpact = {
+export type EnvActionImpact = {
   /** What happens to the deployments in flight. Undefined if they are not affected. */
   readonly deployments?: keyof typeof CONSEQUENCES;
   /** The requests in flight that the action supersedes: all rollbacks, promotions, restarts and stops, or only a stop. */
@@ -27,7 +27,7 @@ const CANARY_ENDS = `Its canary rollout ends and does not resume. ${HELD}`;
 const RESUMES = "After the cancellation, it can take effect.";
 const OVERRULED = "An earlier stop or promotion holds it, so it goes live only if you promote it.";
 
-export function actionWarnings(environment: EnvironmentView, impact: ActionImpact): readonly string[] {
+export function envActionWarnings(environment: EnvironmentView, impact: EnvActionImpact): readonly string[] {
   const { inFlight = [], requests = [], isStopping = false, held, plan } = environment;
   const { deployments, supersedes, target } = impact;
   if (impact.cancels !== undefined) return cancellationWarnings(environment, impact.cancels);
@@ -37,7 +37,7 @@ export function actionWarnings(environment: EnvironmentView, impact: ActionImpac
     const others = requests.filter(({ deployment }) => deployment !== target);
     for (const request of others)
       warnings.push(
-        `The ${requestText(request)} by ${request.actor} is in flight. This action supersedes it.`,
+        `The ${envRequestText(request)} by ${request.actor} is in flight. This action supersedes it.`,
       );
   }
   if (supersedes !== undefined && isStopping)
@@ -67,7 +67,7 @@ function promotionWarnings(environment: EnvironmentView, id: string): readonly s
   return [
     ...requests.map(
       (request) =>
-        `The ${requestText(request)} by ${request.actor} is in flight. ${consequence((request.afterNumber ?? 0) < own)}`,
+        `The ${envRequestText(request)} by ${request.actor} is in flight. ${consequence((request.afterNumber ?? 0) < own)}`,
     ),
     ...inFlight
       .filter(({ number }) => number !== own)
@@ -87,7 +87,7 @@ function cancellationWarnings(environment: EnvironmentView, id: string): readonl
   );
   const warnings = earlier.map(
     (request) =>
-      `The ${requestText(request)} by ${request.actor} is in flight. ${request.deployment === id ? "This action also cancels it." : RESUMES}`,
+      `The ${envRequestText(request)} by ${request.actor} is in flight. ${request.deployment === id ? "This action also cancels it." : RESUMES}`,
   );
   if (isStopping) warnings.push(`A stop is in flight. ${RESUMES}`);
   const remaining = requests.filter(({ deployment }) => deployment !== id);
@@ -107,13 +107,13 @@ function cancellationWarnings(environment: EnvironmentView, id: string): readonl
 /** Describes the hold that one of the requests will set on a deployment. A request for the live version sets no hold. */
 function pendingHold(
   { live }: EnvironmentView,
-  requests: readonly RequestView[],
+  requests: readonly EnvRequestView[],
   number: number,
 ): string | undefined {
   const request = requests.findLast(
     ({ deployment, afterNumber = 0 }) => deployment !== live && number <= afterNumber,
   );
-  return request && describeHold(requestText(request));
+  return request && describeHold(envRequestText(request));
 }
 
 function describeHold(request: string): string {

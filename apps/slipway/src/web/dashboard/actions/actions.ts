@@ -1,16 +1,16 @@
 /** The actions that several pages offer, each with the check that determines its outcome after a lost response. */
-import { goTo } from "@holdfast/ui";
+import { navigate } from "@holdfast/ui";
 
 import type { ActivationResult } from "../../../database/activate.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../session/action-tracker.ts";
-import type { ActionOptions, PerformAction, EnvironmentKey } from "../session/session.ts";
-import type { GuardedAction } from "./guarded-dialog.tsx";
+import type { DashboardActionOptions, UiActionRunner, EnvironmentKey } from "../session/session.ts";
+import type { ConfirmableEnvAction } from "./guarded-dialog.tsx";
 
-export const LIFT_HOLD_LABEL = "Lifting the hold";
+export const LIFTING_HOLD_PROGRESS_TEXT = "Lifting the hold";
 
-export async function readEnvironment(
+export async function fetchEnvironmentView(
   api: SlipwayClient,
   { project, environment }: EnvironmentKey,
 ): Promise<EnvironmentView | undefined> {
@@ -27,7 +27,7 @@ type Switch = EnvironmentKey & {
 };
 
 /** Performs a rollback, a promotion or a restart. */
-export function performSwitch(perform: PerformAction, label: string, requested: Switch): void {
+export function performUiTrafficSwitch(perform: UiActionRunner, label: string, requested: Switch): void {
   const { target, send, isDone } = requested;
   const work = async (api: SlipwayClient): Promise<void> => {
     const { outcome, to } = await send(api);
@@ -37,7 +37,7 @@ export function performSwitch(perform: PerformAction, label: string, requested: 
   perform(label, work, {
     reportsSuccess: true,
     check: async (api) => {
-      const now = await readEnvironment(api, requested);
+      const now = await fetchEnvironmentView(api, requested);
       if (now?.requests?.some(({ deployment }) => deployment === target) === true) return "in progress";
       return now?.live === target && (isDone?.(now) ?? true);
     },
@@ -45,8 +45,8 @@ export function performSwitch(perform: PerformAction, label: string, requested: 
 }
 
 /** The response to a stop does not say whether a later request superseded it, so this function reads the result. */
-export async function requireStopped(api: SlipwayClient, target: EnvironmentKey): Promise<void> {
-  if ((await readEnvironment(api, target))?.isStopped === false) throw new OvertakenError();
+export async function requireEnvironmentStopped(api: SlipwayClient, target: EnvironmentKey): Promise<void> {
+  if ((await fetchEnvironmentView(api, target))?.isStopped === false) throw new OvertakenError();
 }
 
 export function isEnvironmentRunning({ isStopped, instances }: EnvironmentView): boolean {
@@ -61,15 +61,15 @@ type Creation = {
 };
 
 /** Creates a deployment and opens its page. */
-export function performDeployment(
-  perform: PerformAction,
+export function deployAndOpenPage(
+  perform: UiActionRunner,
   label: string,
   { place, send, isOwn }: Creation,
 ): void {
   let known: readonly DeploymentView[] | undefined;
   const work = async (api: SlipwayClient): Promise<void> => {
     known = await api.deployments(place);
-    goTo(["deployments", (await send(api)).id]);
+    navigate(["deployments", (await send(api)).id]);
   };
   perform(label, work, {
     check: async (api) => {
@@ -81,17 +81,17 @@ export function performDeployment(
 }
 
 export function redeployAction(
-  perform: PerformAction,
+  perform: UiActionRunner,
   target: EnvironmentKey,
   { id, number }: Pick<DeploymentView, "id" | "number">,
-): GuardedAction {
+): ConfirmableEnvAction {
   return {
     title: `Redeploy #${number}?`,
     yes: "Redeploy",
     description: `Rebuilds the source of #${number} with the current variables, and makes the result live.`,
     impact: { deployments: "superseded", supersedes: "requests" },
     run: (guard) =>
-      performDeployment(perform, "Redeploying", {
+      deployAndOpenPage(perform, "Redeploying", {
         place: target,
         send: (api) => api.redeploy(id, guard),
         isOwn: ({ trigger, source }) =>
@@ -101,7 +101,7 @@ export function redeployAction(
 }
 
 /** Cancels the rollback, promotion or restart that is starting a deployment. */
-export function cancelRequestAction(perform: PerformAction, id: string): GuardedAction {
+export function cancelEnvRequestAction(perform: UiActionRunner, id: string): ConfirmableEnvAction {
   return {
     title: "Cancel the request?",
     yes: "Cancel request",
@@ -111,10 +111,10 @@ export function cancelRequestAction(perform: PerformAction, id: string): Guarded
 }
 
 export function cancelDeployAction(
-  perform: PerformAction,
+  perform: UiActionRunner,
   label: string,
   { id, number }: Pick<DeploymentView, "id" | "number">,
-): GuardedAction {
+): ConfirmableEnvAction {
   return {
     title: `Cancel #${number}?`,
     yes: "Cancel deployment",
@@ -125,24 +125,24 @@ export function cancelDeployAction(
 }
 
 function cancellation(
-  perform: PerformAction,
+  perform: UiActionRunner,
   label: string,
   id: string,
-): Pick<GuardedAction, "no" | "impact" | "run"> {
+): Pick<ConfirmableEnvAction, "no" | "impact" | "run"> {
   return {
     no: "Close",
     impact: { cancels: id },
     run: (guard) =>
-      perform(label, (api) => api.cancel(id, guard), { ...stopActionOptions(id), reportsSuccess: true }),
+      perform(label, (api) => api.cancel(id, guard), { ...stopDeployOptions(id), reportsSuccess: true }),
   };
 }
 
-export function restartAction(
-  perform: PerformAction,
+export function restartLiveVersionAction(
+  perform: UiActionRunner,
   label: string,
   target: EnvironmentKey,
   live: string,
-): GuardedAction {
+): ConfirmableEnvAction {
   return {
     title: "Start the live version?",
     yes: "Start",
@@ -150,7 +150,7 @@ export function restartAction(
     // Other switches and deployments resume after a restart.
     impact: { supersedes: "stop" },
     run: (guard) =>
-      performSwitch(perform, label, {
+      performUiTrafficSwitch(perform, label, {
         ...target,
         target: live,
         send: (api) => api.wakeDeployment(live, guard),
@@ -159,7 +159,7 @@ export function restartAction(
   };
 }
 
-export function stopActionOptions(id: string): ActionOptions {
+export function stopDeployOptions(id: string): DashboardActionOptions {
   return {
     check: async (api) => {
       const { status, actions } = await api.deployment(id);

@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
+import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
 import {
   useEnvironment,
   useEnvironmentAction,
@@ -13,20 +13,20 @@ import {
 } from "../session/session.ts";
 import {
   isEnvironmentRunning,
-  LIFT_HOLD_LABEL,
-  readEnvironment,
+  LIFTING_HOLD_PROGRESS_TEXT,
+  fetchEnvironmentView,
   redeployAction,
-  requireStopped,
-  restartAction,
+  requireEnvironmentStopped,
+  restartLiveVersionAction,
 } from "./actions.ts";
-import { useGuardedAction } from "./guarded-dialog.tsx";
+import { useConfirmableEnvAction } from "./guarded-dialog.tsx";
 import { TrafficSwitchDialog } from "./switch-dialog.tsx";
 
-export function EnvironmentActions({ project, environment }: EnvironmentViewProps): JSX.Element | null {
+export function EnvActionButtons({ project, environment }: EnvironmentViewProps): JSX.Element | null {
   const { name, live, liveNumber = 0, awaited, latest } = environment;
   const { tracked, perform } = useEnvironmentAction(project, name);
   const { value: targets = [] } = useRollbackTargets(project, name);
-  const { begin, dialog } = useGuardedAction(environment);
+  const { begin, dialog } = useConfirmableEnvAction(environment);
   const [isRollingBack, setRollingBack] = useState(false);
   const isDisabled = isActionPending(tracked);
   const target = { project, environment: name };
@@ -44,9 +44,9 @@ export function EnvironmentActions({ project, environment }: EnvironmentViewProp
       run: (guard) =>
         perform(
           "Stopping the environment",
-          (api) => api.stop(target, guard).then(() => requireStopped(api, target)),
+          (api) => api.stop(target, guard).then(() => requireEnvironmentStopped(api, target)),
           {
-            check: async (api) => (await readEnvironment(api, target))?.isStopped === true,
+            check: async (api) => (await fetchEnvironmentView(api, target))?.isStopped === true,
           },
         ),
     });
@@ -56,7 +56,7 @@ export function EnvironmentActions({ project, environment }: EnvironmentViewProp
         <button
           class="main"
           disabled={isDisabled}
-          onClick={() => begin(restartAction(perform, "Starting the environment", target, live))}
+          onClick={() => begin(restartLiveVersionAction(perform, "Starting the environment", target, live))}
         >
           Start
         </button>
@@ -93,19 +93,19 @@ export function EnvironmentActions({ project, environment }: EnvironmentViewProp
   );
 }
 
-export function EnvironmentProgress(target: EnvironmentKey): JSX.Element {
+export function EnvironmentActionStatus(target: EnvironmentKey): JSX.Element {
   const { tracked } = useEnvironmentAction(target.project, target.environment);
   const held = useEnvironment(target.project, target.environment)?.held;
-  if (tracked?.label === LIFT_HOLD_LABEL && tracked.outcome === "succeeded" && held !== undefined)
+  if (tracked?.label === LIFTING_HOLD_PROGRESS_TEXT && tracked.outcome === "succeeded" && held !== undefined)
     return (
       <p class="doing" role="status">
         A rollback has set a new hold since you lifted the previous one.
       </p>
     );
   return (
-    <ActionStatus tracked={tracked}>
+    <ActionStatusLine tracked={tracked}>
       <LiveNow {...target} />
-    </ActionStatus>
+    </ActionStatusLine>
   );
 }
 

@@ -2,29 +2,29 @@
  * Guards the actions that change what is live or held. Each action sends the revision of the environment that the user saw,
  * and asks for confirmation if it affects work in flight.
  */
-import { UserText, ConfirmDialog } from "@holdfast/ui";
+import { SafeText, ConfirmDialog } from "@holdfast/ui";
 import type { ComponentProps, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { RevisionGuard } from "../../../operations/dependencies.ts";
+import type { IfRevision } from "../../../operations/dependencies.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { actionWarnings, type ActionImpact } from "./action-warnings.ts";
+import { envActionWarnings, type EnvActionImpact } from "./action-warnings.ts";
 
 type GuardedDialogProps = Omit<ComponentProps<typeof ConfirmDialog>, "onYes"> & {
   readonly environment: EnvironmentView;
   /** The revision at which the user began the action. The dialog cannot be confirmed at any other revision. */
   readonly seen: string;
-  readonly impact: ActionImpact;
-  readonly onYes: (guard: RevisionGuard, reason: string | undefined) => void;
+  readonly impact: EnvActionImpact;
+  readonly onYes: (guard: IfRevision, reason: string | undefined) => void;
 };
 
-export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
+export function EnvActionConfirmDialog(props: GuardedDialogProps): JSX.Element {
   const { environment, seen, impact, isPossible = true, onYes, children, ...question } = props;
   const [opened] = useState(environment);
-  const warnings = actionWarnings(environment, impact);
+  const warnings = envActionWarnings(environment, impact);
   // The revision does not change when a deployment ends without going live, so also compare the work that the dialog names.
   const isOutdated =
-    environment.revision !== seen || warnings.join() !== actionWarnings(opened, impact).join();
+    environment.revision !== seen || warnings.join() !== envActionWarnings(opened, impact).join();
   return (
     <ConfirmDialog
       {...question}
@@ -40,42 +40,42 @@ export function GuardedDialog(props: GuardedDialogProps): JSX.Element {
       {children}
       {warnings.map((warning) => (
         <p key={warning} class="notice retry">
-          <UserText>{warning}</UserText>
+          <SafeText>{warning}</SafeText>
         </p>
       ))}
     </ConfirmDialog>
   );
 }
 
-export type GuardedAction = {
+export type ConfirmableEnvAction = {
   readonly title: string;
   /** The label of the button that confirms the action. */
   readonly yes: string;
   readonly description: string;
   /** The label of the button that closes the dialog. Default: "Cancel". */
   readonly no?: string;
-  readonly impact: ActionImpact;
+  readonly impact: EnvActionImpact;
   /** If true, the action needs confirmation even if nothing is in flight. */
   readonly alwaysConfirms?: boolean;
-  readonly run: (guard: RevisionGuard) => void;
+  readonly run: (guard: IfRevision) => void;
 };
 
 type Guarded = {
   /** Runs the action, or opens `dialog` if the action needs confirmation. */
-  readonly begin: (action: GuardedAction) => void;
+  readonly begin: (action: ConfirmableEnvAction) => void;
   readonly dialog: JSX.Element | undefined;
 };
 
-export function useGuardedAction(environment: EnvironmentView): Guarded {
-  const [requested, setRequested] = useState<GuardedAction & { readonly seen: string }>();
+export function useConfirmableEnvAction(environment: EnvironmentView): Guarded {
+  const [requested, setRequested] = useState<ConfirmableEnvAction & { readonly seen: string }>();
   return {
     begin: (action) => {
-      if (action.alwaysConfirms === true || actionWarnings(environment, action.impact).length > 0)
+      if (action.alwaysConfirms === true || envActionWarnings(environment, action.impact).length > 0)
         setRequested({ ...action, seen: environment.revision });
       else action.run({ ifRevision: environment.revision });
     },
     dialog: requested && (
-      <GuardedDialog
+      <EnvActionConfirmDialog
         environment={environment}
         seen={requested.seen}
         title={requested.title}
@@ -86,7 +86,7 @@ export function useGuardedAction(environment: EnvironmentView): Guarded {
         onEnd={() => setRequested(undefined)}
       >
         <p>{requested.description}</p>
-      </GuardedDialog>
+      </EnvActionConfirmDialog>
     ),
   };
 }

@@ -3,14 +3,14 @@ import { errorText, formatTime } from "@holdfast/ui";
 import type { JSX, TargetedKeyboardEvent } from "preact";
 import { useState } from "preact/hooks";
 
-import type { RevisionGuard } from "../../../operations/dependencies.ts";
+import type { IfRevision } from "../../../operations/dependencies.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import { HostList } from "../components/hosts.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
 import { useQuery, useEnvironmentAction, type EnvironmentViewProps } from "../session/session.ts";
-import { performSwitch } from "./actions.ts";
-import { GuardedDialog } from "./guarded-dialog.tsx";
+import { performUiTrafficSwitch } from "./actions.ts";
+import { EnvActionConfirmDialog } from "./guarded-dialog.tsx";
 
 type SwitchDialogProps = EnvironmentViewProps & {
   readonly kind: "rollback" | "promote";
@@ -51,10 +51,10 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
   const isRollback = kind === "rollback";
   const ref = { project, environment: environment.name };
 
-  const submit = (guard: RevisionGuard, reason: string | undefined): void => {
+  const submit = (guard: IfRevision, reason: string | undefined): void => {
     if (target === undefined) return;
     const body = { ...guard, ...(reason !== undefined && { reason }) };
-    performSwitch(perform, `${isRollback ? "Rolling back to" : "Promoting"} #${target.number}`, {
+    performUiTrafficSwitch(perform, `${isRollback ? "Rolling back to" : "Promoting"} #${target.number}`, {
       ...ref,
       target: target.id,
       send: (api) =>
@@ -64,7 +64,7 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
     });
   };
   return (
-    <GuardedDialog
+    <EnvActionConfirmDialog
       environment={environment}
       seen={seen}
       impact={{ deployments: "held", supersedes: "requests", target: target?.id }}
@@ -88,7 +88,7 @@ function Switch({ kind, project, environment, seen, targets, error, onEnd }: Swi
         </p>
       )}
       <Effects environment={environment} target={target} />
-    </GuardedDialog>
+    </EnvActionConfirmDialog>
   );
 }
 

@@ -1,20 +1,20 @@
 /** The frame around every page: the connection, navigation and sign-in. */
 import {
   AppShell,
-  BASE_URL,
+  UI_BASE_URL,
   EmptyState,
   formatTime,
-  linkTo,
-  renderPage,
+  hrefTo,
+  renderRoute,
   SignIn,
   StatusIcon,
   useRoute,
-  type NavigationCount,
+  type NavigationBadgeCount,
   type NavigationEntry,
-  type Route,
-  type PageEntry,
-  type SearchSource,
-  type SearchItem,
+  type UiRoute,
+  type PageRoute,
+  type SearchBoxSource,
+  type SearchBoxItem,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo } from "preact/hooks";
@@ -22,30 +22,30 @@ import { useEffect, useMemo } from "preact/hooks";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { ProjectView, DeploymentView } from "../../../operations/views.ts";
 import { SlipwayClient } from "../../api/client.ts";
-import { AuditPage } from "../audit/audit-page.tsx";
+import { DashboardAuditPage } from "../audit/audit-page.tsx";
 import { isDeploying, deploymentBadge } from "../components/deployment-badge.ts";
-import { environmentStatus } from "../components/environment-badge.ts";
-import { Page } from "../components/page.tsx";
-import { sourceCommit } from "../components/source-text.tsx";
+import { environmentBadge } from "../components/environment-badge.ts";
+import { DashboardPage } from "../components/page.tsx";
+import { deployedGitCommit } from "../components/source-text.tsx";
 import { DeploymentPage } from "../deployments/deployment-page.tsx";
 import { DeploymentsPage } from "../deployments/deployments-page.tsx";
 import { EnvironmentPage, ENVIRONMENT_TABS } from "../environments/environment-page.tsx";
-import { MachinePage } from "../machine/machine-page.tsx";
+import { SlipwayMachinePage } from "../machine/machine-page.tsx";
 import { ProjectsPage } from "../projects/projects-page.tsx";
-import { useUrgentProblems } from "../projects/use-urgent-problems.ts";
+import { useProjectProblemBadge } from "../projects/use-urgent-problems.ts";
 import { ActionTracker } from "../session/action-tracker.ts";
-import { isUnauthorized } from "../session/connection.ts";
-import { LiveUpdates } from "../session/live-updates.ts";
+import { isSlipwayUnauthorized } from "../session/connection.ts";
+import { DashboardLiveUpdates } from "../session/live-updates.ts";
 import { QueryCache } from "../session/query-cache.ts";
 import {
-  useHasRole,
-  useIdentity,
+  useHasSlipwayRole,
+  useSlipwayIdentity,
   SessionProvider,
   useQuery,
   useRerender,
   useSession,
   useToken,
-  type Session,
+  type DashboardSession,
 } from "../session/session.ts";
 import { TokensPage } from "../tokens/tokens-page.tsx";
 
@@ -56,7 +56,7 @@ const RESULTS_PER_KIND = 6;
 const ADMIN_PAGE_GROUP = "Administration";
 
 /** The pages, in navigation order. */
-const PAGES: readonly PageEntry[] = [
+const PAGES: readonly PageRoute[] = [
   {
     name: "Projects",
     icon: "layers",
@@ -83,14 +83,14 @@ const PAGES: readonly PageEntry[] = [
     icon: "globe",
     group: "Applications",
     section: "machine",
-    show: () => <MachinePage />,
+    show: () => <SlipwayMachinePage />,
   },
   {
     name: "Audit log",
     icon: "audit",
     group: ADMIN_PAGE_GROUP,
     section: "audit",
-    show: (query) => <AuditPage query={query} />,
+    show: (query) => <DashboardAuditPage query={query} />,
   },
   {
     name: "Tokens",
@@ -111,8 +111,8 @@ export function Dashboard(): JSX.Element {
         logo="ship"
         heading="Sign in to Slipway"
         label="Token"
-        check={(input) => new SlipwayClient({ url: BASE_URL, token: input }).projects()}
-        isUnauthorized={isUnauthorized}
+        check={(input) => new SlipwayClient({ url: UI_BASE_URL, token: input }).projects()}
+        isUnauthorized={isSlipwayUnauthorized}
         onToken={signIn}
       >
         Ask your Slipway administrator for a token.
@@ -126,21 +126,21 @@ export function Dashboard(): JSX.Element {
   );
 }
 
-function openSession(token: string | undefined, end: () => void): Session {
-  const api = new SlipwayClient({ url: BASE_URL, token });
+function openSession(token: string | undefined, end: () => void): DashboardSession {
+  const api = new SlipwayClient({ url: UI_BASE_URL, token });
   const queries = new QueryCache((error) => {
-    if (isUnauthorized(error)) end();
+    if (isSlipwayUnauthorized(error)) end();
   });
-  const live = new LiveUpdates(api, (change) => void queries.changed(change));
+  const live = new DashboardLiveUpdates(api, (change) => void queries.changed(change));
   return { api, queries, tracker: new ActionTracker(), live, hasToken: token !== undefined, end };
 }
 
 function Frame(): JSX.Element {
   const { api, hasToken, end } = useSession();
   const { value: projects = [] } = useQuery("projects", () => api.projects());
-  const { value: identity } = useIdentity();
-  const isAdmin = useHasRole("admin");
-  const needAttention = projects.map(useUrgentProblems()).filter((need) => need !== undefined).length;
+  const { value: identity } = useSlipwayIdentity();
+  const isAdmin = useHasSlipwayRole("admin");
+  const needAttention = projects.map(useProjectProblemBadge()).filter((need) => need !== undefined).length;
   // Only an admin token that is not limited to projects can manage tokens.
   const isAllowed = ({ group, section }: NavigationEntry): boolean =>
     group !== ADMIN_PAGE_GROUP || (isAdmin && (section !== "tokens" || identity?.projects === undefined));
@@ -169,7 +169,7 @@ function pagesWithCounts(
   const inFlight = projects
     .flatMap(({ environments }) => environments)
     .filter(({ latest }) => latest !== undefined && isDeploying(latest));
-  const counts: Readonly<Record<string, NavigationCount>> = {
+  const counts: Readonly<Record<string, NavigationBadgeCount>> = {
     projects:
       needAttention > 0
         ? { value: needAttention, meaning: "need attention", tone: "retry" }
@@ -201,23 +201,23 @@ function Connection(): JSX.Element {
   );
 }
 
-function CurrentPage({ route }: { readonly route: Route }): JSX.Element {
-  const page = renderPage(PAGES, route);
+function CurrentPage({ route }: { readonly route: UiRoute }): JSX.Element {
+  const page = renderRoute(PAGES, route);
   if (page !== undefined) return page;
   return (
-    <Page title="Page not found">
+    <DashboardPage title="Page not found">
       <EmptyState icon="search" title="The dashboard has no page at this address">
-        Check that the URL is complete, or <a href={linkTo([])}>view your projects</a>.
+        Check that the URL is complete, or <a href={hrefTo([])}>view your projects</a>.
       </EmptyState>
-    </Page>
+    </DashboardPage>
   );
 }
 
-function dashboardSearch(api: SlipwayClient): SearchSource {
-  const find = async (text: string): Promise<readonly SearchItem[]> => {
+function dashboardSearch(api: SlipwayClient): SearchBoxSource {
+  const find = async (text: string): Promise<readonly SearchBoxItem[]> => {
     const [projects, deployments] = await Promise.all([api.projects(), api.deployments({ limit: SEARCHED })]);
     const words = text.toLowerCase().split(/\s+/);
-    const best = (candidates: readonly Candidate[]): readonly SearchItem[] =>
+    const best = (candidates: readonly Candidate[]): readonly SearchBoxItem[] =>
       candidates
         .filter(({ item, terms }) =>
           words.every((word) => [item.title, ...terms].some((term) => term.toLowerCase().includes(word))),
@@ -230,7 +230,7 @@ function dashboardSearch(api: SlipwayClient): SearchSource {
   return { subjects: "projects, domains, deployments, commits", find };
 }
 
-type Candidate = { readonly item: SearchItem; readonly terms: readonly string[] };
+type Candidate = { readonly item: SearchBoxItem; readonly terms: readonly string[] };
 
 function environmentLabel(project: string, environment: string): string {
   return environment === PRODUCTION ? project : `${project} ${environment}`;
@@ -243,15 +243,15 @@ function listEnvironments({ name: project, environments }: ProjectView): readonl
       title: environmentLabel(project, environment.name),
       detail: environment.name === PRODUCTION ? "Project" : "Preview",
       icon: "layers",
-      state: environmentStatus(environment),
-      href: linkTo(["projects", project, environment.name]),
+      state: environmentBadge(environment),
+      href: hrefTo(["projects", project, environment.name]),
     },
   }));
 }
 
 function toCandidate(deployment: DeploymentView): Candidate {
   const { id, project, environment, number, source } = deployment;
-  const git = sourceCommit(source);
+  const git = deployedGitCommit(source);
   return {
     terms: [id, git?.commit ?? "", git?.branch ?? "", git?.message ?? ""],
     item: {
@@ -259,7 +259,7 @@ function toCandidate(deployment: DeploymentView): Candidate {
       detail: git?.message ?? id,
       icon: "rocket",
       state: deploymentBadge(deployment),
-      href: linkTo(["deployments", id]),
+      href: hrefTo(["deployments", id]),
     },
   };
 }

@@ -1,20 +1,20 @@
 /** The audit log page, newest entries first. */
-import { EmptyState, errorText, linkTo, UserText, formatTime, type Route } from "@holdfast/ui";
+import { EmptyState, errorText, hrefTo, SafeText, formatTime, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { Page } from "../components/page.tsx";
-import { Timestamp } from "../components/times.tsx";
+import { DashboardPage } from "../components/page.tsx";
+import { DateTimeLabel } from "../components/times.tsx";
 import { useQuery } from "../session/session.ts";
 import { formatAuditDetail, formatAuditAction } from "./audit-text.ts";
 
 const PAGE_LENGTH = 100;
 
-export function AuditPage({ query: { before } }: { readonly query: Route["query"] }): JSX.Element {
+export function DashboardAuditPage({ query: { before } }: { readonly query: UiRoute["query"] }): JSX.Element {
   const page = { limit: PAGE_LENGTH, ...(before === undefined ? {} : { before: Number(before) }) };
   const { value: entries, error } = useQuery(`audit ${before}`, (api) => api.audit(page));
   const last = entries?.at(-1);
   return (
-    <Page title="Audit log" summary="Every change, with the user who made it." cli={["audit"]}>
+    <DashboardPage title="Audit log" summary="Every change, with the user who made it." cli={["audit"]}>
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
       {entries?.length === 0 && (
         <EmptyState icon="audit" title="No entries">
@@ -24,25 +24,25 @@ export function AuditPage({ query: { before } }: { readonly query: Route["query"
       <ol class="lines deeds">
         {entries?.map(({ id, at, actor, action, target, detail }) => (
           <li key={id}>
-            <Timestamp time={at} />
+            <DateTimeLabel time={at} />
             <span>
-              <UserText>{actor}</UserText>
+              <SafeText>{actor}</SafeText>
             </span>
             <span>
-              {formatAuditAction(action)} <UserText>{target}</UserText>
+              {formatAuditAction(action)} <SafeText>{target}</SafeText>
               <span class="more">
-                <UserText>{formatAuditDetail(detail, (time) => formatTime(time, Date.now()))}</UserText>
+                <SafeText>{formatAuditDetail(detail, (time) => formatTime(time, Date.now()))}</SafeText>
               </span>
             </span>
           </li>
         ))}
       </ol>
       <p class="pages">
-        {before !== undefined && <a href={linkTo(["audit"])}>Newest</a>}
+        {before !== undefined && <a href={hrefTo(["audit"])}>Newest</a>}
         {entries?.length === PAGE_LENGTH && last !== undefined && (
-          <a href={linkTo(["audit"], { before: String(last.at) })}>Older</a>
+          <a href={hrefTo(["audit"], { before: String(last.at) })}>Older</a>
         )}
       </p>
-    </Page>
+    </DashboardPage>
   );
 }

@@ -1,5 +1,5 @@
 /** Formats audit log entries. */
-import type { AuditEntryView } from "../../../operations/audit.ts";
+import type { AuditEntryDto } from "../../../operations/audit.ts";
 
 /** The verb phrase between the actor and the target, by action. */
 const VERBS: Readonly<Record<string, string>> = {
@@ -41,7 +41,7 @@ export function formatAuditAction(action: string): string {
 }
 
 export function formatAuditDetail(
-  detail: AuditEntryView["detail"],
+  detail: AuditEntryDto["detail"],
   formatTime: (ms: number) => string,
 ): string {
   return Object.entries(detail)

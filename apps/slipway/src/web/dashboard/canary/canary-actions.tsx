@@ -2,21 +2,21 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import type { CanaryAction, CanaryView } from "../../../operations/canary-view.ts";
-import type { RevisionGuard } from "../../../operations/dependencies.ts";
+import type { CanaryAction, CanaryReport } from "../../../operations/canary-view.ts";
+import type { IfRevision } from "../../../operations/dependencies.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { GuardedDialog } from "../actions/guarded-dialog.tsx";
+import { EnvActionConfirmDialog } from "../actions/guarded-dialog.tsx";
 import { isActionPending } from "../components/action-status.tsx";
-import { OvertakenError, type ObservedOutcome } from "../session/action-tracker.ts";
-import { useHasRole, useEnvironmentAction, type PerformAction } from "../session/session.ts";
+import { OvertakenError, type LostActionOutcome } from "../session/action-tracker.ts";
+import { useHasSlipwayRole, useEnvironmentAction, type UiActionRunner } from "../session/session.ts";
 
 type Offer = {
   readonly name: string;
   readonly label: string;
   readonly description: string;
   /** The states that the action leads to. */
-  readonly results: readonly CanaryView["state"][];
+  readonly results: readonly CanaryReport["state"][];
 };
 
 const OFFERS: Readonly<Record<CanaryAction, Offer>> = {
@@ -73,7 +73,7 @@ export function useCanaryControls(
   const { canary, inFlight, revision } = environment;
   const { tracked, perform } = useEnvironmentAction(project, environment.name);
   const [requested, setRequested] = useState<Decision>();
-  const canControl = useHasRole("deploy") && canary !== undefined && canary.deployment === deployment;
+  const canControl = useHasSlipwayRole("deploy") && canary !== undefined && canary.deployment === deployment;
   const button = (action: CanaryAction, id: string): JSX.Element => {
     const number = inFlight?.find((each) => each.id === id)?.number;
     const decision = {
@@ -104,7 +104,7 @@ export function useCanaryControls(
       </div>
     ) : undefined,
     dialog: requested && (
-      <GuardedDialog
+      <EnvActionConfirmDialog
         environment={environment}
         seen={requested.seen}
         impact={
@@ -128,22 +128,22 @@ export function useCanaryControls(
           </p>
         )}
         <p>{OFFERS[requested.action].description}</p>
-      </GuardedDialog>
+      </EnvActionConfirmDialog>
     ),
   };
 }
 
 function send(
-  perform: PerformAction,
+  perform: UiActionRunner,
   { action, deployment, name }: Decision,
-  body: RevisionGuard & { readonly reason?: string },
+  body: IfRevision & { readonly reason?: string },
 ): void {
   const { label, results } = OFFERS[action];
   const work = async (api: SlipwayClient): Promise<void> => {
     const { canary } = await api.canary(deployment, action, body);
     if (!results.includes(canary.state)) throw new OvertakenError();
   };
-  const check = async (api: SlipwayClient): Promise<ObservedOutcome | boolean> => {
+  const check = async (api: SlipwayClient): Promise<LostActionOutcome | boolean> => {
     const { canary, isLive, status } = await api.deployment(deployment);
     if (canary === undefined || !results.includes(canary.state)) return false;
     if (action !== "promote" || isLive) return true;

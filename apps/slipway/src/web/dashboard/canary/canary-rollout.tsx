@@ -4,20 +4,20 @@ import {
   DetailList,
   formatElapsed,
   formatTime,
-  linkTo,
+  hrefTo,
   Section,
-  TextLink,
-  UserText,
+  LabelLink,
+  SafeText,
   formatCount,
   type BadgeState,
   type DetailRow,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { failureRatesText, type VersionStats } from "../../../model/canary-evidence.ts";
+import { failureRatesText, type VersionTraffic } from "../../../model/canary-evidence.ts";
 import type { CanaryVerdict } from "../../../model/canary-verdict.ts";
-import type { RegionComparison } from "../../../model/canary.ts";
-import type { CanaryStepView, CanaryView } from "../../../operations/canary-view.ts";
+import type { CanaryByRegion } from "../../../model/canary.ts";
+import type { CanaryStepView, CanaryReport } from "../../../operations/canary-view.ts";
 import type { EnvironmentViewProps } from "../session/session.ts";
 import { useCanaryControls } from "./canary-actions.tsx";
 
@@ -29,7 +29,7 @@ const VERDICTS: Readonly<Record<CanaryVerdict, BadgeState>> = {
 
 const milliseconds = (ms: number | undefined): string => (ms === undefined ? "–" : `${ms} ms`);
 
-const ROWS: readonly (readonly [name: string, value: (version: VersionStats) => string])[] = [
+const ROWS: readonly (readonly [name: string, value: (version: VersionTraffic) => string])[] = [
   ["Requests", ({ requests }) => formatCount(requests)],
   ["Server errors", (version) => `${formatCount(version.serverErrors)} (${version.serverErrorPercent}%)`],
   ["Client errors", (version) => `${formatCount(version.clientErrors)} (${version.clientErrorPercent}%)`],
@@ -43,7 +43,7 @@ const ROWS: readonly (readonly [name: string, value: (version: VersionStats) => 
   ["Latency p90", ({ latency }) => milliseconds(latency?.p90)],
   ["Latency p99", ({ latency }) => milliseconds(latency?.p99)],
 ];
-const STATES: Readonly<Record<CanaryView["state"], BadgeState>> = {
+const STATES: Readonly<Record<CanaryReport["state"], BadgeState>> = {
   pending: { word: "Pending", mark: "wait" },
   running: { word: "Running", mark: "run" },
   paused: { word: "Paused", mark: "pause" },
@@ -60,18 +60,18 @@ const NO_VERDICT: BadgeState = { word: "No verdict", mark: "warn" };
 const SECOND_MS = 1_000;
 
 /** Shows the running rollout of an environment, or the rollout of its newest deployment if that was rolled back. */
-export function EnvironmentCanary({ project, environment }: EnvironmentViewProps): JSX.Element {
+export function EnvironmentCanaryPanel({ project, environment }: EnvironmentViewProps): JSX.Element {
   const latest = environment.latest?.canary;
   const canary = environment.canary ?? (latest?.state === "rolled-back" ? latest : undefined);
-  return <CanaryRollout project={project} environment={environment} canary={canary} hasLink />;
+  return <CanaryPanel project={project} environment={environment} canary={canary} hasLink />;
 }
 
 type RolloutProps = EnvironmentViewProps & {
-  readonly canary: CanaryView | undefined;
+  readonly canary: CanaryReport | undefined;
   readonly hasLink?: boolean;
 };
 
-export function CanaryRollout({ project, environment, canary, hasLink = false }: RolloutProps): JSX.Element {
+export function CanaryPanel({ project, environment, canary, hasLink = false }: RolloutProps): JSX.Element {
   const { buttons, dialog } = useCanaryControls(project, environment, canary?.deployment);
   return (
     <>
@@ -79,7 +79,7 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
         <Section title="Canary rollout" note={<Badge {...STATES[canary.state]} />} actions={buttons}>
           <div class="canary">
             <p>
-              <UserText>{canary.summary}</UserText>
+              <SafeText>{canary.summary}</SafeText>
             </p>
             {canary.steps.length > 0 && <DetailList rows={listDetails(canary, hasLink)} />}
             <ol class="lines" aria-label="Canary steps">
@@ -95,9 +95,9 @@ export function CanaryRollout({ project, environment, canary, hasLink = false }:
   );
 }
 
-function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[] {
+function listDetails(canary: CanaryReport, hasLink: boolean): readonly DetailRow[] {
   const { deployment, baseline, percent, steps, deadline, beforeRelease } = canary;
-  const link = (id: string): JSX.Element => <TextLink href={linkTo(["deployments", id])} text={id} />;
+  const link = (id: string): JSX.Element => <LabelLink href={hrefTo(["deployments", id])} text={id} />;
   const history =
     beforeRelease?.requests === 0 ? "No requests" : beforeRelease && failureRatesText(beforeRelease);
   const versions: readonly DetailRow[] = [
@@ -117,7 +117,7 @@ function listDetails(canary: CanaryView, hasLink: boolean): readonly DetailRow[]
   ];
 }
 
-function deadlineText({ at, result }: NonNullable<CanaryView["deadline"]>): string {
+function deadlineText({ at, result }: NonNullable<CanaryReport["deadline"]>): string {
   const outcome = result === "rollback" ? "the canary is rolled back" : "the rollout continues";
   return `${formatTime(at, Date.now())}. If nothing changes, ${outcome} then.`;
 }
@@ -127,7 +127,7 @@ function remainingMs({ durationMs, measuredMs }: CanaryStepView): number {
   return Math.ceil(Math.max(0, durationMs - measuredMs) / SECOND_MS) * SECOND_MS;
 }
 
-type StepProps = { readonly step: CanaryStepView; readonly rollout: CanaryView["state"] };
+type StepProps = { readonly step: CanaryStepView; readonly rollout: CanaryReport["state"] };
 
 function Step({ step, rollout }: StepProps): JSX.Element {
   const { region, percent, durationMs, status, evidence } = step;
@@ -145,7 +145,7 @@ function Step({ step, rollout }: StepProps): JSX.Element {
     <li>
       <span>
         <b>
-          {percent}% in <UserText>{region}</UserText>
+          {percent}% in <SafeText>{region}</SafeText>
         </b>{" "}
         <small>
           for {formatElapsed(durationMs)}
@@ -167,13 +167,13 @@ function Step({ step, rollout }: StepProps): JSX.Element {
   );
 }
 
-function CanaryEvidence({ evidence }: { readonly evidence: RegionComparison }): JSX.Element {
+function CanaryEvidence({ evidence }: { readonly evidence: CanaryByRegion }): JSX.Element {
   const { region, verdict, reason, live, canary } = evidence;
   return (
     <div class="canary-evidence">
       <table>
         <caption>
-          <UserText>{region}</UserText> <Badge {...VERDICTS[verdict]} />
+          <SafeText>{region}</SafeText> <Badge {...VERDICTS[verdict]} />
         </caption>
         <thead>
           <tr>

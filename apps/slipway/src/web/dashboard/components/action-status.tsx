@@ -1,11 +1,11 @@
 /** Shows that a user action is in progress, or its outcome. */
-import { errorText, UserText, StatusIcon, type StatusIconName } from "@holdfast/ui";
+import { errorText, SafeText, StatusIcon, type StatusIconName } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { TrackedAction, ActionOutcome } from "../session/action-tracker.ts";
+import type { TrackedAction, DashboardActionOutcome } from "../session/action-tracker.ts";
 
 /** The icon of each outcome, and the text that follows the action's label. */
-const OUTCOMES: Readonly<Record<ActionOutcome, readonly [StatusIconName, string]>> = {
+const OUTCOMES: Readonly<Record<DashboardActionOutcome, readonly [StatusIconName, string]>> = {
   succeeded: ["done", " succeeded."],
   failed: ["fail", " failed: "],
   cancelled: ["cancelled", " was cancelled."],
@@ -26,7 +26,7 @@ type ActionStatusProps = {
   readonly children?: ComponentChildren;
 };
 
-export function ActionStatus({ tracked, children }: ActionStatusProps): JSX.Element {
+export function ActionStatusLine({ tracked, children }: ActionStatusProps): JSX.Element {
   const outcome = tracked?.outcome;
   const [mark, text] = outcome === undefined ? (["run", "…"] as const) : OUTCOMES[outcome];
   return (
@@ -35,7 +35,7 @@ export function ActionStatus({ tracked, children }: ActionStatusProps): JSX.Elem
         <>
           <StatusIcon mark={mark} /> {tracked.label}
           {text}
-          {outcome === "failed" && <UserText>{errorText(tracked.problem)}</UserText>}
+          {outcome === "failed" && <SafeText>{errorText(tracked.problem)}</SafeText>}
           {outcome !== undefined && outcome !== "unknown" && children}
           {outcome === "succeeded" && tracked.note !== undefined && ` ${tracked.note}`}
         </>

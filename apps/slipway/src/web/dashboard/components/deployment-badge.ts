@@ -1,7 +1,7 @@
 /** Maps a deployment's state to an icon and a label. */
 import type { BadgeState } from "@holdfast/ui";
 
-import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
+import { DEPLOYING_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../../model/instance-failure.ts";
 import type { DeploymentView } from "../../../operations/views.ts";
 
@@ -26,7 +26,7 @@ const AWAITED: BadgeState = {
 const ASLEEP: BadgeState = { word: "Live, but stopped", mark: "stopped" };
 const HELD: BadgeState = { word: "Held", mark: "pause" };
 
-export const HELD_REASON =
+export const DEPLOYMENT_HELD_TEXT =
   "A rollback, promotion or stop was requested while it was in flight. It goes live only if you promote it.";
 
 /** A deployment that stops before it has been live was held. Every other such deployment has a final status. */
@@ -56,11 +56,11 @@ const PHRASES: ReadonlyMap<BadgeState, string> = new Map([
 ]);
 
 /** Returns a phrase that follows the deployment's name, such as "is building". */
-export function statePhrase(deployment: StateInput): string {
+export function deploymentStatePhrase(deployment: StateInput): string {
   const state = deploymentBadge(deployment);
   return PHRASES.get(state) ?? `is ${state.word.charAt(0).toLowerCase()}${state.word.slice(1)}`;
 }
 
 export function isDeploying({ status }: Pick<DeploymentView, "status">): boolean {
-  return IN_FLIGHT_STATUSES.includes(status);
+  return DEPLOYING_STATUSES.includes(status);
 }

@@ -29,10 +29,10 @@ const DOWN: EnvironmentStatus = {
   phrase: "has stopped unexpectedly",
   mark: "fail",
 };
-export const DELETED_STATUS: EnvironmentStatus = { word: "Offline", phrase: "is offline", mark: "off" };
-export const LIVE_STATUS: EnvironmentStatus = { word: "Live", phrase: "is live", mark: "done" };
+export const DELETED_ENV_BADGE: EnvironmentStatus = { word: "Offline", phrase: "is offline", mark: "off" };
+export const LIVE_ENV_BADGE: EnvironmentStatus = { word: "Live", phrase: "is live", mark: "done" };
 
-export function environmentStatus(environment: EnvironmentView): EnvironmentStatus {
+export function environmentBadge(environment: EnvironmentView): EnvironmentStatus {
   const { live, isStopped, isStoppedUnexpectedly, awaited, instances, startFailure } = environment;
   const { all, healthy, trouble } = instances;
   if (live === undefined) return NEVER;
@@ -40,7 +40,7 @@ export function environmentStatus(environment: EnvironmentView): EnvironmentStat
   if (awaited !== undefined) return AWAITED;
   if (all === 0 && startFailure !== undefined) return FAILED;
   if (all === 0) return isStoppedUnexpectedly === true ? DOWN : ASLEEP;
-  if (trouble === undefined && healthy > 0) return LIVE_STATUS;
+  if (trouble === undefined && healthy > 0) return LIVE_ENV_BADGE;
   const phrase = trouble === undefined ? "is not responding" : formatInstanceFailure(trouble);
   return { word: `${phrase.charAt(0).toUpperCase()}${phrase.slice(1)}`, phrase, mark: "fail" };
 }

@@ -1,4 +1,4 @@
-import { UserText } from "@holdfast/ui";
+import { SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
@@ -9,12 +9,12 @@ import type { EnvironmentKey } from "../session/session.ts";
 export function EnvironmentLabel({ project, environment }: EnvironmentKey): JSX.Element {
   return (
     <>
-      <UserText>{project}</UserText>
+      <SafeText>{project}</SafeText>
       {environment !== PRODUCTION && (
         <>
           {" "}
           <span class="soft">
-            / <UserText>{environment}</UserText>
+            / <SafeText>{environment}</SafeText>
           </span>
         </>
       )}
@@ -27,7 +27,7 @@ type DeploymentNameProps = {
 };
 
 /** Renders "shop #2". Numbers are per environment, so a preview's deployment also shows the preview's name. */
-export function DeploymentName({ deployment }: DeploymentNameProps): JSX.Element {
+export function DeploymentNumberLabel({ deployment }: DeploymentNameProps): JSX.Element {
   const { project, environment, number } = deployment;
   return (
     <>

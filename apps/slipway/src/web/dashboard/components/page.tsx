@@ -1,5 +1,5 @@
 /** A page of the dashboard, with the CLI command that returns the same data. */
-import { BASE_URL, PageLayout, type PageLayoutProps } from "@holdfast/ui";
+import { UI_BASE_URL, PageLayout, type PageLayoutProps } from "@holdfast/ui";
 import { shellQuote } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 
@@ -13,8 +13,8 @@ type PageProps = Omit<PageLayoutProps, "heading" | "commands"> & {
   readonly cli?: readonly string[];
 };
 
-export function Page({ title, heading = title, cli, ...rest }: PageProps): JSX.Element {
-  const address = DEFAULT_ADDRESSES.includes(BASE_URL) ? [] : ["--url", BASE_URL];
+export function DashboardPage({ title, heading = title, cli, ...rest }: PageProps): JSX.Element {
+  const address = DEFAULT_ADDRESSES.includes(UI_BASE_URL) ? [] : ["--url", UI_BASE_URL];
   const commands =
     cli === undefined
       ? []

@@ -1,9 +1,9 @@
-import { UserText } from "@holdfast/ui";
+import { SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { useSwitchHistory } from "../session/session.ts";
-import { Timestamp } from "./times.tsx";
+import { useTrafficSwitchHistory } from "../session/session.ts";
+import { DateTimeLabel } from "./times.tsx";
 
 type RollbackNoticeProps = { readonly deployment: DeploymentView; readonly class: string };
 
@@ -12,13 +12,13 @@ export function RollbackNotice({
   deployment: { id, project, environment },
   class: className,
 }: RollbackNoticeProps): JSX.Element | null {
-  const { value: history } = useSwitchHistory(project, environment);
+  const { value: history } = useTrafficSwitchHistory(project, environment);
   const last = history?.find(({ fromId, toId }) => fromId === id || toId === id);
   if (last?.kind !== "rollback" || last.toId === id) return null;
   return (
     <span class={`rolled-back ${className}`}>
-      This version was rolled back at <Timestamp time={last.at} />
-      {last.reason === null ? "." : <UserText>{`: ${last.reason}`}</UserText>}
+      This version was rolled back at <DateTimeLabel time={last.at} />
+      {last.reason === null ? "." : <SafeText>{`: ${last.reason}`}</SafeText>}
     </span>
   );
 }

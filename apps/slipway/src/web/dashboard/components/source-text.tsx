@@ -1,5 +1,5 @@
 /** Shows a deployment's source. */
-import { Icon, linkTo, TextLink, UserText } from "@holdfast/ui";
+import { Icon, hrefTo, LabelLink, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentSource } from "../../../model/deployment-source.ts";
@@ -10,21 +10,21 @@ const DIGEST_PREFIX = /(@sha256:.{12}).*/;
 export function DeploySourceLabel({ source }: { readonly source: DeploymentSource }): JSX.Element {
   switch (source.kind) {
     case "directory":
-      return <UserText>{source.directory}</UserText>;
+      return <SafeText>{source.directory}</SafeText>;
     case "upload":
       return <>Upload</>;
     case "git":
       return (
         <>
-          {source.message !== undefined && <UserText>{source.message.split("\n", 1)[0] ?? ""}</UserText>}{" "}
+          {source.message !== undefined && <SafeText>{source.message.split("\n", 1)[0] ?? ""}</SafeText>}{" "}
           <span class="commit">
-            <Icon name="branch" /> <UserText>{source.branch}</UserText>{" "}
+            <Icon name="branch" /> <SafeText>{source.branch}</SafeText>{" "}
             <code>{source.commit.slice(0, COMMIT_CHARACTERS)}</code>
           </span>
         </>
       );
     case "image":
-      return <UserText>{source.image.replace(DIGEST_PREFIX, "$1")}</UserText>;
+      return <SafeText>{source.image.replace(DIGEST_PREFIX, "$1")}</SafeText>;
     case "deployment":
       if (source.original !== undefined)
         return (
@@ -35,14 +35,14 @@ export function DeploySourceLabel({ source }: { readonly source: DeploymentSourc
       return (
         <>
           Redeployment of{" "}
-          <TextLink href={linkTo(["deployments", source.deployment])} text={source.deployment} />
+          <LabelLink href={hrefTo(["deployments", source.deployment])} text={source.deployment} />
         </>
       );
   }
 }
 
 /** Returns the commit that was deployed or redeployed, if there is one. */
-export function sourceCommit(
+export function deployedGitCommit(
   source: DeploymentSource,
 ): Extract<DeploymentSource, { kind: "git" }> | undefined {
   const origin = source.kind === "deployment" ? source.original : source;

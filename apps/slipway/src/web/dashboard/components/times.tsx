@@ -5,12 +5,12 @@ import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 /** Renders "14:32:20" for today, or "19 Dec 14:32" for another day. */
-export function Timestamp({ time }: { readonly time: number }): JSX.Element {
+export function DateTimeLabel({ time }: { readonly time: number }): JSX.Element {
   return <Time time={time} text={formatTime(time, Date.now())} />;
 }
 
 /** Renders the time since or until `time`, updated every second. */
-export function RelativeTime({ time }: { readonly time: number }): JSX.Element {
+export function RelativeTimeLabel({ time }: { readonly time: number }): JSX.Element {
   return <Time time={time} text={formatElapsed(wholeSeconds(Math.abs(useNow() - time)))} />;
 }
 
@@ -26,7 +26,7 @@ function Time({ time, text }: { readonly time: number; readonly text: string }):
 type DurationProps = { readonly from: number; readonly to?: number | undefined };
 
 /** Renders the duration between two times, or until now. */
-export function Duration({ from, to }: DurationProps): JSX.Element {
+export function ElapsedTime({ from, to }: DurationProps): JSX.Element {
   const now = useNow(to === undefined);
   return <>{formatElapsed(to === undefined ? wholeSeconds(now - from) : to - from)}</>;
 }

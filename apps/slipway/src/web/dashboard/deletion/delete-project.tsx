@@ -1,20 +1,20 @@
 /** Schedules a project's deletion. The dialog lists what will be deleted, and asks the user to type the project's name. */
-import { ConfirmDialog, TextInput, UserText, linkTo, StatusIcon, TextLink } from "@holdfast/ui";
+import { ConfirmDialog, TextInput, SafeText, hrefTo, StatusIcon, LabelLink } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { ProjectView } from "../../../operations/views.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
+import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
 import { HostList } from "../components/hosts.tsx";
-import { Timestamp, RelativeTime } from "../components/times.tsx";
-import { RequireRole, useAction, useQuery } from "../session/session.ts";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
+import { RequireRole, useUiAction, useQuery } from "../session/session.ts";
 
-export function DeleteProject({
+export function DeleteProjectPanel({
   project: { name, environments, revision },
 }: {
   readonly project: ProjectView;
 }): JSX.Element {
-  const { tracked, perform } = useAction(`project ${name}`);
+  const { tracked, perform } = useUiAction(`project ${name}`);
   /** The revision at which the user opened the dialog. */
   const [seen, setSeen] = useState<string>();
   const [typed, setTyped] = useState("");
@@ -28,7 +28,7 @@ export function DeleteProject({
           {isActionPending(tracked) ? `${tracked?.label}…` : "Delete project…"}
         </button>
       </RequireRole>
-      {!isActionPending(tracked) && <ActionStatus tracked={tracked} />}
+      {!isActionPending(tracked) && <ActionStatusLine tracked={tracked} />}
       {seen !== undefined && (
         <ConfirmDialog
           title={`Delete ${name}?`}
@@ -61,7 +61,7 @@ export function DeleteProject({
           <label class="why-field">
             Type{" "}
             <b>
-              <UserText>{name}</UserText>
+              <SafeText>{name}</SafeText>
             </b>{" "}
             to confirm
             <TextInput
@@ -92,20 +92,20 @@ function Explanation(): JSX.Element {
 type DeletionNoticeProps = { readonly project: Pick<ProjectView, "name" | "deletion"> };
 
 export function DeletionNotice({ project: { name, deletion } }: DeletionNoticeProps): JSX.Element | null {
-  const { tracked, perform } = useAction(`project ${name}`);
+  const { tracked, perform } = useUiAction(`project ${name}`);
   if (deletion === undefined) return null;
   const { dueAt, actor, reason } = deletion;
   const isRestoring = isActionPending(tracked);
   return (
     <section class="notice stop" aria-label={`Deletion of ${name}`}>
       <p>
-        <StatusIcon mark="wait" /> <TextLink href={linkTo(["projects", name])} text={name} /> is offline and
-        will be permanently deleted in <RelativeTime time={dueAt} />, <Timestamp time={dueAt} />.
+        <StatusIcon mark="wait" /> <LabelLink href={hrefTo(["projects", name])} text={name} /> is offline and
+        will be permanently deleted in <RelativeTimeLabel time={dueAt} />, <DateTimeLabel time={dueAt} />.
         <small>
-          Deleted by <UserText>{actor}</UserText>
+          Deleted by <SafeText>{actor}</SafeText>
           {reason !== undefined && (
             <>
-              : <UserText>{reason}</UserText>
+              : <SafeText>{reason}</SafeText>
             </>
           )}
         </small>
@@ -124,7 +124,7 @@ export function DeletionNotice({ project: { name, deletion } }: DeletionNoticePr
           {isRestoring ? "Restoring…" : "Restore"}
         </button>
       </RequireRole>
-      {!isActionPending(tracked) && <ActionStatus tracked={tracked} />}
+      {!isActionPending(tracked) && <ActionStatusLine tracked={tracked} />}
     </section>
   );
 }

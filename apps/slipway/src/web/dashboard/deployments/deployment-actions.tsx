@@ -6,18 +6,23 @@ import type { DeploymentAction } from "../../../model/allowed-actions.ts";
 import type { DeploymentDetail, DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import {
   cancelDeployAction,
-  stopActionOptions,
-  performSwitch,
+  stopDeployOptions,
+  performUiTrafficSwitch,
   redeployAction,
-  cancelRequestAction,
-  requireStopped,
-  restartAction,
+  cancelEnvRequestAction,
+  requireEnvironmentStopped,
+  restartLiveVersionAction,
 } from "../actions/actions.ts";
-import { EnvironmentProgress } from "../actions/environment-actions.tsx";
-import { useGuardedAction, type GuardedAction } from "../actions/guarded-dialog.tsx";
+import { EnvironmentActionStatus } from "../actions/environment-actions.tsx";
+import { useConfirmableEnvAction, type ConfirmableEnvAction } from "../actions/guarded-dialog.tsx";
 import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
-import { useAction, useEnvironment, useEnvironmentAction, type PerformAction } from "../session/session.ts";
+import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
+import {
+  useUiAction,
+  useEnvironment,
+  useEnvironmentAction,
+  type UiActionRunner,
+} from "../session/session.ts";
 
 type Offer = {
   readonly name: string;
@@ -64,7 +69,7 @@ const OFFERS: Readonly<Record<DeploymentAction, Offer>> = {
   },
 };
 
-export function DeploymentActions({
+export function DeploymentPageButtons({
   deployment,
 }: {
   readonly deployment: DeploymentDetail;
@@ -84,10 +89,10 @@ type ActionsProps = { readonly deployment: DeploymentDetail; readonly environmen
 
 /** Promotes the deployment that is already live. */
 function keepLiveAction(
-  perform: PerformAction,
+  perform: UiActionRunner,
   label: string,
   { deployment, environment }: ActionsProps,
-): GuardedAction {
+): ConfirmableEnvAction {
   const { id, project } = deployment;
   const target = { project, environment: environment.name };
   // During a canary, the promotion ends the rollout and leaves the hold in place.
@@ -100,7 +105,7 @@ function keepLiveAction(
       target: id,
     },
     run: (guard) =>
-      performSwitch(perform, label, {
+      performUiTrafficSwitch(perform, label, {
         ...target,
         target: id,
         send: (api) => api.promote(id, guard),
@@ -112,20 +117,20 @@ function keepLiveAction(
 function Actions({ deployment, environment }: ActionsProps): JSX.Element {
   const { id, project, actions, isLive } = deployment;
   const target = { project, environment: environment.name };
-  const own = useAction(`deployment ${id}`);
+  const own = useUiAction(`deployment ${id}`);
   const shared = useEnvironmentAction(project, environment.name);
   // The cancellation is tracked separately, so that the user can cancel a request that is still pending on this page.
-  const cancellation = useAction(`cancel ${id}`);
-  const guarded = useGuardedAction(environment);
+  const cancellation = useUiAction(`cancel ${id}`);
+  const guarded = useConfirmableEnvAction(environment);
   const [requested, setRequested] = useState<"promote" | "rollback">();
   const isDisabled = isActionPending(own.tracked) || isActionPending(shared.tracked);
   const isRequested = environment.requests?.some((request) => request.deployment === id) === true;
 
   const begin = (action: DeploymentAction): void => {
     const { label } = OFFERS[action];
-    if (action === "cancel" && isRequested) guarded.begin(cancelRequestAction(cancellation.perform, id));
+    if (action === "cancel" && isRequested) guarded.begin(cancelEnvRequestAction(cancellation.perform, id));
     else if (action === "cancel") guarded.begin(cancelDeployAction(cancellation.perform, label, deployment));
-    else if (action === "wake") guarded.begin(restartAction(shared.perform, label, target, id));
+    else if (action === "wake") guarded.begin(restartLiveVersionAction(shared.perform, label, target, id));
     else if (action === "redeploy")
       guarded.begin({
         ...redeployAction(shared.perform, target, deployment),
@@ -140,9 +145,9 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
             label,
             async (api) => {
               await api.stopDeployment(id, guard);
-              if (isLive) await requireStopped(api, target);
+              if (isLive) await requireEnvironmentStopped(api, target);
             },
-            stopActionOptions(id),
+            stopDeployOptions(id),
           ),
       });
     else if (action === "promote" && isLive)
@@ -178,7 +183,7 @@ function Actions({ deployment, environment }: ActionsProps): JSX.Element {
 function confirmation(
   action: "stop" | "promote",
   deployment: DeploymentView,
-): Omit<GuardedAction, "impact" | "run"> {
+): Omit<ConfirmableEnvAction, "impact" | "run"> {
   const yes = action === "stop" ? "Stop" : "Promote";
   return {
     title: `${yes} #${deployment.number}?`,
@@ -188,13 +193,13 @@ function confirmation(
   };
 }
 
-export function DeploymentProgress({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
+export function DeploymentActionStatus({ deployment }: { readonly deployment: DeploymentView }): JSX.Element {
   const { id, project, environment } = deployment;
   return (
     <>
-      <ActionStatus tracked={useAction(`cancel ${id}`).tracked} />
-      <ActionStatus tracked={useAction(`deployment ${id}`).tracked} />
-      <EnvironmentProgress project={project} environment={environment} />
+      <ActionStatusLine tracked={useUiAction(`cancel ${id}`).tracked} />
+      <ActionStatusLine tracked={useUiAction(`deployment ${id}`).tracked} />
+      <EnvironmentActionStatus project={project} environment={environment} />
     </>
   );
 }

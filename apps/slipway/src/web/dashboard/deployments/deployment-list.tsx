@@ -1,18 +1,18 @@
 /** A list of deployments, newest first. */
-import { Badge, linkTo, UserText } from "@holdfast/ui";
+import { Badge, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
 import {
-  HELD_REASON,
+  DEPLOYMENT_HELD_TEXT,
   isDeploymentHeld,
   isDeploying,
   deploymentBadge,
 } from "../components/deployment-badge.ts";
-import { DeploymentName } from "../components/environment-label.tsx";
+import { DeploymentNumberLabel } from "../components/environment-label.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
-import { Timestamp, Duration } from "../components/times.tsx";
+import { DateTimeLabel, ElapsedTime } from "../components/times.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];
@@ -31,23 +31,23 @@ export function DeploymentList({
         const { id, number, actor, createdAt, endedAt, source, status, failure } = deployment;
         return (
           <li key={id}>
-            <a class="name" href={linkTo(["deployments", id])}>
-              {showsProject ? <DeploymentName deployment={deployment} /> : `#${number}`}
+            <a class="name" href={hrefTo(["deployments", id])}>
+              {showsProject ? <DeploymentNumberLabel deployment={deployment} /> : `#${number}`}
             </a>
             <Badge {...deploymentBadge(deployment)} />
             <span class="origin">
               <DeploySourceLabel source={source} />
               {status === "failed" && failure !== undefined && <span class="stop">{failure.meaning}</span>}
-              {isDeploymentHeld(deployment) && <span class="rolled-back retry">{HELD_REASON}</span>}
+              {isDeploymentHeld(deployment) && <span class="rolled-back retry">{DEPLOYMENT_HELD_TEXT}</span>}
               {!showsProject && <RollbackNotice deployment={deployment} class="retry" />}
             </span>
             <span class="took" title="Duration">
               {(endedAt !== undefined || isDeploying(deployment)) && (
-                <Duration from={createdAt} to={endedAt} />
+                <ElapsedTime from={createdAt} to={endedAt} />
               )}
             </span>
             <span class="who">
-              <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
+              <DateTimeLabel time={createdAt} /> by <SafeText>{actor}</SafeText>
             </span>
             {actionOf?.(deployment)}
           </li>

@@ -2,14 +2,14 @@
 import {
   DetailList,
   errorText,
-  linkTo,
+  hrefTo,
   Section,
   StatusIcon,
-  TextLink,
-  UserText,
+  LabelLink,
+  SafeText,
   Badge,
   type DetailRow,
-  type Route,
+  type UiRoute,
   type BadgeState,
 } from "@holdfast/ui";
 import { escapeLines } from "@holdfast/ui/text";
@@ -17,30 +17,34 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
-import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
-import type { VersionDifference } from "../../../model/version-diff.ts";
+import { ALL_LOGS_SOURCE, BUILD_LOG_ID } from "../../../model/log-sources.ts";
+import type { DeploymentDifference } from "../../../model/version-diff.ts";
 import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
-import { waitSuffix, releaseBlocker, imageWaitText } from "../../../text/wait-reasons.ts";
-import { CanaryRollout } from "../canary/canary-rollout.tsx";
 import {
-  HELD_REASON,
+  waitingStatusSuffix,
+  blockingDeployId,
+  deploymentImageWaitText,
+} from "../../../text/wait-reasons.ts";
+import { CanaryPanel } from "../canary/canary-rollout.tsx";
+import {
+  DEPLOYMENT_HELD_TEXT,
   isDeploymentHeld,
   isDeploying,
   deploymentBadge,
-  statePhrase,
+  deploymentStatePhrase,
 } from "../components/deployment-badge.ts";
-import { DeploymentName } from "../components/environment-label.tsx";
+import { DeploymentNumberLabel } from "../components/environment-label.tsx";
 import { HostLink } from "../components/hosts.tsx";
-import { Page } from "../components/page.tsx";
-import { RestartCount } from "../components/restart-count.tsx";
+import { DashboardPage } from "../components/page.tsx";
+import { RestartCountLabel } from "../components/restart-count.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
-import { Timestamp, RelativeTime, Duration } from "../components/times.tsx";
+import { deployedGitCommit, DeploySourceLabel } from "../components/source-text.tsx";
+import { DateTimeLabel, RelativeTimeLabel, ElapsedTime } from "../components/times.tsx";
 import { DeletionNoticeByName } from "../deletion/delete-project.tsx";
-import { parseLogSelection, selectLog, LogViewer } from "../logs/log-view.tsx";
+import { parseLogViewerQuery, setLogQuery, LogViewer } from "../logs/log-view.tsx";
 import { RequireRole, useDeployment, useEnvironment } from "../session/session.ts";
-import { DeploymentActions, DeploymentProgress } from "./deployment-actions.tsx";
+import { DeploymentPageButtons, DeploymentActionStatus } from "./deployment-actions.tsx";
 import { DeploymentSteps } from "./steps.tsx";
 
 const STATES: Readonly<Record<InstanceStatus, BadgeState>> = {
@@ -53,52 +57,52 @@ const STATES: Readonly<Record<InstanceStatus, BadgeState>> = {
 /** The number of log lines in the failure notice. The whole log is further down the page. */
 const FAILURE_LINES = 8;
 
-type DeploymentPageProps = { readonly id: string; readonly query: Route["query"] };
+type DeploymentPageProps = { readonly id: string; readonly query: UiRoute["query"] };
 
 export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element {
   const { value: deployment, error } = useDeployment(id);
   if (deployment === undefined) {
     return (
-      <Page
+      <DashboardPage
         title={id}
-        heading={<UserText>{id}</UserText>}
-        crumbs={[{ name: "Deployments", href: linkTo(["deployments"]) }]}
+        heading={<SafeText>{id}</SafeText>}
+        crumbs={[{ name: "Deployments", href: hrefTo(["deployments"]) }]}
       >
         {error !== undefined && <p class="notice stop">Could not load this deployment. {errorText(error)}</p>}
-      </Page>
+      </DashboardPage>
     );
   }
   const { project, environment, number, status, source } = deployment;
   return (
-    <Page
+    <DashboardPage
       title={`${project} #${number}: ${deploymentBadge(deployment).word}`}
       crumbs={[
-        { name: "Projects", href: linkTo(["projects"]) },
-        { name: project, href: linkTo(["projects", project, environment]) },
+        { name: "Projects", href: hrefTo(["projects"]) },
+        { name: project, href: hrefTo(["projects", project, environment]) },
       ]}
-      heading={<DeploymentName deployment={deployment} />}
+      heading={<DeploymentNumberLabel deployment={deployment} />}
       state={deploymentBadge(deployment)}
       summary={
         <>
-          This deployment {statePhrase(deployment)}. {deployment.failure?.meaning}{" "}
+          This deployment {deploymentStatePhrase(deployment)}. {deployment.failure?.meaning}{" "}
           <Waiting deployment={deployment} />
         </>
       }
       actions={
         <RequireRole needs="deploy">
-          <DeploymentActions deployment={deployment} />
+          <DeploymentPageButtons deployment={deployment} />
         </RequireRole>
       }
       cli={["status", id]}
     >
-      <DeploymentProgress deployment={deployment} />
+      <DeploymentActionStatus deployment={deployment} />
       <DeletionNoticeByName project={project} />
       <RollbackNotice deployment={deployment} class="notice retry" />
       <Failure deployment={deployment} />
       <WorkflowProblemNotice deployment={deployment} />
       {[deployment.notes ?? [], deployment.filesWarning ?? []].flat().map((note) => (
         <p key={note} class="notice">
-          <UserText>{note}</UserText>
+          <SafeText>{note}</SafeText>
         </p>
       ))}
       <div class="origin-facts">
@@ -109,7 +113,7 @@ export function DeploymentPage({ id, query }: DeploymentPageProps): JSX.Element 
       {status !== "awaiting_upload" && <Logs deployment={deployment} query={query} />}
       <InstanceList deployment={deployment} />
       <VersionDiff deployment={deployment} />
-    </Page>
+    </DashboardPage>
   );
 }
 
@@ -117,10 +121,10 @@ function Canary({ deployment }: { readonly deployment: DeploymentView }): JSX.El
   const { project, canary } = deployment;
   const environment = useEnvironment(project, deployment.environment);
   if (environment === undefined) return null;
-  return <CanaryRollout project={project} environment={environment} canary={canary} />;
+  return <CanaryPanel project={project} environment={environment} canary={canary} />;
 }
 
-type LogsProps = { readonly deployment: DeploymentDetail; readonly query: Route["query"] };
+type LogsProps = { readonly deployment: DeploymentDetail; readonly query: UiRoute["query"] };
 
 function Logs({ deployment, query }: LogsProps): JSX.Element {
   // The default log does not change while the user is reading it, except to explain a failure.
@@ -128,7 +132,7 @@ function Logs({ deployment, query }: LogsProps): JSX.Element {
   const source = deployment.status === "failed" ? likelyLog(deployment) : initial;
   return (
     <Section title="Logs">
-      <LogViewer {...parseLogSelection(deployment.id, query, source)} onChange={selectLog} />
+      <LogViewer {...parseLogViewerQuery(deployment.id, query, source)} onChange={setLogQuery} />
     </Section>
   );
 }
@@ -138,25 +142,28 @@ function likelyLog({ steps, status, failure, unwell, source }: DeploymentDetail)
   const hasStarted = steps.some(({ name }) => name === "start");
   const isStarting = status === "deploying" || status === "verifying";
   return hasStarted && (isStarting || (failure ?? unwell) !== undefined || source.kind === "image")
-    ? ALL_INSTANCES_LOG
-    : BUILD_LOG;
+    ? ALL_LOGS_SOURCE
+    : BUILD_LOG_ID;
 }
 
 function listDetails(deployment: DeploymentView): readonly DetailRow[] {
   const { project, environment, actor, createdAt, endedAt, source, host, status } = deployment;
-  const author = sourceCommit(source)?.author;
+  const author = deployedGitCommit(source)?.author;
   return [
-    ["Commit author", author === undefined ? undefined : <UserText>{author}</UserText>],
-    ["Environment", <TextLink href={linkTo(["projects", project, environment])} text={environment} />],
+    ["Commit author", author === undefined ? undefined : <SafeText>{author}</SafeText>],
+    ["Environment", <LabelLink href={hrefTo(["projects", project, environment])} text={environment} />],
     [
       "Deployed",
       <>
-        <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
+        <DateTimeLabel time={createdAt} /> by <SafeText>{actor}</SafeText>
       </>,
     ],
     // Earlier releases stored no end time for a held deployment.
-    ["Duration", endedAt === undefined ? undefined : <Duration from={createdAt} to={endedAt} />],
-    ["Elapsed", endedAt === undefined && isDeploying(deployment) ? <Duration from={createdAt} /> : undefined],
+    ["Duration", endedAt === undefined ? undefined : <ElapsedTime from={createdAt} to={endedAt} />],
+    [
+      "Elapsed",
+      endedAt === undefined && isDeploying(deployment) ? <ElapsedTime from={createdAt} /> : undefined,
+    ],
     ["Deployment URL", status === "ready" ? <HostLink host={host} /> : undefined],
   ];
 }
@@ -173,14 +180,14 @@ function Failure({ deployment }: { readonly deployment: DeploymentView }): JSX.E
       {message !== "" && (
         <p>
           <b>
-            <UserText>{message}</UserText>
+            <SafeText>{message}</SafeText>
           </b>
         </p>
       )}
       <p class="hint">{hint}</p>
       {supersededBy !== undefined && (
         <p>
-          <a href={linkTo(["deployments", supersededBy])}>View the newer deployment</a>
+          <a href={hrefTo(["deployments", supersededBy])}>View the newer deployment</a>
         </p>
       )}
       {lines.length > 0 && (
@@ -202,7 +209,7 @@ function WorkflowProblemNotice({
   return (
     <section class="notice retry" aria-label={title}>
       <p>
-        <StatusIcon mark="retry" /> {title}: <UserText>{trouble.storeOutage ?? trouble.message}</UserText>
+        <StatusIcon mark="retry" /> {title}: <SafeText>{trouble.storeOutage ?? trouble.message}</SafeText>
       </p>
       <p class="soft">
         {trouble.isPaused ? (
@@ -211,7 +218,7 @@ function WorkflowProblemNotice({
           "Retrying now."
         ) : (
           <>
-            Retrying in <RelativeTime time={trouble.nextTryAt} />.
+            Retrying in <RelativeTimeLabel time={trouble.nextTryAt} />.
           </>
         )}
       </p>
@@ -221,14 +228,14 @@ function WorkflowProblemNotice({
 
 function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX.Element | null {
   const { status, queuePlace, instances, trouble, steps } = deployment;
-  if (isDeploymentHeld(deployment)) return <>{HELD_REASON}</>;
-  const forImage = imageWaitText(deployment);
+  if (isDeploymentHeld(deployment)) return <>{DEPLOYMENT_HELD_TEXT}</>;
+  const forImage = deploymentImageWaitText(deployment);
   if (forImage !== undefined) return <>It is {forImage}. The live version is not affected.</>;
   if (trouble !== undefined) return null;
   if (!isDeploying(deployment) && status !== "deploying") return null;
   if (deployment.canary?.steps.some((step) => step.status === "running") === true)
     return <>It receives a share of the traffic as a canary.</>;
-  const blocker = releaseBlocker(deployment);
+  const blocker = blockingDeployId(deployment);
   if (blocker !== undefined)
     return (
       <>
@@ -243,8 +250,8 @@ function Waiting({ deployment }: { readonly deployment: DeploymentDetail }): JSX
     awaiting_upload: "The upload times out after one hour.",
     queued:
       queuePlace === undefined || queuePlace <= 1
-        ? `It is next in the build queue${waitSuffix(deployment)}.`
-        : `It is at position ${queuePlace} in the build queue${waitSuffix(deployment)}.`,
+        ? `It is next in the build queue${waitingStatusSuffix(deployment)}.`
+        : `It is at position ${queuePlace} in the build queue${waitingStatusSuffix(deployment)}.`,
     building: steps.some(({ name }) => name === "end")
       ? "The build is complete and the previous version has stopped. Requests are held until this version is live."
       : steps.some(({ name }) => name === "long requests")
@@ -280,19 +287,19 @@ function VersionDiff({ deployment }: { readonly deployment: DeploymentDetail }):
   );
 }
 
-function Line({ difference }: { readonly difference: VersionDifference }): JSX.Element {
+function Line({ difference }: { readonly difference: DeploymentDifference }): JSX.Element {
   const { kind, name = "", change, before, after } = difference;
   if (kind === "source") return <>Different source</>;
   return (
     <>
       {kind === "variable" && "Variable "}
       <code>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </code>
       {kind === "variable" && ` ${change === "changed" ? "has a different value" : `was ${change}`}`}
       {kind === "setting" && (
         <>
-          : <UserText>{before ?? "not set"}</UserText> → <UserText>{after ?? "not set"}</UserText>
+          : <SafeText>{before ?? "not set"}</SafeText> → <SafeText>{after ?? "not set"}</SafeText>
         </>
       )}
     </>
@@ -328,24 +335,24 @@ function InstanceRow({ instance }: InstanceRowProps): JSX.Element {
     <li>
       <span>
         <b>
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
           {worker === undefined && index > 0 && `-${index}`}
         </b>{" "}
-        <small>{worker === undefined ? "web" : <UserText>{`worker in ${region}`}</UserText>}</small>
+        <small>{worker === undefined ? "web" : <SafeText>{`worker in ${region}`}</SafeText>}</small>
       </span>
       <small>
         {startedAt !== undefined && (
           <>
-            up <RelativeTime time={startedAt} />
+            up <RelativeTimeLabel time={startedAt} />
           </>
         )}
-        <RestartCount count={restarts} />
+        <RestartCountLabel count={restarts} />
       </small>
       <Badge {...state} />
       {lastExit !== undefined && (
         <details open={status !== "healthy"}>
           <summary>
-            Exited <Timestamp time={lastExit.at} />: <UserText>{lastExit.reason}</UserText>
+            Exited <DateTimeLabel time={lastExit.at} />: <SafeText>{lastExit.reason}</SafeText>
           </summary>
           {lastExit.lastLines.length > 0 && (
             <pre tabIndex={0} aria-label={`Last log lines of ${name}`} dir="ltr">

@@ -1,21 +1,21 @@
 /** Lists the deployments of all projects, newest first. The filter is stored in the URL. */
-import { EmptyState, errorText, goTo, linkTo, Tabs, type Route } from "@holdfast/ui";
+import { EmptyState, errorText, navigate, hrefTo, Tabs, type UiRoute } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { IN_FLIGHT_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
-import { Page } from "../components/page.tsx";
+import { DEPLOYING_STATUSES, type DeploymentStatus } from "../../../model/deployment-status.ts";
+import { DashboardPage } from "../components/page.tsx";
 import { useQuery } from "../session/session.ts";
 import { DeploymentList } from "./deployment-list.tsx";
 
 const PAGE_LENGTH = 50;
 const FILTERS: ReadonlyArray<readonly [name: string, key: string, statuses: readonly DeploymentStatus[]]> = [
   ["All", "", []],
-  ["In flight", "open", IN_FLIGHT_STATUSES],
+  ["In flight", "open", DEPLOYING_STATUSES],
   ["Running", "ready", ["ready"]],
   ["Failed", "failed", ["failed"]],
 ];
 
-export function DeploymentsPage({ query }: { readonly query: Route["query"] }): JSX.Element {
+export function DeploymentsPage({ query }: { readonly query: UiRoute["query"] }): JSX.Element {
   const { state = "", project, before } = query;
   const statuses = FILTERS.find(([, key]) => key === state)?.[2] ?? [];
   const status = statuses.length === 0 ? undefined : statuses;
@@ -31,12 +31,12 @@ export function DeploymentsPage({ query }: { readonly query: Route["query"] }): 
   );
   const tabs = FILTERS.map(([name, key]) => ({
     name,
-    href: linkTo(["deployments"], { project, state: key === "" ? undefined : key }),
+    href: hrefTo(["deployments"], { project, state: key === "" ? undefined : key }),
     isCurrent: key === state,
   }));
   const last = deployments?.at(-1);
   return (
-    <Page
+    <DashboardPage
       title="Deployments"
       summary="The deployments of all projects, newest first."
       cli={["list", ...(project === undefined ? [] : [project])]}
@@ -46,7 +46,7 @@ export function DeploymentsPage({ query }: { readonly query: Route["query"] }): 
           aria-label="Project"
           value={project ?? ""}
           onChange={({ currentTarget: { value } }) =>
-            goTo(["deployments"], { state: query["state"], project: value === "" ? undefined : value })
+            navigate(["deployments"], { state: query["state"], project: value === "" ? undefined : value })
           }
         >
           <option value="">All projects</option>
@@ -66,17 +66,17 @@ export function DeploymentsPage({ query }: { readonly query: Route["query"] }): 
           </EmptyState>
         ) : (
           <EmptyState icon="search" title="No deployments have this status">
-            <a href={linkTo(["deployments"], { project })}>View all deployments</a>
+            <a href={hrefTo(["deployments"], { project })}>View all deployments</a>
           </EmptyState>
         ))}
       <p class="pages">
         {before !== undefined && (
-          <a href={linkTo(["deployments"], { ...query, before: undefined })}>Newest</a>
+          <a href={hrefTo(["deployments"], { ...query, before: undefined })}>Newest</a>
         )}
         {deployments?.length === PAGE_LENGTH && last !== undefined && (
-          <a href={linkTo(["deployments"], { ...query, before: String(last.createdAt) })}>Older</a>
+          <a href={hrefTo(["deployments"], { ...query, before: String(last.createdAt) })}>Older</a>
         )}
       </p>
-    </Page>
+    </DashboardPage>
   );
 }

@@ -1,19 +1,19 @@
 /** Shows a deployment's steps with all their attempts on a timeline, followed by the upcoming steps. */
 import {
-  UserText,
+  SafeText,
   Section,
   StatusIcon,
   Timeline,
   TimelineTrack,
-  type BarFill,
+  type TimelineBarFill,
   type StatusIconName,
   type TimeScale,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import type { DeploymentDetail, StepView } from "../../../operations/views.ts";
+import type { DeploymentDetail, DeployStepView } from "../../../operations/views.ts";
 import { isDeploying } from "../components/deployment-badge.ts";
-import { Duration, Timestamp, useNow } from "../components/times.tsx";
+import { ElapsedTime, DateTimeLabel, useNow } from "../components/times.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",
@@ -30,9 +30,9 @@ const NAMES: Readonly<Record<string, string>> = {
   switch: "Switch traffic",
 };
 
-type Appearance = { readonly mark: StatusIconName; readonly fill: BarFill; readonly word: string };
+type Appearance = { readonly mark: StatusIconName; readonly fill: TimelineBarFill; readonly word: string };
 
-const APPEARANCES: Readonly<Record<StepView["status"], Appearance>> = {
+const APPEARANCES: Readonly<Record<DeployStepView["status"], Appearance>> = {
   begun: { mark: "run", fill: "run", word: "running" },
   done: { mark: "done", fill: "done", word: "succeeded" },
   failed: { mark: "fail", fill: "stop", word: "failed" },
@@ -92,7 +92,7 @@ export function DeploymentSteps({
 }
 
 type AttemptProps = {
-  readonly step: StepView;
+  readonly step: DeployStepView;
   readonly scale: TimeScale;
   /** False if the deployment has finished, so a step that had started is no longer running. */
   readonly isActive: boolean;
@@ -111,20 +111,20 @@ function Attempt({ step, scale, isActive, showsAttempt }: AttemptProps): JSX.Ele
           <span class="unseen">{appearance.word}</span>
           {note !== undefined && (
             <small class="note" title={note}>
-              <UserText>{note}</UserText>
+              <SafeText>{note}</SafeText>
             </small>
           )}
         </span>
       </span>
       {begunAt > scale.to ? (
         <small>
-          Ran again at <Timestamp time={begunAt} />
+          Ran again at <DateTimeLabel time={begunAt} />
         </small>
       ) : (
         <TimelineTrack scale={scale} spans={[{ from: begunAt, to: endedAt, fill: appearance.fill }]} />
       )}
       <span class="took">
-        {appearance === UNFINISHED ? appearance.word : <Duration from={begunAt} to={endedAt} />}
+        {appearance === UNFINISHED ? appearance.word : <ElapsedTime from={begunAt} to={endedAt} />}
       </span>
     </li>
   );

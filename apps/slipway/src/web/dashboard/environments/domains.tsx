@@ -3,38 +3,38 @@ import {
   ConfirmDialog,
   EmptyState,
   errorText,
-  fieldValue,
+  formValue,
   Form,
   StatusIcon,
   TextInput,
-  UserText,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { CertificateState } from "../../../model/interfaces/certificates.ts";
 import type { DomainView } from "../../../operations/domains.ts";
-import type { EnvironmentName } from "../../api/client.ts";
-import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
+import type { EnvRef } from "../../api/client.ts";
+import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { HostLink } from "../components/hosts.tsx";
-import { Timestamp, RelativeTime } from "../components/times.tsx";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
 import {
   RequireRole,
   useQuery,
-  useAction,
-  type ActionOptions,
+  useUiAction,
+  type DashboardActionOptions,
   type EnvironmentKey,
 } from "../session/session.ts";
 
-export function DomainSettings({ project, environment }: EnvironmentKey): JSX.Element {
+export function DomainSettingsPanel({ project, environment }: EnvironmentKey): JSX.Element {
   const target = { project, environment };
   const key = `domains ${project} ${environment}`;
   const { value: domains, error } = useQuery(key, (api) => api.domains(target));
-  const { tracked, perform } = useAction(key);
+  const { tracked, perform } = useUiAction(key);
   const [requested, setRequested] = useState<DomainView>();
   const add = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
-    const host = fieldValue(event, "host");
+    const host = formValue(event, "host");
     perform(
       `Adding ${host}`,
       (api) => submitAndClear(form, api.addDomain(target, host)),
@@ -82,7 +82,7 @@ export function DomainSettings({ project, environment }: EnvironmentKey): JSX.El
           </p>
         </Form>
       </RequireRole>
-      <ActionStatus tracked={tracked} />
+      <ActionStatusLine tracked={tracked} />
       {requested !== undefined && (
         <ConfirmDialog
           title={`Remove ${requested.host}?`}
@@ -112,7 +112,7 @@ function Row({ domain, isDisabled, onRemove, onOrder }: RowProps): JSX.Element {
       <HostLink host={host} />
       <span>{certificate !== undefined && <Certificate certificate={certificate} />}</span>
       <small>
-        added <Timestamp time={createdAt} />
+        added <DateTimeLabel time={createdAt} />
       </small>
       <RequireRole needs="deploy">
         <button disabled={isDisabled} aria-label={`Remove ${host}`} onClick={onRemove}>
@@ -122,11 +122,11 @@ function Row({ domain, isDisabled, onRemove, onOrder }: RowProps): JSX.Element {
       {certificate?.problem !== undefined && (
         <div class="trouble">
           <p>
-            <UserText>{certificate.problem}</UserText> {certificate.hint}
+            <SafeText>{certificate.problem}</SafeText> {certificate.hint}
           </p>
           {certificate.retryAt !== undefined && (
             <p>
-              Retrying in <RelativeTime time={certificate.retryAt} />.{" "}
+              Retrying in <RelativeTimeLabel time={certificate.retryAt} />.{" "}
               <RequireRole needs="deploy">
                 <button
                   disabled={isDisabled}
@@ -150,7 +150,7 @@ function Certificate({ certificate }: { readonly certificate: CertificateState }
     return (
       <>
         <StatusIcon mark={problem === undefined ? "done" : "retry"} /> Certificate issued by{" "}
-        <UserText>{issuer}</UserText>, valid until <Timestamp time={validUntil} />
+        <SafeText>{issuer}</SafeText>, valid until <DateTimeLabel time={validUntil} />
       </>
     );
   }
@@ -174,7 +174,7 @@ function NoDomains(): JSX.Element {
 }
 
 /** Returns the options for an action that adds or removes a domain. */
-function listed(target: EnvironmentName, host: string, isListed = true): ActionOptions {
+function listed(target: EnvRef, host: string, isListed = true): DashboardActionOptions {
   return {
     check: async (api) =>
       (await api.domains(target)).some((domain) => domain.host === host.toLowerCase()) === isListed,

@@ -3,28 +3,28 @@ import {
   EmptyState,
   errorText,
   Icon,
-  linkTo,
+  hrefTo,
   Section,
   Tabs,
-  UserText,
-  type Route,
+  SafeText,
+  type UiRoute,
   type Tab,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
-import { ALL_INSTANCES_LOG } from "../../../model/log-sources.ts";
+import { ALL_LOGS_SOURCE } from "../../../model/log-sources.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
-import { planRows } from "../../../text/plan-report.ts";
-import { EnvironmentActions, EnvironmentProgress } from "../actions/environment-actions.tsx";
-import { EnvironmentCanary } from "../canary/canary-rollout.tsx";
-import { DELETED_STATUS, environmentStatus } from "../components/environment-badge.ts";
+import { envPlanRows } from "../../../text/plan-report.ts";
+import { EnvActionButtons, EnvironmentActionStatus } from "../actions/environment-actions.tsx";
+import { EnvironmentCanaryPanel } from "../canary/canary-rollout.tsx";
+import { DELETED_ENV_BADGE, environmentBadge } from "../components/environment-badge.ts";
 import { EnvironmentLabel } from "../components/environment-label.tsx";
-import { Page } from "../components/page.tsx";
-import { DeleteProject, DeletionNotice } from "../deletion/delete-project.tsx";
-import { logCommand, parseLogSelection, selectLog, LogViewer } from "../logs/log-view.tsx";
-import { useErrorAlarms } from "../projects/use-urgent-problems.ts";
+import { DashboardPage } from "../components/page.tsx";
+import { DeleteProjectPanel, DeletionNotice } from "../deletion/delete-project.tsx";
+import { logsCliArgs, parseLogViewerQuery, setLogQuery, LogViewer } from "../logs/log-view.tsx";
+import { useServerErrorBadges } from "../projects/use-urgent-problems.ts";
 import {
   RequireRole,
   useQuery,
@@ -32,12 +32,17 @@ import {
   type EnvironmentViewProps,
   type EnvironmentKey,
 } from "../session/session.ts";
-import { TrafficCharts } from "../traffic/traffic-charts.tsx";
-import { DomainSettings } from "./domains.tsx";
-import { LiveVersion, NoLiveDeployment } from "./live-version.tsx";
+import { EnvironmentTrafficCharts } from "../traffic/traffic-charts.tsx";
+import { DomainSettingsPanel } from "./domains.tsx";
+import { LiveVersionPanel, NoLiveDeploymentNotice } from "./live-version.tsx";
 import { RecentDeployments } from "./recent-deployments.tsx";
-import { SwitchHistory, HoldNotice, FailedSwitches, PendingSwitches } from "./switch-notices.tsx";
-import { VariableSettings } from "./variables.tsx";
+import {
+  TrafficSwitchList,
+  RollbackHoldNotice,
+  FailedSwitchList,
+  PendingSwitchList,
+} from "./switch-notices.tsx";
+import { EnvVarSettingsPanel } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */
 export const ENVIRONMENT_TABS: ReadonlyMap<string, string> = new Map([
@@ -49,12 +54,12 @@ export const ENVIRONMENT_TABS: ReadonlyMap<string, string> = new Map([
   ["switches", "History"],
   ["settings", "Settings"],
 ]);
-const CRUMBS = [{ name: "Projects", href: linkTo(["projects"]) }];
+const CRUMBS = [{ name: "Projects", href: hrefTo(["projects"]) }];
 const RECENT_DEPLOYMENTS = 5;
 
 type EnvironmentPageProps = EnvironmentKey & {
   readonly tab: string;
-  readonly query: Route["query"];
+  readonly query: UiRoute["query"];
 };
 
 export function EnvironmentPage({ project, environment, tab, query }: EnvironmentPageProps): JSX.Element {
@@ -70,15 +75,15 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
   };
   if (found === undefined || target === undefined) {
     return (
-      <Page {...page} summary={error === undefined ? undefined : errorText(error)}>
+      <DashboardPage {...page} summary={error === undefined ? undefined : errorText(error)}>
         {projects !== undefined && <NotFound what={found === undefined ? "Project" : "Environment"} />}
-      </Page>
+      </DashboardPage>
     );
   }
-  const status = found.deletion === undefined ? environmentStatus(target) : DELETED_STATUS;
-  const log = logged === undefined ? undefined : parseLogSelection(logged, query, ALL_INSTANCES_LOG);
+  const status = found.deletion === undefined ? environmentBadge(target) : DELETED_ENV_BADGE;
+  const log = logged === undefined ? undefined : parseLogViewerQuery(logged, query, ALL_LOGS_SOURCE);
   return (
-    <Page
+    <DashboardPage
       {...page}
       state={status}
       summary={[page.heading, ` ${status.phrase}${healthText(target)}.`]}
@@ -87,23 +92,23 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
           <EnvironmentChoice project={found} shown={environment} tab={tab} />
           {found.deletion === undefined && (
             <RequireRole needs="deploy">
-              <EnvironmentActions project={project} environment={target} />
+              <EnvActionButtons project={project} environment={target} />
             </RequireRole>
           )}
         </>
       }
-      cli={tab === "logs" && log !== undefined ? logCommand(log) : cliCommand(project, environment, tab)}
+      cli={tab === "logs" && log !== undefined ? logsCliArgs(log) : cliCommand(project, environment, tab)}
     >
-      <EnvironmentProgress project={project} environment={environment} />
+      <EnvironmentActionStatus project={project} environment={environment} />
       {found.deletion === undefined && <ProblemNotice project={project} environment={target} />}
       {environment === PRODUCTION && !target.isStopped && found.deletion === undefined && (
         <ServerErrors project={project} />
       )}
       <DeletionNotice project={found} />
       <PlanSummary environment={target} />
-      <PendingSwitches environment={target} />
-      <FailedSwitches environment={target} />
-      <HoldNotice project={project} environment={target} />
+      <PendingSwitchList environment={target} />
+      <FailedSwitchList environment={target} />
+      <RollbackHoldNotice project={project} environment={target} />
       <Tabs label="Views" tabs={listTabs(found, environment, tab)} />
       {tab === "" && <Overview project={project} environment={target} query={query} />}
       {tab === "deployments" && (
@@ -111,7 +116,7 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
       )}
       {tab === "logs" &&
         (target.live === undefined ? (
-          <NoLiveDeployment environment={target} />
+          <NoLiveDeploymentNotice environment={target} />
         ) : (
           <LiveLogs
             shown={logged ?? target.live}
@@ -120,11 +125,11 @@ export function EnvironmentPage({ project, environment, tab, query }: Environmen
             onShowLive={() => setLogged(target.live)}
           />
         ))}
-      {tab === "variables" && <VariableSettings project={project} environment={environment} />}
-      {tab === "domains" && <DomainSettings project={project} environment={environment} />}
-      {tab === "switches" && <SwitchHistory project={project} environment={environment} />}
-      {tab === "settings" && hasSettings(found, environment) && <DeleteProject project={found} />}
-    </Page>
+      {tab === "variables" && <EnvVarSettingsPanel project={project} environment={environment} />}
+      {tab === "domains" && <DomainSettingsPanel project={project} environment={environment} />}
+      {tab === "switches" && <TrafficSwitchList project={project} environment={environment} />}
+      {tab === "settings" && hasSettings(found, environment) && <DeleteProjectPanel project={found} />}
+    </DashboardPage>
   );
 }
 
@@ -141,7 +146,7 @@ function listTabs(project: ProjectView, environment: string, current: string): r
     .filter(([key]) => key !== "settings" || hasSettings(project, environment))
     .map(([key, name]) => ({
       name,
-      href: linkTo(["projects", project.name, environment, ...(key === "" ? [] : [key])]),
+      href: hrefTo(["projects", project.name, environment, ...(key === "" ? [] : [key])]),
       isCurrent: key === current,
     }));
 }
@@ -161,17 +166,17 @@ function Overview({
   project,
   environment,
   query,
-}: EnvironmentViewProps & { readonly query: Route["query"] }): JSX.Element {
+}: EnvironmentViewProps & { readonly query: UiRoute["query"] }): JSX.Element {
   const { name, latest } = environment;
   return (
     <>
-      <EnvironmentCanary project={project} environment={environment} />
-      <LiveVersion environment={environment} />
-      <TrafficCharts project={project} environment={name} query={query} />
+      <EnvironmentCanaryPanel project={project} environment={environment} />
+      <LiveVersionPanel environment={environment} />
+      <EnvironmentTrafficCharts project={project} environment={name} query={query} />
       {latest !== undefined && (
         <Section
           title="Recent deployments"
-          actions={<a href={linkTo(["projects", project, name, "deployments"])}>View all deployments</a>}
+          actions={<a href={hrefTo(["projects", project, name, "deployments"])}>View all deployments</a>}
         >
           <RecentDeployments project={project} environment={environment} limit={RECENT_DEPLOYMENTS} />
         </Section>
@@ -186,7 +191,7 @@ function ProblemNotice({ project, environment }: EnvironmentViewProps): JSX.Elem
   if (awaited !== undefined) {
     return (
       <p class="notice retry">
-        Requests are waiting for <a href={linkTo(["deployments", awaited])}>the next deployment</a>. If it
+        Requests are waiting for <a href={hrefTo(["deployments", awaited])}>the next deployment</a>. If it
         takes too long, you can cancel it from its page.
       </p>
     );
@@ -195,8 +200,8 @@ function ProblemNotice({ project, environment }: EnvironmentViewProps): JSX.Elem
   if (live === undefined || isStopped || reason === undefined) return null;
   return (
     <p class="notice stop">
-      Reason: <UserText>{reason}</UserText>{" "}
-      <a href={linkTo(["projects", project, name, "logs"])}>View logs</a>
+      Reason: <SafeText>{reason}</SafeText>{" "}
+      <a href={hrefTo(["projects", project, name, "logs"])}>View logs</a>
     </p>
   );
 }
@@ -213,16 +218,16 @@ function EnvironmentChoice({
   return (
     <details class="menu">
       <summary class="button" aria-label={`Environment: ${shown}`}>
-        <Icon name="branch" /> <UserText>{shown}</UserText> <Icon name="expanded" />
+        <Icon name="branch" /> <SafeText>{shown}</SafeText> <Icon name="expanded" />
       </summary>
       <ul>
         {environments.map((environment) => (
           <li key={environment.id}>
             <a
-              href={linkTo(["projects", name, environment.name, tab === "settings" ? "" : tab])}
+              href={hrefTo(["projects", name, environment.name, tab === "settings" ? "" : tab])}
               aria-current={environment.name === shown ? "true" : undefined}
             >
-              <UserText>{environment.name}</UserText>
+              <SafeText>{environment.name}</SafeText>
             </a>
           </li>
         ))}
@@ -234,16 +239,16 @@ function EnvironmentChoice({
 function NotFound({ what }: { readonly what: string }): JSX.Element {
   return (
     <EmptyState icon="search" title={`${what} not found`}>
-      It may have been deleted. <a href={linkTo(["projects"])}>View all projects</a>
+      It may have been deleted. <a href={hrefTo(["projects"])}>View all projects</a>
     </EmptyState>
   );
 }
 
 function ServerErrors({ project }: { readonly project: string }): JSX.Element | null {
-  const alarm = useErrorAlarms()(project);
+  const alarm = useServerErrorBadges()(project);
   return alarm === undefined ? null : (
     <p class="notice stop">
-      {alarm.word} <a href={linkTo(["projects", project, PRODUCTION, "logs"])}>View logs</a>
+      {alarm.word} <a href={hrefTo(["projects", project, PRODUCTION, "logs"])}>View logs</a>
     </p>
   );
 }
@@ -251,13 +256,13 @@ function ServerErrors({ project }: { readonly project: string }): JSX.Element | 
 // The environment's plan while requests are in flight: what is live, what will be live and what is abandoned.
 
 function PlanSummary({ environment }: { readonly environment: EnvironmentView }): JSX.Element | null {
-  const rows = planRows(environment.plan);
+  const rows = envPlanRows(environment.plan);
   if (rows.length === 0) return null;
   return (
     <section class="notice" aria-label="Plan">
       {rows.map(([label, text]) => (
         <p key={`${label} ${text}`}>
-          <span class="soft">{label}:</span> <UserText>{text}</UserText>
+          <span class="soft">{label}:</span> <SafeText>{text}</SafeText>
         </p>
       ))}
     </section>
@@ -268,7 +273,7 @@ type LiveLogsProps = {
   /** The ID of the deployment whose logs are shown. It was live when the user opened the tab. */
   readonly shown: string;
   readonly live: string;
-  readonly query: Route["query"];
+  readonly query: UiRoute["query"];
   readonly onShowLive: () => void;
 };
 
@@ -281,7 +286,7 @@ function LiveLogs({ shown, live, query, onShowLive }: LiveLogsProps): JSX.Elemen
         <div class="notice retry with-action" role="status">
           <p>
             These are the logs of{" "}
-            <a href={linkTo(["deployments", shown])}>
+            <a href={hrefTo(["deployments", shown])}>
               {deployment === undefined ? shown : `#${deployment.number}`}
             </a>
             , which is no longer live.
@@ -289,7 +294,7 @@ function LiveLogs({ shown, live, query, onShowLive }: LiveLogsProps): JSX.Elemen
           <button onClick={onShowLive}>Show the live version</button>
         </div>
       )}
-      <LogViewer {...parseLogSelection(shown, query, ALL_INSTANCES_LOG)} onChange={selectLog} />
+      <LogViewer {...parseLogViewerQuery(shown, query, ALL_LOGS_SOURCE)} onChange={setLogQuery} />
     </div>
   );
 }

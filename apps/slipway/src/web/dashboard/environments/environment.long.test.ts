@@ -6,7 +6,7 @@ import { until } from "@holdfast/testkit";
 
 import { dragAcross, heading, press } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { countRequest, emptyCounts, SAMPLE_INTERVAL_MS } from "../../../model/traffic-counts.ts";
+import { addToTrafficCounts, emptyTrafficCounts, TRAFFIC_SAMPLE_MS } from "../../../model/traffic-counts.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 
@@ -25,11 +25,11 @@ describe("a project's page", IN_BROWSER, () => {
     const now = harness.world.core.clock.now();
     const sample = {
       environment: (await harness.world.production()).id,
-      at: now - (now % SAMPLE_INTERVAL_MS) - SAMPLE_INTERVAL_MS,
-      ...emptyCounts(),
+      at: now - (now % TRAFFIC_SAMPLE_MS) - TRAFFIC_SAMPLE_MS,
+      ...emptyTrafficCounts(),
     };
     for (let request = 0; request < 200; request++)
-      countRequest(sample, request < 20 ? 503 : 200, request < 4 ? 950 : 10);
+      addToTrafficCounts(sample, request < 20 ? 503 : 200, request < 4 ? 950 : 10);
     harness.world.machine.edge.samples.push(sample);
     const page = await harness.open("/projects/shop");
     await page.getByRole("region", { name: "Live version" }).getByRole("link", { name: "#3" }).waitFor();

@@ -1,23 +1,23 @@
 /** The live version of an environment: its source, its addresses, and its instances and workers. */
-import { EmptyState, errorText, Icon, linkTo, UserText, Section, Badge, type BadgeState } from "@holdfast/ui";
+import { EmptyState, errorText, Icon, hrefTo, SafeText, Section, Badge, type BadgeState } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { EnvironmentView, DeploymentDetail, RegionInstance } from "../../../operations/views.ts";
 import { HostLink } from "../components/hosts.tsx";
-import { RestartCount } from "../components/restart-count.tsx";
-import { sourceCommit, DeploySourceLabel } from "../components/source-text.tsx";
-import { Timestamp, RelativeTime } from "../components/times.tsx";
+import { RestartCountLabel } from "../components/restart-count.tsx";
+import { deployedGitCommit, DeploySourceLabel } from "../components/source-text.tsx";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
 import { useDeployment } from "../session/session.ts";
 
-export function LiveVersion({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+export function LiveVersionPanel({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return environment.live === undefined ? (
-    <NoLiveDeployment environment={environment} />
+    <NoLiveDeploymentNotice environment={environment} />
   ) : (
     <Live id={environment.live} environment={environment} />
   );
 }
 
-export function NoLiveDeployment({
+export function NoLiveDeploymentNotice({
   environment: { latest },
 }: {
   readonly environment: EnvironmentView;
@@ -29,7 +29,7 @@ export function NoLiveDeployment({
   ) : (
     <EmptyState icon="rocket" title="No version is live yet">
       The first deployment that succeeds goes live.{" "}
-      <a href={linkTo(["deployments", latest.id])}>View deployment #{latest.number}</a>
+      <a href={hrefTo(["deployments", latest.id])}>View deployment #{latest.number}</a>
     </EmptyState>
   );
 }
@@ -41,19 +41,19 @@ function Live({ id, environment }: LiveProps): JSX.Element {
   const { hosts, liveSince } = environment;
   if (deployment === undefined) return <p class="problem">{error !== undefined && errorText(error)}</p>;
   const { number, source, actor, createdAt } = deployment;
-  const author = sourceCommit(source)?.author;
+  const author = deployedGitCommit(source)?.author;
   return (
     <div class="live-version">
-      <Section title="Live version" actions={<a href={linkTo(["deployments", id])}>View deployment</a>}>
+      <Section title="Live version" actions={<a href={hrefTo(["deployments", id])}>View deployment</a>}>
         <dl class="card">
           <dt>Deployment</dt>
           <dd>
-            <a class="name" href={linkTo(["deployments", id])}>
+            <a class="name" href={hrefTo(["deployments", id])}>
               #{number}
             </a>
             {liveSince !== undefined && (
               <span class="soft">
-                , live for <RelativeTime time={liveSince} />
+                , live for <RelativeTimeLabel time={liveSince} />
               </span>
             )}
           </dd>
@@ -65,13 +65,13 @@ function Live({ id, environment }: LiveProps): JSX.Element {
             <>
               <dt>Author</dt>
               <dd>
-                <UserText>{author}</UserText>
+                <SafeText>{author}</SafeText>
               </dd>
             </>
           )}
           <dt>Deployed</dt>
           <dd>
-            <Timestamp time={createdAt} /> by <UserText>{actor}</UserText>
+            <DateTimeLabel time={createdAt} /> by <SafeText>{actor}</SafeText>
           </dd>
           <dt>Domains</dt>
           <dd>
@@ -93,7 +93,7 @@ function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }
   return (
     <Section
       title="Instances"
-      actions={<a href={linkTo(["projects", project, environment, "logs"])}>View logs</a>}
+      actions={<a href={hrefTo(["projects", project, environment, "logs"])}>View logs</a>}
     >
       <ul class="lines instances">
         {regions.map((region) => (
@@ -110,7 +110,7 @@ function RegionSummary({ deployment }: { readonly deployment: DeploymentDetail }
       </ul>
       {deployment.notes?.map((note) => (
         <p key={note} class="notice">
-          <UserText>{note}</UserText>
+          <SafeText>{note}</SafeText>
         </p>
       ))}
     </Section>
@@ -130,13 +130,13 @@ function Row({ name, kind, instances }: RowProps): JSX.Element {
     <li>
       <span>
         <b>
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
         </b>{" "}
         <small>{kind}</small>
       </span>
       <small>
         {instances.length === 0 ? "No instances" : `${healthy} of ${instances.length} healthy`}
-        <RestartCount count={restarts} />
+        <RestartCountLabel count={restarts} />
       </small>
       <Badge {...toState(instances, healthy)} />
     </li>

@@ -1,5 +1,5 @@
 /** The deployments of an environment, newest first. Each earlier version has a button that rolls back to it. */
-import { EmptyState, errorText, linkTo } from "@holdfast/ui";
+import { EmptyState, errorText, hrefTo } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
@@ -66,9 +66,9 @@ export function RecentDeployments({
       <DeploymentList deployments={deployments ?? []} actionOf={actionOf} />
       {limit === undefined && (
         <p class="pages">
-          {before !== undefined && <a href={linkTo(path)}>Newest</a>}
+          {before !== undefined && <a href={hrefTo(path)}>Newest</a>}
           {last !== undefined && last.number > 1 && (
-            <a href={linkTo(path, { before: String(last.createdAt) })}>Older</a>
+            <a href={hrefTo(path, { before: String(last.createdAt) })}>Older</a>
           )}
         </p>
       )}

@@ -1,31 +1,35 @@
 /** The notices for rollbacks, promotions and restarts that are in flight, or have failed since the last traffic switch. */
 
-import { linkTo, UserText, StatusIcon, EmptyState, errorText, TextLink } from "@holdfast/ui";
+import { hrefTo, SafeText, StatusIcon, EmptyState, errorText, LabelLink } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { ActivationKind } from "../../../model/activation.ts";
-import type { RequestView } from "../../../operations/request-views.ts";
+import type { EnvRequestView } from "../../../operations/request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
-import { requestText } from "../../../text/wait-reasons.ts";
-import { cancelRequestAction, LIFT_HOLD_LABEL, readEnvironment } from "../actions/actions.ts";
-import { useGuardedAction } from "../actions/guarded-dialog.tsx";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
-import { Timestamp } from "../components/times.tsx";
+import { envRequestText } from "../../../text/wait-reasons.ts";
+import {
+  cancelEnvRequestAction,
+  LIFTING_HOLD_PROGRESS_TEXT,
+  fetchEnvironmentView,
+} from "../actions/actions.ts";
+import { useConfirmableEnvAction } from "../actions/guarded-dialog.tsx";
+import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
+import { DateTimeLabel } from "../components/times.tsx";
 import {
   RequireRole,
-  useAction,
+  useUiAction,
   useDeployment,
   useEnvironmentAction,
-  useSwitchHistory,
+  useTrafficSwitchHistory,
   type EnvironmentViewProps,
   type EnvironmentKey,
 } from "../session/session.ts";
 
-export function PendingSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+export function PendingSwitchList({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   // The outcome is shown outside the notice, because the notice disappears when its request ends.
-  const { tracked, perform } = useAction(`cancel in ${environment.id}`);
-  const guarded = useGuardedAction(environment);
-  const cancel = (id: string): void => guarded.begin(cancelRequestAction(perform, id));
+  const { tracked, perform } = useUiAction(`cancel in ${environment.id}`);
+  const guarded = useConfirmableEnvAction(environment);
+  const cancel = (id: string): void => guarded.begin(cancelEnvRequestAction(perform, id));
   return (
     <>
       {environment.requests?.map((request) => (
@@ -37,13 +41,13 @@ export function PendingSwitches({ environment }: { readonly environment: Environ
         />
       ))}
       {guarded.dialog}
-      {tracked !== undefined && <ActionStatus tracked={tracked} />}
+      {tracked !== undefined && <ActionStatusLine tracked={tracked} />}
     </>
   );
 }
 
 type RequestProps = {
-  readonly request: RequestView;
+  readonly request: EnvRequestView;
   readonly isDisabled: boolean;
   readonly onCancel: (deployment: string) => void;
 };
@@ -53,8 +57,8 @@ function Request({ request, isDisabled, onCancel }: RequestProps): JSX.Element {
   return (
     <section class="notice run with-action" aria-label="Request in flight">
       <p>
-        The <a href={linkTo(["deployments", deployment])}>{requestText(request)}</a> is in flight. Requested
-        by <UserText>{actor}</UserText>, <Timestamp time={acceptedAt} />.
+        The <a href={hrefTo(["deployments", deployment])}>{envRequestText(request)}</a> is in flight.
+        Requested by <SafeText>{actor}</SafeText>, <DateTimeLabel time={acceptedAt} />.
       </p>
       <RequireRole needs="deploy">
         <button disabled={isDisabled} onClick={() => onCancel(deployment)}>
@@ -65,7 +69,7 @@ function Request({ request, isDisabled, onCancel }: RequestProps): JSX.Element {
   );
 }
 
-export function FailedSwitches({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
+export function FailedSwitchList({ environment }: { readonly environment: EnvironmentView }): JSX.Element {
   return (
     <>
       {environment.failedSwitches?.map((id) => (
@@ -83,8 +87,8 @@ function FailedSwitch({ id, since }: { readonly id: string; readonly since: numb
   return (
     <section class="notice stop" aria-label={`Failed switch to #${number}`}>
       <p>
-        The switch to <a href={linkTo(["deployments", id])}>#{number}</a> failed, <Timestamp time={at} />:{" "}
-        <UserText>{failure.message}</UserText>
+        The switch to <a href={hrefTo(["deployments", id])}>#{number}</a> failed, <DateTimeLabel time={at} />:{" "}
+        <SafeText>{failure.message}</SafeText>
       </p>
     </section>
   );
@@ -92,9 +96,9 @@ function FailedSwitch({ id, since }: { readonly id: string; readonly since: numb
 
 const STILL_HELD = "A deployment that is already Held goes live only if you promote it.";
 
-export function HoldNotice({ project, environment }: EnvironmentViewProps): JSX.Element {
+export function RollbackHoldNotice({ project, environment }: EnvironmentViewProps): JSX.Element {
   const { name, held } = environment;
-  const { begin, dialog } = useGuardedAction(environment);
+  const { begin, dialog } = useConfirmableEnvAction(environment);
   const { tracked, perform } = useEnvironmentAction(project, name);
   const target = { project, environment: name };
   const lift = (): void =>
@@ -104,9 +108,9 @@ export function HoldNotice({ project, environment }: EnvironmentViewProps): JSX.
       description: STILL_HELD,
       impact: { deployments: "released" },
       run: (guard) =>
-        perform(LIFT_HOLD_LABEL, (api) => api.unpin(target, guard), {
+        perform(LIFTING_HOLD_PROGRESS_TEXT, (api) => api.unpin(target, guard), {
           check: async (api) => {
-            const now = (await readEnvironment(api, target))?.held;
+            const now = (await fetchEnvironmentView(api, target))?.held;
             // A new hold does not show whether the earlier hold was lifted.
             return now === undefined || (now.at !== held?.at && "unverified");
           },
@@ -132,10 +136,10 @@ function Notice({ held: { upTo, actor, at, reason }, isDisabled, onLift }: Notic
   return (
     <section class="notice retry with-action" aria-label="Rolled back">
       <p>
-        <StatusIcon mark="pause" /> Rolled back by <UserText>{actor}</UserText>, <Timestamp time={at} />
+        <StatusIcon mark="pause" /> Rolled back by <SafeText>{actor}</SafeText>, <DateTimeLabel time={at} />
         {reason !== undefined && (
           <>
-            : <UserText>{reason}</UserText>
+            : <SafeText>{reason}</SafeText>
           </>
         )}
         . Deployments up to #{upTo} are on hold and will not go live automatically. Newer deployments are not
@@ -157,8 +161,8 @@ const VERBS: Readonly<Record<ActivationKind, string>> = {
   wake: "Started",
 };
 
-export function SwitchHistory({ project, environment }: EnvironmentKey): JSX.Element {
-  const { value: history, error } = useSwitchHistory(project, environment);
+export function TrafficSwitchList({ project, environment }: EnvironmentKey): JSX.Element {
+  const { value: history, error } = useTrafficSwitchHistory(project, environment);
   if (error !== undefined) return <p class="problem">{errorText(error)}</p>;
   if (history?.length === 0)
     return (
@@ -170,18 +174,19 @@ export function SwitchHistory({ project, environment }: EnvironmentKey): JSX.Ele
     <ol class="lines switches">
       {history?.map(({ id, kind, fromId, fromNumber, toId, toNumber, actor, reason, at }) => (
         <li key={id}>
-          <Timestamp time={at} />
+          <DateTimeLabel time={at} />
           <span>
-            {VERBS[kind]} <TextLink href={linkTo(["deployments", toId])} text={displayName(toId, toNumber)} />
+            {VERBS[kind]}{" "}
+            <LabelLink href={hrefTo(["deployments", toId])} text={displayName(toId, toNumber)} />
             {/* A deployment goes live automatically, so no actor is shown. */}
-            {kind === "deploy" ? " went live" : <UserText>{` (by ${actor})`}</UserText>}
+            {kind === "deploy" ? " went live" : <SafeText>{` (by ${actor})`}</SafeText>}
             <span class="more">
               {fromId !== null && fromId !== toId && (
                 <>
-                  Previous: <UserText>{displayName(fromId, fromNumber)}</UserText>.{" "}
+                  Previous: <SafeText>{displayName(fromId, fromNumber)}</SafeText>.{" "}
                 </>
               )}
-              {reason !== null && <UserText>{reason}</UserText>}
+              {reason !== null && <SafeText>{reason}</SafeText>}
             </span>
           </span>
         </li>

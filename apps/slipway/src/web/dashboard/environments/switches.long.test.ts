@@ -7,7 +7,7 @@ import type { Page } from "playwright-core";
 
 import { press, pressAndConfirm, summary } from "../../../../../../packages/ui/src/testing/browser-tabs.ts";
 import { IN_BROWSER } from "../../../../../../packages/ui/src/testing/browser.ts";
-import { DbStepRecorder } from "../../../database/step-recorder.ts";
+import { SlipwayDbStepRecorder } from "../../../database/step-recorder.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { DashboardHarness } from "../testing/dashboard-harness.ts";
 
@@ -54,7 +54,7 @@ describe("switching versions in the dashboard", IN_BROWSER, () => {
     harness = await DashboardHarness.start();
     api = new SlipwayClient({ url: harness.url });
     const { machine } = harness.world;
-    Object.assign(machine, { instancesMax: 100, recorder: new DbStepRecorder(machine) });
+    Object.assign(machine, { instancesMax: 100, recorder: new SlipwayDbStepRecorder(machine) });
   });
   beforeEach(async () => {
     project = `shop${++projects}`;

@@ -1,16 +1,16 @@
 /** A form that adds a variable, edits one, or imports a `.env` file. */
-import { fieldValue, Form, useConfirmation, VERBATIM_TEXT_PROPS } from "@holdfast/ui";
+import { formValue, Form, useConfirmation, VERBATIM_TEXTAREA_PROPS } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
-import type { NewVariable, VariableView } from "../../../operations/variables.ts";
+import type { NewEnvVar, EnvVarView } from "../../../operations/variables.ts";
 
 type VariableFormProps = {
-  readonly variables: readonly VariableView[];
-  readonly edited: VariableView | undefined;
+  readonly variables: readonly EnvVarView[];
+  readonly edited: EnvVarView | undefined;
   readonly isDisabled: boolean;
   /** If the name is empty, the value is a `.env` file. */
-  readonly onSave: (variable: NewVariable, form: HTMLFormElement, onSaved: () => void) => void;
+  readonly onSave: (variable: NewEnvVar, form: HTMLFormElement, onSaved: () => void) => void;
   readonly onCancel: () => void;
 };
 
@@ -32,7 +32,7 @@ export function VariableForm(props: VariableFormProps): JSX.Element {
 
   const submit = (event: SubmitEvent): void => {
     const value = enteredValue(valueField.current?.value ?? "", edited?.value);
-    const variable = { name: fieldValue(event, "name"), value, isSecret };
+    const variable = { name: formValue(event, "name"), value, isSecret };
     // A choice applies to one save, so that the next secret is not stored as a plain variable by accident.
     const reset = (): void => {
       setSecretChoice(undefined);
@@ -62,7 +62,7 @@ export function VariableForm(props: VariableFormProps): JSX.Element {
             defaultValue={edited?.value}
             required={edited?.isSecret}
             onInput={readNames}
-            {...VERBATIM_TEXT_PROPS}
+            {...VERBATIM_TEXTAREA_PROPS}
             {...PLAIN_TEXT}
           />
         </label>
@@ -113,12 +113,12 @@ function NameField({ fixed, onInput }: NameFieldProps): JSX.Element {
  * a name here. That errs toward a secret and a confirmation.
  */
 function variableNames(event: Event): readonly string[] {
-  const name = fieldValue(event, "name");
-  return name === "" ? [...new Set(fieldValue(event, "value").match(ASSIGNED_NAME))] : [name];
+  const name = formValue(event, "name");
+  return name === "" ? [...new Set(formValue(event, "value").match(ASSIGNED_NAME))] : [name];
 }
 
 /** Describes the effects that cannot be undone. Returns an empty string if there are none. */
-function describeEffects(replaced: readonly VariableView[], isSecret: boolean): string {
+function describeEffects(replaced: readonly EnvVarView[], isSecret: boolean): string {
   const lost = formatList(replaced.filter((each) => each.isSecret && each.isInherited !== true));
   const converted = formatList(replaced.filter((each) => each.isSecret !== isSecret));
   return [
@@ -129,6 +129,6 @@ function describeEffects(replaced: readonly VariableView[], isSecret: boolean): 
     .trim();
 }
 
-function formatList(variables: readonly VariableView[]): string {
+function formatList(variables: readonly EnvVarView[]): string {
   return variables.map(({ name }) => name).join(", ");
 }

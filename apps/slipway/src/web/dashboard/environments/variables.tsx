@@ -1,18 +1,18 @@
 /** An environment's variables. Secret values can be set but never read. */
-import { EmptyState, errorText, UserText, useConfirmation } from "@holdfast/ui";
+import { EmptyState, errorText, SafeText, useConfirmation } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ALL_PREVIEWS } from "../../../model/environment-names.ts";
-import type { NewVariable, VariableView } from "../../../operations/variables.ts";
-import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
-import { Timestamp } from "../components/times.tsx";
-import { RequireRole, useQuery, useAction, type EnvironmentKey } from "../session/session.ts";
+import { ALL_PREVIEWS_ENV_NAME } from "../../../model/environment-names.ts";
+import type { NewEnvVar, EnvVarView } from "../../../operations/variables.ts";
+import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
+import { DateTimeLabel } from "../components/times.tsx";
+import { RequireRole, useQuery, useUiAction, type EnvironmentKey } from "../session/session.ts";
 import { VariableForm } from "./variable-form.tsx";
 
-export function VariableSettings({ project, environment }: EnvironmentKey): JSX.Element {
+export function EnvVarSettingsPanel({ project, environment }: EnvironmentKey): JSX.Element {
   const [isForPreviews, setForPreviews] = useState(false);
-  const displayed = isForPreviews ? ALL_PREVIEWS : environment;
+  const displayed = isForPreviews ? ALL_PREVIEWS_ENV_NAME : environment;
   return (
     <>
       <p class="lead">
@@ -34,12 +34,12 @@ function Editor({ project, environment }: EnvironmentKey): JSX.Element {
     (api) => api.variables(target),
     ({ kind }) => kind === undefined || kind === "variable",
   );
-  const { tracked, perform } = useAction(`variables ${project} ${environment}`);
+  const { tracked, perform } = useUiAction(`variables ${project} ${environment}`);
   const [note, setNote] = useState("");
   const { ask, dialog } = useConfirmation();
   const guard = { ifUnchangedSince: Math.max(0, ...(variables ?? []).map(({ changedAt }) => changedAt)) };
-  const [edited, setEdited] = useState<VariableView>();
-  const save = ({ name, value, isSecret }: NewVariable, form: HTMLFormElement, onSaved: () => void): void => {
+  const [edited, setEdited] = useState<EnvVarView>();
+  const save = ({ name, value, isSecret }: NewEnvVar, form: HTMLFormElement, onSaved: () => void): void => {
     setNote("");
     perform(name === "" ? "Importing variables" : `Setting ${name}`, async (api) => {
       // The list keeps updating during an edit, so an edit is guarded by the version that it started from.
@@ -53,9 +53,9 @@ function Editor({ project, environment }: EnvironmentKey): JSX.Element {
       setEdited(undefined);
     });
   };
-  const remove = ({ name, isSecret }: VariableView): void =>
+  const remove = ({ name, isSecret }: EnvVarView): void =>
     ask({
-      title: `Remove ${name} from ${environment === ALL_PREVIEWS ? "all previews" : environment}?`,
+      title: `Remove ${name} from ${environment === ALL_PREVIEWS_ENV_NAME ? "all previews" : environment}?`,
       text: `The next deployment will not have this value. ${isSecret ? "You cannot recover a removed secret." : "You cannot undo this."}`,
       yes: "Remove",
       onYes: () =>
@@ -88,7 +88,7 @@ function Editor({ project, environment }: EnvironmentKey): JSX.Element {
           onCancel={() => setEdited(undefined)}
         />
       </RequireRole>
-      <ActionStatus tracked={tracked} />
+      <ActionStatusLine tracked={tracked} />
       {note !== "" && <p class="soft">{note}</p>}
       {dialog}
     </>
@@ -96,10 +96,10 @@ function Editor({ project, environment }: EnvironmentKey): JSX.Element {
 }
 
 type RowProps = {
-  readonly variable: VariableView;
+  readonly variable: EnvVarView;
   readonly isDisabled: boolean;
-  readonly onEdit: (variable: VariableView) => void;
-  readonly onRemove: (variable: VariableView) => void;
+  readonly onEdit: (variable: EnvVarView) => void;
+  readonly onRemove: (variable: EnvVarView) => void;
 };
 
 function Row({ variable, isDisabled, onEdit, onRemove }: RowProps): JSX.Element {
@@ -107,7 +107,7 @@ function Row({ variable, isDisabled, onEdit, onRemove }: RowProps): JSX.Element 
   return (
     <li>
       <code>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </code>
       <span>
         {isSecret ? (
@@ -115,12 +115,12 @@ function Row({ variable, isDisabled, onEdit, onRemove }: RowProps): JSX.Element 
             <span aria-hidden="true">•••••••• </span>(secret)
           </span>
         ) : (
-          <UserText>{value ?? ""}</UserText>
+          <SafeText>{value ?? ""}</SafeText>
         )}
       </span>
       <small>
         {isInherited && "for all previews, "}
-        <Timestamp time={changedAt} />
+        <DateTimeLabel time={changedAt} />
       </small>
       <RequireRole needs="deploy">
         <div class="actions">

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { toLoadedLog, LOADED_LINES_MAX, withNewerLines, withOlderLines } from "./loaded-log.ts";
+import { toLoadedLog, LOG_VIEW_LINES_MAX, withNewerLines, withOlderLines } from "./loaded-log.ts";
 
 const page = (from, to) => ({
   entries: Array.from({ length: to - from }, (_, index) => ({ source: "fra", text: String(from + index) })),
@@ -11,7 +11,7 @@ const page = (from, to) => ({
 const outline = ({ entries, first, older, end }) => [entries[0].text, entries.at(-1).text, first, older, end];
 
 it("following drops the oldest lines together with their cursor", () => {
-  const log = withNewerLines(toLoadedLog(page(0, 10)), [page(10, 20), page(20, LOADED_LINES_MAX)]);
+  const log = withNewerLines(toLoadedLog(page(0, 10)), [page(10, 20), page(20, LOG_VIEW_LINES_MAX)]);
   assert.deepEqual(outline(log), ["0", "1999", 0, "before 0", "after 2000"]);
   assert.deepEqual(outline(withNewerLines(log, [page(2_000, 2_005)])), [
     "5",

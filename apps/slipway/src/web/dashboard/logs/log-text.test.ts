@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { isErrorLine, plainLine, splitAtMatches } from "./log-text.ts";
+import { isErrorLine, toPlainLogLine, splitAtMatches } from "./log-text.ts";
 
 it("recognizes the errors of several tools, and skips lines that report zero errors", () => {
   const before = ["> build", "found 0 errors", "Compiled with no errors"];
@@ -19,22 +19,22 @@ it("recognizes the errors of several tools, and skips lines that report zero err
 });
 
 it("removes colors, keeps tabs, and escapes other control characters", () => {
-  assert.equal(plainLine("\u001B[1;32mok\u001B[0m\tdone\u202E"), "ok\tdone\\u202e");
+  assert.equal(toPlainLogLine("\u001B[1;32mok\u001B[0m\tdone\u202E"), "ok\tdone\\u202e");
 });
 
 it("shows only the last update of progress output", () => {
-  assert.equal(plainLine("Pulling 10%\rPulling 55%\r\u001B[KPulled"), "Pulled");
-  assert.equal(plainLine("\rPulling 10%\rPulling 100%\r\u001B[0m"), "Pulling 100%");
-  assert.equal(plainLine("\r"), "");
+  assert.equal(toPlainLogLine("Pulling 10%\rPulling 55%\r\u001B[KPulled"), "Pulled");
+  assert.equal(toPlainLogLine("\rPulling 10%\rPulling 100%\r\u001B[0m"), "Pulling 100%");
+  assert.equal(toPlainLogLine("\r"), "");
 });
 
 it("shows all updates of progress output if the search matches only an earlier one", () => {
-  assert.equal(plainLine("Pulling\rDone", "PULL"), "Pulling\\rDone");
-  assert.equal(plainLine("Pulling\rDone", "done"), "Done");
+  assert.equal(toPlainLogLine("Pulling\rDone", "PULL"), "Pulling\\rDone");
+  assert.equal(toPlainLogLine("Pulling\rDone", "done"), "Done");
 });
 
 it("shows only the text of a hyperlink", () => {
-  assert.equal(plainLine("\u001B]8;;https://example.com\u001B\\docs\u001B]8;;\u0007"), "docs");
+  assert.equal(toPlainLogLine("\u001B]8;;https://example.com\u001B\\docs\u001B]8;;\u0007"), "docs");
 });
 
 it("marks the search string literally and case-insensitively", () => {

@@ -27,7 +27,7 @@ export function isErrorLine(line: string): boolean {
  * Removes terminal colors, and escapes all other control characters except tabs. Omits the earlier updates of progress
  * output, unless `search` matches only those.
  */
-export function plainLine(line: string, search = ""): string {
+export function toPlainLogLine(line: string, search = ""): string {
   const last = lastUpdate(line);
   const displayed = last.toLowerCase().includes(search.toLowerCase()) ? last : stripAnsiStyles(line);
   return displayed.replaceAll(/[^\t]+/g, (part) => escapeLine(part));

@@ -3,21 +3,21 @@ import {
   errorText,
   Icon,
   formatCount,
-  formatClock,
+  formatTimeOfDay,
   formatDay,
-  linkTo,
+  hrefTo,
   parseRoute,
-  type Route,
+  type UiRoute,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState, useMemo } from "preact/hooks";
 
-import { ALL_INSTANCES_LOG, BUILD_LOG } from "../../../model/log-sources.ts";
-import type { LogEntry } from "../../../operations/logs.ts";
+import { ALL_LOGS_SOURCE, BUILD_LOG_ID } from "../../../model/log-sources.ts";
+import type { DeploymentLogLine } from "../../../operations/logs.ts";
 import { useQuery } from "../session/session.ts";
-import type { LoadedLog } from "./loaded-log.ts";
-import { isErrorLine, plainLine, splitAtMatches } from "./log-text.ts";
-import { useLog, type LogSelection } from "./use-log.ts";
+import type { LogViewBuffer } from "./loaded-log.ts";
+import { isErrorLine, toPlainLogLine, splitAtMatches } from "./log-text.ts";
+import { useDeploymentLog, type LogViewQuery } from "./use-log.ts";
 
 /** The delay between the last keystroke and the search. */
 const TYPING_MS = 250;
@@ -27,16 +27,16 @@ const NEAR = 24;
 /** "scrolled" pauses the log until the user scrolls back to the end. "paused" lasts until the user resumes. */
 type Mode = "following" | "scrolled" | "paused";
 
-type LogViewerProps = LogSelection & {
+type LogViewerProps = LogViewQuery & {
   /** Receives a new source or search string. The caller stores them in the URL. */
-  readonly onChange: (change: Partial<Pick<LogSelection, "source" | "search">>) => void;
+  readonly onChange: (change: Partial<Pick<LogViewQuery, "source" | "search">>) => void;
 };
 
 export function LogViewer(props: LogViewerProps): JSX.Element {
   const { deployment, source, search } = props;
   const [mode, setMode] = useState<Mode>("following");
   useLayoutEffect(() => setMode("following"), [deployment, source, search]);
-  const { log, problem, loadOlder } = useLog(props, mode === "following");
+  const { log, problem, loadOlder } = useDeploymentLog(props, mode === "following");
   const { entries, first = 0, older, isTrimmed = false } = log ?? {};
   const box = useRef<HTMLDivElement>(null);
   /** The number of the line that was first before earlier lines were requested. */
@@ -74,7 +74,7 @@ export function LogViewer(props: LogViewerProps): JSX.Element {
         ref={box}
         tabIndex={0}
         role="log"
-        aria-label={`Log of ${source === ALL_INSTANCES_LOG ? "all instances" : source}`}
+        aria-label={`Log of ${source === ALL_LOGS_SOURCE ? "all instances" : source}`}
         aria-live="off"
         dir="ltr"
         onScroll={({ currentTarget }) => mode !== "paused" && setMode(modeAfterScroll(currentTarget))}
@@ -88,7 +88,7 @@ export function LogViewer(props: LogViewerProps): JSX.Element {
   );
 }
 
-type LinesProps = LogSelection & { readonly log: LoadedLog; readonly onOlder: () => void };
+type LinesProps = LogViewQuery & { readonly log: LogViewBuffer; readonly onOlder: () => void };
 
 function Lines({
   log: { entries, first, older, isTrimmed },
@@ -110,7 +110,7 @@ function Lines({
           number={first + index}
           entry={entry}
           search={search}
-          showsSource={source === ALL_INSTANCES_LOG}
+          showsSource={source === ALL_LOGS_SOURCE}
         />
       ))}
       {entries.length === 0 && (
@@ -149,7 +149,7 @@ function Toolbar({ found, isFollowing, onMode, onFirstError, ...log }: ToolbarPr
 
 function SourceChoice({ deployment, source, onChange }: LogViewerProps): JSX.Element {
   const { value: sources = [] } = useQuery(`log sources ${deployment}`, (api) => api.logSources(deployment));
-  const names = new Set([BUILD_LOG, ALL_INSTANCES_LOG, ...sources.map(({ name }) => name), source]);
+  const names = new Set([BUILD_LOG_ID, ALL_LOGS_SOURCE, ...sources.map(({ name }) => name), source]);
   return (
     <select
       aria-label="Log source"
@@ -158,7 +158,7 @@ function SourceChoice({ deployment, source, onChange }: LogViewerProps): JSX.Ele
     >
       {[...names].map((name) => (
         <option key={name} value={name}>
-          {name === BUILD_LOG ? "Build" : name === ALL_INSTANCES_LOG ? "All instances" : name}
+          {name === BUILD_LOG_ID ? "Build" : name === ALL_LOGS_SOURCE ? "All instances" : name}
         </option>
       ))}
     </select>
@@ -187,7 +187,7 @@ function SearchField({ search, onChange }: LogViewerProps): JSX.Element {
 
 type LogRowProps = {
   readonly number: number;
-  readonly entry: LogEntry;
+  readonly entry: DeploymentLogLine;
   readonly search: string;
   readonly showsSource: boolean;
 };
@@ -211,7 +211,7 @@ function LogRow({ number, entry, search, showsSource }: LogRowProps): JSX.Elemen
           </span>
         )}
         <samp>
-          {splitAtMatches(plainLine(text, search), search).map((part, index) =>
+          {splitAtMatches(toPlainLogLine(text, search), search).map((part, index) =>
             index % 2 === 0 ? part : <mark key={index}>{part}</mark>,
           )}
         </samp>
@@ -223,29 +223,29 @@ function LogRow({ number, entry, search, showsSource }: LogRowProps): JSX.Elemen
 
 /** Returns text such as "14:32:20.118" for today, and "19 Dec 14:32:20" for another day. */
 function timeText(at: number): string {
-  const clock = formatClock(at, true);
+  const clock = formatTimeOfDay(at, true);
   if (new Date(at).toDateString() !== new Date().toDateString()) return `${formatDay(at)} ${clock}`;
   return `${clock}.${String(Math.floor(at) % 1_000).padStart(3, "0")}`;
 }
 
-export function parseLogSelection(
+export function parseLogViewerQuery(
   deployment: string,
-  query: Route["query"],
+  query: UiRoute["query"],
   defaultSource: string,
-): LogSelection {
+): LogViewQuery {
   return { deployment, source: query["log"] || defaultSource, search: query["search"] ?? "" };
 }
 
 /** Changes the URL without adding a history entry. */
-export function selectLog({ source, search }: Partial<LogSelection>): void {
+export function setLogQuery({ source, search }: Partial<LogViewQuery>): void {
   const { path, query } = parseRoute(location.hash);
   location.replace(
-    linkTo(path, { ...query, log: source ?? query["log"], search: (search ?? query["search"]) || undefined }),
+    hrefTo(path, { ...query, log: source ?? query["log"], search: (search ?? query["search"]) || undefined }),
   );
 }
 
 /** Returns the arguments of the `slipway` command that shows the same lines. */
-export function logCommand({ deployment, source, search }: LogSelection): readonly string[] {
+export function logsCliArgs({ deployment, source, search }: LogViewQuery): readonly string[] {
   return [
     "logs",
     deployment,

@@ -1,9 +1,9 @@
 /** Reads and follows a log. */
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 
-import type { LogEntries } from "../../../operations/logs.ts";
+import type { AppLogPage } from "../../../operations/logs.ts";
 import { useRerender, useSession } from "../session/session.ts";
-import { toLoadedLog, withNewerLines, withOlderLines, type LoadedLog } from "./loaded-log.ts";
+import { toLoadedLog, withNewerLines, withOlderLines, type LogViewBuffer } from "./loaded-log.ts";
 
 /** The number of lines in one request. */
 const PAGE_LINES = 500;
@@ -12,11 +12,11 @@ const TOGETHER_MS = 100;
 /** After a longer pause, following starts again with the newest lines, because the next lines may have been deleted. */
 const RESUME_MS_MAX = 60_000;
 
-export type LogSelection = { readonly deployment: string; readonly source: string; readonly search: string };
+export type LogViewQuery = { readonly deployment: string; readonly source: string; readonly search: string };
 
 type LogState = {
   /** Undefined until the first response. */
-  log?: LoadedLog;
+  log?: LogViewBuffer;
   /** The error of the last request, if it failed. */
   problem?: unknown;
   isStreaming?: boolean;
@@ -28,8 +28,8 @@ type LogState = {
  * Follows the selected log while `isFollowing` is true, and resumes after the last line. A hidden tab does not follow, because
  * browsers allow only six connections per server.
  */
-export function useLog(
-  selection: LogSelection,
+export function useDeploymentLog(
+  selection: LogViewQuery,
   isFollowing: boolean,
 ): Readonly<LogState> & { readonly loadOlder: () => Promise<void> } {
   const { api } = useSession();
@@ -51,7 +51,7 @@ export function useLog(
     const after = Date.now() - (state.stoppedAt ?? 0) < RESUME_MS_MAX ? state.log?.end : undefined;
     /** True once this stream continues the loaded lines. */
     let isContinuing = after !== undefined;
-    const arrived: LogEntries[] = [];
+    const arrived: AppLogPage[] = [];
     let timer: ReturnType<typeof setTimeout> | undefined;
     const flush = (): void => {
       timer = undefined;

@@ -1,28 +1,28 @@
 /** The page for the machine that runs Slipway: the instances in each region and the remaining capacity. */
-import { Badge, errorText, UserText, Section, formatCount, type BadgeState } from "@holdfast/ui";
+import { Badge, errorText, SafeText, Section, formatCount, type BadgeState } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { MachineView } from "../../../operations/machine-view.ts";
-import { Page } from "../components/page.tsx";
+import type { SlipwayHostView } from "../../../operations/machine-view.ts";
+import { DashboardPage } from "../components/page.tsx";
 import { useQuery } from "../session/session.ts";
 
 const BYTES_PER_GB = 1_000_000_000;
 /** Usage at or above this fraction is shown as a warning. */
 const HIGH = 0.9;
 
-export function MachinePage(): JSX.Element {
+export function SlipwayMachinePage(): JSX.Element {
   const { value: machine, error } = useQuery("machine", (api) => api.machine());
   if (machine === undefined) {
-    return <Page title="Regions" summary={error === undefined ? undefined : errorText(error)} />;
+    return <DashboardPage title="Regions" summary={error === undefined ? undefined : errorText(error)} />;
   }
   const { regions, instances, disk } = machine;
   return (
-    <Page title="Regions" summary={summarize(machine)} cli={["status"]}>
+    <DashboardPage title="Regions" summary={summarize(machine)} cli={["status"]}>
       <ul class="lines instances">
         {regions.map(({ name, instances: all, healthy, edge }) => (
           <li key={name}>
             <b>
-              <UserText>{name}</UserText>
+              <SafeText>{name}</SafeText>
             </b>
             <small>
               {healthText(all, healthy)}
@@ -36,7 +36,7 @@ export function MachinePage(): JSX.Element {
         ({ name, edge }) =>
           edge?.problem !== undefined && (
             <p key={name} class="notice">
-              <UserText>{`${name}: ${edge.problem}.`}</UserText>
+              <SafeText>{`${name}: ${edge.problem}.`}</SafeText>
             </p>
           ),
       )}
@@ -50,7 +50,7 @@ export function MachinePage(): JSX.Element {
           </Capacity>
         </dl>
       </Section>
-    </Page>
+    </DashboardPage>
   );
 }
 
@@ -88,7 +88,7 @@ function Capacity({ name, used, size, children }: CapacityProps): JSX.Element {
   );
 }
 
-function summarize({ instances, disk }: MachineView): string {
+function summarize({ instances, disk }: SlipwayHostView): string {
   if (disk.free < (1 - HIGH) * disk.size) return "This machine's disk is almost full";
   if (instances.wanted >= instances.max) return "This machine has reached its instance limit";
   return "This machine has capacity available";

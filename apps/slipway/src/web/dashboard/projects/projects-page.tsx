@@ -4,19 +4,19 @@ import {
   EmptyState,
   errorText,
   Icon,
-  linkTo,
+  hrefTo,
   StatusIcon,
-  TextLink,
-  UserText,
-  fieldValue,
+  LabelLink,
+  SafeText,
+  formValue,
   Form,
   TextInput,
   compactNumber,
   compactPercent,
-  estimatedCounts,
+  projectedCounts,
   failureRateColor,
   Sparkline,
-  sumValues,
+  seriesTotal,
   bucketPoints,
   type BadgeState,
 } from "@holdfast/ui";
@@ -24,27 +24,27 @@ import type { JSX } from "preact";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { DeploymentView, ProjectView } from "../../../operations/views.ts";
-import { performDeployment } from "../actions/actions.ts";
-import { ActionStatus, isActionPending } from "../components/action-status.tsx";
+import { deployAndOpenPage } from "../actions/actions.ts";
+import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
 import { deploymentBadge } from "../components/deployment-badge.ts";
-import { environmentStatus } from "../components/environment-badge.ts";
+import { environmentBadge } from "../components/environment-badge.ts";
 import { HostLink } from "../components/hosts.tsx";
-import { Page } from "../components/page.tsx";
+import { DashboardPage } from "../components/page.tsx";
 import { DeploySourceLabel } from "../components/source-text.tsx";
-import { Timestamp } from "../components/times.tsx";
+import { DateTimeLabel } from "../components/times.tsx";
 import { DeletionNotice } from "../deletion/delete-project.tsx";
-import { RequireRole, useQuery, useAction, usePolledQuery } from "../session/session.ts";
-import { useUrgentProblems } from "./use-urgent-problems.ts";
+import { RequireRole, useQuery, useUiAction, usePolledQuery } from "../session/session.ts";
+import { useProjectProblemBadge } from "./use-urgent-problems.ts";
 
 const EVERY_MS = 60_000;
 const POINTS = 50;
 
 export function ProjectsPage(): JSX.Element {
   const { value: projects, error } = useQuery("projects", (api) => api.projects());
-  const needOf = useUrgentProblems();
+  const needOf = useProjectProblemBadge();
   if (projects === undefined) {
     return (
-      <Page
+      <DashboardPage
         title="Projects"
         summary={error === undefined ? undefined : `Could not load your projects. ${errorText(error)}`}
       />
@@ -55,7 +55,7 @@ export function ProjectsPage(): JSX.Element {
   const retained = projects.filter((project) => !deleted.includes(project));
   const needAttention = retained.filter((project) => needOf(project) !== undefined);
   return (
-    <Page title="Projects" summary={summarize(needAttention.length, retained)} cli={["status"]}>
+    <DashboardPage title="Projects" summary={summarize(needAttention.length, retained)} cli={["status"]}>
       <ul class="projects">
         {[...needAttention, ...retained.filter((project) => !needAttention.includes(project))].map(
           (project) => (
@@ -70,7 +70,7 @@ export function ProjectsPage(): JSX.Element {
       <RequireRole needs="admin">
         <DeployFolderForm />
       </RequireRole>
-    </Page>
+    </DashboardPage>
   );
 }
 
@@ -99,14 +99,14 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
       <div class="project">
         <a
           class="name"
-          href={linkTo(["projects", name, production === undefined ? (previews[0]?.name ?? "") : ""])}
+          href={hrefTo(["projects", name, production === undefined ? (previews[0]?.name ?? "") : ""])}
         >
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
         </a>
         <Badge
           {...(production === undefined
             ? { word: "Previews only", mark: "note" }
-            : environmentStatus(production))}
+            : environmentBadge(production))}
         />
       </div>
       {host !== undefined && <HostLink host={host} />}
@@ -121,7 +121,7 @@ function ProjectCard({ project: { name, environments }, need }: ProjectCardProps
         <p class="previews">
           <Icon name="branch" /> Previews:{" "}
           {previews.map((preview) => (
-            <TextLink key={preview.id} href={linkTo(["projects", name, preview.name])} text={preview.name} />
+            <LabelLink key={preview.id} href={hrefTo(["projects", name, preview.name])} text={preview.name} />
           ))}
         </p>
       )}
@@ -134,12 +134,12 @@ function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.El
   return (
     <div class="latest">
       <p>
-        <a class="name" href={linkTo(["deployments", id])}>
+        <a class="name" href={hrefTo(["deployments", id])}>
           #{number}
         </a>{" "}
         {!isLive && <Badge {...deploymentBadge(deployment)} />}
         <small>
-          <Timestamp time={createdAt} />
+          <DateTimeLabel time={createdAt} />
         </small>
       </p>
       <span class="origin">
@@ -154,7 +154,7 @@ function Latest({ deployment }: { readonly deployment: DeploymentView }): JSX.El
 function GettingStarted(): JSX.Element {
   const { value: machine } = useQuery("machine", (api) => api.machine());
   return (
-    <Page title="Projects">
+    <DashboardPage title="Projects">
       <EmptyState
         icon="rocket"
         title="Deploy your first application"
@@ -167,15 +167,15 @@ function GettingStarted(): JSX.Element {
       <RequireRole needs="admin">
         <DeployFolderForm />
       </RequireRole>
-    </Page>
+    </DashboardPage>
   );
 }
 
 function DeployFolderForm(): JSX.Element {
-  const { tracked, perform } = useAction("folder");
+  const { tracked, perform } = useUiAction("folder");
   const deploy = (event: SubmitEvent): void => {
-    const directory = fieldValue(event, "directory");
-    performDeployment(perform, `Deploying ${directory}`, {
+    const directory = formValue(event, "directory");
+    deployAndOpenPage(perform, `Deploying ${directory}`, {
       send: (api) => api.deploy({ directory }),
       isOwn: ({ source }) => source.kind === "directory",
     });
@@ -192,7 +192,7 @@ function DeployFolderForm(): JSX.Element {
         dir="ltr"
       />
       <button disabled={isActionPending(tracked)}>Deploy</button>
-      <ActionStatus tracked={tracked} />
+      <ActionStatusLine tracked={tracked} />
     </Form>
   );
 }
@@ -215,11 +215,11 @@ function TrafficSummary({ project }: { readonly project: string }): JSX.Element 
     value,
     points.map((point) => [point.at, point.serverErrors]),
   );
-  const total = sumValues(requests);
-  const errorRate = total === 0 ? 0 : sumValues(errors) / total;
+  const total = seriesTotal(requests);
+  const errorRate = total === 0 ? 0 : seriesTotal(errors) / total;
   return (
     <div class="traffic-summary">
-      <Sparkline counts={estimatedCounts(value, requests)} failures={estimatedCounts(value, errors)} />
+      <Sparkline counts={projectedCounts(value, requests)} failures={projectedCounts(value, errors)} />
       <small>
         {compactNumber(total)} {total === 1 ? "request" : "requests"} in 24 hours
       </small>

@@ -2,7 +2,7 @@ import { compactPercent, type BadgeState } from "@holdfast/ui";
 
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import type { ProjectView } from "../../../operations/views.ts";
-import { urgentProblem } from "../components/urgent-problem.ts";
+import { urgentEnvProblemBadge } from "../components/urgent-problem.ts";
 import { usePolledQuery } from "../session/session.ts";
 
 const EVERY_MS = 30_000;
@@ -11,7 +11,7 @@ const ERROR_SHARE_MIN = 0.05;
 const ERRORS_MIN = 10;
 
 /** Returns a function that describes a project's recent server errors in production, if they need attention. */
-export function useErrorAlarms(): (project: string) => BadgeState | undefined {
+export function useServerErrorBadges(): (project: string) => BadgeState | undefined {
   const { value: traffic } = usePolledQuery(
     "recent traffic",
     (api) => api.trafficOverview({ last: "15m", points: 16 }),
@@ -28,12 +28,12 @@ export function useErrorAlarms(): (project: string) => BadgeState | undefined {
 }
 
 /** Returns a function that gives the most urgent problem of a project's production environment, if it has one. */
-export function useUrgentProblems(): (project: ProjectView) => BadgeState | undefined {
-  const alarmOf = useErrorAlarms();
+export function useProjectProblemBadge(): (project: ProjectView) => BadgeState | undefined {
+  const alarmOf = useServerErrorBadges();
   return ({ name, environments, deletion }) => {
     const production = environments.find((environment) => environment.name === PRODUCTION);
     if (production === undefined || deletion !== undefined) return undefined;
-    const need = urgentProblem(production);
+    const need = urgentEnvProblemBadge(production);
     // A stopped environment responds with an offline page, which counts as a server error.
     return need?.mark === "fail" || production.isStopped ? need : (alarmOf(name) ?? need);
   };

@@ -3,27 +3,33 @@
  * progress. Repeated clicks send only one request. If an action does not succeed, its outcome is kept until the next attempt.
  */
 import { SlipwayError } from "../../api/client.ts";
-import { isOutcomeUnknown } from "./connection.ts";
+import { mayApiRequestHaveRun } from "./connection.ts";
 
 /** What the server's current state shows about an action whose response was lost. "unverified": it does not show the outcome. */
-export type ObservedOutcome = "succeeded" | "in progress" | "no effect" | "unverified";
+export type LostActionOutcome = "succeeded" | "in progress" | "no effect" | "unverified";
 
-export type ActionOutcome = ObservedOutcome | "failed" | "cancelled" | "overtaken" | "outdated" | "unknown";
+export type DashboardActionOutcome =
+  | LostActionOutcome
+  | "failed"
+  | "cancelled"
+  | "overtaken"
+  | "outdated"
+  | "unknown";
 
 export type TrackedAction = {
   /** A label without a final period, such as "Stopping it". */
   readonly label: string;
   /** Undefined while the request is waiting for its response. */
-  readonly outcome?: ActionOutcome;
+  readonly outcome?: DashboardActionOutcome;
   /** The error, if the action failed. */
   readonly problem?: unknown;
   /** A sentence to show if the action succeeded. */
   readonly note?: string;
 };
 
-export type TrackingOptions = {
+export type UiActionTrackingOptions = {
   /** Determines the outcome after a lost response. It is called repeatedly, and must not change anything on the server. */
-  readonly check?: () => Promise<ObservedOutcome>;
+  readonly check?: () => Promise<LostActionOutcome>;
   /** If true, a success is kept too. */
   readonly reportsSuccess?: boolean;
   readonly note?: string;
@@ -55,7 +61,7 @@ export class ActionTracker {
     target: string,
     label: string,
     work: () => Promise<unknown>,
-    { check, reportsSuccess = false, ...note }: TrackingOptions = {},
+    { check, reportsSuccess = false, ...note }: UiActionTrackingOptions = {},
   ): Promise<boolean> {
     const other = this.#actions.get(target);
     if (other !== undefined && other.outcome === undefined) return false;
@@ -81,7 +87,7 @@ export class ActionTracker {
   async #findOutcome(
     target: string,
     lost: TrackedAction,
-    check: () => Promise<ObservedOutcome>,
+    check: () => Promise<LostActionOutcome>,
   ): Promise<void> {
     let action = lost;
     for (let rechecks = 0; rechecks < RECHECKS;) {
@@ -105,9 +111,9 @@ export class ActionTracker {
   }
 }
 
-function toOutcome(error: unknown): ActionOutcome {
+function toOutcome(error: unknown): DashboardActionOutcome {
   if (error instanceof OvertakenError) return "overtaken";
   if (error instanceof SlipwayError && error.code === "cancelled_by_user") return "cancelled";
   if (error instanceof SlipwayError && error.code === "environment_changed") return "outdated";
-  return isOutcomeUnknown(error) ? "unknown" : "failed";
+  return mayApiRequestHaveRun(error) ? "unknown" : "failed";
 }

@@ -1,14 +1,14 @@
 /** The single connection over which this tab receives Slipway's events. */
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
-import type { ServerChange } from "./query-cache.ts";
+import type { ServerChangeEvent } from "./query-cache.ts";
 
 /** Interruptions shorter than this many milliseconds are not reported. */
 const UNNOTICED_MS = 1_500;
 
-export class LiveUpdates {
+export class DashboardLiveUpdates {
   readonly #api: SlipwayClient;
   /** Called for each change. Called without an argument if any data may have changed. */
-  readonly #onChange: (change?: ServerChange) => void;
+  readonly #onChange: (change?: ServerChangeEvent) => void;
   readonly #listeners = new Set<() => void>();
   #lostAt: number | undefined;
   #outage: string | undefined;
@@ -17,7 +17,7 @@ export class LiveUpdates {
   #stop: AbortController | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(api: SlipwayClient, onChange: (change?: ServerChange) => void) {
+  constructor(api: SlipwayClient, onChange: (change?: ServerChangeEvent) => void) {
     this.#api = api;
     this.#onChange = onChange;
   }

@@ -3,14 +3,14 @@
  * page uses a query, the query is refetched after each relevant change.
  */
 
-export type QueryResult<Value> = {
+export type UiFetchResult<Value> = {
   readonly value: Value | undefined;
   /** The error of the last request, if it failed. `value` is then from an earlier request. */
   readonly error: unknown;
 };
 
 /** Describes a change on the server. Any field may be unknown. */
-export type ServerChange = {
+export type ServerChangeEvent = {
   readonly projectId?: string | undefined;
   readonly environmentId?: string | undefined;
   readonly deploymentId?: string | undefined;
@@ -19,12 +19,12 @@ export type ServerChange = {
 
 type Query = {
   readonly ask: () => Promise<unknown>;
-  readonly concerns: (change: ServerChange) => boolean;
+  readonly concerns: (change: ServerChangeEvent) => boolean;
 };
 
 type Entry = {
   query: Query;
-  result: QueryResult<unknown>;
+  result: UiFetchResult<unknown>;
   readonly listeners: Set<() => void>;
   /** The in-flight request. */
   request: Promise<void> | undefined;
@@ -36,7 +36,7 @@ type Entry = {
 const COOLDOWN_MS = 250;
 /** Unused entries are evicted once the cache reaches this size. */
 const ENTRIES_MAX = 60;
-const NONE: QueryResult<never> = { value: undefined, error: undefined };
+const NONE: UiFetchResult<never> = { value: undefined, error: undefined };
 
 export class QueryCache {
   readonly #entries = new Map<string, Entry>();
@@ -46,7 +46,7 @@ export class QueryCache {
     this.#onError = onError;
   }
 
-  get(key: string): QueryResult<unknown> {
+  get(key: string): UiFetchResult<unknown> {
     return this.#entries.get(key)?.result ?? NONE;
   }
 
@@ -61,7 +61,7 @@ export class QueryCache {
   }
 
   /** Refetches the affected queries. Resolves when the pages show the new data. */
-  async changed(change?: ServerChange): Promise<void> {
+  async changed(change?: ServerChangeEvent): Promise<void> {
     const requested = [...this.#entries.values()].filter(
       ({ listeners, query }) => listeners.size > 0 && (change === undefined || query.concerns(change)),
     );

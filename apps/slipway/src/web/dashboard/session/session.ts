@@ -1,25 +1,30 @@
 /** State shared by all components: the connection to Slipway, cached responses and pending actions. */
-import { defineSession } from "@holdfast/ui";
+import { createUiSessionTools } from "@holdfast/ui";
 import type { ComponentChildren } from "preact";
 import { useEffect, useReducer, useRef } from "preact/hooks";
 
-import { includesRole, type Role } from "../../../model/token-scope.ts";
+import { includesRole, type TokenRole } from "../../../model/token-scope.ts";
 import type {
-  ActivationView,
+  TrafficSwitchView,
   DeploymentDetail,
   DeploymentView,
   EnvironmentView,
 } from "../../../operations/views.ts";
 import { SlipwayError, type SlipwayClient } from "../../api/client.ts";
-import type { TrackedAction, ActionTracker, ObservedOutcome, TrackingOptions } from "./action-tracker.ts";
-import type { LiveUpdates } from "./live-updates.ts";
-import type { QueryResult, QueryCache, ServerChange } from "./query-cache.ts";
+import type {
+  TrackedAction,
+  ActionTracker,
+  LostActionOutcome,
+  UiActionTrackingOptions,
+} from "./action-tracker.ts";
+import type { DashboardLiveUpdates } from "./live-updates.ts";
+import type { UiFetchResult, QueryCache, ServerChangeEvent } from "./query-cache.ts";
 
-export type Session = {
+export type DashboardSession = {
   readonly api: SlipwayClient;
   readonly queries: QueryCache;
   readonly tracker: ActionTracker;
-  readonly live: LiveUpdates;
+  readonly live: DashboardLiveUpdates;
   readonly hasToken: boolean;
   /** Discards the token and shows the sign-in form. */
   readonly end: () => void;
@@ -28,7 +33,8 @@ export type Session = {
 export type EnvironmentKey = { readonly project: string; readonly environment: string };
 export type EnvironmentViewProps = { readonly project: string; readonly environment: EnvironmentView };
 
-export const { SessionProvider, useSession, useToken } = defineSession<Session>("slipway.token");
+export const { SessionProvider, useSession, useToken } =
+  createUiSessionTools<DashboardSession>("slipway.token");
 
 /**
  * @param key The cache key. Queries with the same key share a response across all pages.
@@ -37,8 +43,8 @@ export const { SessionProvider, useSession, useToken } = defineSession<Session>(
 export function useQuery<Value>(
   key: string,
   ask: (api: SlipwayClient) => Promise<Value>,
-  concerns: (change: ServerChange) => boolean = () => true,
-): QueryResult<Value> {
+  concerns: (change: ServerChangeEvent) => boolean = () => true,
+): UiFetchResult<Value> {
   const { api, queries } = useSession();
   const rerender = useRerender();
   const query = useRef({ ask, concerns });
@@ -52,7 +58,7 @@ export function useQuery<Value>(
       ),
     [queries, key],
   );
-  return queries.get(key) as QueryResult<Value>;
+  return queries.get(key) as UiFetchResult<Value>;
 }
 
 /**
@@ -64,7 +70,7 @@ export function usePolledQuery<Value>(
   key: string,
   query: (api: SlipwayClient) => Promise<Value>,
   everyMs: number | undefined,
-): QueryResult<Value> {
+): UiFetchResult<Value> {
   const { queries } = useSession();
   useEffect(() => {
     if (everyMs === undefined) return undefined;
@@ -76,7 +82,7 @@ export function usePolledQuery<Value>(
   return useQuery(key, query, () => false);
 }
 
-export function useDeployment(id: string): QueryResult<DeploymentDetail> {
+export function useDeployment(id: string): UiFetchResult<DeploymentDetail> {
   return useQuery(
     `deployment ${id}`,
     (api) => api.deployment(id),
@@ -96,7 +102,7 @@ export function useEnvironment(project: string, environment: string): Environmen
 export function useRollbackTargets(
   project: string,
   environment: string,
-): QueryResult<readonly DeploymentView[]> {
+): UiFetchResult<readonly DeploymentView[]> {
   return useQuery(
     `rollback targets ${project} ${environment}`,
     (api) => api.rollbackTargets({ project, environment }),
@@ -105,34 +111,34 @@ export function useRollbackTargets(
 }
 
 /** Returns the switches of an environment's traffic, newest first. */
-export function useSwitchHistory(
+export function useTrafficSwitchHistory(
   project: string,
   environment: string,
-): QueryResult<readonly ActivationView[]> {
+): UiFetchResult<readonly TrafficSwitchView[]> {
   return useQuery(`history ${project} ${environment}`, (api) => api.history({ project, environment }));
 }
 
-export type ActionOptions = Omit<TrackingOptions, "check"> & {
+export type DashboardActionOptions = Omit<UiActionTrackingOptions, "check"> & {
   /** Called after a response that reports success. */
   readonly onSuccess?: () => void;
   /** Reads the outcome from the server's state if the response is lost. True means "succeeded", and false "no effect". */
-  readonly check?: (api: SlipwayClient) => Promise<ObservedOutcome | boolean>;
+  readonly check?: (api: SlipwayClient) => Promise<LostActionOutcome | boolean>;
 };
 
-export type PerformAction = (
+export type UiActionRunner = (
   label: string,
   work: (api: SlipwayClient) => Promise<unknown>,
-  options?: ActionOptions,
+  options?: DashboardActionOptions,
 ) => void;
 
-type ActionHandle = { readonly tracked: TrackedAction | undefined; readonly perform: PerformAction };
+type ActionHandle = { readonly tracked: TrackedAction | undefined; readonly perform: UiActionRunner };
 
 /** Tracks the action on one target, such as a deployment. */
-export function useAction(target: string): ActionHandle {
+export function useUiAction(target: string): ActionHandle {
   const { api, queries, tracker } = useSession();
   const rerender = useRerender();
   useEffect(() => tracker.listen(rerender), [tracker]);
-  const perform: PerformAction = (label, work, { onSuccess, check, ...report } = {}) => {
+  const perform: UiActionRunner = (label, work, { onSuccess, check, ...report } = {}) => {
     const complete = async (): Promise<void> => {
       await work(api).catch(async (error: unknown) => {
         // A conflict means that the page is outdated. Reload its data, so that the user can decide again.
@@ -143,7 +149,7 @@ export function useAction(target: string): ActionHandle {
       // The action stays pending until the page shows its result.
       await queries.changed();
     };
-    const find = async (): Promise<ObservedOutcome> => {
+    const find = async (): Promise<LostActionOutcome> => {
       // Without a check, wait until Slipway responds again.
       const found = await (check?.(api) ?? api.whoAmI().then(() => "unverified" as const));
       await queries.changed();
@@ -155,7 +161,7 @@ export function useAction(target: string): ActionHandle {
 }
 
 export function useEnvironmentAction(project: string, environment: string): ActionHandle {
-  return useAction(`environment ${project} ${environment}`);
+  return useUiAction(`environment ${project} ${environment}`);
 }
 
 export function useRerender(): () => void {
@@ -164,7 +170,7 @@ export function useRerender(): () => void {
 }
 
 /** Returns the token's name, role and projects. */
-export function useIdentity(): QueryResult<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
+export function useSlipwayIdentity(): UiFetchResult<Awaited<ReturnType<SlipwayClient["whoAmI"]>>> {
   return useQuery(
     "identity",
     (api) => api.whoAmI(),
@@ -173,14 +179,14 @@ export function useIdentity(): QueryResult<Awaited<ReturnType<SlipwayClient["who
 }
 
 /** Returns true if the token has the role. If the role could not be read, nothing is hidden, and the server decides. */
-export function useHasRole(role: Role): boolean {
-  const { value, error } = useIdentity();
+export function useHasSlipwayRole(role: TokenRole): boolean {
+  const { value, error } = useSlipwayIdentity();
   return value === undefined ? error !== undefined : includesRole(value.role, role);
 }
 
-type RequireRoleProps = { readonly needs: Role; readonly children: ComponentChildren };
+type RequireRoleProps = { readonly needs: TokenRole; readonly children: ComponentChildren };
 
 /** Hides the actions that the server would reject. */
 export function RequireRole({ needs, children }: RequireRoleProps): ComponentChildren {
-  return useHasRole(needs) && children;
+  return useHasSlipwayRole(needs) && children;
 }

@@ -8,7 +8,7 @@ import { get } from "node:http";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { readServerInfo } from "../../../platform/data-lock.ts";
+import { readSlipwayProcessInfo } from "../../../platform/data-lock.ts";
 import { apiUrl, TestData } from "../../../testing/slipway-process.ts";
 import { SlipwayClient } from "../../api/client.ts";
 import { backdate, writeTraffic } from "./busy-day/backdate.ts";
@@ -48,7 +48,7 @@ async function serve(data: TestData) {
   const slipway = data.start("serve", "--keep-apps");
   const [, edgePort] = await slipway.says(/traffic on port (\d+)/);
   const isListening = (): boolean => {
-    const info = readServerInfo(data.directory);
+    const info = readSlipwayProcessInfo(data.directory);
     return info?.pid === slipway.pid && info.control !== undefined;
   };
   await slipway.until(isListening);

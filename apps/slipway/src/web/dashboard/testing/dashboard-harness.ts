@@ -9,9 +9,9 @@ import { findUsabilityIssues, openTab } from "../../../../../../packages/ui/src/
 import { launch } from "../../../../../../packages/ui/src/testing/browser.ts";
 import { RotatingLog } from "../../../processes/rotating-log.ts";
 import { TestSlipway } from "../../../testing/test-slipway.ts";
-import { ApiServer } from "../../api/api-server.ts";
+import { SlipwayApiServer } from "../../api/api-server.ts";
 import { createBackend } from "../../api/testing/api-harness.ts";
-import { dashboardPage } from "../dashboard-page.ts";
+import { serveDashboardPage } from "../dashboard-page.ts";
 
 const ROOT = join(import.meta.dirname, "../../../../../..");
 
@@ -21,7 +21,7 @@ export class DashboardHarness implements AsyncDisposable {
   readonly #logs = new TemporaryDirectory();
   /** The errors and warnings that the browser reported. */
   readonly complaints: string[] = [];
-  #server: ApiServer;
+  #server: SlipwayApiServer;
   #port = 0;
 
   private constructor(world: TestSlipway, browser: Browser) {
@@ -85,10 +85,10 @@ export class DashboardHarness implements AsyncDisposable {
   }
 }
 
-function serverOf(world: TestSlipway, logs: string): ApiServer {
-  return new ApiServer({
+function serverOf(world: TestSlipway, logs: string): SlipwayApiServer {
+  return new SlipwayApiServer({
     product: createBackend(world, logs),
-    page: dashboardPage,
+    page: serveDashboardPage,
     onWarning: (message) => {
       throw new Error(message);
     },

@@ -3,23 +3,23 @@ import {
   CopyButton,
   EmptyState,
   errorText,
-  fieldValue,
+  formValue,
   Form,
   TextInput,
   useConfirmation,
-  UserText,
+  SafeText,
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ROLES, type Role } from "../../../model/token-scope.ts";
+import { TOKEN_ROLES, type TokenRole } from "../../../model/token-scope.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
-import { ActionStatus, isActionPending, submitAndClear } from "../components/action-status.tsx";
-import { Page } from "../components/page.tsx";
-import { Timestamp } from "../components/times.tsx";
-import { useQuery, useAction } from "../session/session.ts";
+import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
+import { DashboardPage } from "../components/page.tsx";
+import { DateTimeLabel } from "../components/times.tsx";
+import { useQuery, useUiAction } from "../session/session.ts";
 
-const ALLOWS: Readonly<Record<Role, string>> = {
+const ALLOWS: Readonly<Record<TokenRole, string>> = {
   read: "view only",
   deploy: "deploy, switch versions, set variables",
   admin: "full access, including deleting projects",
@@ -31,14 +31,14 @@ export function TokensPage(): JSX.Element {
     (api) => api.tokens(),
     () => false, // Never refetch on events, because token changes do not produce any.
   );
-  const { tracked, perform } = useAction("tokens");
+  const { tracked, perform } = useUiAction("tokens");
   const [made, setMade] = useState<NewToken>();
   const { ask, dialog } = useConfirmation();
   const create = (event: SubmitEvent): void => {
     const form = event.target as HTMLFormElement;
-    const name = fieldValue(event, "name");
-    const role = ROLES.find((each) => each === fieldValue(event, "role")) ?? "deploy";
-    const listed = fieldValue(event, "projects");
+    const name = formValue(event, "name");
+    const role = TOKEN_ROLES.find((each) => each === formValue(event, "role")) ?? "deploy";
+    const listed = formValue(event, "projects");
     // Only an empty field means "all projects". A field with only separators produces an empty list, which the server
     // rejects.
     const limit = listed === "" ? {} : { projects: listed.match(/[^\s,]+/g) ?? [] };
@@ -58,7 +58,7 @@ export function TokensPage(): JSX.Element {
         }),
     });
   return (
-    <Page
+    <DashboardPage
       title="Tokens"
       cli={["tokens", "list"]}
       summary={
@@ -86,9 +86,9 @@ export function TokensPage(): JSX.Element {
         </EmptyState>
       )}
       {tokens !== undefined && <NewTokenForm isDisabled={isActionPending(tracked)} onSubmit={create} />}
-      <ActionStatus tracked={tracked} />
+      <ActionStatusLine tracked={tracked} />
       {dialog}
-    </Page>
+    </DashboardPage>
   );
 }
 
@@ -102,7 +102,7 @@ function Row({ token: { name, role, projects, usedAt }, isDisabled, onRevoke }: 
   return (
     <li>
       <strong>
-        <UserText>{name}</UserText>
+        <SafeText>{name}</SafeText>
       </strong>
       <span>{projects === undefined ? role : `${role}, limited to ${projects.join(", ")}`}</span>
       <small>
@@ -110,7 +110,7 @@ function Row({ token: { name, role, projects, usedAt }, isDisabled, onRevoke }: 
           "never used"
         ) : (
           <>
-            last used <Timestamp time={usedAt} />
+            last used <DateTimeLabel time={usedAt} />
           </>
         )}
       </small>
@@ -136,7 +136,7 @@ function NewTokenForm({ isDisabled, onSubmit }: NewTokenFormProps): JSX.Element 
       <label>
         Role
         <select name="role">
-          {ROLES.map((role) => (
+          {TOKEN_ROLES.map((role) => (
             <option key={role} value={role} selected={role === "deploy"}>
               {role}: {ALLOWS[role]}
             </option>
@@ -162,7 +162,7 @@ function Made({ token: { name, token }, onEnd }: MadeProps): JSX.Element {
       <p role="status">
         Created a token for{" "}
         <b>
-          <UserText>{name}</UserText>
+          <SafeText>{name}</SafeText>
         </b>
         . Copy it now. It will not be shown again.
       </p>

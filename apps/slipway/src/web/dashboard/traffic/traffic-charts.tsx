@@ -14,9 +14,9 @@ import {
   type IntervalValues,
   parseTimeRange,
   refreshIntervalMs,
-  type Route,
+  type UiRoute,
   Section,
-  sumValues,
+  seriesTotal,
   TimeRangePicker,
   toRates,
   toRatios,
@@ -33,10 +33,10 @@ const POINTS = 100;
 type TrafficChartsProps = {
   readonly project: string;
   readonly environment: string;
-  readonly query: Route["query"];
+  readonly query: UiRoute["query"];
 };
 
-export function TrafficCharts({ project, environment, query }: TrafficChartsProps): JSX.Element {
+export function EnvironmentTrafficCharts({ project, environment, query }: TrafficChartsProps): JSX.Element {
   const range = parseTimeRange(query, "1h");
   const { value, error } = usePolledQuery(
     `traffic ${project} ${environment} ${JSON.stringify(range)}`,
@@ -74,9 +74,9 @@ function buildCharts(traffic: TrafficView): readonly ChartSpec[] {
       points.map((point) => [point.at, point[name]]),
     );
   const [requests, serverErrors] = [column("requests"), column("serverErrors")];
-  const total = sumValues(requests);
+  const total = seriesTotal(requests);
   const unit = chooseRateUnit(traffic, total);
-  const errorRate = total === 0 ? undefined : sumValues(serverErrors) / total;
+  const errorRate = total === 0 ? undefined : seriesTotal(serverErrors) / total;
   return [
     {
       title: "Requests",

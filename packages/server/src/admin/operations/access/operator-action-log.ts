@@ -5,9 +5,9 @@
 
 import { HoldfastError, type AuditEntry, type BulkProgress } from "@holdfast/protocol";
 
-import type { Operator } from "./operator-auth.ts";
+import type { OperatorInfo } from "./operator-auth.ts";
 
-export type OperatorAction = Partial<Pick<AuditEntry, keyof Operator>> & {
+export type OperatorLogEntry = Partial<Pick<AuditEntry, keyof OperatorInfo>> & {
   /** The action, e.g. "cancel". For a rejected request, its method and path, e.g. "POST /invocations/inv_1…/cancel". */
   readonly action: string;
   readonly target?: string;
@@ -28,26 +28,26 @@ export function isWriteRequest(method: string, path: readonly string[]): boolean
 }
 
 /** Omits the value, because the server's log must not contain payloads. */
-export function changeLogEntry({ id: _id, at: _at, value: _value, ...did }: AuditEntry): OperatorAction {
+export function auditToLogEntry({ id: _id, at: _at, value: _value, ...did }: AuditEntry): OperatorLogEntry {
   return did;
 }
 
 /** `operator` has no identity if the token was rejected. */
-export function rejectedLogEntry(
-  operator: Partial<Operator>,
+export function adminRejectionLogEntry(
+  operator: Partial<OperatorInfo>,
   method: string,
   path: readonly string[],
   error: unknown,
-): OperatorAction {
+): OperatorLogEntry {
   const outcome = error instanceof HoldfastError ? error.code : "internal-error";
   return { ...operator, action: `${method} /${path.join("/")}`, outcome };
 }
 
-export function bulkLogEntry(
+export function bulkActionLogEntry(
   { action, done, failedCount, leftOutCount, stopped }: BulkProgress,
   filter: object,
-  operator: Operator,
-): OperatorAction {
+  operator: OperatorInfo,
+): OperatorLogEntry {
   return {
     ...operator,
     action,

@@ -2,11 +2,11 @@
 
 import { hash } from "node:crypto";
 
-import { HoldfastError, isRole, ROLES, type Identity, type Role } from "@holdfast/protocol";
+import { HoldfastError, isRole, ADMIN_API_ROLES, type Identity, type Role } from "@holdfast/protocol";
 
-import { readTokenLine, findToken, type StaticToken } from "../../../ingress/index.ts";
+import { parseStaticToken, findToken, type StaticToken } from "../../../ingress/index.ts";
 
-export type Operator = Identity & {
+export type OperatorInfo = Identity & {
   /** The client's address. Absent for requests from the server's own process. */
   readonly from?: string;
   /** The reason for the change, if the client gave one. */
@@ -22,12 +22,12 @@ const BEARER = /^Bearer /i;
 /** Each line has the form "name:role=sha256", with the hash in hex. Throws `config-invalid`. */
 export function readAdminTokens(lines: readonly string[]): readonly AdminToken[] {
   return lines.map((line) => {
-    const { name: both, digest } = readTokenLine(line, KEY, FORM);
+    const { name: both, digest } = parseStaticToken(line, KEY, FORM);
     const at = both.lastIndexOf(":");
     const name = both.slice(0, at);
     const role = both.slice(at + 1);
     if (at > 0 && isRole(role)) return { name, role, digest };
-    const reason = `the entry "${both.slice(0, 100)}" must have the form ${FORM}, where ROLE is one of ${ROLES.join(", ")}`;
+    const reason = `the entry "${both.slice(0, 100)}" must have the form ${FORM}, where ROLE is one of ${ADMIN_API_ROLES.join(", ")}`;
     throw new HoldfastError("config-invalid", { key: KEY, reason });
   });
 }

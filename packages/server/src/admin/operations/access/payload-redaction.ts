@@ -33,7 +33,7 @@ export function redactPayloads<Info extends WithPayload>(operator: Identity, inf
   } as Info;
 }
 
-export function redactDetail(operator: Identity, detail: InvocationDetail): InvocationDetail {
+export function redactInvocationDetail(operator: Identity, detail: InvocationDetail): InvocationDetail {
   if (maySeePayloads(operator)) return detail;
   const { headers: _headers, ...rest } = redactPayloads(operator, detail);
   return { ...rest, journal: detail.journal.map((entry) => redactPayloads(operator, entry)) };

@@ -4,8 +4,8 @@
  */
 
 import {
-  checkAcceptsOutcomes,
-  type ActionRecords,
+  checkAcceptsManualOutcomes,
+  type OperatorRecords,
   type Invocation,
   type Tables,
   type PausableWork,
@@ -16,10 +16,10 @@ import {
 import { HoldfastError, MessageType, type Result, type RunCommand } from "@holdfast/protocol";
 
 import { required, toEncodedValue, truncateForList, invalidRequest } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { readCommandHistory } from "../journal/command-history.ts";
-import { recordableOutcomes } from "../journal/journal-outcomes.ts";
+import { analyzeJournal } from "../journal/command-history.ts";
+import { allowedManualStepOutcomes } from "../journal/journal-outcomes.ts";
 import { type Step, stepLabel } from "../journal/journal-step.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 
@@ -35,14 +35,14 @@ export function prepareCompleteStep(
   { tables }: { readonly tables: Tables },
   row: Readonly<Invocation>,
   request: ActionRequest,
-): { readonly record: ActionRecords["complete-step"]; readonly reason?: string } {
+): { readonly record: OperatorRecords["complete-step"]; readonly reason?: string } {
   const { json: value, oversized } = request.encodedValue ?? toEncodedValue(request.value);
   checkLargeNumbers(tables, row.target.service, oversized);
   const record = { kind: "complete-step", id: row.id, result: { kind: "value", value } } as const;
   // The state machine rejects this record and reports the reason.
   if (row.status !== "paused") return { record: { ...record, completionId: 0, staysPaused: false } };
 
-  const { steps } = runToCompletion(readCommandHistory(tables, row));
+  const { steps } = runToCompletion(analyzeJournal(tables, row));
   const open = steps.filter(isOpenStep).filter(({ role }) => role !== "clock");
   const step = stepOf(steps, open, request);
   const earlier = alreadyCompleted(tables.journal(row), steps, request, value);
@@ -53,7 +53,7 @@ export function prepareCompleteStep(
   }
   const limit = Math.max(0, Math.min(VALUE_BYTES_MAX, tables.settings.journalBytesMax - row.journalBytes));
   if (value.length > limit) throw new HoldfastError("message-too-large", { size: value.length, limit });
-  if (request.unencrypted !== true) requireEncrypted(row, steps, step.command, value);
+  if (request.unencrypted !== true) requireEncryptedResult(row, steps, step.command, value);
 
   // Stay paused if other steps are open. Resuming would execute them, and the operator may already have performed them
   // manually.
@@ -146,7 +146,7 @@ function isEncrypted(value: Uint8Array): boolean {
 }
 
 /** Throws if the handler could not read `value` as the result of `command`, because it is not encrypted. */
-export function requireEncrypted(
+export function requireEncryptedResult(
   { seedId }: Readonly<Invocation>,
   steps: readonly Step[],
   command: RunCommand,
@@ -170,20 +170,20 @@ export function requireEncrypted(
 /** The limit on all recorded results of one invocation. They are part of its row, which is decoded as a whole. */
 const VALUES_BYTES_MAX = 1024 * 1024;
 
-export function* prepareRecordOutcome(
+export function* prepareManualStepOutcome(
   tables: Tables,
   id: string,
   request: ActionRequest,
-): PausableWork<{ readonly record: ActionRecords["record-outcome"]; readonly reason: string }> {
+): PausableWork<{ readonly record: OperatorRecords["record-outcome"]; readonly reason: string }> {
   const outcome = required(request.outcome, "outcome");
   const known = tables.invocations.get(id);
   if (known === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-  const rejection = checkAcceptsOutcomes(tables, known);
-  if (rejection !== undefined) throw rejectionError(rejection, { invocationId: id });
+  const rejection = checkAcceptsManualOutcomes(tables, known);
+  if (rejection !== undefined) throw rejectionToError(rejection, { invocationId: id });
 
-  const { row, steps } = yield* readCommandHistory(tables, known);
+  const { row, steps } = yield* analyzeJournal(tables, known);
   const step = findStep(steps, required(request.step, "step"));
-  const allowed = recordableOutcomes(step);
+  const allowed = allowedManualStepOutcomes(step);
   if (allowed.length === 0)
     throw notRecordable(`command ${step.index} is not a call, a send or a step of the handler`);
   if (!allowed.includes(outcome))
@@ -204,7 +204,7 @@ function findStep(steps: readonly Step[], requested: string | number): Step {
   const named = steps.filter((step) => hasName(step, requested));
   // A transaction whose ticket was used up did not run, and is followed by another step with the same name.
   const candidates = named.filter(
-    (step) => recordableOutcomes(step).length > 0 && step.failure?.isTicketUsed !== true,
+    (step) => allowedManualStepOutcomes(step).length > 0 && step.failure?.isTicketUsed !== true,
   );
   if (candidates.length > 1)
     throw notRecordable(
@@ -239,7 +239,7 @@ function resultOf(
   for (const other of steps) if (other !== step) limit -= other.recordedValue?.length ?? 0;
   if (value.length > limit)
     throw notRecordable(`the value has ${value.length} bytes, and the limit is ${Math.max(0, limit)} bytes`);
-  if (request.unencrypted !== true) requireEncrypted(row, steps, step.command, value);
+  if (request.unencrypted !== true) requireEncryptedResult(row, steps, step.command, value);
   return { kind: "value", value };
 }
 

@@ -3,11 +3,11 @@
 import {
   runToCompletion,
   neverReachedHandler,
-  previewRecord,
-  type ActionRecord,
+  previewAdminAction,
+  type OperatorRecord,
   type DocumentChange,
   type Invocation,
-  type MoveRecord,
+  type MoveInvocationRecord,
   type ApplyOutcome,
 } from "@holdfast/engine";
 import {
@@ -17,18 +17,18 @@ import {
   type InvocationActionResponse,
 } from "@holdfast/protocol";
 
-import { TIME_MAX, truncateForList } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
+import { EPOCH_MS_MAX, truncateForList } from "../../../base/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { withPauses } from "../journal/cooperative-work.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
 import { performRestart, previewRestart, type RestartOptions } from "../restart/perform-restart.ts";
-import { prepareCompleteStep, prepareRecordOutcome } from "./complete-step.ts";
-import { unchangedMoveTarget, noopMoveResponse, prepareMove } from "./move-to-deployment.ts";
+import { prepareCompleteStep, prepareManualStepOutcome } from "./complete-step.ts";
+import { noopMoveTargetId, noopMoveResponse, prepareInvocationMove } from "./move-to-deployment.ts";
 
 type Prepared = {
-  readonly record: ActionRecord | MoveRecord;
+  readonly record: OperatorRecord | MoveInvocationRecord;
   /** An explanation for the operator, returned with the outcome. */
   readonly reason?: string;
 };
@@ -55,21 +55,22 @@ const PREPARE: Readonly<Record<Exclude<InvocationAction, "restart">, Prepare>> =
     record: { kind: "reschedule", id, startAt: engineTime(engine, at, delayMs) },
   }),
   "complete-step": prepareCompleteStep,
-  move: prepareMove,
+  move: prepareInvocationMove,
   "abandon-calls": (_, { id }) => ({ record: { kind: "abandon-calls", id } }),
   "record-outcome": ({ tables }, { id }, request) =>
-    runToCompletion(prepareRecordOutcome(tables, id, request)),
+    runToCompletion(prepareManualStepOutcome(tables, id, request)),
 };
 
 /**
  * Returns the engine time that corresponds to the wall-clock time `at`. If `at` is undefined, returns the engine time
  * `afterMs` from now. A time beyond the range of `Date` cannot be shown or stored, so `at` is clamped to between 0 and
- * `TIME_MAX`, and a delay that ends after `TIME_MAX` is rejected.
+ * `EPOCH_MS_MAX`, and a delay that ends after `EPOCH_MS_MAX` is rejected.
  */
 function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): number {
-  if (at !== undefined) return Math.min(TIME_MAX, Math.max(0, at + engine.health().clockAheadMs));
+  if (at !== undefined) return Math.min(EPOCH_MS_MAX, Math.max(0, at + engine.health().clockAheadMs));
   const now = engine.now();
-  if (now + afterMs > TIME_MAX) throw new HoldfastError("delay-invalid", { delay: formatDuration(afterMs) });
+  if (now + afterMs > EPOCH_MS_MAX)
+    throw new HoldfastError("delay-invalid", { delay: formatDuration(afterMs) });
   return now + afterMs;
 }
 
@@ -77,7 +78,7 @@ function engineTime(engine: EngineAccess, at: number | undefined, afterMs = 0): 
  * Proposes the action and returns its result. Throws if the state machine rejects it. `documents` are stored with the
  * change.
  */
-export async function performAction(
+export async function runCallAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
@@ -89,19 +90,19 @@ export async function performAction(
     return dryRun
       ? previewRestart(engine, row.id, request)
       : performRestart(engine, row.id, request, { documents, whyExcluded });
-  if (dryRun) return previewAction(engine, row, { ...request, action });
+  if (dryRun) return previewInvocationAction(engine, row, { ...request, action });
   const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason } =
     action === "record-outcome"
-      ? await withPauses(engine, () => prepareRecordOutcome(engine.tables, row.id, request))
+      ? await runYielding(engine, () => prepareManualStepOutcome(engine.tables, row.id, request))
       : PREPARE[action](engine, row, request);
-  const moveFields = unchangedMoveTarget(engine, row, request) === undefined ? {} : { onlyResumed: true };
+  const moveFields = noopMoveTargetId(engine, row, request) === undefined ? {} : { onlyResumed: true };
   return { ...toResponse(row, request, await engine.propose(record, documents), reason), ...moveFields };
 }
 
 /** Returns the expected result without changing anything. Throws if the state machine would reject the action. */
-export function previewAction(
+export function previewInvocationAction(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest & { readonly action: keyof typeof PREPARE },
@@ -109,7 +110,7 @@ export function previewAction(
   const done = noopMoveResponse(engine, row, request);
   if (done !== undefined) return done;
   const { record, reason } = PREPARE[request.action](engine, row, request);
-  const response = toResponse(row, request, previewRecord(engine.tables, record), reason);
+  const response = toResponse(row, request, previewAdminAction(engine.tables, record), reason);
   return request.dryRun === true ? { ...response, outcome: "unchanged", dryRun: true } : response;
 }
 
@@ -120,7 +121,7 @@ function toResponse(
   reason: string | undefined,
 ): InvocationActionResponse {
   if (!outcome.ok)
-    throw rejectionError(outcome, {
+    throw rejectionToError(outcome, {
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });

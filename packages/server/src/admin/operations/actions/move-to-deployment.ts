@@ -3,7 +3,7 @@
  * only if neither the journal nor the code has changed since that check.
  */
 
-import type { Invocation, MoveRecord } from "@holdfast/engine";
+import type { Invocation, MoveInvocationRecord } from "@holdfast/engine";
 import { HoldfastError, type InvocationActionResponse, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
@@ -11,14 +11,14 @@ import { resolveDeployment, requireDeployment } from "../deployments/deployment-
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 
 /** Returns the move's target deployment if the invocation is already pinned to it or would start on it. */
-export function unchangedMoveTarget(
+export function noopMoveTargetId(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): string | undefined {
   if (request.action !== "move" || row.status === "completed") return undefined;
   const present = row.deployment ?? engine.tables.service(row.target.service)?.deployment;
-  return present === resolveMoveTarget(engine, row, request) ? present : undefined;
+  return present === resolveMoveDeployment(engine, row, request) ? present : undefined;
 }
 
 /** Returns true if the move also resumes the invocation. It does so even if the invocation is already on the target. */
@@ -32,18 +32,17 @@ export function noopMoveResponse(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): InvocationActionResponse | undefined {
-  if (moveAlsoResumes(row, request) || unchangedMoveTarget(engine, row, request) === undefined)
-    return undefined;
+  if (moveAlsoResumes(row, request) || noopMoveTargetId(engine, row, request) === undefined) return undefined;
   return { id: row.id, action: "move", outcome: "unchanged" };
 }
 
-export function prepareMove(
+export function prepareInvocationMove(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   request: ActionRequest,
-): { readonly record: MoveRecord; readonly reason?: string } {
+): { readonly record: MoveInvocationRecord; readonly reason?: string } {
   const { id, journalLength, status, target } = row;
-  const deployment = resolveMoveTarget(engine, row, request);
+  const deployment = resolveMoveDeployment(engine, row, request);
   const revision = requireDeployment(engine.tables, deployment).revisions[target.service] ?? 0;
   const record = {
     kind: "move",
@@ -76,7 +75,7 @@ export function prepareMove(
   });
 }
 
-export function resolveMoveTarget(
+export function resolveMoveDeployment(
   { tables }: EngineAccess,
   row: Readonly<Invocation>,
   { deployment = "latest" }: ActionRequest,

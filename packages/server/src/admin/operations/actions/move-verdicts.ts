@@ -4,12 +4,12 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import type { InvocationActionResponse, Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { checkInvocations } from "../check/compatibility-check.ts";
+import { runCompatCheck } from "../check/compatibility-check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
 import { requireInvocation } from "../invocations/invocation-lookup.ts";
-import { performAction } from "./invocation-actions.ts";
-import { resolveMoveTarget, cachedMoveVerdict } from "./move-to-deployment.ts";
+import { runCallAction } from "./invocation-actions.ts";
+import { resolveMoveDeployment, cachedMoveVerdict } from "./move-to-deployment.ts";
 
 /** The maximum number of ids in one check, because the filter scans the ids for each row. */
 const IDS_MAX = 1_000;
@@ -27,7 +27,7 @@ export async function addMoveVerdicts(
     await engine.pause();
     const row = tables.invocations.get(id);
     if (row === undefined || tables.service(row.target.service) === undefined) continue;
-    const deployment = resolveMoveTarget(engine, row, request);
+    const deployment = resolveMoveDeployment(engine, row, request);
     if (deployment !== row.deployment && cachedMoveVerdict(engine, row, deployment, verdicts) === undefined)
       unchecked.push({ id, deployment, service: row.target.service });
   }
@@ -35,7 +35,7 @@ export async function addMoveVerdicts(
     for (let at = 0; at < some.length; at += IDS_MAX) {
       const code = requireDeployment(tables, deployment);
       const services = new Map(some.slice(at, at + IDS_MAX).map(({ id, service }) => [id, service]));
-      await checkInvocations(engine, code, {
+      await runCompatCheck(engine, code, {
         filter: { ids: [...services.keys()] },
         onVerdict: ({ id, journalLength, verdict }) => {
           const revision = code.revisions[services.get(id) ?? ""] ?? 0;
@@ -48,16 +48,16 @@ export async function addMoveVerdicts(
 }
 
 /** Performs the action on one invocation, identified by its id or a prefix of it. */
-export async function performActionById(
+export async function actOnInvocationById(
   engine: EngineAccess,
   input: string,
   request: ActionRequest,
 ): Promise<InvocationActionResponse> {
   const row = requireInvocation(engine, input);
-  if (request.action !== "move") return performAction(engine, row, request);
+  if (request.action !== "move") return runCallAction(engine, row, request);
   const verdicts: ReplayVerdicts = new Map();
   await addMoveVerdicts(engine, request, [row.id], verdicts);
-  return performAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
+  return runCallAction(engine, requireInvocation(engine, row.id), { ...request, verdicts });
 }
 
 // Tracks the invocations for which a move to the current deployment was rejected, so that incidents do not suggest that move

@@ -4,8 +4,8 @@
  */
 
 import {
-  documentKey,
-  endedByRequest,
+  documentRowKey,
+  wasTerminated,
   type DocumentChange,
   type Invocation,
   type Tables,
@@ -16,14 +16,14 @@ import {
   AUDIT_KEY_PREFIX,
   auditKeyForTime,
   callAllPartitions,
-  callOwner,
+  rpcToOwner,
   type EngineAccess,
-  type Procedure,
+  type Rpc,
 } from "../../../runtime/index.ts";
 
 /** Growth depends on the format of these keys. */
 const LINKS = "audit-links/";
-const LINK_ROWS = documentKey(LINKS);
+const LINK_ROWS = documentRowKey(LINKS);
 const END = "~";
 const ID_PREFIX = /^inv_1[0-9A-Za-z]+$/;
 /** The maximum number of links that are read for one invocation. Also limits how far its chain of callers is followed. */
@@ -35,14 +35,14 @@ const ROWS_PER_TICK = 200;
  */
 const RETENTION_MS = 7 * 86_400_000;
 
-export function auditLink(entry: AuditEntry, invocationId: string, text = ""): DocumentChange {
+export function auditLinkDocument(entry: AuditEntry, invocationId: string, text = ""): DocumentChange {
   return { key: `${LINKS}${invocationId}/${entry.id}`, text };
 }
 
 /** The entries that are linked to an invocation, the callers that may have stopped it, and the entries linked to those. */
-export type AuditLinks = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
+export type CallAuditLinks = Readonly<Record<"own" | "callers" | "ofCallers", readonly string[]>>;
 
-export const FIND_AUDIT_LINKS: Procedure<string, AuditLinks> = {
+export const FIND_AUDIT_LINKS_RPC: Rpc<string, CallAuditLinks> = {
   name: "admin.audit-links",
   run({ tables }, text) {
     const [first, other] = tables.invocations.scan(text, text + END, 2);
@@ -52,14 +52,14 @@ export const FIND_AUDIT_LINKS: Procedure<string, AuditLinks> = {
 };
 
 /** Finds the links of the search string `text`. There are none unless it is an invocation id or a prefix of one. */
-export async function findAuditLinks(engine: EngineAccess, text: string): Promise<AuditLinks> {
-  const all = ID_PREFIX.test(text) ? await callAllPartitions(engine, FIND_AUDIT_LINKS, text) : [];
+export async function findAuditLinks(engine: EngineAccess, text: string): Promise<CallAuditLinks> {
+  const all = ID_PREFIX.test(text) ? await callAllPartitions(engine, FIND_AUDIT_LINKS_RPC, text) : [];
   const callers = all.flatMap((links) => links.callers);
   const ofCallers = all.flatMap((links) => links.ofCallers);
   // A partition's chain of callers ends with the first one that belongs to another partition.
   let last = all.length > 1 ? callers.at(-1) : undefined;
   while (last !== undefined && callers.length < FOLLOWED_MAX) {
-    const above = await callOwner(engine, last, FIND_AUDIT_LINKS, last);
+    const above = await rpcToOwner(engine, last, FIND_AUDIT_LINKS_RPC, last);
     callers.push(...above.callers);
     ofCallers.push(...above.own, ...above.ofCallers);
     last = above.callers.at(-1);
@@ -68,19 +68,19 @@ export async function findAuditLinks(engine: EngineAccess, text: string): Promis
 }
 
 /** Returns a predicate for the linked entries. */
-export function linkedEntryFilter(links: AuditLinks): (entry: AuditEntry) => boolean {
+export function linkedAuditFilter(links: CallAuditLinks): (entry: AuditEntry) => boolean {
   const [own, callers, ofCallers] = [new Set(links.own), new Set(links.callers), new Set(links.ofCallers)];
   return ({ id, action, invocationId = "" }) =>
     own.has(id) || (/^(?:cancel|kill)/.test(action) && (ofCallers.has(id) || callers.has(invocationId)));
 }
 
 /** Returns the text of the link, or undefined unless the action of the entry has changed the invocation. */
-export function readAuditLink(
+export function readInvocationAuditLink(
   { documents }: Tables,
   entry: AuditEntry,
   invocationId: string,
 ): string | undefined {
-  return documents.get(documentKey(auditLink(entry, invocationId).key))?.text;
+  return documents.get(documentRowKey(auditLinkDocument(entry, invocationId).key))?.text;
 }
 
 /** Removes links to deleted entries, and old links of deleted invocations. A running bulk action still needs its links. */
@@ -120,7 +120,7 @@ function stoppedCallers({ invocations }: Tables, row: Readonly<Invocation>): rea
   const callers: string[] = [];
   for (let callee: typeof row | undefined = row; callee !== undefined && callers.length < FOLLOWED_MAX;) {
     const { source, cancelledInAttempt }: typeof row = callee;
-    if (source.kind !== "invocation" || (cancelledInAttempt === 0 && !endedByRequest(callee))) break;
+    if (source.kind !== "invocation" || (cancelledInAttempt === 0 && !wasTerminated(callee))) break;
     callers.push(source.id);
     callee = invocations.get(source.id);
   }

@@ -12,23 +12,23 @@ import {
   AUDIT_KEY_PREFIX,
   auditId,
   auditKeyForTime,
-  auditRemoval,
+  auditRemovalChange,
   callAllPartitions,
   decodeAuditEntry,
   type EngineAccess,
-  type Procedure,
+  type Rpc,
 } from "../../../runtime/index.ts";
-import type { Operator } from "../access/operator-auth.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
 import { mergePages } from "../pagination/merge-pages.ts";
-import { linkedEntryFilter, findAuditLinks, sweepAuditLinks, type AuditLinks } from "./audit-links.ts";
+import { linkedAuditFilter, findAuditLinks, sweepAuditLinks, type CallAuditLinks } from "./audit-links.ts";
 
 /** The fields of an entry that describe the action and its target. */
-export type AuditEntryText = Pick<
+export type AuditActionFields = Pick<
   AuditEntry,
   "action" | "target" | "detail" | "value" | "invocationId" | "jobId"
 >;
 
-export type AuditLimits = {
+export type AuditRetention = {
   /** How long entries are kept, in milliseconds. */
   readonly keptMs: number;
   /** The maximum number of entries. The oldest entries beyond it are removed. */
@@ -46,7 +46,7 @@ export type ParsedAuditFilter = {
 
 type AuditQuery = {
   readonly filter: ParsedAuditFilter;
-  readonly links: AuditLinks;
+  readonly links: CallAuditLinks;
   readonly limit: number;
   readonly cursor?: string | undefined;
 };
@@ -59,25 +59,25 @@ const END = "~";
 
 export class AuditLog {
   readonly #engine: EngineAccess;
-  readonly #limits: AuditLimits;
+  readonly #limits: AuditRetention;
   #made = 0;
-  readonly listProcedure: Procedure<AuditQuery, Page<AuditEntry>> = {
+  readonly listProcedure: Rpc<AuditQuery, Page<AuditEntry>> = {
     name: "admin.audit",
     run: (_, query) => this.#listOwn(query),
   };
 
-  constructor(engine: EngineAccess, limits: AuditLimits) {
+  constructor(engine: EngineAccess, limits: AuditRetention) {
     this.#engine = engine;
     this.#limits = limits;
   }
 
   /**
-   * Creates the entry for a change that is about to be proposed. `auditDocument` creates the document to propose with the
+   * Creates the entry for a change that is about to be proposed. `auditEntryWrite` creates the document to propose with the
    * change.
    */
   entryOf(
-    operator: Operator,
-    { target, detail, value, ...rest }: AuditEntryText,
+    operator: OperatorInfo,
+    { target, detail, value, ...rest }: AuditActionFields,
     outcome = "done",
   ): AuditEntry {
     const at = this.#engine.now();
@@ -125,7 +125,7 @@ export class AuditLog {
           ? ""
           : auditKeyForTime(Math.max(0, filter.before));
     const items: AuditEntry[] = [];
-    const isLinked = linkedEntryFilter(links);
+    const isLinked = linkedAuditFilter(links);
     for (const [key, { text }] of this.#scan(from, end)) {
       const entry = decodeAuditEntry(key, text);
       await this.#engine.pause();
@@ -145,7 +145,7 @@ export class AuditLog {
     let seen = 0;
     for (const [key] of this.#scan("", END)) {
       const id = key.slice(AUDIT_KEY_PREFIX.length);
-      if (++seen > entriesMax || id > tooOld) removals.push(auditRemoval(id));
+      if (++seen > entriesMax || id > tooOld) removals.push(auditRemovalChange(id));
       await (removals.length === ROWS_PER_TICK ? remove() : this.#engine.pause());
     }
     if (removals.length > 0) await remove();

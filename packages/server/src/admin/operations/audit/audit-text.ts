@@ -2,13 +2,13 @@
 
 import {
   ACTION_RECORDS,
-  actionRecordFields,
+  operatorRecordFields,
   findBreakingChanges,
   findDeploymentByUrl,
-  toObjectKey,
+  toObjectRowKey,
   splitStreamKey,
   type ActionFieldTypes,
-  type ActionRecord,
+  type OperatorRecord,
   type LimitRuleContent,
   type RecordBody,
   type Tables,
@@ -25,7 +25,7 @@ import {
 import { toIso } from "../../../base/index.ts";
 import { targetText } from "../../../runtime/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import type { AuditEntryText } from "./audit-log.ts";
+import type { AuditActionFields } from "./audit-log.ts";
 
 type RecordOfKind<Kind> = Extract<RecordBody, { readonly kind: Kind }>;
 type Part = string | false | undefined;
@@ -40,7 +40,7 @@ const EDITED_INPUT = "with an edited input";
 const utf8 = new TextDecoder();
 
 /** Returns undefined for a record that is not an operator's change. */
-export function auditEntryText(tables: Tables, body: RecordBody): AuditEntryText | undefined {
+export function toAuditActionFields(tables: Tables, body: RecordBody): AuditActionFields | undefined {
   switch (body.kind) {
     case "restart":
       return restartEntry(tables, body);
@@ -112,7 +112,7 @@ export function describeBulkOptions({
   patch,
   result,
   ...options
-}: ActionRequest): Pick<AuditEntryText, "detail" | "value"> {
+}: ActionRequest): Pick<AuditActionFields, "detail" | "value"> {
   const edited = result !== undefined && "step" in result && `with an edited result for ${result.step}`;
   const values = [patch, result?.value].flatMap((each) => (each === undefined ? [] : JSON.stringify(each)));
   return {
@@ -121,14 +121,14 @@ export function describeBulkOptions({
   };
 }
 
-function invocationEntry(tables: Tables, action: string, id: string): AuditEntryText {
+function invocationEntry(tables: Tables, action: string, id: string): AuditActionFields {
   const row = tables.invocations.get(id);
   return { action, target: row === undefined ? id : targetText(row.target), invocationId: id };
 }
 
-function actionEntry(tables: Tables, body: ActionRecord): AuditEntryText {
+function actionEntry(tables: Tables, body: OperatorRecord): AuditActionFields {
   const { id } = body;
-  const fields = actionRecordFields(body);
+  const fields = operatorRecordFields(body);
   const formatters: {
     readonly [Type in keyof ActionFieldTypes]: (value: ActionFieldTypes[Type], name: string) => Part;
   } = {
@@ -156,7 +156,7 @@ function movedTo(tables: Tables, id: string, deployment: string | undefined): Pa
   return deployment !== undefined && deployment !== before && `on ${deployment}`;
 }
 
-function restartEntry(tables: Tables, body: RecordOfKind<"restart">): AuditEntryText {
+function restartEntry(tables: Tables, body: RecordOfKind<"restart">): AuditActionFields {
   const { id, newId, fromCommand, result } = body;
   const kept =
     result === undefined
@@ -170,8 +170,8 @@ function restartEntry(tables: Tables, body: RecordOfKind<"restart">): AuditEntry
 }
 
 /** Describes a state edit. The record contains the whole state, so it is compared with the current state to find the changes. */
-function stateEntry(tables: Tables, body: RecordOfKind<"patch-state">): AuditEntryText {
-  const before = tables.objects.get(toObjectKey(body))?.state ?? new Map<string, Uint8Array>();
+function stateEntry(tables: Tables, body: RecordOfKind<"patch-state">): AuditActionFields {
+  const before = tables.objects.get(toObjectRowKey(body))?.state ?? new Map<string, Uint8Array>();
   // An audit entry has room for only the first names, so the rest of a large state is not compared.
   const changed: Array<readonly [string, Uint8Array]> = [];
   // A patch keeps the order of the names, so most of them match without a lookup.
@@ -207,7 +207,7 @@ function stateEntry(tables: Tables, body: RecordOfKind<"patch-state">): AuditEnt
   };
 }
 
-function streamsEntry({ sequences }: Tables, { keys }: RecordOfKind<"trim-streams">): AuditEntryText {
+function streamsEntry({ sequences }: Tables, { keys }: RecordOfKind<"trim-streams">): AuditActionFields {
   const streams = keys.filter((key) => (sequences.streams.get(key)?.bytes ?? 0) > 0).map(splitStreamKey);
   const [only, other] = streams;
   if (only !== undefined && other === undefined)
@@ -220,7 +220,7 @@ function streamsEntry({ sequences }: Tables, { keys }: RecordOfKind<"trim-stream
 function deploymentEntry(
   tables: Tables,
   body: RecordOfKind<"register-deployment" | "update-deployment" | "remove-deployment">,
-): AuditEntryText | undefined {
+): AuditActionFields | undefined {
   const before = tables.deployments.get(body.id)?.url;
   if (body.kind === "remove-deployment") {
     const action = body.force ? "remove deployment by force" : "remove deployment";
@@ -251,7 +251,7 @@ function deploymentEntry(
   };
 }
 
-function tagsEntry({ service, handler, paths }: RecordOfKind<"set-tag-paths">): AuditEntryText {
+function tagsEntry({ service, handler, paths }: RecordOfKind<"set-tag-paths">): AuditActionFields {
   const entries = Object.entries(paths);
   return {
     action: entries.every(([, path]) => path === null) ? "remove tags" : "set tags",
@@ -263,7 +263,7 @@ function tagsEntry({ service, handler, paths }: RecordOfKind<"set-tag-paths">): 
 function limitsEntry(
   { limitRules }: Tables,
   { changes }: RecordOfKind<"change-limit-rules">,
-): AuditEntryText {
+): AuditActionFields {
   const parts = changes.map(({ pattern, rule }) => {
     const before = limitRules.get(pattern);
     const described = [rule && describeRule(rule), before && `was ${describeRule(before)}`].filter(
@@ -296,7 +296,7 @@ function describeRule(rule: LimitRuleContent): string {
   return `${limit}${disabled ? " (disabled)" : ""}${description === "" ? "" : ` "${description}"`}`;
 }
 
-function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): AuditEntryText {
+function scheduleEntry({ name, change }: RecordOfKind<"change-schedule">): AuditActionFields {
   const described = { action: `${change.op} schedule`, target: name };
   switch (change.op) {
     case "create":
@@ -328,7 +328,7 @@ function verbOf({ kind }: Result): string {
   return kind === "failure" ? "reject" : "resolve";
 }
 
-function settled(result: Result, which: Part): Pick<AuditEntryText, "detail" | "value"> {
+function settled(result: Result, which: Part): Pick<AuditActionFields, "detail" | "value"> {
   return {
     ...detail(which, result.kind === "failure" && truncateText(result.failure.message, MESSAGE_LENGTH_MAX)),
     ...(result.kind === "value" && result.value.length > 0 ? { value: valuePrefix(result.value) } : {}),
@@ -350,7 +350,7 @@ function valuePrefix(value: Uint8Array): string {
   return value.length > VALUE_BYTES_MAX ? `${text}… (${value.length} bytes)` : text;
 }
 
-function detail(...parts: readonly Part[]): Pick<AuditEntryText, "detail"> {
+function detail(...parts: readonly Part[]): Pick<AuditActionFields, "detail"> {
   const text = parts.filter(Boolean).join("; ");
   return text === "" ? {} : { detail: text };
 }

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { assertProblem, DEPLOYMENT } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
-import type { OperatorAction } from "../access/operator-action-log.ts";
+import type { OperatorLogEntry } from "../access/operator-action-log.ts";
 import { readAdminTokens } from "../access/operator-auth.ts";
 
 const TOKEN = "secret of ada";
@@ -18,7 +18,7 @@ const ADA = { authorization: `Bearer ${TOKEN}` };
 const DAY_MS = 86_400_000;
 
 let harness: AdminHarness;
-const logged: OperatorAction[] = [];
+const logged: OperatorLogEntry[] = [];
 const sweeps: Array<() => Promise<void>> = [];
 before(async () => {
   harness = await AdminHarness.start({

@@ -3,15 +3,15 @@
 import type { DocumentChange, ApplyOutcome, RecordBody } from "@holdfast/engine";
 import type { AuditEntry } from "@holdfast/protocol";
 
-import { auditDocument, type EngineAccess } from "../../../runtime/index.ts";
-import type { Operator } from "../access/operator-auth.ts";
+import { auditEntryWrite, type EngineAccess } from "../../../runtime/index.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
 import type { AuditLog } from "./audit-log.ts";
-import { auditEntryText } from "./audit-text.ts";
+import { toAuditActionFields } from "./audit-text.ts";
 
 const unwrapped = new WeakMap<EngineAccess, EngineAccess>();
 
 /** Returns the engine for the additional records of a request that already has an audit entry. */
-export function withoutAudit(engine: EngineAccess): EngineAccess {
+export function unauditedEngine(engine: EngineAccess): EngineAccess {
   return unwrapped.get(engine) ?? engine;
 }
 
@@ -19,18 +19,18 @@ export function withoutAudit(engine: EngineAccess): EngineAccess {
 export function auditedEngine(
   engine: EngineAccess,
   audit: AuditLog,
-  operator: Operator,
+  operator: OperatorInfo,
   onDone: (entry: AuditEntry) => void,
 ): EngineAccess {
   const entryFor = (body: RecordBody): AuditEntry | undefined => {
-    const text = auditEntryText(engine.tables, body);
+    const text = toAuditActionFields(engine.tables, body);
     return text === undefined ? undefined : audit.entryOf(operator, text);
   };
   const withEntry = (
     entry: AuditEntry | undefined,
     documents: readonly DocumentChange[] | undefined,
   ): readonly DocumentChange[] | undefined =>
-    entry === undefined ? documents : [...(documents ?? []), auditDocument(entry)];
+    entry === undefined ? documents : [...(documents ?? []), auditEntryWrite(entry)];
   const notify = (entry: AuditEntry | undefined, outcome: ApplyOutcome): void => {
     if (entry !== undefined && outcome.ok && outcome.detail?.unchanged !== true) onDone(entry);
   };

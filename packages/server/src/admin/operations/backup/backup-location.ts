@@ -4,8 +4,8 @@ import { createReadStream, existsSync, readdirSync } from "node:fs";
 import { open, readdir, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { redactAddress } from "@holdfast/protocol";
-import { requireDiskSpace, SYNC_CHUNK_BYTES, type PackedBackup } from "@holdfast/storage/backup";
+import { redactUrl } from "@holdfast/protocol";
+import { requireDiskSpace, FSYNC_CHUNK_BYTES, type PackedBackup } from "@holdfast/storage/backup";
 import { NodeDisk } from "@holdfast/storage/internals";
 import type { SharedFiles } from "@holdfast/storage/shared";
 
@@ -85,7 +85,7 @@ export async function writeBackupFile(path: string, { contents, bytes }: PackedB
     for await (const chunk of contents) {
       await file.writeFile(chunk);
       unsynced += chunk.length;
-      if (unsynced < SYNC_CHUNK_BYTES) continue;
+      if (unsynced < FSYNC_CHUNK_BYTES) continue;
       await file.datasync();
       unsynced = 0;
     }
@@ -126,7 +126,7 @@ export function openBackupLocation(address: string, options: S3Options): BackupL
   if (isS3Address(address)) return openBackupBucket(address, options);
   if (/^[a-z][\w+.-]*:\/\//i.test(address))
     throw configError(
-      `"${redactAddress(address)}" is not a supported backup location`,
+      `"${redactUrl(address)}" is not a supported backup location`,
       "Use s3://bucket/prefix or a directory.",
     );
   return new BackupDirectory(address);
@@ -147,10 +147,10 @@ export function openBackupBucket(address: string, options: S3Options): BackupLoc
 }
 
 /** Opens an S3 location as the shared storage for a cluster's checkpoints. */
-export function openCheckpointFiles(address: string, options: S3Options): SharedFiles {
+export function openS3Checkpoints(address: string, options: S3Options): SharedFiles {
   if (!isS3Address(address))
     throw configError(
-      `"${redactAddress(address)}" is not a shared location that all servers can read`,
+      `"${redactUrl(address)}" is not a shared location that all servers can read`,
       "Use s3://bucket/prefix.",
     );
   const { bucket, prefix } = openBucket(address, options);

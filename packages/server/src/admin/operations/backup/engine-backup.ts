@@ -20,20 +20,20 @@ export type BackupOptions = {
   readonly installation?: string | undefined;
 };
 
-export type BackupSource = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
+export type BackupSourceEngine = { readonly store: CheckpointStore; checkpoint(): Promise<void> };
 
 /**
  * Returns a backup that is generated as it is read, and the log position that it reflects. Only one backup can be open at a
  * time, so dispose of it when done.
  */
-export async function backUp(
-  engine: BackupSource,
+export async function createEngineBackup(
+  engine: BackupSourceEngine,
   { keyPath, rateMax, installation }: BackupOptions,
 ): Promise<PackedBackup & { readonly position: number }> {
-  const key = backupKeyFiles(keyPath);
+  const key = identityKeyBackupFiles(keyPath);
   // Take the timestamp before the checkpoint, so that the backup contains everything acknowledged up to that time.
   const time = new Date().toISOString();
-  const copy = await copyStore(engine);
+  const copy = await copyCheckpointStore(engine);
   const { appliedPosition: position, bytes } = copy;
   const files = [
     ...key,
@@ -43,16 +43,16 @@ export async function backUp(
   return { ...packBackup(manifest, files, copy.close), position };
 }
 
-export function backupKeyFiles(keyPath: string | undefined): BackupFile[] {
+export function identityKeyBackupFiles(keyPath: string | undefined): BackupFile[] {
   if (keyPath === undefined || !existsSync(keyPath)) return [];
   const key = readFileSync(keyPath);
   return [{ name: "identity.pem", bytes: key.length, contents: [key] }];
 }
 
-export type StoreCopy = Awaited<ReturnType<NonNullable<CheckpointStore["copy"]>>>;
+export type CheckpointCopy = Awaited<ReturnType<NonNullable<CheckpointStore["copy"]>>>;
 
 /** Takes a checkpoint, and opens a copy of the store. */
-export async function copyStore(engine: BackupSource): Promise<StoreCopy> {
+export async function copyCheckpointStore(engine: BackupSourceEngine): Promise<CheckpointCopy> {
   const { store } = engine;
   if (store.copy === undefined) {
     throw new HoldfastError("backup-unavailable", { reason: "this engine keeps its data in memory only" });

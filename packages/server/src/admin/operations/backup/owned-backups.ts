@@ -4,19 +4,19 @@
  * never learns the names of the original's later backups.
  */
 
-import { shape, StoredDocument } from "../../../base/index.ts";
-import { documentText, type EngineAccess } from "../../../runtime/index.ts";
+import { shape, DocumentCodec } from "../../../base/index.ts";
+import { readDocument, type EngineAccess } from "../../../runtime/index.ts";
 
 const KEY = "backups/owned";
 
 type Owned = { readonly owner: string; readonly names: readonly string[] };
 
-const DOCUMENT = new StoredDocument<Owned>({
+const DOCUMENT = new DocumentCodec<Owned>({
   name: "list of scheduled backups",
   shape: shape.object<Owned>({ owner: shape.string, names: shape.array(shape.string) }),
 });
 
-export type OwnedBackups = {
+export type OwnedBackupRegistry = {
   read(): readonly string[];
   /** Resolves when the names are durable. */
   write(names: readonly string[]): Promise<void>;
@@ -24,10 +24,10 @@ export type OwnedBackups = {
 
 export type BackupOwnerEngine = Pick<EngineAccess, "tables" | "propose">;
 
-export function ownedBackups(engine: BackupOwnerEngine, getOwner: () => string): OwnedBackups {
+export function ownedBackupRegistry(engine: BackupOwnerEngine, getOwner: () => string): OwnedBackupRegistry {
   return {
     read() {
-      const text = documentText(engine.tables, KEY);
+      const text = readDocument(engine.tables, KEY);
       if (text === undefined) return [];
       const { owner, names } = DOCUMENT.read(KEY, text);
       return owner === getOwner() ? names : [];

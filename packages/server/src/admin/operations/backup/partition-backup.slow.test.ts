@@ -5,7 +5,7 @@ import { it } from "node:test";
 
 import { object } from "@holdfast/sdk";
 import { backUpOffline, restoreBackup } from "@holdfast/storage/backup";
-import { openDataDirectory, partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
+import { openDataDirectory, partitionDirectory, readLayoutFile } from "@holdfast/storage/data-directory";
 import { inspectDataDirectory } from "@holdfast/storage/doctor";
 import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory, until } from "@holdfast/testkit";
@@ -142,6 +142,6 @@ it("creates the partitions of a new directory and the placeholder", async () => 
   openPartitionLayout(loadConfig({ arguments: { data: data.path, "partitions.count": 2 } }));
   assert.deepEqual(readdirSync(data.file("partitions-1")), ["0", "1"]);
   assert.ok(existsSync(data.file("checkpoint.db")));
-  assert.equal(readLayout(data.path).count, 2);
+  assert.equal(readLayoutFile(data.path).count, 2);
   await (await openDataDirectory(partitionDirectory(data.path, 1, 0))).close();
 });

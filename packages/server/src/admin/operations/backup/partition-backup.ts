@@ -13,14 +13,14 @@ import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from 
 
 import packageJson from "../../../../package.json" with { type: "json" };
 import type { Clock } from "../../../base/index.ts";
-import type { PartitionCalls, Procedure } from "../../../runtime/index.ts";
+import type { RpcChannel, Rpc } from "../../../runtime/index.ts";
 import {
-  copyStore,
-  backupKeyFiles,
+  copyCheckpointStore,
+  identityKeyBackupFiles,
   throttleChunks,
-  type BackupSource,
+  type BackupSourceEngine,
   type BackupOptions,
-  type StoreCopy,
+  type CheckpointCopy,
 } from "./engine-backup.ts";
 
 /** The longest time for which a partition postpones messages, in ms. The backup fails if its copy is not open by then. */
@@ -30,16 +30,16 @@ const ABANDONED_MS = 5 * MINUTE;
 const CALL = { timeoutMs: MINUTE };
 
 /** The input of each procedure is the ID of the backup. */
-const PREPARE: Procedure<string, void> = { name: "backup.prepare" };
-const POSTPONE: Procedure<string, void> = { name: "backup.postpone" };
-const OPEN: Procedure<string, Pick<StoreCopy, "appliedPosition" | "bytes">> = { name: "backup.open" };
+const PREPARE: Rpc<string, void> = { name: "backup.prepare" };
+const POSTPONE: Rpc<string, void> = { name: "backup.postpone" };
+const OPEN: Rpc<string, Pick<CheckpointCopy, "appliedPosition" | "bytes">> = { name: "backup.open" };
 /** Returns the next block of the copy, or its hash at the end. */
-const READ: Procedure<string, Uint8Array | string> = { name: "backup.read" };
-const RENEW: Procedure<string, void> = { name: "backup.renew" };
-const END: Procedure<string, void> = { name: "backup.end" };
+const READ: Rpc<string, Uint8Array | string> = { name: "backup.read" };
+const RENEW: Rpc<string, void> = { name: "backup.renew" };
+const END: Rpc<string, void> = { name: "backup.end" };
 
-export type BackedUpPartition = BackupSource & {
-  readonly partitions?: PartitionCalls | undefined;
+export type PartitionBackupSource = BackupSourceEngine & {
+  readonly partitions?: RpcChannel | undefined;
   readonly links?: { isPostponing: boolean } | undefined;
   whenDurable(notify: () => void, refuse: (error: HoldfastError) => void): void;
 };
@@ -48,17 +48,17 @@ export type BackedUpPartition = BackupSource & {
 type BackupPart = {
   readonly id: string;
   stopExpiry?: () => void;
-  copy?: StoreCopy;
+  copy?: CheckpointCopy;
   blocks?: AsyncIterator<Uint8Array>;
 };
 
 export class PartitionBackups {
-  readonly #engine: BackedUpPartition;
-  readonly #calls: PartitionCalls;
+  readonly #engine: PartitionBackupSource;
+  readonly #calls: RpcChannel;
   readonly #clock: Clock;
   #part: BackupPart | undefined;
 
-  constructor(engine: BackedUpPartition, calls: PartitionCalls, clock: Clock) {
+  constructor(engine: PartitionBackupSource, calls: RpcChannel, clock: Clock) {
     this.#engine = engine;
     this.#calls = calls;
     this.#clock = clock;
@@ -108,7 +108,7 @@ export class PartitionBackups {
       renewLater();
       return packBackup(
         { version: packageJson.version, time, position, layout, installation },
-        [...backupKeyFiles(keyPath), ...stores],
+        [...identityKeyBackupFiles(keyPath), ...stores],
         end,
       );
     } catch (error) {
@@ -125,7 +125,7 @@ export class PartitionBackups {
     this.#setPostponing(false);
   }
 
-  async #inAll<Output>(procedure: Procedure<string, Output>, id: string): Promise<Output[]> {
+  async #inAll<Output>(procedure: Rpc<string, Output>, id: string): Promise<Output[]> {
     return (await this.#calls.callAll(procedure, id, CALL)).map((result, partition) => {
       if (result.status === "fulfilled") return result.value;
       const isDown = result.reason instanceof HoldfastError && result.reason.code === "partition-unavailable";
@@ -145,11 +145,11 @@ export class PartitionBackups {
     return { name, bytes, contents: throttleChunks(blocks(), rateMax), sha256: () => hash };
   }
 
-  async #open(id: string): Promise<Pick<StoreCopy, "appliedPosition" | "bytes">> {
+  async #open(id: string): Promise<Pick<CheckpointCopy, "appliedPosition" | "bytes">> {
     const part = this.#partOf(id);
     // A former leader would lack messages that other partitions have received.
     await new Promise<void>((resolve, reject) => this.#engine.whenDurable(resolve, reject));
-    const copy = await copyStore(this.#engine);
+    const copy = await copyCheckpointStore(this.#engine);
     if (this.#part !== part) copy.close();
     this.#partOf(id).copy = copy;
     part.blocks = copy.contents[Symbol.asyncIterator]();

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 
-import { limitOption, type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
+import { readLimitOption, type OptionNames, warnOfUnknownOptions } from "@holdfast/protocol";
 
 import { configError } from "../../../base/index.ts";
 import { S3Bucket, S3Error, type S3Credentials, type S3Settings } from "./s3.ts";
@@ -50,9 +50,9 @@ export function openBucket(
     ...given
   } = {
     ...options,
-    firstRetryMs: limitOption(options.firstRetryMs, "firstRetryMs", "ms", 0),
-    attemptsMax: limitOption(options.attemptsMax, "attemptsMax", "count"),
-    responseMsMax: limitOption(options.responseMsMax, "responseMsMax", "ms"),
+    firstRetryMs: readLimitOption(options.firstRetryMs, "firstRetryMs", "ms", 0),
+    attemptsMax: readLimitOption(options.attemptsMax, "attemptsMax", "count"),
+    responseMsMax: readLimitOption(options.responseMsMax, "responseMsMax", "ms"),
   };
   // The message omits the address, which may contain credentials.
   if (!/^s3:\/\//i.test(address))

@@ -3,7 +3,7 @@ import { cpSync, readdirSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { test } from "node:test";
 
-import { directoryOwner, packBackup, type PackedBackup } from "@holdfast/storage/backup";
+import { dataDirectoryFingerprint, packBackup, type PackedBackup } from "@holdfast/storage/backup";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
@@ -14,7 +14,7 @@ import {
   parseBackupTime,
   writeBackupFile,
 } from "./backup-location.ts";
-import { ownedBackups } from "./owned-backups.ts";
+import { ownedBackupRegistry } from "./owned-backups.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
 
 const START = Date.parse("2030-01-01T00:00:00Z");
@@ -33,7 +33,7 @@ function engineWith(document?) {
 /** Without `owned`, the schedule owns the backups that already exist. */
 function schedule(clock: VirtualClock, path: string, makeOne = make, owned?): ScheduledBackups {
   if (owned === undefined) {
-    owned = ownedBackups(engineWith(), () => "owner");
+    owned = ownedBackupRegistry(engineWith(), () => "owner");
     void owned.write(readdirSync(path));
   }
   const location = new BackupDirectory(path);
@@ -172,10 +172,10 @@ test("a backup name encodes its time", () => {
 test("a copied directory does not remove, replace or postpone the original's backups", async (t) => {
   const [path, data, copied] = [1, 2, 3].map(() => temporaryDirectory(t));
   const engine = engineWith();
-  const original = ownedBackups(engine, () => directoryOwner(data));
+  const original = ownedBackupRegistry(engine, () => dataDirectoryFingerprint(data));
   await runAt([0, 1], path, original);
   cpSync(data, copied, { recursive: true, preserveTimestamps: true });
-  const copy = ownedBackups(engine.copy(), () => directoryOwner(copied));
+  const copy = ownedBackupRegistry(engine.copy(), () => dataDirectoryFingerprint(copied));
   await runAt([1, 2, 3, 4], path, copy);
   assert.deepEqual(readdirSync(path), namesAt(0, 1, 3, 4));
   await runAt([4.5], path, original);
@@ -185,9 +185,9 @@ test("a copied directory does not remove, replace or postpone the original's bac
 test("a copy with the same owner does not remove the original's later backups", async (t) => {
   const path = temporaryDirectory(t);
   const engine = engineWith();
-  const original = ownedBackups(engine, () => "owner");
+  const original = ownedBackupRegistry(engine, () => "owner");
   await runAt([0], path, original);
-  const copy = ownedBackups(engine.copy(), () => "owner");
+  const copy = ownedBackupRegistry(engine.copy(), () => "owner");
   await runAt([1, 2], path, original);
   await runAt([3, 4, 5], path, copy);
   assert.deepEqual(readdirSync(path), namesAt(1, 2, 4, 5));

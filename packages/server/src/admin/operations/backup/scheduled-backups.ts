@@ -8,7 +8,7 @@ import type { PackedBackup } from "@holdfast/storage/backup";
 
 import type { Clock } from "../../../base/index.ts";
 import { backupName, parseBackupTime, type BackupLocation } from "./backup-location.ts";
-import type { OwnedBackups } from "./owned-backups.ts";
+import type { OwnedBackupRegistry } from "./owned-backups.ts";
 
 /** The delay before a failed backup is retried, in ms. If the backup interval is shorter, the interval is used instead. */
 const RETRY_MS = 5 * 60_000;
@@ -23,11 +23,11 @@ export type ScheduledBackupsOptions = {
   readonly intervalMs: number;
   /** The number of backups to keep. */
   readonly keep: number;
-  readonly owned: OwnedBackups;
+  readonly owned: OwnedBackupRegistry;
   readonly make: () => Promise<PackedBackup>;
 };
 
-export type BackupState = {
+export type LastBackupStatus = {
   /**
    * The start time of the newest backup, in epoch milliseconds. Undefined if there is no backup, or if the time is not known
    * yet.
@@ -39,7 +39,7 @@ export type BackupState = {
 
 export class ScheduledBackups {
   readonly #options: ScheduledBackupsOptions;
-  #state: BackupState = { lastAt: undefined, failure: undefined };
+  #state: LastBackupStatus = { lastAt: undefined, failure: undefined };
   #stopWaiting: (() => void) | undefined;
   #making: PackedBackup | undefined;
   #isClosed = false;
@@ -49,7 +49,7 @@ export class ScheduledBackups {
     void this.#runAndReschedule();
   }
 
-  get state(): BackupState {
+  get state(): LastBackupStatus {
     return this.#state;
   }
 

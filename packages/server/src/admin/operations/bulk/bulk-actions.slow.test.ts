@@ -6,8 +6,8 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 
 import type { LogRecord, RestartRecord } from "@holdfast/engine";
 import {
-  ACTION_NAMES,
-  actionInfo,
+  CALL_ACTION_NAMES,
+  callActionInfo,
   encodeMessage,
   MessageType,
   type BulkProgress,
@@ -18,15 +18,15 @@ import fc from "fast-check";
 import { calleesHistory } from "../../../../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../../../../engine/src/testing/history-theme.ts";
 import { playHistory } from "../../../../../engine/src/testing/random-history.ts";
-import { shape, StoredDocument } from "../../../base/stored-document.ts";
-import { documentText } from "../../../runtime/engine/documents.ts";
+import { shape, DocumentCodec } from "../../../base/stored-document.ts";
+import { readDocument } from "../../../runtime/engine/documents.ts";
 import { FakeEngine, manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
-import { resolveMoveTarget } from "../actions/move-to-deployment.ts";
+import { resolveMoveDeployment } from "../actions/move-to-deployment.ts";
 import { AuditLog } from "../audit/audit-log.ts";
-import { readAction } from "../invocations/action-request.ts";
+import { parseCallAction } from "../invocations/action-request.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import { performRestart } from "../restart/perform-restart.ts";
-import { BulkActions, type BulkDeps } from "./bulk-actions.ts";
+import { BulkJobManager, type BulkJobDeps } from "./bulk-actions.ts";
 import type { BulkJobSpec } from "./bulk-job.ts";
 
 /** Creates an engine that has applied these records. */
@@ -39,21 +39,21 @@ async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
   return engine;
 }
 
-function bulkActions(engine: FakeEngine): BulkActions {
+function bulkActions(engine: FakeEngine): BulkJobManager {
   const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
   const onInternalError = (error: unknown): void => {
     throw error;
   };
-  return new BulkActions({ engine, audit, onInternalError, onAction: () => {}, checkMoves });
+  return new BulkJobManager({ engine, audit, onInternalError, onAction: () => {}, checkMoves });
 }
 
 /** Treats two thirds of the journals as compatible with the new code. Like real verdicts, these are lost in a crash. */
-const checkMoves: BulkDeps["checkMoves"] = async (engine, request, ids, verdicts) => {
+const checkMoves: BulkJobDeps["checkMoves"] = async (engine, request, ids, verdicts) => {
   for (const id of ids) {
     const row = engine.tables.invocations.get(id);
     if (row === undefined || engine.tables.service(row.target.service) === undefined) continue;
     const { journalLength, commandCount, target } = row;
-    const deployment = resolveMoveTarget(engine, row, request);
+    const deployment = resolveMoveDeployment(engine, row, request);
     const revision = engine.tables.deployments.get(deployment)?.revisions[target.service] ?? 0;
     const stops = { kind: "stops", cause: "inserted", reason: "it has another step" } as const;
     const verdict = commandCount % 3 === 0 ? stops : ({ kind: "goes-on" } as const);
@@ -85,19 +85,19 @@ function comesTo({ matched, done, failedCount, failed, leftOutCount, leftOut }: 
 
 const histories = fc.array(fc.noBias(fc.nat(99_999)), { minLength: 200, maxLength: 1_500, size: "max" });
 
-const SAMPLES = ACTION_NAMES.filter((action) => actionInfo(action).isBulk).map((action) =>
-  readAction(action, actionInfo(action).sample),
+const SAMPLES = CALL_ACTION_NAMES.filter((action) => callActionInfo(action).isBulk).map((action) =>
+  parseCallAction(action, callActionInfo(action).sample),
 );
 
 const requests = fc.constantFrom(
   ...SAMPLES,
-  readAction("resume", { deployment: "latest" }),
-  readAction("resume", { deployment: "dp1" }),
-  readAction("move", { deployment: "dp1", resume: true }),
-  readAction("restart", { fromCommand: 1 }),
-  readAction("restart", { deployment: "keep" }),
-  readAction("purge", { journalOnly: true }),
-  readAction("reschedule", { delay: "1h" }),
+  parseCallAction("resume", { deployment: "latest" }),
+  parseCallAction("resume", { deployment: "dp1" }),
+  parseCallAction("move", { deployment: "dp1", resume: true }),
+  parseCallAction("restart", { fromCommand: 1 }),
+  parseCallAction("restart", { deployment: "keep" }),
+  parseCallAction("purge", { journalOnly: true }),
+  parseCallAction("reschedule", { delay: "1h" }),
 );
 
 const filters = fc.constantFrom<ParsedFilter>(
@@ -176,7 +176,7 @@ function* sampleHistories(theme: HistoryTheme | undefined): Generator<readonly L
 
 for (const request of SAMPLES) {
   test(`${request.action} changes each of many invocations once, even with a crash partway through`, async () => {
-    const order = { request, filter: { status: actionInfo(request.action).appliesTo } };
+    const order = { request, filter: { status: callActionInfo(request.action).appliesTo } };
     const theme = request.action === "abandon-calls" ? calleesHistory : undefined;
     for (const history of sampleHistories(theme))
       if ((await crashDuring(history, order, 0.6)).length > 1) return;
@@ -208,7 +208,11 @@ test("a stopped action stays stopped after a restart, and reports who requested 
   await ordered(engine);
   const actions = bulkActions(engine);
   const operator = { name: "ada", role: "operator", reason: "a wrong price" } as const;
-  const order = { request: readAction("cancel", {}), filter: { createdAfter: 0 }, dryRun: false } as const;
+  const order = {
+    request: parseCallAction("cancel", {}),
+    filter: { createdAfter: 0 },
+    dryRun: false,
+  } as const;
   const { id } = await actions.start({ ...order, limit: 10, repeat: false, operator });
   await actions.stop(id);
   const next = bulkActions(await engineAfter(engine.log));
@@ -245,7 +249,7 @@ for (const fromCommand of ["failed", 0])
     const engine = await shop();
     const [, payment] = await ordered(engine);
     fail(engine, payment);
-    const order = { request: readAction("restart", { fromCommand }), filter: { ids: [payment] } };
+    const order = { request: parseCallAction("restart", { fromCommand }), filter: { ids: [payment] } };
     const actions = bulkActions(engine);
     const [first, second] = await Promise.all([1, 2].map(() => finished(engine, order, actions)));
     assert.deepEqual([first.done + second.done, first.leftOutCount + second.leftOutCount], [1, 1]);
@@ -262,7 +266,7 @@ async function plannedRestart(t: TestContext, order: Partial<Order>) {
   const engine = await shop();
   const [caller, payment] = await ordered(engine);
   for (const id of [payment, caller]) fail(engine, id);
-  const restart = (id = payment) => performRestart(engine, id, readAction("restart", {}), {});
+  const restart = (id = payment) => performRestart(engine, id, parseCallAction("restart", {}), {});
   const [planned, resumed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const propose = engine.propose.bind(engine);
   t.mock.method(engine, "propose", async (body, documents) => {
@@ -272,7 +276,11 @@ async function plannedRestart(t: TestContext, order: Partial<Order>) {
     }
     return await propose(body, documents);
   });
-  const job = finished(engine, { request: readAction("restart", {}), filter: { ids: [payment] }, ...order });
+  const job = finished(engine, {
+    request: parseCallAction("restart", {}),
+    filter: { ids: [payment] },
+    ...order,
+  });
   await planned.promise;
   engine.time += 1;
   return { engine, caller, payment, restart, job, resume: resumed.resolve };
@@ -291,7 +299,7 @@ test("a bulk restart skips a callee whose caller a concurrent job restarts", asy
   const engine = await shop();
   const ids = await ordered(engine);
   for (const id of ids.toReversed()) fail(engine, id);
-  const [request, actions] = [readAction("restart", {}), bulkActions(engine)];
+  const [request, actions] = [parseCallAction("restart", {}), bulkActions(engine)];
   const jobs = await Promise.all(
     ids.map((id) => finished(engine, { request, filter: { ids: [id] } }, actions)),
   );
@@ -316,7 +324,7 @@ test("with repeat, a dry run predicts the restart of a caller and its callee fro
     engine.time += 1;
     submit(...proposal);
   });
-  const request = { ...readAction("restart", { fromCommand: "failed" }), repeat: true };
+  const request = { ...parseCallAction("restart", { fromCommand: "failed" }), repeat: true };
   const order = { request, filter: { result: "failure" }, repeat: true } as const;
   const predicted = await finished(engine, { ...order, dryRun: true });
   assert.equal(predicted.done, 2);
@@ -324,7 +332,7 @@ test("with repeat, a dry run predicts the restart of a caller and its callee fro
 });
 
 test("a single restart from the failed step is not repeated if backpressure queues it after a job's step", async (t) => {
-  const request = readAction("restart", { fromCommand: "failed" });
+  const request = parseCallAction("restart", { fromCommand: "failed" });
   const { engine, payment, job, resume } = await plannedRestart(t, { request });
   const submit = engine.submit.bind(engine);
   const queued: Array<Parameters<typeof submit>> = [];
@@ -393,7 +401,7 @@ test("restarting all failures skips callees that a restarted caller calls again,
   const [order, payment] = await ordered(engine);
   fail(engine, payment);
   fail(engine, order);
-  const failed = { request: readAction("restart", {}), filter: { result: "failure" } } as const;
+  const failed = { request: parseCallAction("restart", {}), filter: { result: "failure" } } as const;
   const first = await finished(engine, failed);
   assert.deepEqual([first.matched, first.done, first.leftOutCount], [2, 1, 1]);
   assert.equal(first.leftOut[0]?.id, payment);
@@ -414,7 +422,10 @@ test("restarting all failures skips callees that a restarted caller calls again,
 test("a callee that is cancelled together with its caller receives one cancellation", async () => {
   const engine = await shop();
   const [order, payment] = await ordered(engine);
-  const { done } = await finished(engine, { request: readAction("cancel", {}), filter: { createdAfter: 0 } });
+  const { done } = await finished(engine, {
+    request: parseCallAction("cancel", {}),
+    filter: { createdAfter: 0 },
+  });
   assert.equal(done, 2);
   for (const id of [order, payment]) {
     const row = engine.tables.invocations.get(id) ?? assert.fail();
@@ -439,12 +450,15 @@ test("a resume does not count an invocation that completes before it is processe
     return search(query);
   });
   const { matched, done, failed } = await finished(engine, {
-    request: readAction("resume", {}),
+    request: parseCallAction("resume", {}),
     filter: { createdAfter: 0 },
   });
   assert.deepEqual([matched, done, failed], [2, 2, []]);
 
-  const again = await finished(engine, { request: readAction("resume", {}), filter: { createdAfter: 0 } });
+  const again = await finished(engine, {
+    request: parseCallAction("resume", {}),
+    filter: { createdAfter: 0 },
+  });
   assert.deepEqual([again.matched, again.done, again.failedCount], [2, 0, 2]);
 });
 
@@ -452,7 +466,7 @@ test("a move that only resumes rewrites its job only for listed invocations, and
   const engine = await shop();
   for (let count = 0; count < 200; count++)
     await engine.propose({ kind: "pause", id: (await ordered(engine))[0] });
-  const order = { request: readAction("move", { resume: true }), filter: { service: "orders" } };
+  const order = { request: parseCallAction("move", { resume: true }), filter: { service: "orders" } };
   assert.equal((await crashDuring([...engine.log], order, 0.9)).length, 200);
   const { id, leftOutCount, leftOut } = await finished(engine, order);
   const rewrites = engine.log.filter(({ documents }) => documents?.some(({ key }) => key === `jobs/${id}`));
@@ -465,7 +479,7 @@ async function interruptedRestart(): Promise<{ log: LogRecord[]; id: string }> {
   const engine = await shop();
   for (let count = 0; count < 5; count++)
     for (const id of (await ordered(engine)).toReversed()) fail(engine, id);
-  const order = { request: readAction("restart", {}), filter: { service: "orders" }, repeat: true };
+  const order = { request: parseCallAction("restart", {}), filter: { service: "orders" }, repeat: true };
   const { id } = await finished(engine, order);
   const second = engine.log.filter((record) => restartsIn(record).length > 0)[1];
   return { log: engine.log.slice(0, engine.log.indexOf(second) + 1), id };
@@ -505,7 +519,7 @@ test("the search reports its matches while it runs, and ends when the job is sto
   const actions = bulkActions(engine);
   const operator = { role: "operator" } as const;
   const order = {
-    request: readAction("cancel", {}),
+    request: parseCallAction("cancel", {}),
     filter: { service: "orders" },
     dryRun: true,
     limit: 10,
@@ -529,7 +543,7 @@ test("the search reports its matches while it runs, and ends when the job is sto
 test("an older server cannot read the position of a job that was interrupted within a slice", async () => {
   const { log, id } = await interruptedRestart();
   const key = `job-places/${id}`;
-  const text = documentText((await engineAfter(log)).tables, key) ?? assert.fail("no position is stored");
-  const released = new StoredDocument({ name: "position", shape: shape.object({ next: shape.number }) });
+  const text = readDocument((await engineAfter(log)).tables, key) ?? assert.fail("no position is stored");
+  const released = new DocumentCodec({ name: "position", shape: shape.object({ next: shape.number }) });
   assert.throws(() => released.read(key, text), { code: "document-unreadable" });
 });

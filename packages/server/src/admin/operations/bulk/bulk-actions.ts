@@ -8,38 +8,43 @@ import type { DocumentChange } from "@holdfast/engine";
 import { HoldfastError, type BulkProgress } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
-import { auditDocument, type EngineAccess } from "../../../runtime/index.ts";
-import { bulkLogEntry, changeLogEntry, type OperatorAction } from "../access/operator-action-log.ts";
-import type { Operator } from "../access/operator-auth.ts";
+import { auditEntryWrite, type EngineAccess } from "../../../runtime/index.ts";
+import { bulkActionLogEntry, auditToLogEntry, type OperatorLogEntry } from "../access/operator-action-log.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
 import type { AuditLog } from "../audit/audit-log.ts";
 import { describeBulkOptions } from "../audit/audit-text.ts";
 import { isShutdown } from "../restart/sliced-restart.ts";
 import {
-  filterText,
-  bulkJobRemoval,
+  formatInvocationFilter,
+  bulkJobDocumentDeletion,
   bulkJobDocument,
-  partialPlanRemovals,
-  cursorDocument,
+  partialBulkPlanDeletions,
+  bulkCursorDocument,
   bulkPlanDocuments,
-  bulkPlanRemovals,
+  bulkPlanDocumentDeletions,
   readBulkJobs,
-  readJobCursor,
+  readBulkCursor,
   readBulkTargets,
-  toApiFilter,
+  parsedFilterToApiFilter,
   type BulkJobSpec,
   type BulkJob,
   type BulkTargets,
 } from "./bulk-job.ts";
-import { planBulk } from "./bulk-plan.ts";
+import { planBulkAction } from "./bulk-plan.ts";
 import {
-  topReasons,
+  topBulkReasons,
   tallyBulkPreview,
-  recordRestart,
+  tallyBulkRestart,
   tallyBulkResults,
   BULK_RESULTS_MAX,
   RestartStepTally,
 } from "./bulk-progress.ts";
-import { newestRestart, namedSteps, requireKnownSteps, type BulkSliceOptions } from "./bulk-steps.ts";
+import {
+  newestRestart,
+  stepsNamedInRestart,
+  rejectUnmatchedStepNames,
+  type BulkSliceOptions,
+} from "./bulk-steps.ts";
 import { loadCallGraph } from "./call-graph.ts";
 import { PartitionedBulkJob } from "./partitioned-job.ts";
 
@@ -48,17 +53,17 @@ const SLICE = 50;
 const RUNNING_MAX = 4;
 const REMEMBERED_MAX = 100;
 
-export type BulkDeps = {
+export type BulkJobDeps = {
   /** Replaces the replay checks of a move in this partition. */
   readonly checkMoves?: BulkSliceOptions["checkMoves"];
   readonly engine: EngineAccess;
   readonly audit: AuditLog;
   readonly onInternalError: (error: unknown) => void;
-  readonly onAction: (action: OperatorAction) => void;
+  readonly onAction: (action: OperatorLogEntry) => void;
 };
 
-export class BulkActions {
-  readonly #deps: BulkDeps;
+export class BulkJobManager {
+  readonly #deps: BulkJobDeps;
   readonly #engine: EngineAccess;
   /** The jobs, in start order. */
   readonly #jobs = new Map<string, BulkJob>();
@@ -70,7 +75,7 @@ export class BulkActions {
   #lastRestart: Promise<void> = Promise.resolve();
 
   /** Resumes the jobs that an earlier process did not finish. */
-  constructor(deps: BulkDeps) {
+  constructor(deps: BulkJobDeps) {
     this.#deps = deps;
     this.#engine = deps.engine;
     const { jobs, unreadable } = readBulkJobs(this.#engine.tables);
@@ -122,7 +127,7 @@ export class BulkActions {
     const forgotten = this.#forgetOldest();
     this.#jobs.set(progress.id, job);
     try {
-      const documents = order.dryRun ? [] : [bulkJobDocument(job), auditDocument(job.audit)];
+      const documents = order.dryRun ? [] : [bulkJobDocument(job), auditEntryWrite(job.audit)];
       if (forgotten.length + documents.length > 0) await this.#store([...forgotten, ...documents]);
     } catch (error) {
       this.#jobs.delete(progress.id);
@@ -140,7 +145,7 @@ export class BulkActions {
     const id = this.#engine.deploymentId().replace("dp_", "bulk_");
     const text = {
       action: `${request.action} many`,
-      target: filterText(filter),
+      target: formatInvocationFilter(filter),
       jobId: id,
       ...describeBulkOptions(request),
     };
@@ -151,7 +156,7 @@ export class BulkActions {
       progress: {
         id,
         action: request.action,
-        filter: toApiFilter(filter),
+        filter: parsedFilterToApiFilter(filter),
         by: name === undefined ? { role } : { name, role },
         ...(reason === undefined ? {} : { reason }),
         dryRun,
@@ -178,15 +183,15 @@ export class BulkActions {
   }
 
   /** Stops the action. Completed changes are kept. */
-  async stop(id: string, operator: Operator): Promise<BulkProgress> {
+  async stop(id: string, operator: OperatorInfo): Promise<BulkProgress> {
     const job = this.#job(id);
     if (job.progress.finished) return job.progress;
     job.progress.stopped = "stopped by an operator";
     if (job.order.dryRun) return job.progress;
     const text = { action: `stop ${job.audit.action}`, target: job.audit.target, jobId: job.progress.id };
     const entry = this.#deps.audit.entryOf(operator, text);
-    await this.#store([bulkJobDocument(job), auditDocument(entry)]);
-    this.#deps.onAction(changeLogEntry(entry));
+    await this.#store([bulkJobDocument(job), auditEntryWrite(entry)]);
+    this.#deps.onAction(auditToLogEntry(entry));
     return job.progress;
   }
 
@@ -214,14 +219,16 @@ export class BulkActions {
     progress.finished = true;
     progress.finishedAt = toIso(this.#engine.now());
     if (order.dryRun || this.#unreadable.has(progress.id)) return;
-    this.#deps.onAction(bulkLogEntry(progress, order.filter, order.operator));
+    this.#deps.onAction(bulkActionLogEntry(progress, order.filter, order.operator));
     const { done, failedCount, stopped } = progress;
     const rejected = failedCount === 0 ? "" : `, ${failedCount} rejected`;
     const outcome = `${done} done${rejected}${stopped === undefined ? "" : `; ${stopped}`}`;
-    const documents = [bulkJobDocument(job), auditDocument({ ...job.audit, outcome })];
+    const documents = [bulkJobDocument(job), auditEntryWrite({ ...job.audit, outcome })];
     // If this write fails, for example because the disk is full, the next server process resumes the job from its last
     // stored position.
-    await this.#store([...documents, ...bulkPlanRemovals(progress.id, steps)]).catch(() => undefined);
+    await this.#store([...documents, ...bulkPlanDocumentDeletions(progress.id, steps)]).catch(
+      () => undefined,
+    );
   }
 
   /** Creates the plan, or reads the plan that an earlier process created. */
@@ -229,7 +236,7 @@ export class BulkActions {
     const { progress, order } = job;
     const { tables } = this.#engine;
     if (job.isPlanned) {
-      const { next: _, ...counters } = readJobCursor(tables, progress.id) ?? {};
+      const { next: _, ...counters } = readBulkCursor(tables, progress.id) ?? {};
       Object.assign(progress, counters);
       return readBulkTargets(tables, progress.id);
     }
@@ -239,12 +246,12 @@ export class BulkActions {
     delete progress.questions;
     progress.leftOut = [];
     progress.leftOutCount = 0;
-    const leftovers = partialPlanRemovals(tables, progress.id);
+    const leftovers = partialBulkPlanDeletions(tables, progress.id);
     if (leftovers.length > 0) await this.#store(leftovers);
     const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new RestartStepTally() : undefined;
-    const previews = { reasons, tally, unmatched: new Set(namedSteps(order.request)) };
+    const previews = { reasons, tally, unmatched: new Set(stepsNamedInRestart(order.request)) };
     let planned = 0;
     const ids = new Set(found.keys());
     const options = {
@@ -255,7 +262,7 @@ export class BulkActions {
       keepsSends: typeof order.request.fromCommand === "string",
     };
     const graph = await executor.retrying(() => loadCallGraph(ids, options));
-    const plan = await planBulk(ids, graph, {
+    const plan = await planBulkAction(ids, graph, {
       ...options,
       isRefused: async (id) => {
         const wasOpen = found.get(id) !== "completed";
@@ -267,11 +274,11 @@ export class BulkActions {
         return order.request.action === "restart" ? this.#engine.pause("urgent") : undefined;
       },
     });
-    if (reasons.size > 0) progress.reasons = topReasons(reasons);
+    if (reasons.size > 0) progress.reasons = topBulkReasons(reasons);
     if (tally !== undefined && tally.steps.length > 0) progress.steps = tally.steps;
     progress.leftOutCount += plan.leftOut.length;
     progress.leftOut = [...progress.leftOut, ...plan.leftOut.slice(0, BULK_RESULTS_MAX)];
-    if (plan.alone.length > 0) requireKnownSteps(previews.unmatched);
+    if (plan.alone.length > 0) rejectUnmatchedStepNames(previews.unmatched);
     const steps = { alone: plan.alone, through: plan.through };
     if (order.dryRun) return steps;
     for (const part of bulkPlanDocuments(progress.id, steps)) await this.#store([part]);
@@ -282,10 +289,10 @@ export class BulkActions {
 
   async #follow(job: BulkJob, executor: PartitionedBulkJob, { alone, through }: BulkTargets): Promise<void> {
     const { progress, refusedTops } = job;
-    let next = readJobCursor(this.#engine.tables, progress.id)?.next ?? 0;
+    let next = readBulkCursor(this.#engine.tables, progress.id)?.next ?? 0;
     if (job.order.request.action === "restart") this.#findRestarted(job, alone.slice(0, next));
     // The version of this document keeps older servers from resuming the job, so it must precede the first step.
-    await this.#store([cursorDocument(progress, next)]);
+    await this.#store([bulkCursorDocument(progress, next)]);
     const below = new Map<string, number>();
     for (const { top } of through) below.set(top, (below.get(top) ?? 0) + 1);
     /** `offset` is the position of the first id in the whole plan. */
@@ -299,7 +306,7 @@ export class BulkActions {
         if (faults.length > 0) throw faults[0];
         next += slice.length;
         const documents = [
-          cursorDocument(progress, next),
+          bulkCursorDocument(progress, next),
           ...(job.hasNewLines ? [bulkJobDocument(job)] : []),
         ];
         storeErrors = this.#store(documents).then(
@@ -322,7 +329,7 @@ export class BulkActions {
       const { restarted = [], done } = progress;
       if (restarted.length >= Math.min(done, BULK_RESULTS_MAX)) return;
       if (!restarted.some((each) => each.id === id))
-        recordRestart(progress, id, { newInvocationId: newestRestart(this.#engine.tables, id) });
+        tallyBulkRestart(progress, id, { newInvocationId: newestRestart(this.#engine.tables, id) });
     }
   }
 
@@ -332,7 +339,7 @@ export class BulkActions {
       if (this.#jobs.size < REMEMBERED_MAX) break;
       if (!progress.finished || this.#unreadable.has(id)) continue;
       this.#jobs.delete(id);
-      if (!order.dryRun) forgotten.push(bulkJobRemoval(id));
+      if (!order.dryRun) forgotten.push(bulkJobDocumentDeletion(id));
     }
     return forgotten;
   }

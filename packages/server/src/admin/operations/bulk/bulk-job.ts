@@ -11,19 +11,19 @@
 
 import type { DocumentChange, Tables } from "@holdfast/engine";
 import {
-  ACTION_NAMES,
+  CALL_ACTION_NAMES,
   formatDuration,
   HoldfastError,
-  ROLES,
+  ADMIN_API_ROLES,
   formatTags,
   type AuditEntry,
   type BulkProgress,
   type InvocationFilter,
 } from "@holdfast/protocol";
 
-import { shape, type ShapeCheck, StoredDocument, toIso } from "../../../base/index.ts";
-import { AUDIT_ENTRY_SHAPE, documentText, listDocuments } from "../../../runtime/index.ts";
-import type { Operator } from "../access/operator-auth.ts";
+import { shape, type ShapeCheck, DocumentCodec, toIso } from "../../../base/index.ts";
+import { AUDIT_ENTRY_SHAPE, readDocument, listDocuments } from "../../../runtime/index.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import type { Mutable } from "../journal/journal-view.ts";
@@ -38,10 +38,10 @@ export type BulkJobSpec = {
   readonly repeat: boolean;
   /** Also restarts cancelled or killed invocations. Absent in requests stored by older servers. */
   readonly includeCancelled?: boolean;
-  readonly operator: Operator;
+  readonly operator: OperatorInfo;
 };
 
-export type JobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
+export type BulkJobProgress = Omit<Mutable<BulkProgress>, "failed" | "restarted" | "reasons"> & {
   reasons?: Array<{ readonly reason: string; count: number }>;
   failed: Array<BulkProgress["failed"][number]>;
   restarted?: Array<NonNullable<BulkProgress["restarted"]>[number]>;
@@ -53,7 +53,7 @@ export type BulkJob = {
   readonly orderedAt: number;
   /** The job's audit log entry, as of the request. */
   readonly audit: AuditEntry;
-  readonly progress: JobProgress;
+  readonly progress: BulkJobProgress;
   isPlanned: boolean;
   /**
    * The callers for which the action was rejected, because they completed after planning. The action was meant to propagate
@@ -86,7 +86,7 @@ const ROWS_MAX = 100_000;
 const DIGITS = 6;
 
 const { array, boolean, number, object, opaque, optional, string } = shape;
-const action = shape.oneOf(...ACTION_NAMES);
+const action = shape.oneOf(...CALL_ACTION_NAMES);
 
 const ORDER = object<BulkJobSpec>({
   // The other request fields and the filter fields are part of the admin API, so their names are stable.
@@ -96,15 +96,15 @@ const ORDER = object<BulkJobSpec>({
   limit: number,
   repeat: boolean,
   includeCancelled: optional(boolean),
-  operator: object<Operator>({
+  operator: object<OperatorInfo>({
     name: optional(string),
-    role: shape.oneOf(...ROLES),
+    role: shape.oneOf(...ADMIN_API_ROLES),
     from: optional(string),
     reason: optional(string),
   }),
 });
 
-const PROGRESS = object<JobProgress>({
+const PROGRESS = object<BulkJobProgress>({
   id: string,
   action,
   filter: optional(opaque()),
@@ -129,7 +129,7 @@ const PROGRESS = object<JobProgress>({
   stopped: optional(string),
 });
 
-const JOB = new StoredDocument({
+const JOB = new DocumentCodec({
   name: "bulk job",
   hasUserValues: true,
   shape: object<BulkJob>({
@@ -143,7 +143,7 @@ const JOB = new StoredDocument({
   }),
 });
 
-const CURSOR = new StoredDocument({
+const CURSOR = new DocumentCodec({
   name: "bulk job position",
   shape: object<BulkCursor>({
     next: number,
@@ -158,10 +158,10 @@ const CURSOR = new StoredDocument({
   upgrades: [(cursor: BulkCursor) => cursor],
 });
 
-type PlanPart<Item> = StoredDocument<{ readonly items: readonly Item[] }>;
+type PlanPart<Item> = DocumentCodec<{ readonly items: readonly Item[] }>;
 
 function planPart<Item>(item: ShapeCheck<Item>): PlanPart<Item> {
-  return new StoredDocument({
+  return new DocumentCodec({
     name: "bulk job plan",
     shape: object<{ readonly items: readonly Item[] }>({ items: array(item) }),
     upgrades: [(items: unknown) => ({ items })],
@@ -180,11 +180,11 @@ export function bulkJobDocument(job: BulkJob): DocumentChange {
   return { key: JOBS + job.progress.id, text: JOB.write(job) };
 }
 
-export function bulkJobRemoval(id: string): DocumentChange {
+export function bulkJobDocumentDeletion(id: string): DocumentChange {
   return removal(JOBS + id);
 }
 
-export function cursorDocument(progress: JobProgress, next: number): DocumentChange {
+export function bulkCursorDocument(progress: BulkJobProgress, next: number): DocumentChange {
   const { id, done, failedCount, leftOutCount, waitingForLock, skippedCallees } = progress;
   const cursor = {
     next,
@@ -223,7 +223,10 @@ function partKeys(prefix: string, count: number): string[] {
 }
 
 /** Removes the documents that only a running job needs. */
-export function bulkPlanRemovals(id: string, { alone, through }: BulkTargets): readonly DocumentChange[] {
+export function bulkPlanDocumentDeletions(
+  id: string,
+  { alone, through }: BulkTargets,
+): readonly DocumentChange[] {
   const keys = [
     CURSORS + id,
     ...partKeys(`${PLANS}${id}/alone/`, alone.length),
@@ -233,7 +236,7 @@ export function bulkPlanRemovals(id: string, { alone, through }: BulkTargets): r
 }
 
 /** Removes the parts of a plan that an earlier process did not finish writing. */
-export function partialPlanRemovals(tables: Tables, id: string): readonly DocumentChange[] {
+export function partialBulkPlanDeletions(tables: Tables, id: string): readonly DocumentChange[] {
   return listDocuments(tables, `${PLANS}${id}/`, ROWS_MAX).map(({ key }) => removal(key));
 }
 
@@ -257,8 +260,8 @@ export function readBulkJobs(tables: Tables): {
 }
 
 /** Returns the job's stored position, if any. Throws `document-unreadable` if the document cannot be read. */
-export function readJobCursor(tables: Tables, id: string): BulkCursor | undefined {
-  const text = documentText(tables, CURSORS + id);
+export function readBulkCursor(tables: Tables, id: string): BulkCursor | undefined {
+  const text = readDocument(tables, CURSORS + id);
   return text === undefined ? undefined : CURSOR.read(CURSORS + id, text);
 }
 
@@ -274,7 +277,7 @@ export function readBulkTargets(tables: Tables, id: string): BulkTargets {
 }
 
 /** Converts a parsed filter back to its API form. */
-export function toApiFilter(filter: ParsedFilter): InvocationFilter {
+export function parsedFilterToApiFilter(filter: ParsedFilter): InvocationFilter {
   const { createdAfter, createdBefore, longerThan, shorterThan, ...rest } = filter;
   return {
     ...rest,
@@ -286,8 +289,8 @@ export function toApiFilter(filter: ParsedFilter): InvocationFilter {
 }
 
 /** Formats a filter, e.g. "service cart, status paused". */
-export function filterText(filter: ParsedFilter): string {
-  const { tags, ...rest } = toApiFilter(filter);
+export function formatInvocationFilter(filter: ParsedFilter): string {
+  const { tags, ...rest } = parsedFilterToApiFilter(filter);
   const conditions = Object.entries(rest).map(([name, value]) => `${name} ${String(value)}`);
   return [...conditions, ...formatTags(tags).map((tag) => `tag ${tag}`)].join(", ");
 }

@@ -10,9 +10,14 @@
 import { ROW_READ_COST, type PausableWork } from "@holdfast/engine";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { withPauses } from "../journal/cooperative-work.ts";
-import { lostEditReason } from "../restart/outdated-restart.ts";
-import { type CallGraph, type CallNode, type CallGraphOptions, loadCallGraph } from "./call-graph.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
+import { lostInputEditReason } from "../restart/outdated-restart.ts";
+import {
+  type BulkCallGraph,
+  type CallGraphNode,
+  type CallGraphOptions,
+  loadCallGraph,
+} from "./call-graph.ts";
 
 export type BulkPlan = {
   readonly alone: string[];
@@ -31,9 +36,9 @@ export type BulkPlanOptions = CallGraphOptions & {
 };
 
 /** `ids` must be ordered oldest first. */
-export async function planBulk(
+export async function planBulkAction(
   ids: ReadonlySet<string>,
-  graph: CallGraph,
+  graph: BulkCallGraph,
   options: BulkPlanOptions,
 ): Promise<BulkPlan> {
   const { engine, action, isRefused, pause } = options;
@@ -45,7 +50,7 @@ export async function planBulk(
     const top = reached.get(id);
     const reason =
       action === "restart"
-        ? await withPauses(engine, () => exclusionReason(options, graph, ids, id))
+        ? await runYielding(engine, () => exclusionReason(options, graph, ids, id))
         : undefined;
     if (reason !== undefined) plan.leftOut.push({ id, reason });
     else if (await isRefused(id)) continue;
@@ -80,7 +85,7 @@ export async function currentExclusionReason(
       keepsSends: readsSends,
     } as const;
     const graph = await loadCallGraph(ids, options);
-    return withPauses(engine, () => exclusionReason(options, graph, ids, id));
+    return runYielding(engine, () => exclusionReason(options, graph, ids, id));
   };
   // A send can only remove a reason, so the callers' journals are read only if there is one.
   const reason = await check(false);
@@ -89,7 +94,7 @@ export async function currentExclusionReason(
 
 function* exclusionReason(
   options: ExclusionOptions,
-  graph: CallGraph,
+  graph: BulkCallGraph,
   ids: ReadonlySet<string>,
   id: string,
 ): PausableWork<string | undefined> {
@@ -109,13 +114,13 @@ function* exclusionReason(
 
 /** Returns the reason if restarting an invocation together with the others would repeat work, otherwise undefined. */
 function* whyRepeated(
-  graph: CallGraph,
+  graph: BulkCallGraph,
   ids: ReadonlySet<string>,
   id: string,
   keepsSends: boolean,
 ): PausableWork<string | undefined> {
   const node = graph.node(id);
-  if (node?.outdatedRestart?.isEdited === true) return lostEditReason(node.outdatedRestart);
+  if (node?.outdatedRestart?.isEdited === true) return lostInputEditReason(node.outdatedRestart);
   if (node?.restart !== undefined && node.outdatedRestart === undefined)
     return `it was already restarted as ${node.restart}`;
   if (node?.isRun === true) return undefined;
@@ -134,7 +139,7 @@ function* whyRepeated(
 
 /** Finds the nearest upstream caller that matches. With `keepsSends`, the search ends at a one-way send. */
 function* findCaller(
-  graph: CallGraph,
+  graph: BulkCallGraph,
   id: string,
   keepsSends: boolean,
   isFound: (id: string) => boolean,
@@ -151,7 +156,7 @@ function* findCaller(
 }
 
 /** Returns true for a workflow that another invocation in the set has called. */
-function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boolean {
+function isJoined(graph: BulkCallGraph, ids: ReadonlySet<string>, id: string): boolean {
   const above: FindCallers = ({ firstSource }) => (firstSource === undefined ? [] : [firstSource]);
   return graph.node(id)?.isRun === true && search(graph, id, above, (each) => ids.has(each)) !== undefined;
 }
@@ -159,7 +164,7 @@ function isJoined(graph: CallGraph, ids: ReadonlySet<string>, id: string): boole
 // -- cancelling and killing ------------------------------------------------------------------------------------------
 
 /** Returns the callers from which a cancellation or kill propagates to an invocation. */
-type FindCallers = (node: CallNode) => readonly string[];
+type FindCallers = (node: CallGraphNode) => readonly string[];
 
 /**
  * Finds the invocations to which the action propagates from other invocations in the set, and maps each one to its topmost
@@ -167,7 +172,7 @@ type FindCallers = (node: CallNode) => readonly string[];
  */
 async function reachedThrough(
   ids: ReadonlySet<string>,
-  graph: CallGraph,
+  graph: BulkCallGraph,
   { action, pause }: BulkPlanOptions,
 ): Promise<ReadonlyMap<string, string>> {
   const reached = new Map<string, string>();
@@ -195,7 +200,7 @@ async function reachedThrough(
 
 /** Finds the nearest caller that matches. */
 function search(
-  graph: CallGraph,
+  graph: BulkCallGraph,
   id: string,
   above: FindCallers,
   isFound: (id: string) => boolean,

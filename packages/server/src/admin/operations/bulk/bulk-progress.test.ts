@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { FakeEngine } from "../../../runtime/engine/testing/fake-engine.ts";
-import { cursorDocument, readJobCursor } from "./bulk-job.ts";
+import { bulkCursorDocument, readBulkCursor } from "./bulk-job.ts";
 import { tallyBulkResults } from "./bulk-progress.ts";
 
 function newJob() {
@@ -36,7 +36,7 @@ test("waiting restarts and skipped callees are counted, and stored with the job'
     { newInvocationId: "inv_b", skippedCallees: 1, isWaitingForLock: true },
   );
   const engine = await FakeEngine.open();
-  await engine.propose({ kind: "keep-documents" }, [cursorDocument(job.progress, 2)]);
-  const { done, waitingForLock, skippedCallees } = readJobCursor(engine.tables, "bulk_1");
+  await engine.propose({ kind: "keep-documents" }, [bulkCursorDocument(job.progress, 2)]);
+  const { done, waitingForLock, skippedCallees } = readBulkCursor(engine.tables, "bulk_1");
   assert.deepEqual([done, waitingForLock, skippedCallees], [2, 1, 3]);
 });

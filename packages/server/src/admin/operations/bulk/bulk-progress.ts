@@ -8,14 +8,14 @@ import {
   type RestartStepCount,
 } from "@holdfast/protocol";
 
-import { LISTED_LENGTH_MAX, truncateForList } from "../../../base/index.ts";
-import type { BulkJob, JobProgress } from "./bulk-job.ts";
-import type { BulkStepResult } from "./bulk-steps.ts";
+import { LIST_TEXT_LENGTH_MAX, truncateForList } from "../../../base/index.ts";
+import type { BulkJob, BulkJobProgress } from "./bulk-job.ts";
+import type { BulkItemResult } from "./bulk-steps.ts";
 
 export const BULK_RESULTS_MAX = 100;
 
 /** What the previews of a job have found so far. */
-export type BulkPreviews = {
+export type BulkPreviewTotals = {
   readonly reasons: Map<string, number>;
   readonly tally: RestartStepTally | undefined;
   /** The names in `keep` and `rerun` that have not matched a step. */
@@ -26,8 +26,8 @@ export type BulkPreviews = {
 export function tallyBulkPreview(
   job: BulkJob,
   id: string,
-  { error, skipped, plan, reason, matchedSteps = [] }: BulkStepResult,
-  { reasons, tally, unmatched }: BulkPreviews,
+  { error, skipped, plan, reason, matchedSteps = [] }: BulkItemResult,
+  { reasons, tally, unmatched }: BulkPreviewTotals,
 ): boolean {
   if (error !== undefined) {
     recordFailure(job, id, errorOf(error));
@@ -51,7 +51,7 @@ export function tallyBulkPreview(
  */
 export function tallyBulkResults(
   job: BulkJob,
-  results: ReadonlyMap<string, BulkStepResult>,
+  results: ReadonlyMap<string, BulkItemResult>,
   below: ReadonlyMap<string, number>,
 ): HoldfastError[] {
   const faults: HoldfastError[] = [];
@@ -68,12 +68,12 @@ export function tallyBulkResults(
     else recordSkipped(job, id, skipped);
     if (newInvocationId === undefined) continue;
     job.hasNewLines ||= (job.progress.restarted?.length ?? 0) < BULK_RESULTS_MAX;
-    recordRestart(job.progress, id, result);
+    tallyBulkRestart(job.progress, id, result);
   }
   return faults;
 }
 
-function errorOf({ code, message, questions = [] }: NonNullable<BulkStepResult["error"]>): HoldfastError {
+function errorOf({ code, message, questions = [] }: NonNullable<BulkItemResult["error"]>): HoldfastError {
   return new HoldfastError(code, { questions }, { message });
 }
 
@@ -85,12 +85,14 @@ function recordSkipped(job: BulkJob, id: string, reason: string): void {
   job.hasNewLines = true;
 }
 
-export function topReasons(reasons: ReadonlyMap<string, number>): NonNullable<JobProgress["reasons"]> {
+export function topBulkReasons(
+  reasons: ReadonlyMap<string, number>,
+): NonNullable<BulkJobProgress["reasons"]> {
   const counted = [...reasons].map(([reason, count]) => ({ reason, count }));
   return counted.toSorted((a, b) => b.count - a.count).slice(0, BULK_RESULTS_MAX);
 }
 
-export function recordRestart(progress: JobProgress, id: string, result: BulkStepResult): void {
+export function tallyBulkRestart(progress: BulkJobProgress, id: string, result: BulkItemResult): void {
   const { newInvocationId, isWaitingForLock = false, skippedCallees = 0 } = result;
   if (newInvocationId === undefined) return;
   if (isWaitingForLock) progress.waitingForLock = (progress.waitingForLock ?? 0) + 1;
@@ -113,7 +115,7 @@ function recordFailure(job: BulkJob, id: string, error: HoldfastError): void {
 function recordQuestions(job: BulkJob, error: HoldfastError): void {
   // A truncated name would match no step. The failure still lists the invocation.
   const added = readRestartQuestions(error)
-    .filter(({ name }) => name.length <= LISTED_LENGTH_MAX)
+    .filter(({ name }) => name.length <= LIST_TEXT_LENGTH_MAX)
     .map((question) => ({ ...question, reason: truncateForList(question.reason) }));
   if (added.length === 0) return;
   const { questions = [] } = job.progress;

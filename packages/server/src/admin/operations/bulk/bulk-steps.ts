@@ -13,35 +13,35 @@ import {
   type RestartPlan,
   type RestartQuestion,
 } from "@holdfast/protocol";
-import { compareInvocations } from "@holdfast/storage";
+import { compareByListOrder } from "@holdfast/storage";
 
 import { truncateForList } from "../../../base/index.ts";
-import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
-import { performAction, previewAction } from "../actions/invocation-actions.ts";
-import { unchangedMoveTarget, moveAlsoResumes } from "../actions/move-to-deployment.ts";
+import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
+import { runCallAction, previewInvocationAction } from "../actions/invocation-actions.ts";
+import { noopMoveTargetId, moveAlsoResumes } from "../actions/move-to-deployment.ts";
 import { addMoveVerdicts } from "../actions/move-verdicts.ts";
-import { auditLink, readAuditLink } from "../audit/audit-links.ts";
+import { auditLinkDocument, readInvocationAuditLink } from "../audit/audit-links.ts";
 import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
-import { eachMatch, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
 import {
   previewRestart,
   performRestart,
-  checkRestart,
+  previewRestartLeniently,
   type RestartOptions,
 } from "../restart/perform-restart.ts";
-import { SHUTDOWN_CODES } from "../restart/sliced-restart.ts";
+import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isPartitionOutage({ code }: HoldfastError): boolean {
-  return SHUTDOWN_CODES.has(code) || code === "partition-unavailable";
+  return SHUTDOWN_ERROR_CODES.has(code) || code === "partition-unavailable";
 }
 
-export type BulkMatch = { readonly id: string; readonly status: string; readonly createdAt: number };
+export type BulkCallMatch = { readonly id: string; readonly status: string; readonly createdAt: number };
 
 type MatchQuery = { readonly filter: ParsedFilter; readonly limit: number };
 
-export const FIND_BULK_MATCHES: Procedure<MatchQuery, readonly BulkMatch[]> = {
+export const FIND_BULK_MATCHES_RPC: Rpc<MatchQuery, readonly BulkCallMatch[]> = {
   name: "admin.bulk-matches",
   run: findBulkMatches,
 };
@@ -51,18 +51,18 @@ export async function findBulkMatches(
   engine: EngineAccess,
   { filter, limit }: MatchQuery,
   progress: { matched: number; readonly stopped?: string } = { matched: 0 },
-): Promise<readonly BulkMatch[]> {
+): Promise<readonly BulkCallMatch[]> {
   const found: InvocationMatch[] = [];
-  for await (const matches of eachMatch(engine, filter)) {
+  for await (const matches of matchingCalls(engine, filter)) {
     for (const match of matches) found.push(match);
     progress.matched = Math.max(progress.matched, Math.min(found.length, limit));
     if (progress.stopped !== undefined) break;
   }
-  const newest = found.toSorted((a, b) => compareInvocations("newest", a, b)).slice(0, limit);
+  const newest = found.toSorted((a, b) => compareByListOrder("newest", a, b)).slice(0, limit);
   return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
 }
 
-export type BulkStepResult = {
+export type BulkItemResult = {
   readonly error?: Pick<HoldfastError, "code" | "message"> & {
     readonly questions?: readonly RestartQuestion[];
   };
@@ -92,14 +92,14 @@ export type BulkSlice = {
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
 const performing = new WeakMap<object, Map<string, Promise<unknown>>>();
 
-export const RUN_BULK_STEPS: Procedure<BulkSlice, ReadonlyMap<string, BulkStepResult>> = {
+export const RUN_BULK_SLICE_RPC: Rpc<BulkSlice, ReadonlyMap<string, BulkItemResult>> = {
   name: "admin.bulk-steps",
   run(engine, steps) {
     const job = steps.entry?.id;
-    if (job === undefined) return runBulkSteps(engine, steps);
+    if (job === undefined) return runBulkSlice(engine, steps);
     const slices = performing.get(engine.tables) ?? new Map<string, Promise<unknown>>();
     performing.set(engine.tables, slices);
-    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSteps(engine, steps));
+    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSlice(engine, steps));
     slices.set(job, slice);
     return slice.finally(() => slices.get(job) === slice && slices.delete(job));
   },
@@ -114,17 +114,17 @@ export type BulkSliceOptions = {
 };
 
 /** Returns the results in the order of the slice. No step is still running when it returns or throws. */
-export async function runBulkSteps(
+export async function runBulkSlice(
   engine: EngineAccess,
   { ids, request: input, entry, repeat = true }: BulkSlice,
   { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
-): Promise<ReadonlyMap<string, BulkStepResult>> {
+): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
   const rules = { repeat, keepsSends: typeof request.fromCommand === "string" };
   const whyExcluded = (id: string): Promise<string | undefined> => currentExclusionReason(engine, id, rules);
   const errors: unknown[] = [];
-  const run = async (id: string, onProposed?: () => void): Promise<[string, BulkStepResult]> => {
+  const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
     const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
     try {
       const result = await (entry === undefined
@@ -160,16 +160,16 @@ async function previewStep(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
-): Promise<BulkStepResult> {
+): Promise<BulkItemResult> {
   const row = rowOf(engine, id);
   const { action } = request;
   if (action !== "restart") {
-    const { reason } = previewAction(engine, row, { ...request, action });
+    const { reason } = previewInvocationAction(engine, row, { ...request, action });
     return { reason, skipped: whySkipped(engine, row, request) };
   }
   const own = await withOwnChoices(engine, id, request);
   const { reason, plan } = await previewRestart(engine, id, own);
-  return { reason, plan, matchedSteps: namedSteps(own) };
+  return { reason, plan, matchedSteps: stepsNamedInRestart(own) };
 }
 
 async function perform(
@@ -178,9 +178,9 @@ async function perform(
   request: ActionRequest,
   entry: AuditEntry,
   options: RestartOptions,
-): Promise<BulkStepResult> {
+): Promise<BulkItemResult> {
   const { action } = request;
-  const link = readAuditLink(engine.tables, entry, id);
+  const link = readInvocationAuditLink(engine.tables, entry, id);
   if (link !== undefined)
     return action === "restart"
       ? restartResult(engine, newestRestart(engine.tables, id))
@@ -188,10 +188,10 @@ async function perform(
   if (isResumeObsolete(engine, request, id)) return {};
   const row = rowOf(engine, id);
   const skipped = whySkipped(engine, row, request);
-  const documents = [auditLink(entry, id, skipped)];
+  const documents = [auditLinkDocument(entry, id, skipped)];
   if (action !== "restart") {
-    if (previewAction(engine, row, { ...request, action }).outcome !== "unchanged")
-      await performAction(engine, row, request, documents);
+    if (previewInvocationAction(engine, row, { ...request, action }).outcome !== "unchanged")
+      await runCallAction(engine, row, request, documents);
     return { skipped };
   }
   const own = await withOwnChoices(engine, id, request);
@@ -204,7 +204,7 @@ async function perform(
     : { skipped: newInvocationId === undefined ? reason : `it was already restarted as ${newInvocationId}` };
 }
 
-function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkStepResult {
+function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkItemResult {
   if (newInvocationId === undefined) return {};
   const row = tables.invocations.get(newInvocationId);
   const state = row?.inherited?.state;
@@ -227,7 +227,7 @@ function whySkipped(
   row: Readonly<Invocation>,
   request: ActionRequest,
 ): string | undefined {
-  const deployment = unchangedMoveTarget(engine, row, request);
+  const deployment = noopMoveTargetId(engine, row, request);
   if (deployment === undefined) return undefined;
   return `already on ${deployment}${moveAlsoResumes(row, request) ? "; the move only resumes it" : ""}`;
 }
@@ -239,7 +239,7 @@ function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
   return row;
 }
 
-export function namedSteps({
+export function stepsNamedInRestart({
   keep = [],
   rerun = [],
   repeatSteps = [],
@@ -253,8 +253,8 @@ async function withOwnChoices(
   id: string,
   request: ActionRequest,
 ): Promise<ActionRequest> {
-  if (namedSteps(request).length === 0) return request;
-  const { unused } = await checkRestart(engine, id, { ...request, dryRun: false });
+  if (stepsNamedInRestart(request).length === 0) return request;
+  const { unused } = await previewRestartLeniently(engine, id, { ...request, dryRun: false });
   const { keep = [], rerun = [], repeatSteps = [] } = request;
   const isUsed = (step: string | number): boolean => !unused.has(step);
   return {
@@ -266,7 +266,7 @@ async function withOwnChoices(
 }
 
 /** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
-export function requireKnownSteps([name]: ReadonlySet<string | number>): void {
+export function rejectUnmatchedStepNames([name]: ReadonlySet<string | number>): void {
   if (name === undefined) return;
   throw new HoldfastError(
     "restart-point-invalid",

@@ -9,13 +9,13 @@ import {
 } from "@holdfast/engine";
 import type { InvocationAction } from "@holdfast/protocol";
 
-import { callOwner, callOwners, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { rpcToOwner, rpcToOwners, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import { newestSuccessor } from "../journal/command-history.ts";
-import { withPauses } from "../journal/cooperative-work.ts";
-import { Sends, cancelledReason } from "../restart/bulk-exclusions.ts";
-import { type OutdatedRestart, outdatedRestartOf } from "../restart/outdated-restart.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
+import { OneWaySendIndex, restartExclusionCause } from "../restart/bulk-exclusions.ts";
+import { type StaleStateRestart, outdatedRestartOf } from "../restart/outdated-restart.ts";
 
-export type CallNode = {
+export type CallGraphNode = {
   readonly createdAt: number;
   readonly isRun: boolean;
   readonly hasIdempotencyKey: boolean;
@@ -28,15 +28,15 @@ export type CallNode = {
   /** The newest invocation that replaced this one in a restart. */
   readonly restart: string | undefined;
   /** Set if that restart did not run, because its state had changed. */
-  readonly outdatedRestart: OutdatedRestart | undefined;
+  readonly outdatedRestart: StaleStateRestart | undefined;
   /** For an aborted restart: the invocation that is restarted in its place, and that invocation's newest restart. */
   readonly original: { readonly id: string; readonly restart: string | undefined } | undefined;
   /** True if a kill also reaches the invocations that this one has sent, as it does with Restate's SDKs. */
   readonly killsSends: boolean;
 };
 
-export type CallGraph = {
-  node(id: string): CallNode | undefined;
+export type BulkCallGraph = {
+  node(id: string): CallGraphNode | undefined;
   hasSent(sender: string, id: string): boolean;
   cancelledReason(id: string): string | undefined;
 };
@@ -55,7 +55,7 @@ type Ids = { readonly ids: readonly string[] };
 /** The number of invocations that are read with one request. */
 const BATCH = 200;
 
-function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
+function nodeOf({ invocations }: Tables, id: string): CallGraphNode | undefined {
   const row = invocations.get(id);
   if (row === undefined) return undefined;
   let first: Readonly<Invocation> | undefined = row;
@@ -75,10 +75,10 @@ function nodeOf({ invocations }: Tables, id: string): CallNode | undefined {
   };
 }
 
-export const READ_CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | undefined>> = {
+export const CALL_GRAPH_RPC: Rpc<Ids, ReadonlyMap<string, CallGraphNode | undefined>> = {
   name: "admin.call-nodes",
   async run(engine, { ids }) {
-    const nodes = new Map<string, CallNode | undefined>();
+    const nodes = new Map<string, CallGraphNode | undefined>();
     for (const id of ids) {
       await engine.pause("urgent");
       nodes.set(id, nodeOf(engine.tables, id));
@@ -87,14 +87,14 @@ export const READ_CALL_NODES: Procedure<Ids, ReadonlyMap<string, CallNode | unde
   },
 };
 
-export const READ_SENDS: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
+export const READ_SENDS_RPC: Rpc<Ids, ReadonlyMap<string, ReadonlySet<string>>> = {
   name: "admin.sent",
   async run(engine, { ids }) {
-    const sends = new Sends(engine.tables);
+    const sends = new OneWaySendIndex(engine.tables);
     const sent = new Map<string, ReadonlySet<string>>();
     for (const id of ids) {
       await engine.pause("urgent");
-      sent.set(id, await withPauses(engine, () => sends.of(id)));
+      sent.set(id, await runYielding(engine, () => sends.of(id)));
     }
     return sent;
   },
@@ -103,29 +103,33 @@ export const READ_SENDS: Procedure<Ids, ReadonlyMap<string, ReadonlySet<string>>
 type CancelledWork = { readonly reason: string | undefined; readonly remote: readonly string[] };
 
 /** Searches from `from`, which is the invocation `id` or one of its callees, up to the border of the partition. */
-export const FIND_CANCELLED: Procedure<{ readonly id: string; readonly from: string }, CancelledWork> = {
-  name: "admin.called-off",
-  async run(engine, { id, from }) {
-    const { tables } = engine;
-    const callee = from === id ? undefined : tables.invocations.get(from);
-    const start = callee === undefined ? from : newestSuccessor(tables, callee).id;
-    const remote: string[] = [];
-    return { reason: await withPauses(engine, () => cancelledReason(tables, id, start, remote)), remote };
-  },
-};
+export const FIND_CANCELLED_CALLEES_RPC: Rpc<{ readonly id: string; readonly from: string }, CancelledWork> =
+  {
+    name: "admin.called-off",
+    async run(engine, { id, from }) {
+      const { tables } = engine;
+      const callee = from === id ? undefined : tables.invocations.get(from);
+      const start = callee === undefined ? from : newestSuccessor(tables, callee).id;
+      const remote: string[] = [];
+      return {
+        reason: await runYielding(engine, () => restartExclusionCause(tables, id, start, remote)),
+        remote,
+      };
+    },
+  };
 
 /** Copies the invocations and their upstream callers from their partitions, if the action or `needsNodes` requires them. */
 export async function loadCallGraph(
   ids: ReadonlySet<string>,
   { engine, action, includeCancelled, keepsSends }: CallGraphOptions,
   needsNodes = false,
-): Promise<CallGraph> {
+): Promise<BulkCallGraph> {
   const isRestart = action === "restart";
-  const nodes = new Map<string, CallNode | undefined>();
+  const nodes = new Map<string, CallGraphNode | undefined>();
   const senders = new Set<string>();
   const queue = new Set(needsNodes || isRestart || action === "cancel" || action === "kill" ? ids : []);
   await inBatches(queue, async (batch) => {
-    for (const [id, node] of await callOwners(engine, batch, READ_CALL_NODES, {})) {
+    for (const [id, node] of await rpcToOwners(engine, batch, CALL_GRAPH_RPC, {})) {
       nodes.set(id, node);
       if (node === undefined) continue;
       for (const above of [...node.callers, node.source, node.firstSource])
@@ -135,14 +139,14 @@ export async function loadCallGraph(
   });
   const sent = new Map<string, ReadonlySet<string>>();
   await inBatches(senders, async (batch) => {
-    for (const [id, sends] of await callOwners(engine, batch, READ_SENDS, {})) sent.set(id, sends);
+    for (const [id, sends] of await rpcToOwners(engine, batch, READ_SENDS_RPC, {})) sent.set(id, sends);
   });
   const reasons = new Map<string, string>();
   for (const id of isRestart && !includeCancelled ? ids : []) {
     await engine.pause("urgent");
     const seen = new Set([id]);
     for (const from of seen) {
-      const { reason, remote } = await callOwner(engine, from, FIND_CANCELLED, { id, from });
+      const { reason, remote } = await rpcToOwner(engine, from, FIND_CANCELLED_CALLEES_RPC, { id, from });
       if (reason !== undefined) reasons.set(id, reason);
       if (reason !== undefined) break;
       for (const callee of remote) seen.add(callee);

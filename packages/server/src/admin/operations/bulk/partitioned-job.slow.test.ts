@@ -5,11 +5,11 @@ import { HoldfastError } from "@holdfast/protocol";
 import { object, TerminalError } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { CHANGE_INVOCATIONS } from "../../restate/invocations.ts";
+import { RESTATE_BULK_ACTION_RPC } from "../../restate/invocations.ts";
 import { partitionedAdmin } from "../../testing/partitioned-admin.ts";
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
-import { RESTART_CALLEE } from "../restart/remote-callees.ts";
-import { RUN_BULK_STEPS } from "./bulk-steps.ts";
+import { RESTART_CALLEE_RPC } from "../restart/remote-callees.ts";
+import { RUN_BULK_SLICE_RPC } from "./bulk-steps.ts";
 
 const box = object("box", {
   wait: async (ctx, next: string | null) => {
@@ -100,8 +100,8 @@ it("performs each step once if a response is lost and partition 0 restarts", asy
   const { engine } = servers[2];
   let lost = 0;
   const loseResponses = () =>
-    engine.partitions.serve(RUN_BULK_STEPS, async (steps) => {
-      const results = await RUN_BULK_STEPS.run(engine, steps);
+    engine.partitions.serve(RUN_BULK_SLICE_RPC, async (steps) => {
+      const results = await RUN_BULK_SLICE_RPC.run(engine, steps);
       if (steps.entry === undefined) return results;
       lost += 1;
       throw new HoldfastError("outcome-unknown");
@@ -114,7 +114,7 @@ it("performs each step once if a response is lost and partition 0 restarts", asy
   });
   await until(() => lost > 0);
   await stop(0);
-  engine.partitions.serve(RUN_BULK_STEPS, (steps) => RUN_BULK_STEPS.run(engine, steps));
+  engine.partitions.serve(RUN_BULK_SLICE_RPC, (steps) => RUN_BULK_SLICE_RPC.run(engine, steps));
   await start(0);
   const { done, failedCount, restarted } = await until(() => finished(id).catch(() => false));
   assert.deepEqual([done, failedCount, restarted.length], [5, 0, 5]);
@@ -152,7 +152,7 @@ it("waits for the partition of a callee during a bulk restart", async (t) => {
   await counted("result=failure", 2);
   const { engine } = servers[2];
   let interruptions = 0;
-  engine.partitions.serve(RESTART_CALLEE, () => {
+  engine.partitions.serve(RESTART_CALLEE_RPC, () => {
     interruptions += 1;
     serveCalleeRestarts(engine);
     throw new HoldfastError("partition-unavailable", { partition: 2 });
@@ -176,7 +176,7 @@ it("sends a batch of Restate's API to its owner in one request, newest first", a
     await until(() => engine.now() > sentAt);
   }
   const requests = [];
-  engine.partitions.serve(CHANGE_INVOCATIONS, (request) => {
+  engine.partitions.serve(RESTATE_BULK_ACTION_RPC, (request) => {
     requests.push(request.ids);
     return new Map();
   });
@@ -211,9 +211,9 @@ it("skips an invocation of another partition that was restarted while the job wa
   await counted("result=failure", 1);
   const { engine } = servers[2];
   let single;
-  engine.partitions.serve(RUN_BULK_STEPS, async (steps) => {
+  engine.partitions.serve(RUN_BULK_SLICE_RPC, async (steps) => {
     single ??= await post(`/invocations/${id}/restart`, {});
-    return await RUN_BULK_STEPS.run(engine, steps);
+    return await RUN_BULK_SLICE_RPC.run(engine, steps);
   });
   const { done, leftOut } = await bulk({ action: "restart", filter: { result: "failure" } });
   assert.deepEqual(
@@ -228,10 +228,10 @@ it("restarts an invocation once for concurrent jobs if its partition does not ch
   await send(`/box/${keyIn(2)}/fail`);
   await counted("result=failure", 1);
   const { engine } = servers[2];
-  engine.partitions.serve(RUN_BULK_STEPS, async ({ ids, request, entry }) => {
+  engine.partitions.serve(RUN_BULK_SLICE_RPC, async ({ ids, request, entry }) => {
     // The delay lets a concurrent job make its plan.
     if (entry !== undefined) await engine.delay(200);
-    return await RUN_BULK_STEPS.run(engine, { ids, request, entry });
+    return await RUN_BULK_SLICE_RPC.run(engine, { ids, request, entry });
   });
   const jobs = await Promise.all(
     [1, 2].map(() => bulk({ action: "restart", filter: { result: "failure" } })),

@@ -4,24 +4,24 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import {
   callAllPartitions,
-  callOwner,
+  rpcToOwner,
   type EngineAccess,
-  groupByOwner,
-  LONG_TIMEOUT,
-  PING,
-  SHORT_TIMEOUT,
+  groupByPartition,
+  LONG_RPC_TIMEOUT,
+  PING_RPC,
+  SHORT_RPC_TIMEOUT,
 } from "../../../runtime/index.ts";
 import { compareStrings } from "../pagination/merge-pages.ts";
-import { SHUTDOWN_CODES } from "../restart/sliced-restart.ts";
+import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import type { BulkJob } from "./bulk-job.ts";
 import {
   type BulkSlice,
-  type BulkStepResult,
-  FIND_BULK_MATCHES,
+  type BulkItemResult,
+  FIND_BULK_MATCHES_RPC,
   findBulkMatches,
   isPartitionOutage,
-  RUN_BULK_STEPS,
-  runBulkSteps,
+  RUN_BULK_SLICE_RPC,
+  runBulkSlice,
   type BulkSliceOptions,
 } from "./bulk-steps.ts";
 
@@ -31,8 +31,8 @@ const RETRY_MS = 500;
 export class PartitionedBulkJob {
   readonly #engine: EngineAccess;
   readonly #job: BulkJob;
-  readonly #steps: typeof RUN_BULK_STEPS;
-  #previews: ReadonlyMap<string, BulkStepResult> = new Map();
+  readonly #steps: typeof RUN_BULK_SLICE_RPC;
+  #previews: ReadonlyMap<string, BulkItemResult> = new Map();
   /** The matches that have not been previewed yet, oldest first. */
   #ahead: Iterator<string, undefined> = [].values();
 
@@ -40,7 +40,7 @@ export class PartitionedBulkJob {
     this.#engine = engine;
     this.#job = job;
     const options = { verdicts: new Map(), checkMoves, isStopped: () => job.progress.stopped !== undefined };
-    this.#steps = { ...RUN_BULK_STEPS, run: (_, slice) => runBulkSteps(engine, slice, options) };
+    this.#steps = { ...RUN_BULK_SLICE_RPC, run: (_, slice) => runBulkSlice(engine, slice, options) };
   }
 
   /** Returns the matches with their statuses, oldest first. Beyond the limit, only the newest are kept. */
@@ -49,8 +49,8 @@ export class PartitionedBulkJob {
     const { limit } = order;
     const createdBefore = Math.min(orderedAt + 1, order.filter.createdBefore ?? Number.POSITIVE_INFINITY);
     const filter = { ...order.filter, createdBefore };
-    const search: typeof FIND_BULK_MATCHES = {
-      ...FIND_BULK_MATCHES,
+    const search: typeof FIND_BULK_MATCHES_RPC = {
+      ...FIND_BULK_MATCHES_RPC,
       run: (engine, query) => findBulkMatches(engine, query, progress),
     };
     const all = await this.retrying(() => callAllPartitions(this.#engine, search, { filter, limit }));
@@ -65,7 +65,7 @@ export class PartitionedBulkJob {
   }
 
   /** Previews the matches in batches, so they must be requested in order. */
-  async preview(id: string): Promise<BulkStepResult> {
+  async preview(id: string): Promise<BulkItemResult> {
     const request = { ...this.#job.order.request, dryRun: this.#job.order.dryRun };
     // A batch includes matches that the plan leaves out, and previewing a restart costs more than a request.
     if (request.action === "restart") return (await this.#runAtOwner([id], { request })).get(id) ?? {};
@@ -73,7 +73,7 @@ export class PartitionedBulkJob {
       const ids = [id];
       for (let next = this.#ahead.next(); next.done !== true; next = this.#ahead.next())
         if (next.value !== id && ids.push(next.value) === PREVIEWS) break;
-      const responses = groupByOwner(this.#engine, ids).map((own) => this.#runAtOwner(own, { request }));
+      const responses = groupByPartition(this.#engine, ids).map((own) => this.#runAtOwner(own, { request }));
       this.#previews = new Map((await Promise.all(responses)).flatMap((results) => [...results]));
     }
     return this.#previews.get(id) ?? {};
@@ -82,10 +82,10 @@ export class PartitionedBulkJob {
   /** Performs a slice of the plan. If a partition fails, the results of the others are returned with the error. */
   async perform(
     ids: readonly string[],
-  ): Promise<{ readonly results: ReadonlyMap<string, BulkStepResult>; readonly errors: readonly unknown[] }> {
+  ): Promise<{ readonly results: ReadonlyMap<string, BulkItemResult>; readonly errors: readonly unknown[] }> {
     const { order, audit: entry, progress } = this.#job;
     const { request, repeat } = order;
-    const results = new Map<string, BulkStepResult>();
+    const results = new Map<string, BulkItemResult>();
     const errors: unknown[] = [];
     const run = async (own: readonly string[]): Promise<void> => {
       try {
@@ -95,7 +95,7 @@ export class PartitionedBulkJob {
         errors.push(error);
       }
     };
-    if (request.action !== "restart") await Promise.all(groupByOwner(this.#engine, ids).map(run));
+    if (request.action !== "restart") await Promise.all(groupByPartition(this.#engine, ids).map(run));
     // Restarts follow the order of the plan, because a restarted caller attaches to the newest run of a workflow.
     else
       for (const batch of this.#restartBatches(ids))
@@ -115,11 +115,11 @@ export class PartitionedBulkJob {
   #runAtOwner(
     ids: readonly string[],
     steps: Omit<BulkSlice, "ids">,
-  ): Promise<ReadonlyMap<string, BulkStepResult>> {
+  ): Promise<ReadonlyMap<string, BulkItemResult>> {
     const [first = ""] = ids;
     return this.retrying(async () => {
-      await callOwner(this.#engine, first, PING, undefined, SHORT_TIMEOUT);
-      return callOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_TIMEOUT);
+      await rpcToOwner(this.#engine, first, PING_RPC, undefined, SHORT_RPC_TIMEOUT);
+      return rpcToOwner(this.#engine, first, this.#steps, { ...steps, ids }, LONG_RPC_TIMEOUT);
     });
   }
 
@@ -132,7 +132,7 @@ export class PartitionedBulkJob {
       } catch (error) {
         if (!(error instanceof HoldfastError) || !isPartitionOutage(error)) throw error;
         if (order.dryRun || progress.stopped !== undefined)
-          throw SHUTDOWN_CODES.has(error.code)
+          throw SHUTDOWN_ERROR_CODES.has(error.code)
             ? new HoldfastError("partition-unavailable", {}, { message: "A partition has stopped" })
             : error;
       }

@@ -9,28 +9,33 @@ import {
   type CallTreeNode,
   type WaitReasonInfo,
 } from "@holdfast/protocol";
-import type { InvocationConditions, SearchQuery } from "@holdfast/storage";
+import type { InvocationConditions, SlowCallQuery } from "@holdfast/storage";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
 import {
   callAllPartitions,
   type EngineAccess,
-  type Procedure,
-  callOwner,
-  callOwners,
+  type Rpc,
+  rpcToOwner,
+  rpcToOwners,
   targetText,
   type WaitContext,
   waitReason,
 } from "../../../runtime/index.ts";
-import { endedBy, timeField, restartedAs, waitContextOf } from "../invocations/invocation-view.ts";
+import {
+  endedByField,
+  optionalTime,
+  restartedAsField,
+  loadWaitContext,
+} from "../invocations/invocation-view.ts";
 import {
   type Callee,
   type Callees,
-  READ_CALLEES,
+  READ_CALLEES_RPC,
   CALLEE_READ_BUDGET,
-  TreeRows,
-  type TreeRow,
-  failureMessage,
+  CallTreeReader,
+  type CallTreeRow,
+  callFailureMessage,
 } from "./callees.ts";
 
 /** The maximum number of callers above the requested invocation. They also take at most half of the nodes. */
@@ -42,13 +47,13 @@ const DESCRIBED_WAITS_MAX = 100;
 type NodePosition = Pick<CallTreeNode, "parent" | "depth" | "via"> & { readonly branch: CallTreeBranch };
 
 /** Returns up to `limit` nodes around an invocation. With `isRoot`, its callers are omitted. */
-export async function callTree(
+export async function buildCallTree(
   engine: EngineAccess,
   requested: string,
   isRoot: boolean,
   limit: number,
 ): Promise<CallTree> {
-  const rows = new TreeRows(engine);
+  const rows = new CallTreeReader(engine);
   const { root, path, caller } = await followCallers(
     rows,
     requested,
@@ -67,7 +72,7 @@ export async function callTree(
 
 /** Follows up to `callersMax` callers. `path` leads from a callee of the root to the requested invocation. */
 async function followCallers(
-  rows: TreeRows,
+  rows: CallTreeReader,
   requested: string,
   callersMax: number,
 ): Promise<Pick<CallTree, "root" | "caller"> & { readonly path: readonly string[] }> {
@@ -102,10 +107,10 @@ function depthFirst(root: NodePosition): readonly NodePosition[] {
 
 /** Omits an invocation that has been removed since it was selected, together with its callees. */
 async function nodesOf(engine: EngineAccess, all: readonly NodePosition[]): Promise<readonly CallTreeNode[]> {
-  const found = await callOwners(
+  const found = await rpcToOwners(
     engine,
     all.map(({ branch }) => branch.id),
-    READ_TREE_NODES,
+    READ_CALL_TREE_NODES_RPC,
     {},
   );
   const nodes = new Map<string, CallTreeNode>();
@@ -119,7 +124,7 @@ async function nodesOf(engine: EngineAccess, all: readonly NodePosition[]): Prom
 
 type NodeFields = Omit<CallTreeNode, "depth">;
 
-export const READ_TREE_NODES: Procedure<
+export const READ_CALL_TREE_NODES_RPC: Rpc<
   { readonly ids: readonly string[] },
   ReadonlyMap<string, NodeFields>
 > = {
@@ -132,7 +137,7 @@ export const READ_TREE_NODES: Procedure<
       // Running invocations are always in memory.
       statuses.push({ id, status: invocations.peek(id)?.status ?? "" });
     }
-    const context = await waitContextOf(engine, statuses);
+    const context = await loadWaitContext(engine, statuses);
     const nodes = new Map<string, NodeFields>();
     for (const id of ids) {
       await engine.pause();
@@ -146,7 +151,7 @@ export const READ_TREE_NODES: Procedure<
 function invocationFields(context: WaitContext, row: Readonly<Invocation>): NodeFields {
   const { target, result } = row;
   const reason = shortReason(context, row);
-  const failure = failureMessage(row);
+  const failure = callFailureMessage(row);
   return {
     id: row.id,
     target: targetText(target),
@@ -155,15 +160,15 @@ function invocationFields(context: WaitContext, row: Readonly<Invocation>): Node
     ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
     status: row.status,
     ...(result === undefined ? {} : { result: result.kind === "failure" ? "failure" : "success" }),
-    ...endedBy(row),
+    ...endedByField(row),
     ...(reason === undefined ? {} : { reason }),
     retryCount: row.retryCount,
     createdAt: toIso(row.createdAt),
-    ...timeField("scheduledAt", row.scheduledAt),
-    ...timeField("startedAt", row.startedAt),
-    ...timeField("completedAt", row.completedAt),
+    ...optionalTime("scheduledAt", row.scheduledAt),
+    ...optionalTime("startedAt", row.startedAt),
+    ...optionalTime("completedAt", row.completedAt),
     ...(failure === undefined ? {} : { failure: truncateText(failure, FAILURE_LENGTH_MAX) }),
-    ...restartedAs(row),
+    ...restartedAsField(row),
     ...(row.journalLength === 0 ? { journalKept: false } : {}),
   };
 }
@@ -220,7 +225,7 @@ type CallTreeBranch = {
 
 class CallTreeSelector {
   readonly #engine: EngineAccess;
-  readonly #rows: TreeRows;
+  readonly #rows: CallTreeReader;
   readonly #limit: number;
   readonly #selected = new Set<string>();
   readonly #queue: CallTreeBranch[] = [];
@@ -229,7 +234,7 @@ class CallTreeSelector {
   #handlersLeft = HANDLERS_MAX;
   #budget = { ...CALLEE_READ_BUDGET };
 
-  constructor(engine: EngineAccess, rows: TreeRows, limit: number) {
+  constructor(engine: EngineAccess, rows: CallTreeReader, limit: number) {
     this.#engine = engine;
     this.#rows = rows;
     this.#limit = limit;
@@ -264,7 +269,7 @@ class CallTreeSelector {
   async #open(branch: CallTreeBranch, share: number): Promise<void> {
     await this.#engine.pause();
     const request = { id: branch.id, openMax: this.#limit, budget: this.#budget };
-    const { callees, budget } = await callOwner(this.#engine, branch.id, READ_CALLEES, request);
+    const { callees, budget } = await rpcToOwner(this.#engine, branch.id, READ_CALLEES_RPC, request);
     this.#budget = budget;
     const { byId, isComplete } = callees;
     if (share > 0 && (byId.size > share || !isComplete)) await this.#rank(branch.id, byId, isComplete);
@@ -292,7 +297,7 @@ class CallTreeSelector {
   }
 
   /** A shared callee belongs to the caller that created it, so that it keeps its place when the tree grows. */
-  async #belongsElsewhere(callee: TreeRow, branch: CallTreeBranch): Promise<boolean> {
+  async #belongsElsewhere(callee: CallTreeRow, branch: CallTreeBranch): Promise<boolean> {
     if (this.#selected.has(callee.id)) return true;
     const creator = callee.caller ?? branch.id;
     if (creator === branch.id || !this.#selected.has(creator)) return false;
@@ -322,7 +327,7 @@ class CallTreeSelector {
       if (this.#handlersLeft-- <= 0) return;
       for (const conditions of SEARCHES) {
         const query = { ...handler, ...period, ...conditions, order: "oldest", limit: HITS_MAX } as const;
-        const ids = (await callAllPartitions(this.#engine, CALLEE_SEARCH, query)).flat();
+        const ids = (await callAllPartitions(this.#engine, SEARCH_CALLEES_RPC, query)).flat();
         await this.#rows.prefetch(ids);
         for (const id of ids) {
           const found = await this.#rows.get(id);
@@ -360,7 +365,7 @@ const SEARCHES: readonly InvocationConditions[] = [
   { status: ["running", "suspended", "queued", "ready", "scheduled"] },
 ];
 
-export const CALLEE_SEARCH: Procedure<SearchQuery, readonly string[]> = {
+export const SEARCH_CALLEES_RPC: Rpc<SlowCallQuery, readonly string[]> = {
   name: "admin.callee-search",
   run: async ({ store }, query) => (await store.searchInvocations(query)).map(({ id }) => id),
 };

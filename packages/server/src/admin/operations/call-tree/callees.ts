@@ -1,9 +1,9 @@
 /** Reads the callees of invocations from their journals, within a budget for one request. */
 
-import { observedFailure, type Invocation, type JournalEntry } from "@holdfast/engine";
-import { MessageType, readCancelReason, tryDecodeEntry } from "@holdfast/protocol";
+import { findCurrentFailure, type Invocation, type JournalEntry } from "@holdfast/engine";
+import { MessageType, readCancelReason, tryDecodeJournalEntry } from "@holdfast/protocol";
 
-import { callOwners, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { rpcToOwners, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 
 /** The limits for one request. A journal is read in chunks, so the last chunk can exceed them. */
 export const CALLEE_READ_BUDGET: Readonly<CalleeReadBudget> = {
@@ -17,7 +17,7 @@ const CALLER_ENTRIES_MIN = 3;
 const STEP_ENTRIES = 200;
 
 /** A lower value is shown first if not all callees fit. */
-export const CALLEE_PRIORITY = { failed: 0, inFlight: 1, other: 2 } as const;
+export const CALLEE_DISPLAY_PRIORITY = { failed: 0, inFlight: 1, other: 2 } as const;
 
 export type Callee = {
   readonly id: string;
@@ -40,7 +40,7 @@ export type CalleeReadBudget = { entriesLeft: number; bytesLeft: number };
 
 type CalleeRequest = { readonly id: string; readonly openMax: number; readonly budget: CalleeReadBudget };
 
-export const READ_CALLEES: Procedure<
+export const READ_CALLEES_RPC: Rpc<
   CalleeRequest,
   { readonly callees: Callees; readonly budget: CalleeReadBudget }
 > = {
@@ -57,8 +57,8 @@ export const READ_CALLEES: Procedure<
       if (seen++ >= openMax) continue;
       const known = byId.get(detail);
       if (known === undefined)
-        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_PRIORITY.inFlight });
-      else known.priority = CALLEE_PRIORITY.inFlight;
+        byId.set(detail, { id: detail, order, via: "call", priority: CALLEE_DISPLAY_PRIORITY.inFlight });
+      else known.priority = CALLEE_DISPLAY_PRIORITY.inFlight;
     }
     const count = isComplete ? byId.size : Math.max(byId.size, seen);
     return { callees: { byId, count, isComplete }, budget };
@@ -101,7 +101,7 @@ class JournalCalls {
 
   see(entry: JournalEntry): void {
     if (!CALL_TYPES.has(entry.type)) return;
-    const message = tryDecodeEntry(entry);
+    const message = tryDecodeJournalEntry(entry);
     if (message?.type === MessageType.Call) {
       this.#resultIds.set(message.invocationIdCompletionId, message.completionId);
     } else if (message?.type === MessageType.CallCompletion) {
@@ -112,7 +112,7 @@ class JournalCalls {
         message.result.kind === "failure" &&
         readCancelReason(message.result.failure) !== "caller"
       )
-        callee.priority = CALLEE_PRIORITY.failed;
+        callee.priority = CALLEE_DISPLAY_PRIORITY.failed;
     } else if (message?.type === MessageType.CallInvocationIdCompletion) {
       const { result, completionId: order } = message;
       if (result.kind !== "invocation-id" || this.byId.has(result.id)) return;
@@ -121,7 +121,7 @@ class JournalCalls {
         id: result.id,
         order,
         via: resultId === undefined ? "send" : "call",
-        priority: CALLEE_PRIORITY.other,
+        priority: CALLEE_DISPLAY_PRIORITY.other,
       };
       this.byId.set(callee.id, callee);
       if (resultId !== undefined) this.#byResultId.set(resultId, callee);
@@ -137,34 +137,34 @@ const CALL_TYPES: ReadonlySet<number> = new Set([
 
 // Reads the few fields of an invocation that determine its place in a call tree, from any partition.
 
-export type TreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "journalLength"> & {
+export type CallTreeRow = Pick<Invocation, "id" | "createdAt" | "modifiedAt" | "journalLength"> & {
   readonly service: string;
   readonly handler: string;
   readonly caller: string | undefined;
   readonly priority: number;
 };
 
-export const READ_TREE_ROWS: Procedure<
+export const READ_CALL_TREE_ROWS_RPC: Rpc<
   { readonly ids: readonly string[] },
-  ReadonlyMap<string, TreeRow | undefined>
+  ReadonlyMap<string, CallTreeRow | undefined>
 > = {
   name: "admin.tree-rows",
   async run(engine, { ids }) {
-    const rows = new Map<string, TreeRow | undefined>();
+    const rows = new Map<string, CallTreeRow | undefined>();
     for (const id of ids) rows.set(id, await readRow(engine, id));
     return rows;
   },
 };
 
-export class TreeRows {
+export class CallTreeReader {
   readonly #engine: EngineAccess;
-  readonly #remote = new Map<string, TreeRow | undefined>();
+  readonly #remote = new Map<string, CallTreeRow | undefined>();
 
   constructor(engine: EngineAccess) {
     this.#engine = engine;
   }
 
-  async get(id: string): Promise<TreeRow | undefined> {
+  async get(id: string): Promise<CallTreeRow | undefined> {
     if (!this.#isRemote(id)) return readRow(this.#engine, id);
     await this.prefetch([id]);
     return this.#remote.get(id);
@@ -173,7 +173,7 @@ export class TreeRows {
   /** Reads the rows of other partitions with one request for each partition. */
   async prefetch(ids: Iterable<string>): Promise<void> {
     const missing = [...ids].filter((id) => this.#isRemote(id) && !this.#remote.has(id));
-    for (const [id, row] of await callOwners(this.#engine, missing, READ_TREE_ROWS, {}))
+    for (const [id, row] of await rpcToOwners(this.#engine, missing, READ_CALL_TREE_ROWS_RPC, {}))
       this.#remote.set(id, row);
   }
 
@@ -182,7 +182,7 @@ export class TreeRows {
   }
 }
 
-async function readRow(engine: EngineAccess, id: string): Promise<TreeRow | undefined> {
+async function readRow(engine: EngineAccess, id: string): Promise<CallTreeRow | undefined> {
   await engine.pause();
   const row = engine.tables.invocations.get(id);
   if (row === undefined) return undefined;
@@ -193,12 +193,12 @@ async function readRow(engine: EngineAccess, id: string): Promise<TreeRow | unde
 }
 
 /** Returns the message of the invocation's failure, or undefined if it is not failing. */
-export function failureMessage(row: Readonly<Invocation>): string | undefined {
+export function callFailureMessage(row: Readonly<Invocation>): string | undefined {
   // The journal only tells where an invocation failed, which the tree does not show.
-  return observedFailure(row, () => [])?.message;
+  return findCurrentFailure(row, () => [])?.message;
 }
 
 function priorityOf(row: Readonly<Invocation>): number {
-  if (row.status === "paused" || failureMessage(row) !== undefined) return CALLEE_PRIORITY.failed;
-  return row.status === "completed" ? CALLEE_PRIORITY.other : CALLEE_PRIORITY.inFlight;
+  if (row.status === "paused" || callFailureMessage(row) !== undefined) return CALLEE_DISPLAY_PRIORITY.failed;
+  return row.status === "completed" ? CALLEE_DISPLAY_PRIORITY.other : CALLEE_DISPLAY_PRIORITY.inFlight;
 }

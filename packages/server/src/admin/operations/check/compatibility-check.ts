@@ -4,26 +4,26 @@ import type { Invocation } from "@holdfast/engine";
 import {
   VerdictAggregator,
   finalVerdict,
-  isReplacedSchedule,
+  isScheduleNoLongerDeclared,
   needsReplayBaseline,
   OPEN_STATUSES,
-  verdictOfManifest,
+  manifestReplayFinding,
   type ReplayBaseline,
   type CompatibilityReport,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { DeployedCode, EngineAccess, PartitionJob, ReplayChecker } from "../../../runtime/index.ts";
-import { eachMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import { matchingCalls, type ParsedFilter } from "../invocations/invocation-search.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
-  batchReplayCases,
+  openBatchReplayCases,
   toReplayCase,
-  replayBytes,
+  replayCheckInputBytes,
   type ReplayCase,
   type ReplayInput,
-  runReplayCheck,
-  scheduleReplayCases,
+  runReplayCheckWithEvents,
+  replayCasesOfSchedules,
 } from "./replay-cases.ts";
 
 /**
@@ -32,10 +32,10 @@ import {
  */
 const REPLAYS_MAX = 500;
 /** The maximum number of replay checks in flight when each one is an HTTP request to an app. */
-export const HTTP_REPLAYS_MAX = 20;
+export const HTTP_REPLAY_CONCURRENCY = 20;
 const REPLAY_BYTES_MAX: number = 16 * 1024 * 1024;
 
-export type CheckOptions = {
+export type CompatOptions = {
   /** Default: all in-flight invocations. */
   readonly filter?: ParsedFilter;
   /**
@@ -47,7 +47,7 @@ export type CheckOptions = {
   readonly isLeftOut?: (row: Readonly<Invocation>) => boolean;
   /** Returning true ends the check early. The report then covers the invocations checked so far. */
   readonly isStopped?: () => boolean;
-  /** Replays the journals without a look-ahead and without baselines. See `matchesJournal`. */
+  /** Replays the journals without a look-ahead and without baselines. See `isFullyReplayed`. */
   readonly isReplayOnly?: boolean;
   /** Also checks the schedules and the open batches. Their verdicts appear only in the report. */
   readonly withSchedules?: boolean;
@@ -62,7 +62,7 @@ export type CheckOptions = {
  * Returns true if a replay-only check replayed the whole journal. An error thrown after that point is ignored, because the
  * earlier code might also have thrown it.
  */
-export function matchesJournal(verdict: Verdict): boolean {
+export function isFullyReplayed(verdict: Verdict): boolean {
   if (verdict.kind !== "cannot-tell") return verdict.kind === "goes-on";
   return verdict.outlook !== undefined;
 }
@@ -75,17 +75,17 @@ export function matchesJournal(verdict: Verdict): boolean {
  * @param code A registered deployment, or an unregistered endpoint. For an endpoint, use the manifest from `engine.discover`
  * and a new id from `engine.deploymentId`.
  */
-export async function checkInvocations(
+export async function runCompatCheck(
   engine: EngineAccess,
   code: DeployedCode,
-  options: CheckOptions = {},
+  options: CompatOptions = {},
 ): Promise<CompatibilityReport> {
   const { filter = {}, onVerdict, isLeftOut, isStopped } = options;
   const services = new Set(code.manifest.services.map(({ name }) => name));
   const check = new Check(engine, code, options);
   try {
     const batches = new Set<string>();
-    for await (const each of options.withSchedules === true ? batchReplayCases(engine, filter) : []) {
+    for await (const each of options.withSchedules === true ? openBatchReplayCases(engine, filter) : []) {
       if (isStopped?.() === true) break;
       batches.add(each.invocation.id);
       if (services.has(each.subject.service) || each.current === code.id) await check.add(each);
@@ -101,10 +101,10 @@ export async function checkInvocations(
         );
       else check.tally.addOther(target);
     }
-    for await (const each of options.withSchedules === true ? scheduleReplayCases(engine, filter) : []) {
+    for await (const each of options.withSchedules === true ? replayCasesOfSchedules(engine, filter) : []) {
       if (isStopped?.() === true) break;
       if (!services.has(each.subject.service) && each.current !== code.id) check.tally.addOther(each.subject);
-      else if (!isReplacedSchedule(code.manifest, each.subject)) await check.add(each);
+      else if (!isScheduleNoLongerDeclared(code.manifest, each.subject)) await check.add(each);
     }
     return await check.report();
   } finally {
@@ -117,14 +117,14 @@ class Check {
   readonly tally = new VerdictAggregator();
   readonly #engine: EngineAccess;
   readonly #code: DeployedCode;
-  readonly #options: CheckOptions;
+  readonly #options: CompatOptions;
   readonly #checker: ReplayChecker;
   readonly #baselines: ReplayBaselines;
   readonly #inFlight = { count: 0, bytes: 0, onEnd: (): void => {} };
   readonly #errors: unknown[] = [];
   #countMax = REPLAYS_MAX;
 
-  constructor(engine: EngineAccess, code: DeployedCode, options: CheckOptions) {
+  constructor(engine: EngineAccess, code: DeployedCode, options: CompatOptions) {
     this.#engine = engine;
     this.#code = code;
     this.#options = options;
@@ -137,15 +137,15 @@ class Check {
     const inFlight = this.#inFlight;
     const current = this.#engine.tables.deployments.get(replayCase.current ?? "");
     if ([this.#code, current].some((code) => code?.manifest.wires[0] === "request-response"))
-      this.#countMax = HTTP_REPLAYS_MAX;
-    const known = verdictOfManifest(this.#code.manifest, replayCase.subject);
+      this.#countMax = HTTP_REPLAY_CONCURRENCY;
+    const known = manifestReplayFinding(this.#code.manifest, replayCase.subject);
     const count = (verdict: Verdict): void => {
       this.tally.add(replayCase.subject, replayCase.invocation, verdict);
       onVerdict?.(verdict);
     };
     if (known !== undefined) return count(known);
     const input = replayCase.input();
-    const bytes = replayBytes(input);
+    const bytes = replayCheckInputBytes(input);
     inFlight.count += 1;
     inFlight.bytes += bytes;
     void this.#evaluate(replayCase, input)
@@ -163,7 +163,7 @@ class Check {
 
   async #evaluate(replayCase: ReplayCase, input: ReplayInput): Promise<Verdict> {
     const { id } = this.#code;
-    const verdict = await runReplayCheck(this.#checker, input, id);
+    const verdict = await runReplayCheckWithEvents(this.#checker, input, id);
     if (this.#options.isReplayOnly === true) return verdict;
     let baseline: ReplayBaseline | undefined;
     if (replayCase.current === id)
@@ -194,7 +194,7 @@ export async function* eachOpenInvocation(
   engine: EngineAccess,
   filter: ParsedFilter,
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
-  for await (const matches of eachMatch(engine, { status: OPEN_STATUSES, ...filter })) {
+  for await (const matches of matchingCalls(engine, { status: OPEN_STATUSES, ...filter })) {
     for (const { id } of matches) {
       await engine.pause();
       const row = engine.tables.invocations.get(id);
@@ -204,9 +204,9 @@ export async function* eachOpenInvocation(
 }
 
 export const COMPATIBILITY_JOB: PartitionJob<
-  { readonly code: DeployedCode; readonly options: CheckOptions },
+  { readonly code: DeployedCode; readonly options: CompatOptions },
   CompatibilityReport
 > = {
   job: "check",
-  run: (engine, { code, options }, isStopped) => checkInvocations(engine, code, { ...options, isStopped }),
+  run: (engine, { code, options }, isStopped) => runCompatCheck(engine, code, { ...options, isStopped }),
 };

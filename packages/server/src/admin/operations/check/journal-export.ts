@@ -8,16 +8,21 @@ import {
   type JournalExportOptions,
 } from "@holdfast/protocol";
 
-import { type EngineAccess, type PartitionJob, partitionNumbers, streamJob } from "../../../runtime/index.ts";
+import {
+  type EngineAccess,
+  type PartitionJob,
+  partitionNumbers,
+  streamRemoteJob,
+} from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
-import { eachOpenInvocation, HTTP_REPLAYS_MAX } from "./compatibility-check.ts";
+import { eachOpenInvocation, HTTP_REPLAY_CONCURRENCY } from "./compatibility-check.ts";
 import { ReplayBaselines } from "./replay-baselines.ts";
 import {
-  batchReplayCases,
+  openBatchReplayCases,
   toReplayCase,
   type ReplayCase,
   replayStartMessage,
-  scheduleReplayCases,
+  replayCasesOfSchedules,
 } from "./replay-cases.ts";
 
 /** Lines are sent in chunks of about this many characters. */
@@ -39,7 +44,7 @@ export const EXPORT_JOURNALS_JOB: PartitionJob<
       for await (const replayCase of casesOf(engine, filter, options)) {
         pending.push(lineOf(replayCase, baselines, options.events?.[replayCase.invocation.id]));
         await baselines?.whenReady();
-        if (baselines !== undefined && pending.length < HTTP_REPLAYS_MAX) continue;
+        if (baselines !== undefined && pending.length < HTTP_REPLAY_CONCURRENCY) continue;
         chunk += `${JSON.stringify(await pending.shift())}\n`;
         if (chunk.length < CHUNK_LENGTH) continue;
         yield chunk;
@@ -60,7 +65,7 @@ export async function* journalExportBody(
   options: JournalExportOptions,
 ): AsyncGenerator<string, void, void> {
   for (const each of partitionNumbers(engine))
-    yield* streamJob(engine, each, EXPORT_JOURNALS_JOB, { filter, options });
+    yield* streamRemoteJob(engine, each, EXPORT_JOURNALS_JOB, { filter, options });
   yield `${JOURNAL_EXPORT_END}\n`;
 }
 
@@ -69,15 +74,15 @@ async function* casesOf(
   filter: ParsedFilter,
   { lookAhead = false, schedules }: JournalExportOptions,
 ): AsyncGenerator<ReplayCase, void, void> {
-  if (schedules !== undefined) return yield* scheduleReplayCases(engine, filter, new Set(schedules));
+  if (schedules !== undefined) return yield* replayCasesOfSchedules(engine, filter, new Set(schedules));
   const batches = new Set<string>();
-  for await (const each of lookAhead ? batchReplayCases(engine, filter) : []) {
+  for await (const each of lookAhead ? openBatchReplayCases(engine, filter) : []) {
     batches.add(each.invocation.id);
     yield each;
   }
   for await (const row of eachOpenInvocation(engine, filter))
     if (!batches.has(row.id)) yield toReplayCase(engine, row, lookAhead);
-  if (lookAhead) yield* scheduleReplayCases(engine, filter);
+  if (lookAhead) yield* replayCasesOfSchedules(engine, filter);
 }
 
 /** Reads the journal synchronously, and never rejects. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it } from "node:test";
 
-import { compatibilityCaveats, finalVerdict, COMPATIBLE } from "@holdfast/protocol";
+import { compatibilityCaveats, finalVerdict, COMPATIBLE_VERDICT } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError, workflow } from "@holdfast/sdk";
 import { TemporaryDirectory, until, type Json } from "@holdfast/testkit";
 import { z } from "zod";
@@ -12,7 +12,7 @@ import { LocalClient } from "../../../hosts/embedded/local-client.ts";
 import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
 import { loadConfig } from "../../../hosts/standalone/config.ts";
 import { startServer } from "../../../hosts/standalone/server.ts";
-import { checkInvocations } from "./compatibility-check.ts";
+import { runCompatCheck } from "./compatibility-check.ts";
 
 let executed = 0;
 const work = () => ({ id: (executed += 1) });
@@ -468,7 +468,7 @@ it("serves stored state and settled promises to the look-ahead", async () => {
   await first.promise(old, "promise", "paid").resolve({ items: 2 });
   await first.settle();
   const check = ({ engine }) =>
-    checkInvocations(engine, engine.tables.deployments.get(engine.tables.service("order").deployment), {
+    runCompatCheck(engine, engine.tables.deployments.get(engine.tables.service("order").deployment), {
       mayBeReplaced: true,
     });
   const same = await check(first);
@@ -478,7 +478,7 @@ it("serves stored state and settled promises to the look-ahead", async () => {
 });
 
 it("the verdict from an SDK that cannot look ahead is unknown", () => {
-  const verdict: Json = finalVerdict(COMPATIBLE, undefined);
+  const verdict: Json = finalVerdict(COMPATIBLE_VERDICT, undefined);
   assert.deepEqual([verdict.kind, verdict.cause], ["cannot-tell", "sdk"]);
 });
 
@@ -491,7 +491,7 @@ it("knows the duration of a pending sleep that is not the last journal entry", a
   await first.send(version("3d").run);
   await first.advance("2h");
   const check = ({ engine }) =>
-    checkInvocations(engine, engine.tables.deployments.get(engine.tables.service("shop").deployment));
+    runCompatCheck(engine, engine.tables.deployments.get(engine.tables.service("shop").deployment));
   assert.equal((await check(first)).compatible, 1);
   await using second = await first.restart([version("1d")]);
   assert.equal((await check(second)).unknown, 1);

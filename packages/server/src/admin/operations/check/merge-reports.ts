@@ -1,6 +1,6 @@
 /** Merges the check reports of several partitions. */
 
-import { findingGroupName, type IncompatibleGroup, type CompatibilityReport } from "@holdfast/protocol";
+import { findingGroupKey, type IncompatibleGroup, type CompatibilityReport } from "@holdfast/protocol";
 
 import { sumBy } from "../pagination/merge-pages.ts";
 
@@ -10,7 +10,7 @@ const LISTED_MAX = 1_000;
 type TagCounts = IncompatibleGroup["tags"];
 
 /** The first report must be the one of partition 0, which has all schedules. */
-export function mergeCheckReports(reports: readonly CompatibilityReport[]): CompatibilityReport {
+export function mergeCompatReports(reports: readonly CompatibilityReport[]): CompatibilityReport {
   const sum = (valueOf: (report: CompatibilityReport) => number): number => sumBy(reports, valueOf);
   const compatible = sum((report) => report.compatible);
   const incompatible = sum((report) => report.incompatible);
@@ -35,7 +35,7 @@ export function mergeCheckReports(reports: readonly CompatibilityReport[]): Comp
       count: sum(({ alreadyFailing }) => alreadyFailing.count),
       invocations: reports.flatMap(({ alreadyFailing }) => alreadyFailing.invocations).slice(0, LISTED_MAX),
     },
-    groups: mergeCheckGroups(reports.flatMap(({ groups }) => groups)),
+    groups: mergeCompatGroups(reports.flatMap(({ groups }) => groups)),
     otherServices: Object.fromEntries(
       Array.from(others, ([service, counts]) => [service, sumBy(counts, ([, count]) => count)]),
     ),
@@ -43,17 +43,17 @@ export function mergeCheckReports(reports: readonly CompatibilityReport[]): Comp
   };
 }
 
-export function mergeCheckGroups(groups: readonly IncompatibleGroup[]): IncompatibleGroup[] {
-  return Array.from(Map.groupBy(groups, findingGroupName).values(), (parts) => ({
+export function mergeCompatGroups(groups: readonly IncompatibleGroup[]): IncompatibleGroup[] {
+  return Array.from(Map.groupBy(groups, findingGroupKey).values(), (parts) => ({
     ...(parts[0] as IncompatibleGroup),
     count: sumBy(parts, ({ count }) => count),
     invocations: parts.flatMap(({ invocations }) => invocations).slice(0, LISTED_MAX),
-    tags: mergeTags(parts.flatMap(({ tags }) => tags)),
+    tags: mergeCheckTags(parts.flatMap(({ tags }) => tags)),
   })).toSorted((a, b) => Number(b.kind === "stops") - Number(a.kind === "stops") || b.count - a.count);
 }
 
 /** `distinct` is a lower bound if a partition had more values than it listed. */
-export function mergeTags(tags: TagCounts): TagCounts {
+export function mergeCheckTags(tags: TagCounts): TagCounts {
   return Array.from(
     Map.groupBy(tags, ({ name }) => name),
     ([name, parts]) => {

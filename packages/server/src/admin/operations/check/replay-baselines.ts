@@ -1,10 +1,15 @@
 /** Runs replay checks on the current code of invocations, to determine what they would do if nothing changed. */
 
 import { releaseHistory, type Tables } from "@holdfast/engine";
-import { toReplayBaseline, verdictOfManifest, type ReplayBaseline, type Verdict } from "@holdfast/protocol";
+import {
+  toReplayBaseline,
+  manifestReplayFinding,
+  type ReplayBaseline,
+  type Verdict,
+} from "@holdfast/protocol";
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
-import { runReplayCheck, type ReplayCase, type ReplayInput } from "./replay-cases.ts";
+import { runReplayCheckWithEvents, type ReplayCase, type ReplayInput } from "./replay-cases.ts";
 
 export class ReplayBaselines {
   readonly #engine: EngineAccess;
@@ -19,11 +24,11 @@ export class ReplayBaselines {
     const { current, subject } = replayCase;
     const code = this.#engine.tables.deployments.get(current ?? "");
     if (code === undefined) return current === undefined ? undefined : "unreachable";
-    const known = verdictOfManifest(code.manifest, subject);
+    const known = manifestReplayFinding(code.manifest, subject);
     if (known !== undefined) return toReplayBaseline(known);
     const checker = this.#checkers.get(code.id) ?? this.#engine.openReplayChecker(code);
     this.#checkers.set(code.id, checker);
-    return this.from(replayCase, await runReplayCheck(checker, input, code.id));
+    return this.from(replayCase, await runReplayCheckWithEvents(checker, input, code.id));
   }
 
   /** Extracts the baseline from a verdict of the current code. */

@@ -2,38 +2,38 @@
 
 import {
   objectLists,
-  toObjectKey,
+  toObjectRowKey,
   readListItems,
-  retainedEvent,
-  type EventWaitFields,
+  findRetainedEvent,
+  type EventWaiterFields,
   type Tables,
   type HandlerTarget,
   deriveRandomSeed,
   type EventBatchRow,
-  eventInput,
+  encodeSubscriberInput,
   type Invocation,
   type JournalEntry,
   replayCheckStartMessage,
-  scheduledRunKey,
+  scheduledTargetKey,
   type ScheduleRow,
   scheduleSettings,
   usesRestateSdk,
-  withListItems,
+  withListReadItems,
 } from "@holdfast/engine";
 import {
   decodeReceivedEvent,
   encodeReceivedEvent,
-  eventQueryKey,
-  toEventQuery,
-  type EventLookup,
+  eventWaitQueryKey,
+  toEventWaitQuery,
+  type LookAheadEventWait,
   type EventWaitQuery,
   type ListTail,
   type CheckedInvocation,
   encodeMessage,
   EVENT_LOOKUP_ROUNDS_MAX,
-  FIRST_AWAKEABLE_SIGNAL,
+  FIRST_AWAKEABLE_INDEX,
   formatInvocationId,
-  type Header,
+  type HeaderPair,
   MessageType,
   MISSING_EVENTS_FINDING,
   pickFlowControl,
@@ -41,14 +41,14 @@ import {
   type ReplayCheckSubject,
   type Result,
   SCHEDULE_DUE_HEADER,
-  SCHEDULE_HEADER,
+  SCHEDULE_NAME_HEADER,
   type StartMessage,
   type Verdict,
 } from "@holdfast/protocol";
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
-import { openBatches } from "../triggers/inventory.ts";
+import { eachOpenEventBatch } from "../triggers/inventory.ts";
 
 /** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));
@@ -86,15 +86,15 @@ export function toReplayCase(
       usesRestateSdk: usesRestateSdk(row),
       ...(isAtCommand(row) && { isAtCommand: true }),
     },
-    invocation: checkedInvocation(row),
+    invocation: toReplayCheckCallRef(row),
     current: row.deployment ?? tables.service(service)?.deployment,
     createdAt: row.createdAt,
     input() {
-      const journal = tables.journal(row).map((entry) => withListItems(tables, entry));
+      const journal = tables.journal(row).map((entry) => withListReadItems(tables, entry));
       const start = replayCheckStartMessage(tables, row, journal, engine.now());
       if (!looksAhead) return { start, journal };
       const now = Math.max(engine.now(), row.status === "scheduled" ? row.scheduledAt : 0);
-      const stored = lookAheadData(tables, row.target, now);
+      const stored = lookAheadFields(tables, row.target, now);
       const sleeps = [...row.open].flatMap(([id, open]) =>
         open.kind === "sleep" ? [[id, open.since] as const] : [],
       );
@@ -109,7 +109,7 @@ function isAtCommand({ status, awaiting, open, namedSignals }: Readonly<Invocati
   if (status !== "suspended" || awaiting === undefined)
     return [...open.values()].some(({ kind }) => kind === "run");
   return (
-    awaiting.namedSignals.length === 0 && awaiting.signals.every((index) => index < FIRST_AWAKEABLE_SIGNAL)
+    awaiting.namedSignals.length === 0 && awaiting.signals.every((index) => index < FIRST_AWAKEABLE_INDEX)
   );
 }
 
@@ -121,7 +121,7 @@ export function replayStartMessage({ start, events }: ReplayInput): StartMessage
 }
 
 /** Runs a replay check, and repeats it for as long as the handler waits for retained events that it has not received. */
-export async function runReplayCheck(
+export async function runReplayCheckWithEvents(
   checker: ReplayChecker,
   input: ReplayInput,
   deployment: string,
@@ -135,7 +135,7 @@ export async function runReplayCheck(
   return MISSING_EVENTS_FINDING;
 }
 
-export function checkedInvocation({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
+export function toReplayCheckCallRef({ id, target, extras }: Readonly<Invocation>): CheckedInvocation {
   const tags = extras?.tags;
   return {
     id,
@@ -145,14 +145,14 @@ export function checkedInvocation({ id, target, extras }: Readonly<Invocation>):
 }
 
 /** Returns the Start fields that enable the look-ahead. */
-export function lookAheadData(
+export function lookAheadFields(
   tables: Tables,
   target: HandlerTarget,
   now: number,
 ): Pick<StartMessage, "state" | "partialState"> & Required<Pick<StartMessage, "lookAhead">> {
   if (target.kind === "plain") return { state: [], partialState: true, lookAhead: { now } };
   const lists = newestListPages(tables, target);
-  const object = tables.objects.get(toObjectKey(target));
+  const object = tables.objects.get(toObjectRowKey(target));
   const state: Array<readonly [string, Uint8Array]> = [];
   let stateBytes = 0;
   for (const entry of object?.state ?? []) {
@@ -174,7 +174,7 @@ export function lookAheadData(
 }
 
 /** Returns the approximate size of a replay check's messages. */
-export function replayBytes({ start, journal }: ReplayInput): number {
+export function replayCheckInputBytes({ start, journal }: ReplayInput): number {
   let bytes = journal.reduce((sum, { body }) => sum + body.length, 0);
   for (const [, value] of start.state) bytes += value.length;
   for (const [, result] of start.lookAhead?.promises ?? [])
@@ -187,7 +187,7 @@ export function replayBytes({ start, journal }: ReplayInput): number {
  * Yields the schedules that a check with this filter covers, pausing for other engine work in between. A filter with
  * conditions other than service and handler matches no schedule.
  */
-export async function* scheduleReplayCases(
+export async function* replayCasesOfSchedules(
   engine: EngineAccess,
   { service, handler, ...others }: ParsedFilter,
   names?: ReadonlySet<string>,
@@ -226,15 +226,25 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): ReplayC
     input() {
       const due = Math.max(engine.now(), row.next?.due ?? 0);
       const flow = pickFlowControl(settings);
-      const target = { service, handler, kind, key: scheduledRunKey(tables, name, settings, due), ...flow };
-      const headers: Header[] = [
-        [SCHEDULE_HEADER, name],
+      const target = {
+        service,
+        handler,
+        kind,
+        key: scheduledTargetKey(tables, name, settings, due),
+        ...flow,
+      };
+      const headers: HeaderPair[] = [
+        [SCHEDULE_NAME_HEADER, name],
         [SCHEDULE_DUE_HEADER, new Date(due).toISOString()],
       ];
       const value = utf8.encode(settings.input === undefined ? "" : JSON.stringify(settings.input));
       const body = encodeMessage({ type: MessageType.Input, headers, value });
       const journal = [{ type: MessageType.Input, body, at: due, attempt: 0, deployment: "", cause: "" }];
-      const start = { ...firstStartMessage(target, name), ...flow, ...lookAheadData(tables, target, due) };
+      const start = {
+        ...firstAttemptStartMessage(target, name),
+        ...flow,
+        ...lookAheadFields(tables, target, due),
+      };
       return {
         start,
         journal,
@@ -244,7 +254,7 @@ function scheduleCase(engine: EngineAccess, row: Readonly<ScheduleRow>): ReplayC
   };
 }
 
-export function firstStartMessage(
+export function firstAttemptStartMessage(
   { service, handler, key }: HandlerTarget,
   seed: string,
 ): Omit<StartMessage, "state" | "partialState"> {
@@ -274,12 +284,12 @@ export function firstStartMessage(
  * Yields the open batches that match the filter. A filter with conditions other than service, handler, key and IDs matches
  * none. Read the batches before the invocations, so that a batch that starts in the meantime is not missed.
  */
-export async function* batchReplayCases(
+export async function* openBatchReplayCases(
   engine: EngineAccess,
   { service, handler, key, ids, ...others }: ParsedFilter,
 ): AsyncGenerator<ReplayCase, void, void> {
   if (Object.values(others).some((value) => value !== undefined)) return;
-  for await (const batch of openBatches(engine)) {
+  for await (const batch of eachOpenEventBatch(engine)) {
     const { id, target } = batch;
     const isMatch =
       (service ?? target.service) === target.service &&
@@ -299,13 +309,13 @@ function batchCase(engine: EngineAccess, { id, target, events }: Readonly<EventB
     current: tables.service(service)?.deployment,
     createdAt: now,
     input() {
-      const body = eventInput(events, true);
+      const body = encodeSubscriberInput(events, true);
       const journal = [{ type: MessageType.Input, body, at: now, attempt: 0, deployment: "", cause: "" }];
       const start = {
-        ...firstStartMessage(target, id),
+        ...firstAttemptStartMessage(target, id),
         invocationId: id,
         ...pickFlowControl(target),
-        ...lookAheadData(tables, target, now),
+        ...lookAheadFields(tables, target, now),
       };
       const reader = { createdAt: now, extras: { eventsAfter: events.at(-1)?.position ?? 0 } };
       return { start, journal, events: new EventLookups(() => engine.tables, reader) };
@@ -324,7 +334,7 @@ const PREFETCH_MAX = 100;
 
 /** Returns the newest pages of each list. Small lists come first, so that a large list does not displace them. */
 function newestListPages(tables: Tables, target: HandlerTarget): readonly ListTail[] {
-  const lists = [...objectLists(tables, tables.objects.get(toObjectKey(target)))];
+  const lists = [...objectLists(tables, tables.objects.get(toObjectRowKey(target)))];
   const left = { bytes: REPLAY_DATA_BYTES_MAX, items: LIST_ITEMS_MAX };
   return lists
     .toSorted(([, a], [, b]) => a.bytes - b.bytes)
@@ -343,16 +353,16 @@ function newestListPages(tables: Tables, target: HandlerTarget): readonly ListTa
 /** The events that the replay checks of one invocation have asked for. The new and the current code see the same results. */
 class EventLookups {
   readonly #tables: () => Tables;
-  readonly #reader: EventWaitFields;
-  readonly #lookups = new Map<string, EventLookup>();
+  readonly #reader: EventWaiterFields;
+  readonly #lookups = new Map<string, LookAheadEventWait>();
   #bytes = 0;
 
-  constructor(tables: () => Tables, reader: EventWaitFields) {
+  constructor(tables: () => Tables, reader: EventWaiterFields) {
     this.#tables = tables;
     this.#reader = reader;
   }
 
-  get all(): readonly EventLookup[] {
+  get all(): readonly LookAheadEventWait[] {
     return [...this.#lookups.values()];
   }
 
@@ -380,12 +390,12 @@ class EventLookups {
 
   /** Returns the event's position, 0 if there is no event, or undefined if the result exceeds this share of the limits. */
   #lookUp(input: EventWaitQuery, share = 1): number | undefined {
-    const query = toEventQuery(input);
-    const key = eventQueryKey(query);
+    const query = toEventWaitQuery(input);
+    const key = eventWaitQueryKey(query);
     const known = this.#lookups.get(key);
     if (known !== undefined) return known.received ? decodeReceivedEvent(known.received).position : 0;
     const topic = { name: query.event, key: query.key, scope: query.scope || undefined };
-    const event = retainedEvent(this.#tables(), this.#reader, topic, query);
+    const event = findRetainedEvent(this.#tables(), this.#reader, topic, query);
     const bytes = this.#bytes + (event?.value.length ?? 0);
     if (bytes > REPLAY_DATA_BYTES_MAX * share || this.#lookups.size >= LOOKUPS_MAX * share) return undefined;
     this.#bytes = bytes;

@@ -2,14 +2,14 @@
 
 import { countNoun, type ServiceManifest } from "@holdfast/protocol";
 
-import type { ReleaseSource } from "../history/releases.ts";
+import type { ReleaseDataSource } from "../history/releases.ts";
 
 /**
  * Returns one warning for each handler that has such calls and is missing from `next`. The counts are as of the last
  * checkpoint.
  */
-export function callsWithoutHandler(
-  { tables, store }: ReleaseSource,
+export function removedHandlerWarnings(
+  { tables, store }: ReleaseDataSource,
   next: ServiceManifest,
 ): readonly string[] {
   const calls = store

@@ -5,7 +5,7 @@ import { it } from "node:test";
 
 import type { DeploymentRow } from "@holdfast/engine";
 
-import { DeploymentChanges } from "./deployment-changes.ts";
+import { DeploymentPatcher } from "./deployment-changes.ts";
 
 const row: Readonly<DeploymentRow> = {
   id: "dp_1",
@@ -21,7 +21,7 @@ const row: Readonly<DeploymentRow> = {
 
 it("a change that loses every race fails with deployment-contended, and proposes nothing", async () => {
   let version = 0;
-  const changed = new DeploymentChanges().change(
+  const changed = new DeploymentPatcher().change(
     () => ({ ...row, metadata: { version: String(version) } }),
     async () => {
       version += 1;

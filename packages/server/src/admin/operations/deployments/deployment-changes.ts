@@ -11,7 +11,7 @@ const ATTEMPTS_MAX = 4;
 
 type Row = Readonly<DeploymentRow>;
 
-export class DeploymentChanges {
+export class DeploymentPatcher {
   #last: Promise<unknown> = Promise.resolve();
 
   /**

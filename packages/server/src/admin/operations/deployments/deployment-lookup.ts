@@ -9,9 +9,9 @@ import {
 } from "@holdfast/engine";
 import { type EndpointManifest, HoldfastError, type ServiceManifest } from "@holdfast/protocol";
 
-import { findService, rejectionError } from "../../../ingress/index.ts";
+import { requireService, rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { releasesOf, type ReleaseSource, type ServiceReleases } from "../history/releases.ts";
+import { serviceReleases, type ReleaseDataSource, type ServiceReleases } from "../history/releases.ts";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 
@@ -22,7 +22,7 @@ export function allDeployments(tables: Tables): ReadonlyArray<Readonly<Deploymen
 }
 
 /** Returns the deployments that serve the service, newest first. */
-export function deploymentsOf(tables: Tables, service: string): ReadonlyArray<Readonly<DeploymentRow>> {
+export function deploymentsFor(tables: Tables, service: string): ReadonlyArray<Readonly<DeploymentRow>> {
   return allDeployments(tables).filter(({ revisions }) => Object.hasOwn(revisions, service));
 }
 
@@ -67,9 +67,9 @@ export function autoUpgradeHandlers({ handlers, versioning: ofService }: Service
   return handlers.filter(({ versioning = ofService }) => versioning === "newest").map(({ name }) => name);
 }
 
-export function requireReleases(engine: ReleaseSource, name: string): ServiceReleases {
-  const service = findService(engine.tables, name).manifest.name;
-  const history = releasesOf(engine, service);
+export function requireServiceReleases(engine: ReleaseDataSource, name: string): ServiceReleases {
+  const service = requireService(engine.tables, name).manifest.name;
+  const history = serviceReleases(engine, service);
   if (history === undefined) throw new HoldfastError("service-not-found", { service });
   return history;
 }
@@ -78,11 +78,11 @@ export function requireReleases(engine: ReleaseSource, name: string): ServiceRel
  * Returns the error for a rejected rollback or activation. It replaces the usual hint, which suggests a forced registration,
  * because that would mark the release as overwritten.
  */
-export function activationError(
+export function releaseActivationError(
   outcome: ApplyOutcome & { readonly ok: false },
   details: Readonly<Record<string, unknown>>,
 ): HoldfastError {
-  if (outcome.code !== "breaking-change") return rejectionError(outcome, details);
+  if (outcome.code !== "breaking-change") return rejectionToError(outcome, details);
   const hint = "Nothing was changed. To accept these changes, repeat the command with --breaking.";
   return new HoldfastError(outcome.code, details, { message: outcome.message, hint });
 }
@@ -98,7 +98,7 @@ export function servesHandler(
   return served?.handlers.some(({ name }) => name === handler) === true;
 }
 
-export function rediscover(
+export function rediscoverManifest(
   engine: EngineAccess,
   { url, headers, manifest }: Readonly<DeploymentRow>,
 ): Promise<EndpointManifest> {
@@ -106,9 +106,9 @@ export function rediscover(
 }
 
 /** Returns true if the deployment does not respond. */
-export async function isUnresponsive(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
+export async function isEndpointDown(engine: EngineAccess, row: Readonly<DeploymentRow>): Promise<boolean> {
   if (row.url.startsWith(IN_PROCESS_SCHEME)) return engine.hasOwnCode !== true;
-  return await rediscover(engine, row).then(
+  return await rediscoverManifest(engine, row).then(
     () => false,
     () => true,
   );

@@ -4,9 +4,9 @@ import { releaseHistory, type DeploymentRow, type ApplyOutcome, type StoredRelea
 import { countNoun, HoldfastError } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
-import { type EngineAccess, type PartitionJob, tryJob } from "../../../runtime/index.ts";
-import type { ReleaseSource } from "../history/releases.ts";
-import { reactivatedNameProblem } from "../triggers/rename-warnings.ts";
+import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../runtime/index.ts";
+import type { ReleaseDataSource } from "../history/releases.ts";
+import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 
 type PartitionUsage = {
@@ -17,7 +17,9 @@ type PartitionUsage = {
 };
 
 /** The input is true if the caller also needs the release outcomes and the invocation counts. */
-export const READ_DEPLOYMENT_USAGE: PartitionJob<boolean, PartitionUsage> = { job: "deployment-use" };
+export const DEPLOYMENT_USAGE_PARTITION_JOB: PartitionJob<boolean, PartitionUsage> = {
+  job: "deployment-use",
+};
 
 export async function localDeploymentUsage(
   engine: EngineAccess,
@@ -38,9 +40,9 @@ export async function localDeploymentUsage(
 }
 
 /** Combines the current rows of this partition with a snapshot of the other partitions. */
-export class DeploymentUsage implements ReleaseSource {
-  readonly tables: ReleaseSource["tables"];
-  readonly store: ReleaseSource["store"];
+export class DeploymentUsage implements ReleaseDataSource {
+  readonly tables: ReleaseDataSource["tables"];
+  readonly store: ReleaseDataSource["store"];
   readonly health: EngineAccess["health"];
   /** The partitions that did not respond. */
   readonly unavailable: readonly number[];
@@ -80,9 +82,14 @@ export class DeploymentUsage implements ReleaseSource {
   }
 }
 
-export async function deploymentUsage(engine: EngineAccess, withReleases = false): Promise<DeploymentUsage> {
+export async function loadDeploymentUsage(
+  engine: EngineAccess,
+  withReleases = false,
+): Promise<DeploymentUsage> {
   const { others } = engine.tables.partitions;
-  const responses = others.map((each) => tryJob(engine, each, READ_DEPLOYMENT_USAGE, withReleases));
+  const responses = others.map((each) =>
+    tryPartitionJob(engine, each, DEPLOYMENT_USAGE_PARTITION_JOB, withReleases),
+  );
   return new DeploymentUsage(engine, await Promise.all(responses));
 }
 
@@ -90,7 +97,7 @@ export async function deploymentUsage(engine: EngineAccess, withReleases = false
 export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): Promise<DeploymentUsage> {
   for (;;) {
     const { configVersion } = engine.tables.partitions;
-    const usage = await deploymentUsage(engine);
+    const usage = await loadDeploymentUsage(engine);
     if (force) return usage;
     usage.requireComplete();
     // A deployment that was replaced in the meantime may have received calls after it was counted.
@@ -99,7 +106,7 @@ export async function usageBeforeRemoval(engine: EngineAccess, force: boolean): 
 }
 
 /** Proposes the removal of a deployment. The state machine checks only the invocations of this partition. */
-export async function proposeRemoval(
+export async function proposeUnregister(
   engine: EngineAccess,
   usage: DeploymentUsage,
   id: string,
@@ -107,7 +114,7 @@ export async function proposeRemoval(
 ): Promise<ApplyOutcome> {
   const row = engine.tables.deployments.get(id);
   // Without force, the state machine rejects the removal of any deployment that receives new calls.
-  const problem = force && row !== undefined ? await reactivatedNameProblem(engine, row) : undefined;
+  const problem = force && row !== undefined ? await formerNameConflictReason(engine, row) : undefined;
   if (problem !== undefined) return { ok: false, code: "deployment-in-use", message: problem };
   if (force || row === undefined || usage.live(row) === row.live)
     return await engine.propose({ kind: "remove-deployment", id, force });

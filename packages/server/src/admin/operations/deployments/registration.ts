@@ -8,7 +8,7 @@ import {
   releaseHistory,
   deployedRelease,
   type DeploymentRow,
-  type ReleaseOptions,
+  type RegistrationReleaseOptions,
   type StoredRelease,
   type Tables,
 } from "@holdfast/engine";
@@ -20,40 +20,40 @@ import {
   type ServiceChange,
   type ServiceManifest,
   type TriggerChange,
-  redactAddress,
+  redactUrl,
 } from "@holdfast/protocol";
 
 import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index.ts";
-import { releasesOf, type ReleaseSource } from "../history/releases.ts";
+import { serviceReleases, type ReleaseDataSource } from "../history/releases.ts";
 import { compareTriggers } from "../triggers/compare.ts";
-import { declaredRenames, renamedRuleWarnings } from "../triggers/rename-warnings.ts";
-import { callsWithoutHandler } from "./calls-without-handler.ts";
-import { DeploymentChanges } from "./deployment-changes.ts";
-import { autoUpgradeHandlers, activationError } from "./deployment-lookup.ts";
-import { deploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
+import { handlerRenames, limitRuleRenameWarnings } from "../triggers/rename-warnings.ts";
+import { removedHandlerWarnings } from "./calls-without-handler.ts";
+import { DeploymentPatcher } from "./deployment-changes.ts";
+import { autoUpgradeHandlers, releaseActivationError } from "./deployment-lookup.ts";
+import { loadDeploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
 
-export type Registration = {
+export type RegisterInput = {
   readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;
   readonly metadata?: ReadonlyMap<string, string> | undefined;
   readonly force?: boolean | undefined;
   readonly breaking?: boolean | undefined;
   readonly dryRun?: boolean | undefined;
-  readonly release?: ReleaseOptions;
+  readonly release?: RegistrationReleaseOptions;
 };
 
 export async function registerEndpoint(
   engine: EngineAccess,
-  deployments: DeploymentChanges,
+  deployments: DeploymentPatcher,
   url: string,
-  input: Registration,
+  input: RegisterInput,
   onCodeReplaced: (deployment: string) => void,
 ): Promise<RegisterDeploymentResponse> {
   const ownHeaders = input.additionalHeaders ?? new Map<string, string>();
-  requireHeaders(ownHeaders, "additionalHeaders");
+  requireValidHeaders(ownHeaders, "additionalHeaders");
   const { force = false, breaking = false, dryRun = false, release } = input;
-  const usage = await deploymentUsage(engine, true);
+  const usage = await loadDeploymentUsage(engine, true);
   // A real registration proceeds without a partition, and its response then reports that partition.
   if (dryRun) usage.requireComplete();
   const { outcome, changes, triggers, before } = await deployments.change(
@@ -94,8 +94,8 @@ export async function registerEndpoint(
     const details =
       outcome.code === "breaking-change" ? { url, changes, ...(triggers && { triggers }) } : { url };
     throw release?.intent === undefined
-      ? rejectionError(outcome, details)
-      : activationError(outcome, details);
+      ? rejectionToError(outcome, details)
+      : releaseActivationError(outcome, details);
   }
   const row = engine.tables.deployments.get(outcome.detail?.id ?? "");
   const replaced =
@@ -163,7 +163,7 @@ export function deploymentInfo(
  * how to switch back.
  */
 function noChanges(
-  engine: ReleaseSource,
+  engine: ReleaseDataSource,
   { id, manifest, revisions }: Readonly<DeploymentRow>,
 ): ServiceChange[] {
   return manifest.services.map((service) => {
@@ -181,10 +181,12 @@ function noChanges(
 }
 
 /** Warns if new calls go to another deployment. The warning does not suggest activating a release that is known to be broken. */
-function standbyWarnings(engine: ReleaseSource, service: string, id: string): string[] {
+function standbyWarnings(engine: ReleaseDataSource, service: string, id: string): string[] {
   const current = engine.tables.service(service)?.deployment ?? id;
   if (current === id) return [];
-  const info = releasesOf(engine, service)?.releases.findLast(({ stored }) => stored.deployment === id)?.info;
+  const info = serviceReleases(engine, service)?.releases.findLast(
+    ({ stored }) => stored.deployment === id,
+  )?.info;
   const advice =
     info?.health === "rolled-back" || info?.health === "failing"
       ? `Release ${info.name} at this address stays on standby: ${info.healthReason}`
@@ -194,7 +196,7 @@ function standbyWarnings(engine: ReleaseSource, service: string, id: string): st
 
 /** Describes the changes. The first service also gets the warnings about the triggers of services that the release lacks. */
 function changesOf(
-  engine: ReleaseSource,
+  engine: ReleaseDataSource,
   { services }: EndpointManifest,
   deployment: string | undefined,
   triggers: readonly TriggerChange[],
@@ -217,7 +219,7 @@ function changesOf(
  * address.
  */
 function changeOf(
-  engine: ReleaseSource,
+  engine: ReleaseDataSource,
   service: ServiceManifest,
   deployment: string | undefined,
 ): ServiceChange {
@@ -243,9 +245,9 @@ function changeOf(
       ...(kind === service.kind
         ? []
         : [`the kind of "${service.name}" would change from ${kind} to ${service.kind}`]),
-      ...(handlersRemoved.length === 0 ? [] : callsWithoutHandler(engine, service)),
+      ...(handlersRemoved.length === 0 ? [] : removedHandlerWarnings(engine, service)),
       ...renameWarnings(engine, service, handlersAdded),
-      ...renamedRuleWarnings(engine.tables, declaredRenames(service)),
+      ...limitRuleRenameWarnings(engine.tables, handlerRenames(service)),
     ],
     ...scheduleWarningsOf(service),
   };
@@ -256,7 +258,7 @@ function changeOf(
  * verified delivery is looked up under each name, but only within one partition.
  */
 function renameWarnings(
-  { tables }: ReleaseSource,
+  { tables }: ReleaseDataSource,
   service: ServiceManifest,
   handlersAdded: readonly string[],
 ): string[] {
@@ -284,7 +286,7 @@ function scheduleWarningsOf(service: ServiceManifest): Pick<ServiceChange, "sche
  * Validates a base URL. It must use http or https, and have no credentials or other parts that would be sent by accident.
  * Removes trailing slashes from the path.
  */
-export function readUrl(input: string, field = "url", isQueryAllowed = false): string {
+export function parseBaseUrl(input: string, field = "url", isQueryAllowed = false): string {
   const url = URL.parse(input);
   if (url === null) throw invalidUrl(field, input, "must be a URL, such as http://localhost:9080");
   if (url.protocol !== "http:" && url.protocol !== "https:")
@@ -305,12 +307,12 @@ export function readUrl(input: string, field = "url", isQueryAllowed = false): s
 function invalidUrl(field: string, url: string, reason: string): HoldfastError {
   return invalidRequest(`"${field}" ${reason}`, {
     field,
-    url: redactAddress(url.slice(0, 2_000)).slice(0, 200),
+    url: redactUrl(url.slice(0, 2_000)).slice(0, 200),
   });
 }
 
 /** `field` is the name of the request field, for use in the error. */
-export function requireHeaders(headers: ReadonlyMap<string, string>, field: string): void {
+export function requireValidHeaders(headers: ReadonlyMap<string, string>, field: string): void {
   for (const [name, value] of headers) {
     if (isConnectionHeader(name)) {
       throw invalidRequest(`"${field}.${name}" is a connection header, which only the server can set`);

@@ -1,28 +1,28 @@
 /** Searches the retained events and the open batches. The searches pause between rows, so records are applied while they run. */
 
 import {
-  eventKey,
+  eventRowKey,
   eventOffsetAfter,
   EVENT_POSITIONS_PER_MS,
   splitTopicKey,
   topicKey,
   type EventPointer,
   type RetainedEventRow,
-  type TopicName,
+  type EventTopicId,
 } from "@holdfast/engine";
 import type { EventFilter } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 
 /** `after` and `before` are epoch milliseconds. */
-export type EventQuery = Omit<EventFilter, "after" | "before"> & {
+export type ParsedEventFilter = Omit<EventFilter, "after" | "before"> & {
   readonly after?: number | undefined;
   readonly before?: number | undefined;
 };
 
 export type FoundEvent = {
   readonly pointer: EventPointer;
-  readonly topic: TopicName;
+  readonly topic: EventTopicId;
   readonly row: Readonly<RetainedEventRow>;
 };
 
@@ -32,7 +32,7 @@ const [FIRST_TOPIC, TOPICS_END] = ["topics/", "topics0"];
 /** Yields the matching events that exist when the search starts, by topic and position. `cursor` is the last one to skip. */
 export async function* findEvents(
   engine: EngineAccess,
-  query: EventQuery,
+  query: ParsedEventFilter,
   cursor: EventPointer = [FIRST_TOPIC, 0],
 ): AsyncGenerator<FoundEvent, void, void> {
   const { tables } = engine;
@@ -46,9 +46,9 @@ export async function* findEvents(
       // The next row is known, unless it has expired or the topic was replaced during the pause.
       const isKnown = next !== undefined && tables.events.events.get(next) !== undefined;
       const offset = isKnown ? offsetOf(next) : eventOffsetAfter(tables, topic, after);
-      const row = tables.events.events.get(eventKey(topic, offset));
+      const row = tables.events.events.get(eventRowKey(topic, offset));
       if (row === undefined || row.position > last) break;
-      [after, next] = [row.position, eventKey(topic, offset + 1)];
+      [after, next] = [row.position, eventRowKey(topic, offset + 1)];
       const isMatch = (query.id ?? row.id) === row.id && (query.missed !== true || row.isMissed === true);
       if (isMatch && row.isDeleted !== true) yield { pointer: [key, after], topic: splitTopicKey(key), row };
     }
@@ -62,7 +62,7 @@ function offsetOf(rowKey = ""): number {
 /** Reads one row for each scope and name, and then only the matching topics, so a search for a key skips all other keys. */
 async function* findTopics(
   engine: EngineAccess,
-  query: EventQuery,
+  query: ParsedEventFilter,
   start: string,
 ): AsyncGenerator<string, void, void> {
   const { topics } = engine.tables.events;
@@ -73,7 +73,7 @@ async function* findTopics(
     const group = splitTopicKey(first[0]);
     // The prefix ends with a space, and "!" is the next character.
     const end = `${topicKey({ ...group, key: "" }).slice(0, -1)}!`;
-    if (matchesTopic(query, { ...group, key: query.key ?? "" })) {
+    if (matchesEventTopic(query, { ...group, key: query.key ?? "" })) {
       if (query.key === undefined) for (const [key] of topics.each(first[0], end)) yield key;
       else yield* [topicKey({ ...group, key: query.key })].filter((key) => key >= start);
     }
@@ -81,20 +81,23 @@ async function* findTopics(
   }
 }
 
-export function matchesTopic(query: EventQuery, { name, key, scope = "" }: TopicName): boolean {
+export function matchesEventTopic(
+  query: ParsedEventFilter,
+  { name, key, scope = "" }: EventTopicId,
+): boolean {
   return (query.name ?? name) === name && (query.key ?? key) === key && (query.scope ?? scope) === scope;
 }
 
 /** Yields the matching events of each open batch. A batch can outlast the retention of its events. */
 export async function* findBatchedEvents(
   engine: EngineAccess,
-  query: EventQuery,
+  query: ParsedEventFilter,
 ): AsyncGenerator<readonly EventPointer[], void, void> {
   const end = (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS;
   for (const [key, { target, events }] of engine.tables.events.batches.each("batches/", "batches0")) {
     const found = events.filter(
       (event) =>
-        matchesTopic(query, { ...event, scope: target.scope }) &&
+        matchesEventTopic(query, { ...event, scope: target.scope }) &&
         (query.id ?? event.id) === event.id &&
         event.position < end,
     );

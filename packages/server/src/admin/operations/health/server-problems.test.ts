@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
-import { ProblemLog } from "../../../hosts/standalone/problem-log.ts";
+import { ServerProblemLog } from "../../../hosts/standalone/problem-log.ts";
 import { DEPLOYMENT } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
-import { certificateProblems, serverProblems } from "./server-problems.ts";
+import { serverCertificateProblems, serverProblems } from "./server-problems.ts";
 
 const DAY_MS = 86_400_000;
 
@@ -69,7 +69,7 @@ describe("certificate problems", () => {
   const found = (validFor: readonly [number, number], failure?: string) => {
     const [validFrom = 0, validUntil = 0] = validFor.map((days) => now + days * DAY_MS);
     const current = { cert: "", key: "", validFrom, validUntil };
-    return certificateProblems({ files, current, failure }, now).map(({ code }) => code);
+    return serverCertificateProblems({ files, current, failure }, now).map(({ code }) => code);
   };
 
   it("include a certificate that has expired or expires within two weeks", () => {
@@ -98,7 +98,7 @@ describe("the problem log", () => {
     const told: string[] = [];
     const down = { code: "deployment-unavailable", message: "1 waits", deployment: "dp_1" };
     let problems = [down];
-    const log = new ProblemLog(
+    const log = new ServerProblemLog(
       () => problems,
       ({ message }, lastedMs) => told.push(lastedMs === undefined ? message : `Over: ${message}`),
     );
@@ -115,7 +115,7 @@ describe("the problem log", () => {
   it("logs when a slow disk becomes a full disk", () => {
     const told: string[] = [];
     let message = "The disk is slow";
-    const log = new ProblemLog(
+    const log = new ServerProblemLog(
       () => [{ code: "degraded", message }],
       (problem, lastedMs) => told.push(lastedMs === undefined ? problem.message : `Over: ${problem.message}`),
     );

@@ -5,7 +5,7 @@ import { countNoun, HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import {
   type MetricSample,
-  sample,
+  toSample,
   type ServerProblem,
   toIso,
   type ReloadingCertificate,
@@ -37,7 +37,8 @@ export function serverProblems(
   }
   problems.push(...rejectingWebhooks(engine));
   if (clockAheadMs >= CLOCK_AHEAD_MS_MIN) problems.push(clockAhead(clockAheadMs));
-  for (const certificate of certificates) problems.push(...certificateProblems(certificate, Date.now()));
+  for (const certificate of certificates)
+    problems.push(...serverCertificateProblems(certificate, Date.now()));
   return problems;
 }
 
@@ -45,7 +46,7 @@ export function serverProblems(
  * Returns a key that identifies a problem. Most messages are excluded from the key, because they contain changing numbers.
  * The message of a "degraded" problem is included, because it identifies the cause.
  */
-export function problemKey(problem: ServerProblem): string {
+export function serverProblemKey(problem: ServerProblem): string {
   const { code, message, subscription, partition, webhook } = problem;
   const { deployment = "", certificate = "", receiver = "" } = problem;
   if (webhook !== undefined) return `${code} ${webhook.service}/${webhook.handler}`;
@@ -53,15 +54,15 @@ export function problemKey(problem: ServerProblem): string {
 }
 
 /** Returns the number of problems with each code. */
-export function measureProblems(problems: readonly ServerProblem[]): MetricSample[] {
+export function serverProblemMetrics(problems: readonly ServerProblem[]): MetricSample[] {
   // Always include one sample, so that a server without problems can be distinguished from one that is not being scraped.
   const counts = new Map([["degraded", 0]]);
   for (const { code } of problems) counts.set(code, (counts.get(code) ?? 0) + 1);
-  return [...counts].map(([code, count]) => sample("holdfast_problems", count, code));
+  return [...counts].map(([code, count]) => toSample("holdfast_problems", count, code));
 }
 
 /** `now` is the machine's time rather than the engine's, because clients compare with their own clocks. */
-export function certificateProblems(
+export function serverCertificateProblems(
   { files, current, failure }: Pick<ReloadingCertificate, "files" | "current" | "failure">,
   now: number,
 ): readonly ServerProblem[] {
@@ -181,13 +182,13 @@ function perHandler(
   );
 }
 
-export function measureWebhookQueue(queue: WebhookQueue): MetricSample[] {
+export function webhookQueueMetrics(queue: WebhookQueue): MetricSample[] {
   const entries = queue.select();
   const rejected = entries.filter(({ rejection }) => rejection !== undefined).length;
   return [
-    sample("holdfast_webhook_queue_deliveries", entries.length - rejected, "waiting"),
-    sample("holdfast_webhook_queue_deliveries", rejected, "rejected"),
-    sample(
+    toSample("holdfast_webhook_queue_deliveries", entries.length - rejected, "waiting"),
+    toSample("holdfast_webhook_queue_deliveries", rejected, "rejected"),
+    toSample(
       "holdfast_webhook_queue_bytes",
       entries.reduce((sum, { bytes }) => sum + bytes, 0),
     ),

@@ -1,22 +1,22 @@
 /** Combines the health reports and the metrics of all partitions. Both report a partition that does not respond. */
 
 import {
-  type DataUsage,
+  type StorageUsage,
   type HealthInfo,
   type PartitionInfo,
   INVOCATION_STATUSES,
   type ServerCounts,
 } from "@holdfast/protocol";
 
-import { type MetricSample, sample, type ServerProblem } from "../../../base/index.ts";
-import { type Procedure, SHORT_TIMEOUT, type EngineAccess } from "../../../runtime/index.ts";
+import { type MetricSample, toSample, type ServerProblem } from "../../../base/index.ts";
+import { type Rpc, SHORT_RPC_TIMEOUT, type EngineAccess } from "../../../runtime/index.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 
 /** The health report of one partition, and the IDs of the deployments that it cannot reach. */
 export type PartitionHealth = { readonly info: HealthInfo; readonly unreachable: readonly string[] };
 
-export const READ_HEALTH: Procedure<undefined, PartitionHealth> = { name: "admin.health" };
-export const READ_METRICS: Procedure<undefined, readonly MetricSample[]> = { name: "admin.samples" };
+export const HEALTH_RPC: Rpc<undefined, PartitionHealth> = { name: "admin.health" };
+export const METRICS_RPC: Rpc<undefined, readonly MetricSample[]> = { name: "admin.samples" };
 
 const UNAVAILABLE = "partition-unavailable";
 /** Work between two partitions stalls while one of these problems lasts, so the server itself is degraded. */
@@ -24,9 +24,12 @@ const LINK_PROBLEMS = new Set(["partition-link-diverged", "partition-outbox-stuc
 const NO_POSITIONS = { appliedPosition: 0, durablePosition: 0, checkpointPosition: 0 };
 
 /** `own` is the report of partition 0, which has the fields that concern the whole server. */
-export async function gatherHealth({ partitions }: EngineAccess, own: HealthInfo): Promise<HealthInfo> {
+export async function gatherPartitionHealth(
+  { partitions }: EngineAccess,
+  own: HealthInfo,
+): Promise<HealthInfo> {
   if (partitions === undefined) return own;
-  const results = await partitions.callAll(READ_HEALTH, undefined, SHORT_TIMEOUT);
+  const results = await partitions.callAll(HEALTH_RPC, undefined, SHORT_RPC_TIMEOUT);
   const reports = results.map((result) => (result.status === "fulfilled" ? result.value : undefined));
   const infos = reports.flatMap((report) => report?.info ?? []);
   const disks = infos.flatMap(({ disk }) => disk ?? []);
@@ -63,8 +66,8 @@ export async function gatherHealth({ partitions }: EngineAccess, own: HealthInfo
   };
 }
 
-function totalUsage(usages: readonly DataUsage[]): DataUsage {
-  const sum = (field: keyof DataUsage): number => sumBy(usages, (usage) => usage[field]);
+function totalUsage(usages: readonly StorageUsage[]): StorageUsage {
+  const sum = (field: keyof StorageUsage): number => sumBy(usages, (usage) => usage[field]);
   return {
     invocationBytes: sum("invocationBytes"),
     stateBytes: sum("stateBytes"),
@@ -95,26 +98,26 @@ function mergeProblems(byPartition: ReadonlyArray<readonly ServerProblem[]>): Se
   });
 }
 
-export async function gatherMetrics(
+export async function gatherPartitionMetrics(
   { partitions }: EngineAccess,
   own: () => Promise<readonly MetricSample[]>,
 ): Promise<readonly MetricSample[]> {
   if (partitions === undefined) return await own();
-  const results = await partitions.callAll(READ_METRICS, undefined, SHORT_TIMEOUT);
+  const results = await partitions.callAll(METRICS_RPC, undefined, SHORT_RPC_TIMEOUT);
   return results.flatMap((result, partition) => {
     const samples =
       result.status === "fulfilled"
-        ? [...result.value, sample("holdfast_partition_up", 1)]
-        : [sample("holdfast_problems", 1, UNAVAILABLE), sample("holdfast_partition_up", 0)];
+        ? [...result.value, toSample("holdfast_partition_up", 1)]
+        : [toSample("holdfast_problems", 1, UNAVAILABLE), toSample("holdfast_partition_up", 0)];
     return samples.map((each) => ({ ...each, partition }));
   });
 }
 
 const IN_FLIGHT = INVOCATION_STATUSES.filter((status) => status !== "completed");
 
-export type PartitionCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
+export type PartitionCallCounts = Pick<ServerCounts, "inFlight" | "backingOff" | "paused" | "decisions">;
 
-export const READ_COUNTS: Procedure<undefined, PartitionCounts> = {
+export const CALL_COUNTS_RPC: Rpc<undefined, PartitionCallCounts> = {
   name: "admin.counts",
   run({ meters, store }) {
     const inFlight = sumBy(IN_FLIGHT, (status) => meters.count(status));

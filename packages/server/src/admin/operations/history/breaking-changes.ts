@@ -3,7 +3,7 @@
 import type { Tables } from "@holdfast/engine";
 import type { HandlerManifest, ServiceManifest } from "@holdfast/protocol";
 
-import { isPublic } from "../../../ingress/index.ts";
+import { isPublicHandler } from "../../../ingress/index.ts";
 import type { RatedRelease } from "./releases.ts";
 
 type Handler = { readonly service: string; readonly handler: string };
@@ -15,7 +15,7 @@ export type BreakingChange = "removed" | "input" | "output";
  * Returns the service's manifest as the release's deployment currently serves it. If the release was overwritten, the
  * manifest belongs to the code that replaced it.
  */
-export function releaseService(
+export function serviceManifestOfRelease(
   tables: Tables,
   { info }: RatedRelease,
   service: string,
@@ -23,14 +23,14 @@ export function releaseService(
   return tables.deployments.get(info.deployment)?.manifest.services.find(({ name }) => name === service);
 }
 
-export function releaseHandler(
+export function handlerInRelease(
   tables: Tables,
   release: RatedRelease,
   { service, handler }: Handler,
 ): (HandlerManifest & { readonly isPublic: boolean }) | undefined {
-  const manifest = releaseService(tables, release, service);
+  const manifest = serviceManifestOfRelease(tables, release, service);
   const found = manifest?.handlers.find(({ name }) => name === handler);
-  return manifest && found && { ...found, isPublic: isPublic({ manifest }, found) };
+  return manifest && found && { ...found, isPublic: isPublicHandler({ manifest }, found) };
 }
 
 /** Returns the change in `next` that would break a caller written against `old`, or undefined if none is known. */
@@ -40,7 +40,7 @@ export function findBreakingChange(
   next: RatedRelease,
   of: Handler,
 ): BreakingChange | undefined {
-  const [before, after] = [old, next].map((release) => releaseHandler(tables, release, of));
+  const [before, after] = [old, next].map((release) => handlerInRelease(tables, release, of));
   if (after === undefined) return "removed";
   if (before === undefined || old.info.status === "overwritten") return undefined;
   const inputOf = ({ certain, inputRule }: HandlerManifest): string =>

@@ -4,7 +4,7 @@ import { test, type TestContext } from "node:test";
 import { DAY, HOUR, MINUTE } from "@holdfast/protocol";
 import { object, service, TerminalError } from "@holdfast/sdk";
 
-import { documentText } from "../../../runtime/engine/documents.ts";
+import { readDocument } from "../../../runtime/engine/documents.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 import { Past } from "../../testing/shop-week/past.ts";
 import { TimeSeriesStore } from "./time-series-store.ts";
@@ -203,7 +203,7 @@ test("intervals without histograms load without quantiles, and keep their versio
   assert.deepEqual(releases.slice(1), [{ ...marks[0], name }, marks[1]]);
   await sendAt(past, 0, shop.buy, 60);
   await past.advanceTo(START + 6 * MINUTE);
-  assert.deepEqual(JSON.parse(documentText(past.engine.tables, key)), {
+  assert.deepEqual(JSON.parse(readDocument(past.engine.tables, key)), {
     version: 2,
     series: [
       [["duration", "shop", "buy"], 4, 180],

@@ -4,7 +4,7 @@
 export type FailureCounts = { readonly ended: number; readonly failed: number };
 export type FailureRateVerdict = "worse" | "not-worse" | "insufficient-data";
 
-export type FailureTolerance = {
+export type FailureRateTolerance = {
   /** Fewer failures are ignored. */
   readonly failuresMin: number;
   /** The smallest increase of the rate that is abnormal. */
@@ -16,8 +16,16 @@ export type FailureTolerance = {
 };
 
 /** Terminal errors are often business outcomes, so more of them are tolerated. */
-export const TERMINAL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.2, rateWithoutBaseline: 0.9 };
-export const STALL_TOLERANCE: FailureTolerance = { failuresMin: 3, margin: 0.05, rateWithoutBaseline: 0.5 };
+export const TERMINAL_ERROR_MARGIN: FailureRateTolerance = {
+  failuresMin: 3,
+  margin: 0.2,
+  rateWithoutBaseline: 0.9,
+};
+export const STALLED_FAILURE_TOLERANCE: FailureRateTolerance = {
+  failuresMin: 3,
+  margin: 0.05,
+  rateWithoutBaseline: 0.5,
+};
 
 /** Fewer calls do not replace an earlier baseline, and their rate is not reported as the normal one. */
 export const BASELINE_CALLS_MIN = 10;
@@ -27,7 +35,7 @@ const STATISTIC_MIN = 12;
 export function compareFailureRates(
   { ended, failed }: FailureCounts,
   baseline: FailureCounts | undefined,
-  { failuresMin, margin, rateWithoutBaseline, statisticMin = STATISTIC_MIN }: FailureTolerance,
+  { failuresMin, margin, rateWithoutBaseline, statisticMin = STATISTIC_MIN }: FailureRateTolerance,
 ): FailureRateVerdict {
   if (failed < failuresMin) return "not-worse";
   const isShort = (baseline?.ended ?? 0) < 2 * BASELINE_CALLS_MIN;

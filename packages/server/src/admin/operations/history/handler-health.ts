@@ -4,8 +4,8 @@ import type { HandlerOutcomeCounts, ReleaseOutcomeCounts } from "@holdfast/engin
 
 import {
   compareFailureRates,
-  STALL_TOLERANCE,
-  TERMINAL_TOLERANCE,
+  STALLED_FAILURE_TOLERANCE,
+  TERMINAL_ERROR_MARGIN,
   type FailureRateVerdict,
 } from "./failure-rate.ts";
 
@@ -39,12 +39,12 @@ export function totalOutcomes({ succeeded, failed, stalled }: ReleaseOutcomeCoun
 }
 
 /** Returns true if the handler has failed on a release, and is not known to work there. */
-export function mayBeFailing(health: HandlerHealth | undefined): boolean {
+export function mayBeUnhealthy(health: HandlerHealth | undefined): boolean {
   return health?.verdict === "failing" || health?.verdict === "unproven";
 }
 
 /** Returns true if a failure rate has risen by its margin, but chance could explain the increase. */
-export function isInconclusive({ verdict, outcomes, baseline }: HandlerHealth): boolean {
+export function isHealthUnclear({ verdict, outcomes, baseline }: HandlerHealth): boolean {
   return verdict === "unproven" && compare(outcomes, baseline).includes("insufficient-data");
 }
 
@@ -53,7 +53,7 @@ export function rateHandlerHealth(
   baselines: ReadonlyMap<string, ReleaseOutcomeCounts>,
 ): readonly HandlerHealth[] {
   const handlers = all.map((outcomes) => rateHandler(outcomes, baselines.get(outcomes.handler)));
-  if (!handlers.every(mayBeFailing) || all.some((counts) => waitingOf(counts) > 0)) return handlers;
+  if (!handlers.every(mayBeUnhealthy) || all.some((counts) => waitingOf(counts) > 0)) return handlers;
   // Nothing shows that the release works, so no baseline excuses its failures, and a single stall counts.
   return handlers.map((health) =>
     compare(health.outcomes, undefined, 1).includes("worse") ? { ...health, verdict: "failing" } : health,
@@ -100,13 +100,13 @@ function waitingOf({ suspended, failed, stalled }: Readonly<HandlerOutcomeCounts
 function compare(
   counts: ReleaseOutcomeCounts,
   baseline: ReleaseOutcomeCounts | undefined,
-  stallsMin = STALL_TOLERANCE.failuresMin,
+  stallsMin = STALLED_FAILURE_TOLERANCE.failuresMin,
 ): readonly FailureRateVerdict[] {
   return (["stalled", "failed"] as const).map((kind) =>
     compareFailureRates(
       { ended: totalOutcomes(counts), failed: counts[kind] },
       baseline && { ended: totalOutcomes(baseline), failed: baseline[kind] },
-      kind === "stalled" ? { ...STALL_TOLERANCE, failuresMin: stallsMin } : TERMINAL_TOLERANCE,
+      kind === "stalled" ? { ...STALLED_FAILURE_TOLERANCE, failuresMin: stallsMin } : TERMINAL_ERROR_MARGIN,
     ),
   );
 }

@@ -3,22 +3,22 @@
 import type { MetricSeriesKind } from "@holdfast/protocol";
 
 import {
-  type BucketCounts,
+  type HistogramBins,
   mergeBuckets,
-  OTHER_LABEL,
+  OVERFLOW_LABEL,
   shape,
   type ShapeCheck,
-  StoredDocument,
+  DocumentCodec,
 } from "../../../base/index.ts";
 
 /** The segments of a series name, from general to specific. The first segment is the kind. */
 export type SeriesName = readonly string[];
 type Value = readonly [name: SeriesName, count: number, sum: number];
 
-export type StoredInterval = {
+export type StoredMetricsInterval = {
   readonly series: readonly Value[];
   /** The histogram of each series, by position. Absent if no series has one. */
-  readonly buckets?: readonly BucketCounts[] | undefined;
+  readonly buckets?: readonly HistogramBins[] | undefined;
 };
 
 /** Avoids the allocations of nested shapes, because one read validates up to 720 intervals. */
@@ -35,13 +35,13 @@ function isValue(item: unknown): item is Value {
   );
 }
 
-function isBuckets(item: unknown): item is BucketCounts {
+function isBuckets(item: unknown): item is HistogramBins {
   return Array.isArray(item) && item.every((count) => Number.isSafeInteger(count) && count >= 0);
 }
 
-export const INTERVAL_DOCUMENT: StoredDocument<StoredInterval> = new StoredDocument({
+export const METRICS_INTERVAL_DOCUMENT: DocumentCodec<StoredMetricsInterval> = new DocumentCodec({
   name: "history interval",
-  shape: shape.object<StoredInterval>({
+  shape: shape.object<StoredMetricsInterval>({
     series: arrayOf(isValue),
     buckets: shape.optional(arrayOf(isBuckets)),
   }),
@@ -53,29 +53,29 @@ export const INTERVAL_DOCUMENT: StoredDocument<StoredInterval> = new StoredDocum
 });
 
 /** The kinds that are named `[kind, service, handler]` and can be summed across handlers. */
-export const SUMMABLE_SERIES: ReadonlySet<string> = new Set<MetricSeriesKind>([
+export const SUMMABLE_METRIC_KINDS: ReadonlySet<string> = new Set<MetricSeriesKind>([
   "calls",
   "failed",
   "retries",
   "duration",
   "backlog",
 ]);
-/** The maximum number of series of the summed kinds. Further series are added to `OTHER_LABEL`, so that totals stay exact. */
+/** The maximum number of series of the summed kinds. Further series are added to `OVERFLOW_LABEL`, so that totals stay exact. */
 const SUMMED_MAX = 2_000;
 /** The maximum number of series of all other kinds. The series that were added first are kept. */
 const DETAILS_MAX = 1_000;
 
-export const EMPTY_HISTOGRAM: BucketCounts = [];
+export const EMPTY_HISTOGRAM: HistogramBins = [];
 
-export class HistoryInterval {
+export class MetricsInterval {
   /** Keyed by the JSON of the series name. */
   readonly #series = new Map<
     string,
-    { name: SeriesName; count: number; sum: number; buckets: BucketCounts }
+    { name: SeriesName; count: number; sum: number; buckets: HistogramBins }
   >();
   #summed = 0;
 
-  add(name: SeriesName, count: number, sum: number, buckets: BucketCounts): void {
+  add(name: SeriesName, count: number, sum: number, buckets: HistogramBins): void {
     const key = JSON.stringify(name);
     const known = this.#series.get(key);
     if (known !== undefined) {
@@ -85,21 +85,21 @@ export class HistoryInterval {
       return;
     }
     const [kind = "", service] = name;
-    if (SUMMABLE_SERIES.has(kind)) {
-      if (this.#summed >= SUMMED_MAX && service !== OTHER_LABEL)
-        return this.add([kind, OTHER_LABEL, OTHER_LABEL], count, sum, buckets);
+    if (SUMMABLE_METRIC_KINDS.has(kind)) {
+      if (this.#summed >= SUMMED_MAX && service !== OVERFLOW_LABEL)
+        return this.add([kind, OVERFLOW_LABEL, OVERFLOW_LABEL], count, sum, buckets);
       this.#summed += 1;
     } else if (this.#series.size - this.#summed >= DETAILS_MAX) return;
     this.#series.set(key, { name, count, sum, buckets });
   }
 
-  merge({ series, buckets }: StoredInterval): this {
+  merge({ series, buckets }: StoredMetricsInterval): this {
     for (const [index, [name, count, sum]] of series.entries())
       this.add(name, count, sum, buckets?.[index] ?? EMPTY_HISTOGRAM);
     return this;
   }
 
-  stored(): StoredInterval {
+  stored(): StoredMetricsInterval {
     const all = [...this.#series.values()];
     const length = all.findLastIndex(({ buckets }) => buckets.length > 0) + 1;
     return {

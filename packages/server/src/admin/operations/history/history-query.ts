@@ -9,31 +9,31 @@ import {
   type MetricSeriesKind,
 } from "@holdfast/protocol";
 
-import { OTHER_LABEL } from "../../../base/index.ts";
-import { SUMMABLE_SERIES } from "./history-interval.ts";
-import { LIVE_TIER, type Period } from "./resolution-tiers.ts";
-import type { SeriesSelector, Series } from "./series-reader.ts";
-import type { HistoryReading } from "./time-series-store.ts";
-import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
+import { OVERFLOW_LABEL } from "../../../base/index.ts";
+import { SUMMABLE_METRIC_KINDS } from "./history-interval.ts";
+import { LIVE_METRICS_TIER, type MetricsTimeRange } from "./resolution-tiers.ts";
+import type { MetricSeriesSelector, QueriedSeries } from "./series-reader.ts";
+import type { TimeSeriesQueryResult } from "./time-series-store.ts";
+import { forecastMetricZeroTime, findSlowdownRelease } from "./trends.ts";
 
 /** The number of characters of a key or step name that are used to distinguish series. */
 export const SERIES_NAME_LENGTH_MAX = 200;
 /** Programs that predate "backlog" do not expect it, so a request must ask for it. */
 const DEFAULT_KINDS = METRIC_SERIES_KINDS.filter((kind) => kind !== "backlog");
 
-export type HistoryQuery = ({ readonly lastMs: number } | Pick<Period, "from" | "to">) & {
+export type MetricsQuery = ({ readonly lastMs: number } | Pick<MetricsTimeRange, "from" | "to">) & {
   readonly [Name in "kinds" | "service" | "handler" | "key" | "by" | "points"]?:
     | MetricsFilter[Name]
     | undefined;
 };
 
-export function seriesSelector({
+export function historySeriesFilter({
   kinds = DEFAULT_KINDS,
   service,
   handler,
   key,
   by,
-}: HistoryQuery): SeriesSelector {
+}: MetricsQuery): MetricSeriesSelector {
   const shortKey = key?.slice(0, SERIES_NAME_LENGTH_MAX);
   return (name) => {
     const [kind = "", of = "", second] = name;
@@ -41,22 +41,22 @@ export function seriesSelector({
       return undefined;
     if (shortKey !== undefined && (kind !== "queue" || second !== shortKey)) return undefined;
     if (handler !== undefined && (kind === "queue" || second !== handler)) return undefined;
-    if (!SUMMABLE_SERIES.has(kind)) return name;
+    if (!SUMMABLE_METRIC_KINDS.has(kind)) return name;
     if (by === "server") return [kind];
     if (by === "service") return [kind, of];
     // As in `/metrics`, the handlers without their own series share one series.
-    return second === OTHER_LABEL && service === undefined ? [kind, OTHER_LABEL, OTHER_LABEL] : name;
+    return second === OVERFLOW_LABEL && service === undefined ? [kind, OVERFLOW_LABEL, OVERFLOW_LABEL] : name;
   };
 }
 
-export function seriesInfo(
-  { name, points, quantiles, overall }: Series,
+export function toApiSeries(
+  { name, points, quantiles, overall }: QueriedSeries,
   releases: readonly ReleaseMarker[],
-  range: Omit<HistoryReading, "series">,
+  range: Omit<TimeSeriesQueryResult, "series">,
 ): MetricSeries {
   const [kind, service, second, third] = name as readonly [MetricSeriesKind, ...string[]];
   if (kind === "disk-free") {
-    const at = forecastDepletion(points);
+    const at = forecastMetricZeroTime(points);
     return { kind, points, ...(at === undefined ? {} : { emptyAt: at }) };
   }
   const labels = { kind, ...(service !== undefined && { service }) };
@@ -81,10 +81,10 @@ export function seriesInfo(
  */
 function withAllSamples(
   points: readonly MetricPoint[],
-  { now, stepMs }: Omit<HistoryReading, "series">,
+  { now, stepMs }: Omit<TimeSeriesQueryResult, "series">,
 ): MetricPoint[] {
   return points.map(([at, , sum]) => {
-    const elapsed = Math.floor(Math.max(0, now - at) / LIVE_TIER.stepMs) + 1;
-    return [at, Math.min(stepMs / LIVE_TIER.stepMs, elapsed), sum];
+    const elapsed = Math.floor(Math.max(0, now - at) / LIVE_METRICS_TIER.stepMs) + 1;
+    return [at, Math.min(stepMs / LIVE_METRICS_TIER.stepMs, elapsed), sum];
   });
 }

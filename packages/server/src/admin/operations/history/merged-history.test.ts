@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { DurationBuckets } from "../../../base/metrics/duration-buckets.ts";
-import { mergeIntervals } from "./merged-history.ts";
+import { mergeMetricsIntervals } from "./merged-history.ts";
 
-const merge = (...all) => mergeIntervals({ pause: () => undefined }, { stepMs: 10 }, all);
+const merge = (...all) => mergeMetricsIntervals({ pause: () => undefined }, { stepMs: 10 }, all);
 
 it("sums the latest disk use of each partition, even if they measure it in different steps", async () => {
   const used = (at: number, count: number, sum: number) => [at, { series: [[["disk-used"], count, sum]] }];

@@ -6,41 +6,48 @@ import {
   type Engine,
   type PartitionJob,
   partitionNumbers,
-  runJobOnAll,
-  streamJob,
+  broadcastJob,
+  streamRemoteJob,
 } from "../../../runtime/index.ts";
-import { HistoryInterval, EMPTY_HISTOGRAM, type StoredInterval } from "./history-interval.ts";
-import { seriesSelector, type HistoryQuery } from "./history-query.ts";
-import { chooseTimeGrid, intervalStart, type TimeGrid, type Period } from "./resolution-tiers.ts";
-import { SeriesReader, type Series } from "./series-reader.ts";
-import type { TimeSeriesStore, HistoryReading } from "./time-series-store.ts";
+import { MetricsInterval, EMPTY_HISTOGRAM, type StoredMetricsInterval } from "./history-interval.ts";
+import { historySeriesFilter, type MetricsQuery } from "./history-query.ts";
+import {
+  chooseTimeGrid,
+  intervalStart,
+  type MetricsTimeGrid,
+  type MetricsTimeRange,
+} from "./resolution-tiers.ts";
+import { TimeSeriesReader, type QueriedSeries } from "./series-reader.ts";
+import type { TimeSeriesStore, TimeSeriesQueryResult } from "./time-series-store.ts";
 
 /** The approximate number of values in one response of a partition. */
 const CHUNK_VALUES = 5_000;
 const DISK_USED = "disk-used";
 
-type Chunk = Array<readonly [at: number, interval: StoredInterval]>;
+type Chunk = Array<readonly [at: number, interval: StoredMetricsInterval]>;
 /** See `TimeSeriesStore.liveFrom`. `backlogs` has the current value of each selected backlog series. */
 type Status = { readonly liveFrom: number; readonly backlogs: ReadonlyMap<string, number> };
 
-export const HISTORY_STATUS_JOB: PartitionJob<HistoryQuery, Status> = { job: "history-status" };
-export const TIME_SERIES_JOB: PartitionJob<{ readonly grid: TimeGrid; readonly query: HistoryQuery }, Chunk> =
-  {
-    job: "history-intervals",
-  };
+export const METRICS_HISTORY_STATUS_JOB: PartitionJob<MetricsQuery, Status> = { job: "history-status" };
+export const TIME_SERIES_JOB: PartitionJob<
+  { readonly grid: MetricsTimeGrid; readonly query: MetricsQuery },
+  Chunk
+> = {
+  job: "history-intervals",
+};
 
 /** Yields the selected series of this partition, with one interval for each step of the grid. */
 export async function* localTimeSeries(
   history: TimeSeriesStore,
-  grid: TimeGrid,
-  query: HistoryQuery,
+  grid: MetricsTimeGrid,
+  query: MetricsQuery,
 ): AsyncGenerator<Chunk, void, void> {
-  const select = seriesSelector(query);
-  const steps = new Map<number, HistoryInterval>();
+  const select = historySeriesFilter(query);
+  const steps = new Map<number, MetricsInterval>();
   await history.readInto(grid, {
     add: (intervalAt, { series, buckets }) => {
       const at = intervalStart(grid.stepMs, intervalAt);
-      const step = steps.get(at) ?? new HistoryInterval();
+      const step = steps.get(at) ?? new MetricsInterval();
       steps.set(at, step);
       for (const [index, [stored, count, sum]] of series.entries()) {
         const name = select(stored);
@@ -61,12 +68,12 @@ export async function* localTimeSeries(
 }
 
 /** Rejects if a partition is unavailable, because a chart without its calls would look like a drop in traffic. */
-export async function readMergedHistory(
+export async function readMergedMetrics(
   engine: Engine,
-  period: Period & { readonly storedOnly: boolean },
-  query: HistoryQuery,
-): Promise<HistoryReading & Pick<Status, "backlogs">> {
-  const statuses = await runJobOnAll(engine, HISTORY_STATUS_JOB, query);
+  period: MetricsTimeRange & { readonly storedOnly: boolean },
+  query: MetricsQuery,
+): Promise<TimeSeriesQueryResult & Pick<Status, "backlogs">> {
+  const statuses = await broadcastJob(engine, METRICS_HISTORY_STATUS_JOB, query);
   const now = engine.now();
   const grid = chooseTimeGrid(
     period,
@@ -75,12 +82,12 @@ export async function readMergedHistory(
   );
   const readFrom = async (partition: number): Promise<Chunk> => {
     const chunks: Chunk[] = [];
-    for await (const chunk of streamJob(engine, partition, TIME_SERIES_JOB, { grid, query }))
+    for await (const chunk of streamRemoteJob(engine, partition, TIME_SERIES_JOB, { grid, query }))
       chunks.push(chunk);
     return chunks.flat();
   };
   const all = await Promise.all(partitionNumbers(engine).map(readFrom));
-  const series = await mergeIntervals(engine, grid, all);
+  const series = await mergeMetricsIntervals(engine, grid, all);
   const backlogs = new Map<string, number>();
   for (const status of statuses)
     for (const [name, count] of status.backlogs) backlogs.set(name, (backlogs.get(name) ?? 0) + count);
@@ -94,12 +101,12 @@ export async function readMergedHistory(
   };
 }
 
-export async function mergeIntervals(
+export async function mergeMetricsIntervals(
   engine: Pick<Engine, "pause">,
-  { stepMs }: Pick<TimeGrid, "stepMs">,
+  { stepMs }: Pick<MetricsTimeGrid, "stepMs">,
   all: readonly Chunk[],
-): Promise<Series[]> {
-  const reader = new SeriesReader(stepMs, (name) => (name[0] === DISK_USED ? undefined : name));
+): Promise<QueriedSeries[]> {
+  const reader = new TimeSeriesReader(stepMs, (name) => (name[0] === DISK_USED ? undefined : name));
   const steps = Map.groupBy(
     all.flatMap((own, partition) => own.map(([at, interval]) => ({ at, interval, partition }))),
     ({ at }) => at,
@@ -124,7 +131,7 @@ export async function mergeIntervals(
   return [...reader.finish(), ...(points.length > 0 ? [{ name: [DISK_USED], points }] : [])];
 }
 
-function diskUsedIn({ series }: StoredInterval): number | undefined {
+function diskUsedIn({ series }: StoredMetricsInterval): number | undefined {
   const value = series.find(([name]) => name[0] === DISK_USED);
   return value && Math.round(value[2] / value[1]);
 }

@@ -8,7 +8,7 @@
 
 import { type DocumentChange, releaseHistory, type Tables } from "@holdfast/engine";
 import {
-  type HistoryInfo,
+  type MetricsResponse,
   type MetricSeries,
   HoldfastError,
   HOUR,
@@ -26,29 +26,39 @@ import {
   type HandlerMeter,
   LatestDurations,
   shape,
-  StoredDocument,
+  DocumentCodec,
 } from "../../../base/index.ts";
-import { documentText, type Engine, serveJob } from "../../../runtime/index.ts";
+import { readDocument, type Engine, serveRemoteJob } from "../../../runtime/index.ts";
 import type { SeriesName } from "./history-interval.ts";
-import { SERIES_NAME_LENGTH_MAX, seriesSelector, seriesInfo, type HistoryQuery } from "./history-query.ts";
-import { TIME_SERIES_JOB, localTimeSeries, readMergedHistory, HISTORY_STATUS_JOB } from "./merged-history.ts";
+import {
+  SERIES_NAME_LENGTH_MAX,
+  historySeriesFilter,
+  toApiSeries,
+  type MetricsQuery,
+} from "./history-query.ts";
+import {
+  TIME_SERIES_JOB,
+  localTimeSeries,
+  readMergedMetrics,
+  METRICS_HISTORY_STATUS_JOB,
+} from "./merged-history.ts";
 import { nameOfRelease } from "./releases.ts";
-import { LIVE_TIER, intervalStart } from "./resolution-tiers.ts";
-import type { SeriesSelector } from "./series-reader.ts";
-import { FINE_STEP_MS, TimeSeriesStore } from "./time-series-store.ts";
+import { LIVE_METRICS_TIER, intervalStart } from "./resolution-tiers.ts";
+import type { MetricSeriesSelector } from "./series-reader.ts";
+import { FINE_TIER_STEP_MS, TimeSeriesStore } from "./time-series-store.ts";
 
 // The time of the last stored backlog sample, from which the next process resumes sampling. The document exists only while
 // there is a backlog, so an idle server does not write it.
 
 const KEY = "history/backlog";
-const MARK = new StoredDocument({
+const MARK = new DocumentCodec({
   name: "history backlog mark",
   shape: shape.object<{ readonly at: number }>({ at: shape.number }),
 });
 
 /** Returns undefined if there was no backlog at the last flush. */
 function readBacklogMark(tables: Tables): number | HoldfastError | undefined {
-  const text = documentText(tables, KEY);
+  const text = readDocument(tables, KEY);
   const mark = text === undefined ? undefined : MARK.tryRead(KEY, text);
   return mark instanceof HoldfastError ? mark : mark?.at;
 }
@@ -66,7 +76,7 @@ const FILLED_MS_MAX = 15 * MINUTE;
 /** The kinds that are sampled at most every five minutes, so that a finer step would only add gaps. */
 const SLOW_KINDS: ReadonlySet<MetricSeriesKind> = new Set(["queue", "disk-free", "disk-used"]);
 
-export type HistorySources = {
+export type MetricsHistorySources = {
   readonly clock: Pick<Clock, "after">;
   readonly disk: () => Pick<DiskUsage, "freeBytes" | "usedBytes"> | undefined;
   readonly longestQueues: (limit: number) => Promise<readonly ObjectInfo[]>;
@@ -77,7 +87,7 @@ type Totals = ReturnType<typeof totalsOf>;
 
 export class MetricsHistory {
   readonly #engine: Engine;
-  readonly #sources: HistorySources;
+  readonly #sources: MetricsHistorySources;
   readonly #history: TimeSeriesStore;
   readonly #latest = new LatestDurations();
   readonly #totals = new Map<HandlerMeter, Totals>();
@@ -90,7 +100,7 @@ export class MetricsHistory {
   #diskAt = -Infinity;
   #stop: (() => void) | undefined;
 
-  constructor(engine: Engine, sources: HistorySources) {
+  constructor(engine: Engine, sources: MetricsHistorySources) {
     this.#engine = engine;
     this.#sources = sources;
     this.#startedAt = engine.now();
@@ -98,7 +108,7 @@ export class MetricsHistory {
     // Nothing runs while no server is running, so the recovered backlog also applies to that time.
     const mark = readBacklogMark(engine.tables);
     if (mark instanceof HoldfastError) sources.onUnreadable?.(mark);
-    this.#backlogAt = typeof mark === "number" ? mark : intervalStart(LIVE_TIER.stepMs, engine.now());
+    this.#backlogAt = typeof mark === "number" ? mark : intervalStart(LIVE_METRICS_TIER.stepMs, engine.now());
     // Start from the current totals, because earlier counts may already have been sampled.
     for (const meter of engine.meters.parts()) {
       this.#totals.set(meter, totalsOf(meter));
@@ -108,23 +118,26 @@ export class MetricsHistory {
     engine.meters.signal.listener = (at) => this.#beforeChange(at);
     this.#wait();
     const { signal } = this.#closing;
-    serveJob(engine, signal, HISTORY_STATUS_JOB, async (query) => {
+    serveRemoteJob(engine, signal, METRICS_HISTORY_STATUS_JOB, async (query) => {
       this.#sample();
-      return { liveFrom: this.#history.liveFrom, backlogs: this.#currentBacklogs(seriesSelector(query)) };
+      return {
+        liveFrom: this.#history.liveFrom,
+        backlogs: this.#currentBacklogs(historySeriesFilter(query)),
+      };
     });
-    serveJob(engine, signal, TIME_SERIES_JOB, ({ grid, query }) =>
+    serveRemoteJob(engine, signal, TIME_SERIES_JOB, ({ grid, query }) =>
       localTimeSeries(this.#history, grid, query),
     );
   }
 
   /** Reads the history of this partition, or of all partitions. */
-  async read(query: HistoryQuery, scope: "own" | "all" = "own"): Promise<HistoryInfo> {
+  async read(query: MetricsQuery, scope: "own" | "all" = "own"): Promise<MetricsResponse> {
     this.#sample();
     const { kinds, service, key, points } = query;
     const period =
       "lastMs" in query ? { from: this.#engine.now() - query.lastMs } : { from: query.from, to: query.to };
     const storedOnly = key !== undefined || (kinds?.every((kind) => SLOW_KINDS.has(kind)) ?? false);
-    const select = seriesSelector(query);
+    const select = historySeriesFilter(query);
     const requested = { ...period, points, storedOnly };
     const isMerged = scope === "all" && this.#engine.partitions !== undefined;
     const {
@@ -132,7 +145,7 @@ export class MetricsHistory {
       backlogs: merged,
       ...range
     } = isMerged
-      ? await readMergedHistory(this.#engine, requested, query)
+      ? await readMergedMetrics(this.#engine, requested, query)
       : { ...(await this.#history.read(requested, select)), backlogs: undefined };
     const backlogs = range.to < range.now ? undefined : (merged ?? this.#currentBacklogs(select));
     // A backlog that formed after the last sample has no points yet.
@@ -146,7 +159,7 @@ export class MetricsHistory {
     );
     const series: MetricSeries[] = [];
     for (const one of found) {
-      const info = seriesInfo(one, releases, range);
+      const info = toApiSeries(one, releases, range);
       const isCurrent = info.kind === "backlog" && backlogs !== undefined;
       series.push(isCurrent ? { ...info, current: backlogs.get(JSON.stringify(one.name)) ?? 0 } : info);
       await this.#engine.pause();
@@ -174,14 +187,14 @@ export class MetricsHistory {
   /** Stores the samples, except for those of the five-minute interval that starts at `keptAt`. */
   #flush(keptAt?: number): void {
     const { meters, tables } = this.#engine;
-    const storedAt = keptAt === undefined ? this.#backlogAt : keptAt - LIVE_TIER.stepMs;
+    const storedAt = keptAt === undefined ? this.#backlogAt : keptAt - LIVE_METRICS_TIER.stepMs;
     const hasBacklog = [...meters.parts()].some((meter) => meter.backlog() > 0);
     // The mark and the samples are in one record, so a crash cannot cause a sample to be stored twice.
     this.#history.flush(keptAt, backlogMarkChanges(tables, hasBacklog ? storedAt : undefined));
   }
 
   /** Returns the current value of each selected backlog series that is not zero, by its name in JSON. */
-  #currentBacklogs(select: SeriesSelector): ReadonlyMap<string, number> {
+  #currentBacklogs(select: MetricSeriesSelector): ReadonlyMap<string, number> {
     const backlogs = new Map<string, number>();
     for (const meter of this.#engine.meters.parts()) {
       const name = select(["backlog", meter.service, meter.handler]);
@@ -193,18 +206,21 @@ export class MetricsHistory {
   }
 
   #wait(): void {
-    const startedIn = intervalStart(FINE_STEP_MS, this.#engine.now());
-    this.#stop = this.#sources.clock.after(FINE_STEP_MS - (this.#engine.now() % FINE_STEP_MS), () => {
-      this.#sample();
-      const intervalAt = intervalStart(FINE_STEP_MS, this.#engine.now());
-      // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
-      if (intervalAt !== startedIn) {
-        this.#flush(intervalAt);
-        // Ignore the error, because an unreadable store is reported separately.
-        this.#sampleLevels().catch(() => undefined);
-      }
-      this.#wait();
-    });
+    const startedIn = intervalStart(FINE_TIER_STEP_MS, this.#engine.now());
+    this.#stop = this.#sources.clock.after(
+      FINE_TIER_STEP_MS - (this.#engine.now() % FINE_TIER_STEP_MS),
+      () => {
+        this.#sample();
+        const intervalAt = intervalStart(FINE_TIER_STEP_MS, this.#engine.now());
+        // The timer can fire just before the interval ends, because the wall clock and the monotonic clock drift apart.
+        if (intervalAt !== startedIn) {
+          this.#flush(intervalAt);
+          // Ignore the error, because an unreadable store is reported separately.
+          this.#sampleLevels().catch(() => undefined);
+        }
+        this.#wait();
+      },
+    );
   }
 
   /** Runs before the first change of a meter in a ten-second interval. `changeAt` is 0 if the time is unknown. */
@@ -213,13 +229,14 @@ export class MetricsHistory {
     if (this.#changed === undefined) this.#sampleBacklog();
     else this.#sample();
     const at = this.#engine.now();
-    const stopTimer = this.#sources.clock.after(LIVE_TIER.stepMs - (at % LIVE_TIER.stepMs), () =>
-      this.#sample(),
+    const stopTimer = this.#sources.clock.after(
+      LIVE_METRICS_TIER.stepMs - (at % LIVE_METRICS_TIER.stepMs),
+      () => this.#sample(),
     );
     this.#changed = { at, stopTimer };
     // Records can be ahead of a clock that was set back. They must not cause one sample each.
     this.#engine.meters.signal.mutedUntil =
-      intervalStart(LIVE_TIER.stepMs, Math.max(at, changeAt)) + LIVE_TIER.stepMs;
+      intervalStart(LIVE_METRICS_TIER.stepMs, Math.max(at, changeAt)) + LIVE_METRICS_TIER.stepMs;
   }
 
   #sample(): void {
@@ -239,7 +256,7 @@ export class MetricsHistory {
       this.#latest.add({ service: meter.service, handler: meter.handler }, meter.latest.splice(0));
     }
     for (const { service, handler, step, count, ms, latest } of meters.takeSteps()) {
-      const name = stepSeriesName(step);
+      const name = stepMetricName(step);
       history.add(at, ["step", service, handler, name], count, ms);
       this.#latest.add({ service, handler, step: name }, latest);
     }
@@ -251,15 +268,15 @@ export class MetricsHistory {
    * them, because a change would have caused a sample.
    */
   #sampleBacklog(): void {
-    const [previous, last] = [this.#backlogAt, intervalStart(LIVE_TIER.stepMs, this.#engine.now())];
+    const [previous, last] = [this.#backlogAt, intervalStart(LIVE_METRICS_TIER.stepMs, this.#engine.now())];
     // If the clock was set back, skip the times that already have a sample, unless that would stop sampling for long.
     if (last <= previous && previous - last <= FILLED_MS_MAX) return;
     this.#backlogAt = last;
     const waiting = [...this.#engine.meters.parts()].filter((meter) => meter.backlog() > 0);
     for (
-      let at = Math.max(previous + LIVE_TIER.stepMs, last - FILLED_MS_MAX);
+      let at = Math.max(previous + LIVE_METRICS_TIER.stepMs, last - FILLED_MS_MAX);
       at <= last;
-      at += LIVE_TIER.stepMs
+      at += LIVE_METRICS_TIER.stepMs
     )
       for (const meter of waiting)
         this.#history.add(at, ["backlog", meter.service, meter.handler], 1, meter.backlog());
@@ -280,7 +297,7 @@ export class MetricsHistory {
 }
 
 /** Returns the series name for a step's durations. For example, "mail 17" and "mail 18" share one series. */
-export function stepSeriesName(step: string): string {
+export function stepMetricName(step: string): string {
   return maskMessageValues(step.slice(0, SERIES_NAME_LENGTH_MAX));
 }
 
@@ -305,7 +322,7 @@ function totalsOf({ accepted, ended, attempts, steps, durations }: HandlerMeter)
  */
 const SAMPLED_KEY = "history/releases";
 
-const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<ReleaseMarker, "name">> }>({
+const sampledDocument = new DocumentCodec<{ readonly marks: ReadonlyArray<Omit<ReleaseMarker, "name">> }>({
   name: "list of release times",
   shape: shape.object({
     marks: shape.array(shape.object({ at: shape.number, service: shape.string, deployment: shape.string })),
@@ -315,7 +332,7 @@ const sampledDocument = new StoredDocument<{ readonly marks: ReadonlyArray<Omit<
 
 /** Returns the release changes, oldest first. */
 function releaseMarks(tables: Tables): readonly ReleaseMarker[] {
-  const read = sampledDocument.tryRead(SAMPLED_KEY, documentText(tables, SAMPLED_KEY) ?? "[]");
+  const read = sampledDocument.tryRead(SAMPLED_KEY, readDocument(tables, SAMPLED_KEY) ?? "[]");
   // If the document is unreadable, fall back to the reconstructed times.
   const sampled = read instanceof HoldfastError ? [] : read.marks;
   const hasSampled = new Set(sampled.map(({ service }) => service));

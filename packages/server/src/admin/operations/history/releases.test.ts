@@ -7,9 +7,9 @@ import { defaultApplySettings } from "@holdfast/engine";
 import { service } from "../../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../../engine/src/testing/test-world.ts";
 import { chooseRollbackTarget } from "../rollback/rollback-target.ts";
-import { rollbackWarnings } from "../rollback/rollback-warnings.ts";
-import { serviceRollbacks } from "../rollback/service-rollbacks.ts";
-import { releasesOf } from "./releases.ts";
+import { buildRollbackWarnings } from "../rollback/rollback-warnings.ts";
+import { planServiceRollbacks } from "../rollback/service-rollbacks.ts";
+import { serviceReleases } from "./releases.ts";
 
 const SHOP = service("shop", ["buy", "list"]);
 const REJECTED = { code: 402, message: "card declined" };
@@ -29,7 +29,7 @@ function run(w: World, calls: string): void {
 
 function historyOf(w: World, stored: readonly object[] = []) {
   const store = { countInvocations: () => stored } as never;
-  return releasesOf({ tables: w.tables, store }, "shop") ?? assert.fail();
+  return serviceReleases({ tables: w.tables, store }, "shop") ?? assert.fail();
 }
 
 function worldOf(releases: readonly string[]): World {
@@ -107,10 +107,10 @@ function planOf(w: World, to?: string, deploymentsUnreachable: readonly string[]
   const row = w.tables.deployments.get(target.info.deployment) ?? assert.fail();
   const store = { countInvocations: () => [] };
   const engine = { tables: w.tables, store, health: () => ({ deploymentsUnreachable }) } as never;
-  const legs = serviceRollbacks(engine, history, target, row);
+  const legs = planServiceRollbacks(engine, history, target, row);
   return {
     sources: legs[0].sources.map(({ stored }) => stored.number),
-    warnings: rollbackWarnings(engine, legs, row.manifest).join("\n"),
+    warnings: buildRollbackWarnings(engine, legs, row.manifest).join("\n"),
   };
 }
 

@@ -9,14 +9,14 @@ import {
   type ReleaseHistoryRow,
   type StoredRelease,
 } from "@holdfast/engine";
-import { countNoun, formatNumber, releaseId, type ReleaseInfo } from "@holdfast/protocol";
+import { countNoun, formatNumber, toReleaseId, type ReleaseInfo } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { BASELINE_CALLS_MIN } from "./failure-rate.ts";
-import { isInconclusive, rateHandlerHealth, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
+import { isHealthUnclear, rateHandlerHealth, totalOutcomes, type HandlerHealth } from "./handler-health.ts";
 
-export type ReleaseSource = Pick<EngineAccess, "tables"> & {
+export type ReleaseDataSource = Pick<EngineAccess, "tables"> & {
   readonly store: Pick<EngineAccess["store"], "countInvocations">;
   /** Returns the releases of a service as the other partitions store them, each with that partition's outcomes. */
   releasesElsewhere?(service: string): readonly StoredRelease[];
@@ -48,11 +48,11 @@ export type ServiceReleases = {
 };
 
 export function nameOfRelease({ number, label, reported }: StoredRelease): string {
-  return label ?? reported ?? releaseId(number);
+  return label ?? reported ?? toReleaseId(number);
 }
 
 /** Returns the releases of a service, or undefined if no deployment serves it. */
-export function releasesOf(engine: ReleaseSource, service: string): ServiceReleases | undefined {
+export function serviceReleases(engine: ReleaseDataSource, service: string): ServiceReleases | undefined {
   const history = releaseHistory(engine.tables, service);
   if (history === undefined) return undefined;
   // Copy the changes, because a rollback still reads this snapshot after its own record has appended to the row.
@@ -74,7 +74,7 @@ export function releasesOf(engine: ReleaseSource, service: string): ServiceRelea
       for (const { outcomes, baseline, nextBaseline } of handlers)
         if (nextBaseline && (baseline === undefined || totalOutcomes(nextBaseline) >= BASELINE_CALLS_MIN))
           baselines.set(outcomes.handler, nextBaseline);
-    const [id, name] = [releaseId(stored.number), nameOfRelease(stored)];
+    const [id, name] = [toReleaseId(stored.number), nameOfRelease(stored)];
     const info: ReleaseInfo = {
       id,
       name,
@@ -115,7 +115,7 @@ function findRollbacks({ changes }: Readonly<ReleaseHistoryRow>): {
 }
 
 function deploymentFields(
-  { tables }: ReleaseSource,
+  { tables }: ReleaseDataSource,
   service: string,
   history: Readonly<ReleaseHistoryRow>,
   release: StoredRelease,
@@ -137,7 +137,7 @@ function deploymentFields(
  * are used instead if they provide more evidence.
  */
 function outcomesOf(
-  { store }: ReleaseSource,
+  { store }: ReleaseDataSource,
   service: string,
   history: Readonly<ReleaseHistoryRow>,
   release: StoredRelease,
@@ -211,7 +211,7 @@ function healthOf(
       health: "unproven",
       healthReason: "it may have been rolled back before release history was recorded",
     };
-  const isHealthy = handlers.some(({ verdict }) => verdict === "healthy") && !handlers.some(isInconclusive);
+  const isHealthy = handlers.some(({ verdict }) => verdict === "healthy") && !handlers.some(isHealthUnclear);
   return { health: isHealthy ? "healthy" : "unproven", healthReason: evidence };
 }
 

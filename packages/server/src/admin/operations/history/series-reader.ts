@@ -2,11 +2,11 @@
 
 import type { MetricPoint, LatencyQuantiles, MetricSeries } from "@holdfast/protocol";
 
-import { DurationBuckets, percentileOf } from "../../../base/index.ts";
-import type { SeriesName, StoredInterval } from "./history-interval.ts";
+import { DurationBuckets, bucketPercentile } from "../../../base/index.ts";
+import type { SeriesName, StoredMetricsInterval } from "./history-interval.ts";
 import { intervalStart } from "./resolution-tiers.ts";
 
-export type Series = {
+export type QueriedSeries = {
   readonly name: SeriesName;
   readonly points: readonly MetricPoint[];
   readonly quantiles?: readonly LatencyQuantiles[];
@@ -14,7 +14,7 @@ export type Series = {
 };
 
 /** Returns the name under which a stored series is read, or undefined to skip it. Series with the same name are merged. */
-export type SeriesSelector = (name: SeriesName) => SeriesName | undefined;
+export type MetricSeriesSelector = (name: SeriesName) => SeriesName | undefined;
 
 type PartialSeries = {
   readonly name: SeriesName;
@@ -26,18 +26,18 @@ type PartialSeries = {
   total?: DurationBuckets;
 };
 
-export class SeriesReader {
+export class TimeSeriesReader {
   readonly #stepMs: number;
-  readonly #select: SeriesSelector;
+  readonly #select: MetricSeriesSelector;
   readonly #series = new Map<string, PartialSeries>();
 
-  constructor(stepMs: number, select: SeriesSelector) {
+  constructor(stepMs: number, select: MetricSeriesSelector) {
     this.#stepMs = stepMs;
     this.#select = select;
   }
 
   /** Call with the oldest interval first. */
-  add(intervalAt: number, interval: StoredInterval): void {
+  add(intervalAt: number, interval: StoredMetricsInterval): void {
     const at = intervalStart(this.#stepMs, intervalAt);
     for (const [index, [stored, count, sum]] of interval.series.entries()) {
       const name = this.#select(stored);
@@ -57,7 +57,7 @@ export class SeriesReader {
     }
   }
 
-  finish(): Series[] {
+  finish(): QueriedSeries[] {
     return Array.from(this.#series.values(), (series) => {
       completePoint(series);
       const { name, points, quantiles, total } = series;
@@ -67,7 +67,7 @@ export class SeriesReader {
         name,
         points,
         quantiles,
-        overall: { p50: percentileOf(counts, 50), p99: percentileOf(counts, 99) },
+        overall: { p50: bucketPercentile(counts, 50), p99: bucketPercentile(counts, 99) },
       };
     });
   }
@@ -84,6 +84,6 @@ function completePoint(series: PartialSeries): void {
   const { points, quantiles, buckets } = series;
   const [last, counts] = [points.at(-1), buckets?.take()];
   if (last === undefined || counts === undefined || counts.length === 0) return;
-  quantiles.push([last[0], percentileOf(counts, 50), percentileOf(counts, 99)]);
+  quantiles.push([last[0], bucketPercentile(counts, 50), bucketPercentile(counts, 99)]);
   (series.total ??= new DurationBuckets()).merge(counts);
 }

@@ -4,15 +4,15 @@ import { test } from "node:test";
 import { object, service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
-import { longestQueuesOf } from "../search/object-search.ts";
+import { longestInboxes } from "../search/object-search.ts";
 import { MetricsHistory } from "./metrics-history.ts";
 import { TimeSeriesStore } from "./time-series-store.ts";
-import { forecastDepletion, findSlowdownRelease } from "./trends.ts";
+import { forecastMetricZeroTime, findSlowdownRelease } from "./trends.ts";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 
 function historyOf({ engine, clock }, disk = () => undefined) {
-  return new MetricsHistory(engine, { clock, disk, longestQueues: (most) => longestQueuesOf(engine, most) });
+  return new MetricsHistory(engine, { clock, disk, longestQueues: (most) => longestInboxes(engine, most) });
 }
 
 function totals({ series }) {
@@ -102,6 +102,6 @@ test("a rolled-back release is not reported as slower, and one large file does n
   assert.equal(findSlowdownRelease(hours([100, 100, 300, 300, 300, 100]), releases, HOUR), undefined);
   assert.equal(findSlowdownRelease(hours([100, 100, 300, 300, 300, 290]), releases, HOUR).since, releases[0]);
   assert.equal(findSlowdownRelease(hours([1, 1, 9, 9, 9, 9]), releases, HOUR), undefined);
-  assert.equal(forecastDepletion(hours([...Array(12).fill(100), ...Array(12).fill(20)])), undefined);
-  assert.equal(forecastDepletion(hours([100, 90, 80])), undefined);
+  assert.equal(forecastMetricZeroTime(hours([...Array(12).fill(100), ...Array(12).fill(20)])), undefined);
+  assert.equal(forecastMetricZeroTime(hours([100, 90, 80])), undefined);
 });

@@ -17,7 +17,10 @@ const SEEN_MS_MIN = 6 * 3_600_000;
 const AHEAD_MS_MAX = 365 * 86_400_000;
 
 /** Returns the mean of all values, or undefined if there are too few. */
-export function meanOf(points: readonly MetricPoint[], valuesMin: number = VALUES_MIN): number | undefined {
+export function metricMean(
+  points: readonly MetricPoint[],
+  valuesMin: number = VALUES_MIN,
+): number | undefined {
   const count = points.reduce((total, [, one]) => total + one, 0);
   return count < valuesMin ? undefined : points.reduce((total, [, , sum]) => total + sum, 0) / count;
 }
@@ -38,7 +41,7 @@ export function findSlowdownRelease(
     releases.length === 0
       ? []
       : bounds.slice(0, -1).flatMap((since, index) => {
-          const mean = meanOf(
+          const mean = metricMean(
             points.filter(([at]) => at >= since && at + stepMs <= (bounds[index + 1] ?? 0)),
           );
           return mean === undefined ? [] : [{ since, mean }];
@@ -57,7 +60,7 @@ export function findSlowdownRelease(
  * Forecasts when a level will reach 0 if it keeps falling at the same rate. The slope is the median of the slopes between
  * values that are a quarter of the range apart, so that adding or removing one large file does not skew it.
  */
-export function forecastDepletion(points: readonly MetricPoint[]): number | undefined {
+export function forecastMetricZeroTime(points: readonly MetricPoint[]): number | undefined {
   const levels = points.map(([at, count, sum]) => ({ at, level: sum / count }));
   const [first, last] = [levels[0], levels.at(-1)];
   if (first === undefined || last === undefined || last.at - first.at < SEEN_MS_MIN) return undefined;

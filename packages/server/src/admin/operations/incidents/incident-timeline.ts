@@ -6,18 +6,18 @@ import {
   capitalize,
   DAY,
   HANDLER_RULE_PREFIX,
-  releaseId,
+  toReleaseId,
   type AuditEntry,
   type Incident,
   type IncidentEvent,
   type InvocationFilter,
-  type ReleaseCause,
+  type ReleaseSwitchCause,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { AuditLog } from "../audit/audit-log.ts";
-import { BulkActions } from "../bulk/bulk-actions.ts";
+import { BulkJobManager } from "../bulk/bulk-actions.ts";
 import { nameOfRelease } from "../history/releases.ts";
 
 /** The last release before an incident is listed if it is at most this much older. */
@@ -27,7 +27,7 @@ const ACTIONS_MAX = 50;
 /** The number of audit entries from the time of an incident that are examined, newest first. */
 const ENTRIES_MAX = 1_000;
 
-const RELEASE_TEXTS: Readonly<Record<ReleaseCause, (name: string) => string>> = {
+const RELEASE_TEXTS: Readonly<Record<ReleaseSwitchCause, (name: string) => string>> = {
   registration: (name) => `Released ${name}`,
   reconstructed: (name) => `Released ${name}`,
   replacement: (name) => `Release ${name} replaced the code at the same address`,
@@ -39,7 +39,7 @@ const RELEASE_TEXTS: Readonly<Record<ReleaseCause, (name: string) => string>> = 
 /** The service and the duration of an incident, in epoch milliseconds. Both ends are included. */
 type Extent = { readonly service: string; readonly from: number; readonly to: number };
 
-type Sources = { readonly engine: EngineAccess; readonly audit: AuditLog; readonly bulk: BulkActions };
+type Sources = { readonly engine: EngineAccess; readonly audit: AuditLog; readonly bulk: BulkJobManager };
 
 export async function incidentTimeline(
   sources: Sources,
@@ -65,7 +65,7 @@ function releasesDuring(tables: Tables, { service, from, to }: Extent): readonly
   const during = changes.filter(({ at }) => at > from && at <= to).slice(-RELEASES_MAX);
   return [...before, ...during].map(({ at, release, cause }) => {
     const stored = releases.find(({ number }) => number === release);
-    const name = stored === undefined ? releaseId(release) : nameOfRelease(stored);
+    const name = stored === undefined ? toReleaseId(release) : nameOfRelease(stored);
     return { at, kind: "release", text: RELEASE_TEXTS[cause](name) };
   });
 }

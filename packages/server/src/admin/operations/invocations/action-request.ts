@@ -1,31 +1,31 @@
 /** Parses the body of an action request, using the action's entry in the protocol's action table. */
 
 import {
-  actionFields,
-  actionInfo,
+  callActionFields,
+  callActionInfo,
   HoldfastError,
   isJsonObject,
   parseDuration,
-  ACTION_NAMES,
+  CALL_ACTION_NAMES,
   MANUAL_STEP_OUTCOMES,
-  type ActionFieldKinds,
-  type ActionValueTypes,
+  type InvocationActionFields,
+  type ActionFieldJsonTypes,
   type InvocationAction,
   type Verdict,
 } from "@holdfast/protocol";
 
 import {
-  boolean,
-  count,
-  type EncodedValue,
+  asBoolean,
+  asCount,
+  type InspectedUserJson,
   type FieldParser,
-  instant,
+  asTimestamp,
   invalidRequest,
-  list,
+  arrayOf,
   oneOf,
   readFields,
   required,
-  storableValue,
+  asStorableJson,
   text,
   truncateForList,
 } from "../../../base/index.ts";
@@ -42,7 +42,7 @@ export type ReplayVerdicts = Map<
 >;
 
 /** The parsed type of each field kind. Times and durations are in milliseconds. */
-type ReadValues = Omit<ActionValueTypes, "time" | "duration"> & {
+type ReadValues = Omit<ActionFieldJsonTypes, "time" | "duration"> & {
   readonly time: number;
   readonly duration: number;
 };
@@ -58,47 +58,51 @@ export type ActionRequest = {
   /** For a move, the verdicts from `addMoveVerdicts`. Never stored. */
   readonly verdicts?: ReplayVerdicts;
   /** For a large step result, the JSON that replaces `value`. Never stored. */
-  readonly encodedValue?: EncodedValue | undefined;
+  readonly encodedValue?: InspectedUserJson | undefined;
 } & {
   readonly [
-    Each in ActionFieldKinds as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
+    Each in InvocationActionFields as Each["kind"] extends "duration" ? `${Each["name"]}Ms` : Each["name"]
   ]?: ReadValues[Each["kind"]];
 };
 
-const READERS: { readonly [Kind in keyof ActionValueTypes]: FieldParser<ReadValues[Kind]> } = {
+const READERS: { readonly [Kind in keyof ActionFieldJsonTypes]: FieldParser<ReadValues[Kind]> } = {
   text,
-  flag: boolean,
-  count,
-  time: instant,
+  flag: asBoolean,
+  count: asCount,
+  time: asTimestamp,
   duration: (value, path) => {
     const delay = text(value, path);
     const ms = parseDuration(delay);
     if (ms === undefined) throw new HoldfastError("delay-invalid", { delay });
     return ms;
   },
-  value: storableValue,
+  value: asStorableJson,
   deployment: text,
   restartPoint: (value, path) =>
-    typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : count(value, path),
+    typeof value === "string" ? oneOf("failed", "all-failed")(value, path) : asCount(value, path),
   step: readStep,
-  steps: list(readStep),
+  steps: arrayOf(readStep),
   outcome: oneOf(...MANUAL_STEP_OUTCOMES),
   stepChoice: oneOf("keep", "rerun"),
   editedResult: (input, path) => {
-    const { command, step } = readFields(input, { command: count, step: text, value: storableValue }, path);
+    const { command, step } = readFields(
+      input,
+      { command: asCount, step: text, value: asStorableJson },
+      path,
+    );
     const value = required((input as { readonly value?: unknown }).value, `${path}.value`);
     if (step === undefined) return { command: required(command, `${path}.command`), value };
     if (command === undefined) return { step, value };
     throw invalidRequest(`specify "${path}.command" or "${path}.step", not both`, { field: path });
   },
   patch: (value, path) => {
-    if (isJsonObject(value)) return storableValue(value, path) as ReadValues["patch"];
+    if (isJsonObject(value)) return asStorableJson(value, path) as ReadValues["patch"];
     throw notPatch(path);
   },
 };
 
 function readStep(step: unknown, path: string): string | number {
-  return typeof step === "string" ? step : count(step, path);
+  return typeof step === "string" ? step : asCount(step, path);
 }
 
 function notPatch(path: string): HoldfastError {
@@ -106,18 +110,18 @@ function notPatch(path: string): HoldfastError {
 }
 
 /** Returns the parsers for an action's fields, for use with `readFields`. */
-export function actionShape(
+export function actionFieldParsers(
   action: InvocationAction,
   about: "one" | "many",
 ): Readonly<Record<string, FieldParser<unknown>>> {
-  return Object.fromEntries(actionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
+  return Object.fromEntries(callActionFields(action, about).map(([name, { kind }]) => [name, READERS[kind]]));
 }
 
-export function readAction(action: InvocationAction, body: unknown): ActionRequest {
-  oneOf(...ACTION_NAMES)(action, "action");
-  const read = readFields(body, actionShape(action, "one"));
+export function parseCallAction(action: InvocationAction, body: unknown): ActionRequest {
+  oneOf(...CALL_ACTION_NAMES)(action, "action");
+  const read = readFields(body, actionFieldParsers(action, "one"));
   const request: Record<string, unknown> = { action };
-  for (const [name, { kind, isRequired = false }] of actionFields(action, "one")) {
+  for (const [name, { kind, isRequired = false }] of callActionFields(action, "one")) {
     const input = (body as Record<string, unknown> | undefined)?.[name];
     // A "value" field accepts null, which other fields treat as absent. Reject a null patch, so that this mistake does not
     // restart the invocation with unchanged input.
@@ -126,7 +130,7 @@ export function readAction(action: InvocationAction, body: unknown): ActionReque
     if (isRequired) required(value, name);
     if (value !== undefined) request[kind === "duration" ? `${name}Ms` : name] = value;
   }
-  const [one = "", other = "", why] = actionInfo(action).notBoth ?? [];
+  const [one = "", other = "", why] = callActionInfo(action).notBoth ?? [];
   if (one in read && other in read)
     throw invalidRequest(`specify "${one}" or "${other}", not both${why === undefined ? "" : `: ${why}`}`);
   if ("input" in request && "patch" in request) throw invalidRequest('specify "input" or "patch", not both');

@@ -4,11 +4,11 @@
  */
 
 import { estimateQueueWait, heldSlotBuckets, type Invocation } from "@holdfast/engine";
-import type { InvocationSummary, BlockedBy, Blocker, WaitReasonInfo, WaitInfo } from "@holdfast/protocol";
+import type { InvocationSummary, BlockedBy, Blocker, WaitReasonInfo, CallWaitInfo } from "@holdfast/protocol";
 
-import { type EngineAccess, callOwner, type Procedure, waitingFor } from "../../../runtime/index.ts";
-import { eachMatch } from "./invocation-search.ts";
-import { invocationSummary, waitContextOf } from "./invocation-view.ts";
+import { type EngineAccess, rpcToOwner, type Rpc, listCallWaits } from "../../../runtime/index.ts";
+import { matchingCalls } from "./invocation-search.ts";
+import { invocationSummary, loadWaitContext } from "./invocation-view.ts";
 
 /** The maximum number of invocations examined for one response. Some invocations wait for ten thousand others. */
 const SEEN_MAX = 200;
@@ -16,7 +16,7 @@ const SEEN_MAX = 200;
 const NAMES_AT_END = 3;
 
 /** How urgently each kind of cause needs attention. */
-const URGENCY: Readonly<Record<WaitInfo["kind"], number>> = {
+const URGENCY: Readonly<Record<CallWaitInfo["kind"], number>> = {
   operator: 4,
   deployment: 4,
   retry: 3,
@@ -37,16 +37,16 @@ type Next = Pick<Blocker, "via"> & { readonly id: string };
 type Chain = Omit<BlockedBy, "text"> & { readonly urgency: number };
 
 /** Returns undefined if the invocation is not waiting for another invocation. */
-export async function blockedBy(
+export async function findBlockingChain(
   engine: EngineAccess,
   row: Readonly<Invocation>,
 ): Promise<BlockedBy | undefined> {
-  const context = await waitContextOf(engine, [row]);
-  return chainFrom(engine, nextOf(engine, waitingFor(context, row)));
+  const context = await loadWaitContext(engine, [row]);
+  return chainFrom(engine, nextOf(engine, listCallWaits(context, row)));
 }
 
 /** Returns the chain that starts with the holder of a key. With `isLocal`, it ends at the border of this partition. */
-export function blockedByHolder(
+export function lockBlockerChain(
   engine: EngineAccess,
   holder: string,
   { isLocal = false }: { readonly isLocal?: boolean } = {},
@@ -69,7 +69,7 @@ async function chainFrom(
     if (isLocal && engine.tables.partitions.remoteOwnerOf(id) !== undefined) return false;
     if (seen.has(id) || seen.size >= SEEN_MAX) return true;
     seen.add(id);
-    const link = await callOwner(engine, id, READ_BLOCKER, id);
+    const link = await rpcToOwner(engine, id, READ_BLOCKER_RPC, id);
     if (link === undefined) return false;
     const chain = [...path, { via, invocation: link.invocation }];
     if (!(await follow(link.next, chain))) consider({ chain, urgency: link.urgency });
@@ -99,21 +99,21 @@ type Link = {
 };
 
 /** Returns undefined if the invocation has completed. */
-export const READ_BLOCKER: Procedure<string, Link | undefined> = {
+export const READ_BLOCKER_RPC: Rpc<string, Link | undefined> = {
   name: "admin.blocker",
   async run(engine, id) {
     await engine.pause();
     const row = engine.tables.invocations.get(id);
     if (row === undefined || row.status === "completed") return undefined;
-    const context = await waitContextOf(engine, [row]);
-    const waits = waitingFor(context, row);
+    const context = await loadWaitContext(engine, [row]);
+    const waits = listCallWaits(context, row);
     const urgency = waits[0] === undefined ? 0 : URGENCY[waits[0].kind];
     return { invocation: invocationSummary(context, row), next: nextOf(engine, waits), urgency };
   },
 };
 
 /** Returns the invocations to follow, or none if the most likely reason is not another invocation. */
-function nextOf({ tables }: EngineAccess, waits: readonly WaitInfo[]): readonly Next[] {
+function nextOf({ tables }: EngineAccess, waits: readonly CallWaitInfo[]): readonly Next[] {
   if (waits[0]?.invocationId === undefined) return [];
   return waits.flatMap(({ kind, invocationId: id }) => {
     if (id === undefined) return [];
@@ -175,7 +175,7 @@ const ROWS_SEEN_MAX = 1_000;
  * Returns the holders, earliest start first. The list is empty unless the invocation is waiting because all slots of a rule
  * are in use.
  */
-export async function slotHolders(
+export async function limitSlotHolders(
   engine: EngineAccess,
   row: Readonly<Invocation>,
 ): Promise<readonly InvocationSummary[]> {
@@ -186,7 +186,7 @@ export async function slotHolders(
   const among = wait.scope === undefined ? { service } : { scope };
   const holders: Array<Readonly<Invocation>> = [];
   let left = ROWS_SEEN_MAX;
-  for await (const matches of eachMatch(engine, { ...among, status: ["running", "backing-off"] })) {
+  for await (const matches of matchingCalls(engine, { ...among, status: ["running", "backing-off"] })) {
     for (const { id } of matches.slice(0, left)) {
       await engine.pause();
       const other = tables.invocations.get(id);
@@ -196,6 +196,6 @@ export async function slotHolders(
     if (left <= 0) break;
   }
   const first = holders.toSorted((a, b) => a.startedAt - b.startedAt).slice(0, HOLDERS_MAX);
-  const context = await waitContextOf(engine, first);
+  const context = await loadWaitContext(engine, first);
   return first.map((holder) => invocationSummary(context, holder));
 }

@@ -7,10 +7,10 @@ import type { Invocation } from "@holdfast/engine";
 import type { InvocationSummary } from "@holdfast/protocol";
 
 import { invalidRequest } from "../../../base/index.ts";
-import type { Procedure } from "../../../runtime/index.ts";
+import type { Rpc } from "../../../runtime/index.ts";
 import type { PartitionPage } from "../pagination/merge-pages.ts";
-import { matchingRow, withWaitReasons, type PageRequest } from "./invocation-search.ts";
-import { invocationSummary, waitContextOf } from "./invocation-view.ts";
+import { rowIfMatching, filterWithWaitInfo, type CallPageRequest } from "./invocation-search.ts";
+import { invocationSummary, loadWaitContext } from "./invocation-view.ts";
 
 const TIMERS_PER_TICK = 200;
 /**
@@ -23,20 +23,20 @@ const ROWS_SEEN_MAX = 5_000;
 const CURSOR = /^\d{16}-/;
 const END = "~";
 
-export const LIST_NEXT_STARTS: Procedure<
-  Omit<PageRequest, "order">,
+export const DELAYED_CALLS_RPC: Rpc<
+  Omit<CallPageRequest, "order">,
   PartitionPage<string, InvocationSummary>
 > = {
   name: "admin.next-starts",
   async run(engine, { filter, limit, cursor }) {
     if (cursor !== undefined && !CURSOR.test(cursor))
       throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
-    const searchFilter = await withWaitReasons(engine, filter);
+    const searchFilter = await filterWithWaitInfo(engine, filter);
     const found: Array<{ readonly key: string; readonly row: Readonly<Invocation> }> = [];
     const partition = engine.tables.partitions.placement?.partition;
     const suffix = partition === undefined ? "" : `/${partition}`;
     const page = async (end?: string): Promise<PartitionPage<string, InvocationSummary>> => {
-      const context = await waitContextOf(engine, []);
+      const context = await loadWaitContext(engine, []);
       const rows = found.map(({ key, row }) => ({
         place: key + suffix,
         items: [invocationSummary(context, row)],
@@ -53,7 +53,7 @@ export const LIST_NEXT_STARTS: Procedure<
         last = key;
         if (kind !== "start") continue;
         rowsSeen += 1;
-        const row = await matchingRow(engine, searchFilter, id);
+        const row = await rowIfMatching(engine, searchFilter, id);
         if (row?.status !== "scheduled") continue;
         if (found.length === limit) return page(found.at(-1)?.key);
         found.push({ key, row });

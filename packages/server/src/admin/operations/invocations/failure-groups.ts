@@ -5,15 +5,15 @@ import { maskMessageValues, type FailureGroupInfo, type FailureReport } from "@h
 import {
   mergeFailureGroups,
   type FailureGroup,
-  type FailureQuery,
-  type FoundFailures,
+  type FailureGroupQuery,
+  type FailureGroupScan,
   type InvocationCount,
 } from "@holdfast/storage";
 
 import { toIso } from "../../../base/index.ts";
-import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { callAllPartitions, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import { servesHandler } from "../deployments/deployment-lookup.ts";
-import { refreshStore } from "./invocation-counts.ts";
+import { awaitFreshStore } from "./invocation-counts.ts";
 
 const PARTS = 24;
 /**
@@ -24,25 +24,25 @@ const SCANNED_MAX = 50_000;
 
 type OwnFailures = {
   readonly isUpToDate: boolean;
-  readonly found: FoundFailures;
+  readonly found: FailureGroupScan;
   readonly counts: readonly InvocationCount[];
 };
 
-export const GROUP_FAILURES: Procedure<FailureQuery, OwnFailures> = {
+export const GROUP_FAILURES_RPC: Rpc<FailureGroupQuery, OwnFailures> = {
   name: "admin.failures",
   run: async (engine, query) => ({
-    isUpToDate: await refreshStore(engine),
+    isUpToDate: await awaitFreshStore(engine),
     found: await engine.store.findFailures(query),
     counts: engine.store.countInvocations(),
   }),
 };
 
-export async function failureReport(
+export async function reportFailureGroups(
   engine: EngineAccess,
-  query: Omit<FailureQuery, "parts" | "limit">,
+  query: Omit<FailureGroupQuery, "parts" | "limit">,
 ): Promise<FailureReport> {
   const { after, until } = query;
-  const all = await callAllPartitions(engine, GROUP_FAILURES, {
+  const all = await callAllPartitions(engine, GROUP_FAILURES_RPC, {
     ...query,
     parts: PARTS,
     limit: SCANNED_MAX,
@@ -107,7 +107,7 @@ function messageOf({ service, handler, message }: FailureGroup): string {
  */
 function originFinder(
   tables: Tables,
-  { groups, completeFrom }: FoundFailures,
+  { groups, completeFrom }: FailureGroupScan,
   counts: readonly InvocationCount[],
 ): (group: FailureGroup) => StoredRelease | undefined {
   const completed = counts.filter(({ status }) => status === "completed");

@@ -2,38 +2,38 @@
 
 import { setTimeout as wait } from "node:timers/promises";
 
-import type { InvocationColumns } from "@holdfast/engine";
+import type { InvocationSearchRow } from "@holdfast/engine";
 import {
-  TAG_GROUP_PREFIX,
-  COUNT_GROUP_FIELDS,
+  GROUP_BY_TAG_PREFIX,
+  COUNT_GROUP_BY_FIELDS,
   HoldfastError,
   getTag,
-  type InvocationCount,
+  type InvocationGroupCount,
   type InvocationCounts,
   type InvocationStatus,
 } from "@holdfast/protocol";
 import {
-  meetsConditions,
+  invocationMeetsConditions,
   mergeTagCounts,
   withCurrentWaitReason,
   TagValueCounter,
-  type IndexedConditions,
+  type IndexedCallFilter,
   type TagCounts,
 } from "@holdfast/storage";
 
 import { toIso } from "../../../base/index.ts";
-import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { callAllPartitions, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import {
-  currentColumns,
-  eachMatch,
+  liveIndexedColumns,
+  matchingCalls,
   filterNeedsRow,
   type ParsedFilter,
   type SearchFilter,
-  withWaitReasons,
+  filterWithWaitInfo,
 } from "./invocation-search.ts";
 
-type CountedBy = (typeof COUNT_GROUP_FIELDS)[number];
-type Counted = Pick<InvocationColumns, CountedBy>;
+type CountedBy = (typeof COUNT_GROUP_BY_FIELDS)[number];
+type Counted = Pick<InvocationSearchRow, CountedBy>;
 /** `oldest` is the creation time of the oldest invocation in the group. */
 type Add = (columns: Counted, count: number, oldest: number) => void;
 
@@ -47,14 +47,14 @@ const MERGED_VALUES_MAX = 50_000;
 /** The interval between checks that the store is still writable, in milliseconds. */
 const POLL_MS = 500;
 
-export async function countAllBy(
+export async function countAllByField(
   engine: EngineAccess,
   filter: ParsedFilter,
   by: CountedBy,
 ): Promise<InvocationCounts> {
   const groups = new Map<string, Group>();
   for (const [name, { oldest, services }] of (
-    await callAllPartitions(engine, COUNT_GROUPS, { filter, by })
+    await callAllPartitions(engine, COUNT_GROUPS_RPC, { filter, by })
   ).flat())
     for (const [service, count] of services) addTo(groups, name, service, count, oldest);
   const items = [...groups]
@@ -72,14 +72,14 @@ export async function countAllBy(
   };
 }
 
-export const COUNT_GROUPS: Procedure<
+export const COUNT_GROUPS_RPC: Rpc<
   { readonly filter: ParsedFilter; readonly by: CountedBy },
   Array<[string, Group]>
 > = {
   name: "admin.groups",
   async run(engine, { filter, by }) {
     const groups = new Map<string, Group>();
-    const searchFilter = await withWaitReasons(
+    const searchFilter = await filterWithWaitInfo(
       engine,
       filter,
       by === "reason" || filter.reason !== undefined,
@@ -106,19 +106,19 @@ function addTo(
   group.services.set(service, (group.services.get(service) ?? 0) + count);
 }
 
-export const COUNT_TAGS: Procedure<{ readonly filter: ParsedFilter; readonly name: string }, TagCounts> = {
+export const COUNT_BY_TAG_RPC: Rpc<{ readonly filter: ParsedFilter; readonly name: string }, TagCounts> = {
   name: "admin.tag-counts",
-  run: (engine, { filter, name }) => countByTag(engine, filter, name, { valuesMax: MERGED_VALUES_MAX }),
+  run: (engine, { filter, name }) => countCallsByTag(engine, filter, name, { valuesMax: MERGED_VALUES_MAX }),
 };
 
 /** Exact totals need every value of every partition, because a value can be rare in each partition but frequent overall. */
-export async function countAllByTag(
+export async function countInvocationsByTag(
   engine: EngineAccess,
   filter: ParsedFilter,
   name: string,
 ): Promise<TagCounts> {
-  if (engine.partitions === undefined) return countByTag(engine, filter, name);
-  const all = await callAllPartitions(engine, COUNT_TAGS, { filter, name });
+  if (engine.partitions === undefined) return countCallsByTag(engine, filter, name);
+  const all = await callAllPartitions(engine, COUNT_BY_TAG_RPC, { filter, name });
   if (all.every(({ distinct, values }) => distinct === values.length)) return mergeTagCounts(all);
   const what = `Counting by a tag that has more than ${MERGED_VALUES_MAX} values in one partition`;
   throw new HoldfastError(
@@ -128,17 +128,20 @@ export async function countAllByTag(
   );
 }
 
-export function tagCountsOf(name: string, { total, distinct, values, without }: TagCounts): InvocationCounts {
+export function toApiTagCounts(
+  name: string,
+  { total, distinct, values, without }: TagCounts,
+): InvocationCounts {
   const groups = without === undefined ? values : [...values, without];
   const items = groups.map((group) => ({ ...group, oldest: toIso(group.oldest) }));
-  return { by: `${TAG_GROUP_PREFIX}${name}`, total, distinct, items };
+  return { by: `${GROUP_BY_TAG_PREFIX}${name}`, total, distinct, items };
 }
 
 /**
  * Counts the matching invocations by the values of a tag. The store counts in its own thread, unless the filter needs data
  * that the store does not have.
  */
-export async function countByTag(
+export async function countCallsByTag(
   engine: EngineAccess,
   filter: SearchFilter,
   name: string,
@@ -146,10 +149,10 @@ export async function countByTag(
 ): Promise<TagCounts> {
   const { tags = {}, ...rest } = filter;
   const conditions = filter.reason === undefined ? countedConditions(rest) : undefined;
-  if (conditions !== undefined && (await refreshStore(engine)))
+  if (conditions !== undefined && (await awaitFreshStore(engine)))
     return engine.store.countByTag({ ...conditions, ...options, tags, name });
   const tally = new TagValueCounter();
-  for await (const matches of eachMatch(engine, filter)) {
+  for await (const matches of matchingCalls(engine, filter)) {
     for (const { id } of matches) {
       await engine.pause();
       const row = engine.tables.invocations.get(id);
@@ -167,12 +170,12 @@ function topServices(services: ReadonlyMap<string, number>): readonly string[] {
 /** Calls `add` for groups of matching invocations. A group may be reported more than once. */
 export async function countInvocations(engine: EngineAccess, filter: SearchFilter, add: Add): Promise<void> {
   const conditions = countedConditions(filter);
-  if (conditions !== undefined && (await refreshStore(engine))) {
+  if (conditions !== undefined && (await awaitFreshStore(engine))) {
     for (const group of await engine.store.countMatching(conditions))
       add(withCurrentWaitReason(group, filter.reachable), group.count, group.oldest);
     countReported(engine, filter, add);
   } else {
-    for await (const matches of eachMatch(engine, filter))
+    for await (const matches of matchingCalls(engine, filter))
       for (const { columns } of matches) add(columns, 1, columns.createdAt);
   }
 }
@@ -183,11 +186,11 @@ function countReported(engine: EngineAccess, filter: SearchFilter, add: Add): vo
   for (const id of awaited?.keys() ?? []) {
     const row = engine.tables.invocations.get(id);
     if (row?.status !== "running") continue;
-    const stored = currentColumns({ reachable }, row);
-    const reported = currentColumns(filter, row);
+    const stored = liveIndexedColumns({ reachable }, row);
+    const reported = liveIndexedColumns(filter, row);
     if (stored.reason === reported.reason) continue;
-    if (meetsConditions(filter, id, stored)) add(stored, -1, Number.POSITIVE_INFINITY);
-    if (meetsConditions(filter, id, reported)) add(reported, 1, row.createdAt);
+    if (invocationMeetsConditions(filter, id, stored)) add(stored, -1, Number.POSITIVE_INFINITY);
+    if (invocationMeetsConditions(filter, id, reported)) add(reported, 1, row.createdAt);
   }
 }
 
@@ -195,7 +198,7 @@ function countReported(engine: EngineAccess, filter: SearchFilter, add: Add): vo
  * Resolves with true once the store is up to date, so that its counts are exact. Resolves with false instead of waiting if
  * the store cannot be written, because operators still need the counts while the disk is full.
  */
-export async function refreshStore(engine: EngineAccess): Promise<boolean> {
+export async function awaitFreshStore(engine: EngineAccess): Promise<boolean> {
   const isDone = engine.checkpoint().then(() => true);
   // Ignore a late rejection, which occurs if the server closes after this function has returned.
   isDone.catch(() => {});
@@ -205,12 +208,12 @@ export async function refreshStore(engine: EngineAccess): Promise<boolean> {
 }
 
 /** Returns the filter's conditions if the store can count by all of them without reading rows, and otherwise undefined. */
-function countedConditions(filter: SearchFilter): IndexedConditions | undefined {
+function countedConditions(filter: SearchFilter): IndexedCallFilter | undefined {
   const { ids, idPrefix, awaited: _awaited, ...conditions } = filter;
   return ids === undefined && idPrefix === undefined && !filterNeedsRow(filter) ? conditions : undefined;
 }
 
-function groupOf(by: CountedBy, group: string): Omit<InvocationCount, "count" | "oldest"> {
+function groupOf(by: CountedBy, group: string): Omit<InvocationGroupCount, "count" | "oldest"> {
   if (by !== "handler") return group === "" ? {} : { [by]: group };
   const [service = "", handler = ""] = group.split("/");
   return { service, handler };
@@ -221,7 +224,7 @@ export async function countByStatus(
 ): Promise<Partial<Record<InvocationStatus, number>>> {
   const counts: Partial<Record<string, number>> = {};
   for (const [status, { count }] of (
-    await callAllPartitions(engine, COUNT_GROUPS, { filter: {}, by: "status" })
+    await callAllPartitions(engine, COUNT_GROUPS_RPC, { filter: {}, by: "status" })
   ).flat())
     counts[status] = (counts[status] ?? 0) + count;
   return counts;

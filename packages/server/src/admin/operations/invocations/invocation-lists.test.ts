@@ -3,14 +3,14 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { invocationColumns } from "@holdfast/engine";
+import { toIndexedColumns } from "@holdfast/engine";
 import { encodeInvocation } from "@holdfast/engine/internals";
 import type { InvocationSummary } from "@holdfast/protocol";
 import type { Json } from "@holdfast/testkit";
 
 import { DEPLOYMENT } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
-import { FILTER_NAMES, findPartitionPage } from "./invocation-search.ts";
+import { CALL_FILTER_NAMES, findLocalInvocationPage } from "./invocation-search.ts";
 
 const hang = { service: "Greeter", handler: "hang" } as const;
 
@@ -280,14 +280,14 @@ describe("lists of invocations", () => {
       table: "invocations" as const,
       key: copy.id,
       value: encodeInvocation(copy),
-      columns: invocationColumns(copy),
+      columns: toIndexedColumns(copy),
     }));
     await engine.store.commit(writes, engine.store.appliedPosition());
     // Load one row near the end of the page, and enough others that reading the page exceeds the cache.
     for (const { id } of [...copies.slice(900, 901), ...copies.slice(1_500, 5_700)])
       engine.tables.invocations.get(id);
     const ids = (
-      await findPartitionPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])
+      await findLocalInvocationPage(engine, { filter: {}, limit: 1_000 }, (_, { id }) => [id])
     ).rows.flatMap(({ items }) => items);
     assert.deepEqual([ids.length, new Set(ids).size], [1_000, 1_000]);
     await own.close();
@@ -344,7 +344,7 @@ describe("lists of invocations", () => {
         assert.equal(counted.json.total, expected.length, `count of ${query}, checkpointed: ${checkpointed}`);
       }
     }
-    assert.deepEqual([...tried].toSorted(), FILTER_NAMES.toSorted());
+    assert.deepEqual([...tried].toSorted(), CALL_FILTER_NAMES.toSorted());
     await own.close();
   });
 });

@@ -5,10 +5,10 @@ import { HoldfastError, parseInvocationId } from "@holdfast/protocol";
 
 import {
   callAllPartitions,
-  callOwner,
+  rpcToOwner,
   type EngineAccess,
-  gatherPartitions,
-  type Procedure,
+  gatherFromPartitions,
+  type Rpc,
   targetText,
 } from "../../../runtime/index.ts";
 import { expandDeploymentId } from "../deployments/deployment-lookup.ts";
@@ -34,13 +34,13 @@ export function requireInvocation(engine: EngineAccess, input: string): Readonly
 
 type Candidate = { readonly id: string; readonly target: string; readonly status: string };
 
-export const FIND_ID_MATCHES: Procedure<string, readonly Candidate[]> = {
+export const FIND_ID_PREFIX_MATCHES_RPC: Rpc<string, readonly Candidate[]> = {
   name: "admin.candidates",
   run: candidatesOf,
 };
 
 /** Returns the deployments that a partition's invocations refer to, including removed ones. */
-export const USED_DEPLOYMENTS: Procedure<undefined, readonly string[]> = {
+export const USED_DEPLOYMENTS_RPC: Rpc<undefined, readonly string[]> = {
   name: "admin.used",
   run: ({ store }) => store.countInvocations().map((group) => group.deployment),
 };
@@ -66,34 +66,34 @@ function onlyCandidate(prefix: string, candidates: readonly Candidate[]): string
 }
 
 /** Expands an id prefix by searching all partitions. Any other text, and a prefix without a match, is left unchanged. */
-export async function resolveInvocationId(engine: EngineAccess, input: string): Promise<string> {
+export async function expandInvocationIdPrefix(engine: EngineAccess, input: string): Promise<string> {
   if (input.length >= ID_LENGTH || !PREFIX.test(input)) return input;
-  const found = (await gatherPartitions(engine, FIND_ID_MATCHES, input)).flat();
+  const found = (await gatherFromPartitions(engine, FIND_ID_PREFIX_MATCHES_RPC, input)).flat();
   return found.length === 0 ? input : onlyCandidate(input, found);
 }
 
-export const EXPAND_ID: Procedure<string, string> = {
+export const EXPAND_ID_RPC: Rpc<string, string> = {
   name: "admin.whole-id",
   run: (engine, input) => requireInvocation(engine, input).id,
 };
 
 /** Like `requireInvocation`, but searches all partitions and returns only the id. */
-export async function requireInvocationId(engine: EngineAccess, input: string): Promise<string> {
-  const id = await resolveInvocationId(engine, input);
-  return callOwner(engine, id, EXPAND_ID, id);
+export async function requireExistingCallId(engine: EngineAccess, input: string): Promise<string> {
+  const id = await expandInvocationIdPrefix(engine, input);
+  return rpcToOwner(engine, id, EXPAND_ID_RPC, id);
 }
 
 /** Expands id prefixes to full ids. A prefix without a match is left unchanged, and matches nothing. */
 export async function expandFilterIds(engine: EngineAccess, filter: ParsedFilter): Promise<ParsedFilter> {
   const { caller, deployment } = filter;
   const ids: string[] = [];
-  for (const id of filter.ids ?? []) ids.push(await resolveInvocationId(engine, id));
+  for (const id of filter.ids ?? []) ids.push(await expandInvocationIdPrefix(engine, id));
   const used =
-    deployment === undefined ? [] : (await callAllPartitions(engine, USED_DEPLOYMENTS, undefined)).flat();
+    deployment === undefined ? [] : (await callAllPartitions(engine, USED_DEPLOYMENTS_RPC, undefined)).flat();
   return {
     ...filter,
     ...(filter.ids === undefined ? {} : { ids }),
-    ...(caller === undefined ? {} : { caller: await resolveInvocationId(engine, caller) }),
+    ...(caller === undefined ? {} : { caller: await expandInvocationIdPrefix(engine, caller) }),
     ...(deployment === undefined ? {} : { deployment: expandDeploymentId(engine.tables, deployment, used) }),
   };
 }

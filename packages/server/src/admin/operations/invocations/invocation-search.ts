@@ -4,15 +4,15 @@
  */
 
 import {
-  type AwaitingSet,
+  type AwaitedIds,
   deriveWaitReason,
   failureGroupId,
   type Invocation,
-  invocationColumns,
-  type InvocationColumns,
+  toIndexedColumns,
+  type InvocationSearchRow,
   mayHaveFailed,
-  newestFailure,
-  observedFailure,
+  lastAttemptFailure,
+  findCurrentFailure,
   type Tables,
 } from "@holdfast/engine";
 import {
@@ -24,42 +24,42 @@ import {
   parseDuration,
   parseTagFilter,
   TAGS_MAX,
-  type FilterKind,
-  type FilterName,
+  type FilterType,
+  type CallFilterName,
   type InvocationFilter,
   type Page,
   type Tags,
   truncateText,
   TAG_NAME_PATTERN,
-  TAG_NAME_RULE,
+  TAG_NAME_HELP,
 } from "@holdfast/protocol";
 import {
   compareSortCursors,
   type InvocationConditions,
   type InvocationCursor,
   type InvocationOrder,
-  meetsConditions,
-  type SearchQuery,
-  sortPosition,
+  invocationMeetsConditions,
+  type SlowCallQuery,
+  sortCursor,
   tagSearchStrings,
   withCurrentWaitReason,
 } from "@holdfast/storage";
 
 import {
-  count,
+  asCount,
   type FieldParser,
-  instant,
+  asTimestamp,
   invalidRequest,
-  list,
+  arrayOf,
   oneOf,
   PAGE_BYTES_MAX,
   readFields,
-  record,
+  recordOf,
   text,
 } from "../../../base/index.ts";
 import type { EngineAccess, WaitContext } from "../../../runtime/index.ts";
 import { mergePartitionPages, type PartitionPage } from "../pagination/merge-pages.ts";
-import { waitContextOf } from "./invocation-view.ts";
+import { loadWaitContext } from "./invocation-view.ts";
 
 /** A filter with times and durations in milliseconds. */
 export type ParsedFilter = Omit<InvocationFilter, ReadAsNumber> & {
@@ -76,27 +76,27 @@ export const FILTER_IDS_MAX = 1_000;
  * match.
  */
 const ROWS_SEEN_MAX = 5_000;
-/** The number of stored rows that `eachMatch` reads at a time. */
+/** The number of stored rows that `matchingCalls` reads at a time. */
 const MATCHES_PAGE = 1_000;
 /** The number of rows to read between pauses. */
 const STEP_ROWS = 20;
 
 /** Parsers for filter values in JSON. */
-const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
+const READERS: Readonly<Record<FilterType, FieldParser<unknown>>> = {
   text,
-  texts: list(text),
+  texts: arrayOf(text),
   tags: (value, path) => {
-    const tags = [...record(text)(value, path)];
+    const tags = [...recordOf(text)(value, path)];
     // An empty set of tags would match everything. The limit is doubled, because an invocation has both handler tags and
     // operator tags.
     if (tags.length === 0 || tags.length > 2 * TAGS_MAX)
       throw invalidRequest(`"${path}" must have between 1 and ${2 * TAGS_MAX} tags`, { field: path });
     return Object.fromEntries(tags.map(([name, requested]) => [requireTagName(name, path), requested]));
   },
-  statuses: list(oneOf(...INVOCATION_STATUSES)),
-  reasons: list(oneOf(...WAIT_REASONS)),
+  statuses: arrayOf(oneOf(...INVOCATION_STATUSES)),
+  reasons: arrayOf(oneOf(...WAIT_REASONS)),
   result: oneOf("success", "failure"),
-  time: instant,
+  time: asTimestamp,
   duration: (value, path) => {
     const ms = parseDuration(text(value, path));
     if (ms === undefined) throw invalidRequest(`"${path}" must be a duration such as 5s`, { field: path });
@@ -104,21 +104,23 @@ const READERS: Readonly<Record<FilterKind, FieldParser<unknown>>> = {
   },
 };
 
-export const FILTER_NAMES = Object.keys(INVOCATION_FILTERS) as readonly FilterName[];
+export const CALL_FILTER_NAMES = Object.keys(INVOCATION_FILTERS) as readonly CallFilterName[];
 const FILTER_FIELDS = Object.fromEntries(
   Object.entries(INVOCATION_FILTERS).map(([name, { kind }]) => [name, READERS[kind]]),
 );
 
 /** Reads a filter from query parameters, where lists are separated by commas. */
-export function readQueryFilter(query: Readonly<Partial<Record<FilterName, string>>>): ParsedFilter {
+export function filterFromQueryParams(
+  query: Readonly<Partial<Record<CallFilterName, string>>>,
+): ParsedFilter {
   const { ids, status, reason, tags, ...rest } = query;
   const lists = Object.entries({ ids, status, reason }).flatMap(([name, input]) =>
     input === undefined ? [] : [[name, input.split(",")]],
   );
-  return readFilter({ ...rest, ...Object.fromEntries(lists), ...readQueryTags(tags) }, "");
+  return parseCallFilter({ ...rest, ...Object.fromEntries(lists), ...tagsFromQueryParam(tags) }, "");
 }
 
-export function readQueryTags(input: string | undefined): { readonly tags?: Tags } {
+export function tagsFromQueryParam(input: string | undefined): { readonly tags?: Tags } {
   if (input === undefined) return {};
   const tags = parseTagFilter(input);
   if (tags !== undefined) return { tags };
@@ -128,7 +130,7 @@ export function readQueryTags(input: string | undefined): { readonly tags?: Tags
   );
 }
 
-export function readFilter(value: unknown, path: string): ParsedFilter {
+export function parseCallFilter(value: unknown, path: string): ParsedFilter {
   const filter = readFields(value, FILTER_FIELDS, path) as ParsedFilter;
   if ((filter.ids?.length ?? 0) > FILTER_IDS_MAX) {
     throw new HoldfastError("limit-exceeded", {
@@ -141,7 +143,7 @@ export function readFilter(value: unknown, path: string): ParsedFilter {
 }
 
 /** Specifies what to list, and the page size. */
-export type PageRequest = {
+export type CallPageRequest = {
   readonly filter: ParsedFilter;
   /** Default: newest first. */
   readonly order?: InvocationOrder;
@@ -149,13 +151,13 @@ export type PageRequest = {
   readonly cursor?: string | undefined;
 };
 
-type Search = Required<Omit<PageRequest, "cursor" | "filter">> & {
+type Search = Required<Omit<CallPageRequest, "cursor" | "filter">> & {
   readonly filter: SearchFilter;
   readonly after: InvocationCursor | undefined;
 };
 
 /** Adds the reason context to the filter if the filter or the caller needs it. */
-export async function withWaitReasons(
+export async function filterWithWaitInfo(
   engine: EngineAccess,
   filter: SearchFilter,
   isNeeded = filter.reason !== undefined,
@@ -165,10 +167,10 @@ export async function withWaitReasons(
     : filter;
 }
 
-/** Merges the results of `findPartitionPage` in all partitions. */
+/** Merges the results of `findLocalInvocationPage` in all partitions. */
 export function mergeInvocationPage<Item>(
   runs: ReadonlyArray<PartitionPage<InvocationCursor, Item>>,
-  { limit, order = "newest" }: PageRequest,
+  { limit, order = "newest" }: CallPageRequest,
 ): Page<Item> {
   return mergePartitionPages(
     runs,
@@ -181,22 +183,22 @@ export function mergeInvocationPage<Item>(
 
 /**
  * Returns this partition's rows for a page: at most `limit` rows after `cursor`. A page may be short or empty and still have a
- * next page. Use `eachMatch` to get all matches.
+ * next page. Use `matchingCalls` to get all matches.
  *
  * Records are applied during the search. An invocation's position in a time-based order never changes, so no invocation is
  * listed twice. An invocation that matches throughout is never missed, because memory is read first, and a row that leaves
  * memory in the meantime is in the store by then. When ordering by status, reason or deployment, an invocation can move to
  * another page between two requests.
  */
-export async function findPartitionPage<Item>(
+export async function findLocalInvocationPage<Item>(
   engine: EngineAccess,
-  request: PageRequest,
+  request: CallPageRequest,
   // The items must not reference the row, which may be megabytes in size.
   toItems: (context: WaitContext, row: Readonly<Invocation>) => readonly Item[],
 ): Promise<PartitionPage<InvocationCursor, Item>> {
   const { limit, cursor, order = "newest" } = request;
   const isByReason = request.filter.reason !== undefined || order.startsWith("reason ");
-  const filter = await withWaitReasons(engine, request.filter, isByReason);
+  const filter = await filterWithWaitInfo(engine, request.filter, isByReason);
   const after = cursor === undefined ? undefined : decodeCursor(cursor, order);
   const search = { filter, order, limit, after };
   const found =
@@ -210,7 +212,7 @@ export async function findPartitionPage<Item>(
   const complete =
     end === undefined ? merged : merged.filter(({ place }) => compareSortCursors(order, place, end) <= 0);
   const pageRows = complete.slice(0, limit);
-  const context = await waitContextOf(
+  const context = await loadWaitContext(
     engine,
     pageRows.map(({ place: { id }, status }) => ({ id, status })),
   );
@@ -218,7 +220,7 @@ export async function findPartitionPage<Item>(
   let next = complete.length > limit ? pageRows.at(-1)?.place : end;
   let bytes = 0;
   for (const [index, { place }] of pageRows.entries()) {
-    const row = await matchingRow(engine, filter, place.id);
+    const row = await rowIfMatching(engine, filter, place.id);
     const items = row === undefined ? [] : toItems(context, row);
     listed.push({ place, items });
     for (const item of items) bytes += JSON.stringify(item).length;
@@ -230,19 +232,19 @@ export async function findPartitionPage<Item>(
 }
 
 /** A matching invocation, as of the time it was found. */
-export type InvocationMatch = { readonly id: string; readonly columns: InvocationColumns };
+export type InvocationMatch = { readonly id: string; readonly columns: InvocationSearchRow };
 
 /**
  * Yields every match once, in batches and in no particular order. It is used for bulk actions and counts. It reads the rows
- * in memory only once, whereas `findPartitionPage` reads them for each page. Invocations created during the scan are omitted.
+ * in memory only once, whereas `findLocalInvocationPage` reads them for each page. Invocations created during the scan are omitted.
  */
-export async function* eachMatch(
+export async function* matchingCalls(
   engine: EngineAccess,
   filter: SearchFilter,
 ): AsyncGenerator<readonly InvocationMatch[], void, void> {
   const { invocations } = engine.tables;
   const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
-  const requested = await withWaitReasons(engine, { ...filter, createdBefore });
+  const requested = await filterWithWaitInfo(engine, { ...filter, createdBefore });
   if (filter.ids !== undefined) {
     yield await matchesAmong(engine, requested, filter.ids);
     return;
@@ -259,7 +261,7 @@ export async function* eachMatch(
     const hits = await engine.store.searchInvocations(storeQuery(requested, "newest", after, MATCHES_PAGE));
     isLast = hits.length < MATCHES_PAGE;
     const last = hits.at(-1);
-    if (last !== undefined) after = sortPosition("newest", last.id, last.columns);
+    if (last !== undefined) after = sortCursor("newest", last.id, last.columns);
     const matching: InvocationMatch[] = [];
     for (const [index, { id, columns }] of hits.entries()) {
       if (index % STEP_ROWS === 0 || filterNeedsRow(requested)) await engine.pause();
@@ -271,7 +273,7 @@ export async function* eachMatch(
           ? !filterNeedsRow(requested) && matchesColumns(requested, id, columns)
           : matches(engine.tables, requested, row)
       )
-        matching.push({ id, columns: row === undefined ? columns : currentColumns(requested, row) });
+        matching.push({ id, columns: row === undefined ? columns : liveIndexedColumns(requested, row) });
     }
     yield matching;
   }
@@ -289,7 +291,7 @@ type ScanVisitor = {
   /** Called for each row in memory, including deleted rows. */
   readonly see?: (id: string) => void;
   /** Called for each matching row. */
-  readonly add: (id: string, columns: InvocationColumns) => void;
+  readonly add: (id: string, columns: InvocationSearchRow) => void;
 };
 
 async function scanMemory(
@@ -309,7 +311,7 @@ async function scanMemory(
     }
     if (columns !== undefined && !matchesColumns(filter, id, columns)) return;
     const row = invocations.peek(id);
-    if (row !== undefined && matches(engine.tables, filter, row)) add(id, currentColumns(filter, row));
+    if (row !== undefined && matches(engine.tables, filter, row)) add(id, liveIndexedColumns(filter, row));
   });
   for (const _step of steps) await engine.pause();
 }
@@ -327,7 +329,7 @@ async function rowsInMemory(engine: EngineAccess, { filter, order, limit, after 
   };
   await scanMemory(engine, filter, {
     add: (id, columns) => {
-      const position = sortPosition(order, id, columns);
+      const position = sortCursor(order, id, columns);
       if (position === undefined || (after !== undefined && byPosition(position, after) <= 0)) return;
       found.push({ place: position, status: columns.status });
       if (found.length >= 4 * keep + 1_000) cut();
@@ -344,14 +346,14 @@ async function storedRows(engine: EngineAccess, { filter, order, limit, after }:
   for (let seen = 0; seen < ROWS_SEEN_MAX; seen += pageRows) {
     const hits = await engine.store.searchInvocations(storeQuery(filter, order, end, pageRows));
     for (const { id, columns } of hits) {
-      const position = sortPosition(order, id, columns);
+      const position = sortCursor(order, id, columns);
       if (position === undefined) continue;
       end = position;
-      const row = await matchingRow(engine, filter, id);
+      const row = await rowIfMatching(engine, filter, id);
       // A row that has changed since the checkpoint may sort elsewhere. The scan of memory has already found it.
       if (
         row !== undefined &&
-        position.sortValue === sortPosition(order, id, currentColumns(filter, row))?.sortValue
+        position.sortValue === sortCursor(order, id, liveIndexedColumns(filter, row))?.sortValue
       )
         rows.push({ place: position, status: row.status });
     }
@@ -368,7 +370,7 @@ async function rowsWithIds(
 ): Promise<Rows> {
   const rows: SortedRow[] = [];
   for (const { id, columns } of await matchesAmong(engine, filter, ids)) {
-    const position = sortPosition(order, id, columns);
+    const position = sortCursor(order, id, columns);
     if (position !== undefined && (after === undefined || compareSortCursors(order, position, after) > 0))
       rows.push({ place: position, status: columns.status });
   }
@@ -382,8 +384,8 @@ async function matchesAmong(
 ): Promise<readonly InvocationMatch[]> {
   const found: InvocationMatch[] = [];
   for (const id of new Set(ids)) {
-    const row = await matchingRow(engine, filter, id);
-    if (row !== undefined) found.push({ id, columns: currentColumns(filter, row) });
+    const row = await rowIfMatching(engine, filter, id);
+    if (row !== undefined) found.push({ id, columns: liveIndexedColumns(filter, row) });
   }
   return found;
 }
@@ -392,7 +394,7 @@ async function matchesAmong(
  * Returns the current row, unless it no longer matches or exists. Pauses for each row, because a row can be megabytes in
  * size.
  */
-export async function matchingRow(
+export async function rowIfMatching(
   engine: EngineAccess,
   filter: SearchFilter,
   id: string,
@@ -407,7 +409,7 @@ function storeQuery(
   order: InvocationOrder,
   after: InvocationCursor | undefined,
   limit: number,
-): SearchQuery {
+): SlowCallQuery {
   const {
     ids: _ids,
     awaited: _awaited,
@@ -432,7 +434,7 @@ function storeQuery(
   };
 }
 
-type Condition<Name extends FilterName> = (
+type Condition<Name extends CallFilterName> = (
   requested: NonNullable<ParsedFilter[Name]>,
   row: Readonly<Invocation>,
   tables: Tables,
@@ -443,41 +445,41 @@ type Condition<Name extends FilterName> = (
  * strings. The store fully evaluates all other conditions, except `ids`.
  */
 const ON_ROW: {
-  readonly [Name in Exclude<FilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
+  readonly [Name in Exclude<CallFilterName, keyof InvocationConditions | "ids">]: Condition<Name>;
 } = {
   scope: (scope, { target }) => scope === target.scope,
   tags: (tags, { extras }) => hasTags(extras?.tags, tags),
   idempotencyKey: (key, { idempotencyKey }) => key === idempotencyKey,
   failureContains: (requested, row) =>
-    invocationColumns(row).result !== "success" && failureText(row).includes(requested),
+    toIndexedColumns(row).result !== "success" && failureText(row).includes(requested),
   failureGroup: (id, row, tables) => {
-    const seen = observedFailure(row, () => tables.journalFromEnd(row));
+    const seen = findCurrentFailure(row, () => tables.journalFromEnd(row));
     return seen !== undefined && failureGroupId(row, seen) === id;
   },
   caller: (id, { source }) => source.kind === "invocation" && source.id === id,
 };
 
 function matches(tables: Tables, filter: SearchFilter, row: Readonly<Invocation>): boolean {
-  if (!matchesColumns(filter, row.id, currentColumns(filter, row))) return false;
+  if (!matchesColumns(filter, row.id, liveIndexedColumns(filter, row))) return false;
   return Object.entries(ON_ROW).every(([name, holds]) => {
-    const requested = filter[name as FilterName];
-    return requested === undefined || (holds as Condition<FilterName>)(requested as never, row, tables);
+    const requested = filter[name as CallFilterName];
+    return requested === undefined || (holds as Condition<CallFilterName>)(requested as never, row, tables);
   });
 }
 
-function matchesColumns(filter: SearchFilter, id: string, columns: InvocationColumns): boolean {
+function matchesColumns(filter: SearchFilter, id: string, columns: InvocationSearchRow): boolean {
   const isFailing = filter.failureGroup === undefined || mayHaveFailed(columns);
-  return isFailing && (filter.ids?.includes(id) ?? true) && meetsConditions(filter, id, columns);
+  return isFailing && (filter.ids?.includes(id) ?? true) && invocationMeetsConditions(filter, id, columns);
 }
 
 /** Returns true if the filter has conditions that need the whole row. */
 export function filterNeedsRow(filter: ParsedFilter): boolean {
-  return Object.keys(ON_ROW).some((name) => filter[name as FilterName] !== undefined);
+  return Object.keys(ON_ROW).some((name) => filter[name as CallFilterName] !== undefined);
 }
 
 function failureText(row: Readonly<Invocation>): string {
   const { result } = row;
-  return result?.kind === "failure" ? result.failure.message : (newestFailure(row)?.message ?? "");
+  return result?.kind === "failure" ? result.failure.message : (lastAttemptFailure(row)?.message ?? "");
 }
 
 function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor {
@@ -491,8 +493,8 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor 
   if (input !== order)
     throw invalidRequest('"cursor" does not match the requested sort order', { field: "cursor" });
   return {
-    sortValue: typeof sortValue === "string" ? sortValue : count(sortValue, "cursor"),
-    createdAt: count(createdAt, "cursor"),
+    sortValue: typeof sortValue === "string" ? sortValue : asCount(sortValue, "cursor"),
+    createdAt: asCount(createdAt, "cursor"),
     id: text(id, "cursor"),
   };
 }
@@ -500,7 +502,7 @@ function decodeCursor(cursor: string, order: InvocationOrder): InvocationCursor 
 /** Validates a tag name in a request. Throws if it is invalid. */
 export function requireTagName(name: string, field: string): string {
   if (TAG_NAME_PATTERN.test(name)) return name;
-  throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_RULE}`, { field });
+  throw invalidRequest(`"${truncateText(name, 100)}" is not a valid tag name: ${TAG_NAME_HELP}`, { field });
 }
 
 // The data, besides the row, that is needed to compute why an invocation is waiting: the reachable deployments, and the
@@ -508,7 +510,7 @@ export function requireTagName(name: string, field: string): string {
 
 export type WaitReasonContext = {
   readonly reachable: readonly string[];
-  readonly awaited: ReadonlyMap<string, AwaitingSet>;
+  readonly awaited: ReadonlyMap<string, AwaitedIds>;
 };
 
 async function loadReasonContext(engine: EngineAccess): Promise<WaitReasonContext> {
@@ -521,14 +523,14 @@ async function loadReasonContext(engine: EngineAccess): Promise<WaitReasonContex
 }
 
 /** Returns the columns of an invocation. Without a context, the reason is the stored one. */
-export function currentColumns(
+export function liveIndexedColumns(
   {
     reachable,
     awaited,
   }: { readonly [Part in keyof WaitReasonContext]?: WaitReasonContext[Part] | undefined },
   row: Readonly<Invocation>,
-): InvocationColumns {
-  const columns = invocationColumns(row);
+): InvocationSearchRow {
+  const columns = toIndexedColumns(row);
   const awaiting = awaited?.get(row.id);
   return withCurrentWaitReason(
     awaiting === undefined ? columns : { ...columns, reason: deriveWaitReason(row, awaiting) },

@@ -2,14 +2,14 @@
 
 import {
   type JournalEntry,
-  newestFailure,
+  lastAttemptFailure,
   nextRetryTime,
   splitStreamKey,
-  timerDue,
+  timerDueAt,
   hasTimedOut,
   type Invocation,
-  type InvocationEvent as EngineEvent,
-  endedByRequest,
+  type CallHistoryEvent as EngineEvent,
+  wasTerminated,
   neverReachedHandler,
   type Tables,
   latestRestartId,
@@ -19,10 +19,10 @@ import {
   type InvocationDetail,
   isCommandType,
   MessageType,
-  tryDecodeEntry,
+  tryDecodeJournalEntry,
   pickFlowControl,
-  queueingToOptions,
-  type InvocationEvent,
+  fromQueueConfig,
+  type InvocationEventInfo,
   type InvocationSummary,
   type InvokedBy,
   detectKillOrCancel,
@@ -30,36 +30,36 @@ import {
 } from "@holdfast/protocol";
 
 import {
-  DETAILED_LENGTH_MAX,
+  DETAIL_TEXT_MAX,
   truncatePairs,
   truncateForList,
-  LISTED_LENGTH_MAX,
+  LIST_TEXT_LENGTH_MAX,
   toIso,
   truncateForDetail,
 } from "../../../base/index.ts";
 import {
-  attemptFailure,
+  attemptFailureInfo,
   type EngineAccess,
   failureInfo,
-  releaseName,
+  invocationReleaseName,
   targetText,
   type WaitContext,
-  waitingFor,
+  listCallWaits,
   waitReason,
 } from "../../../runtime/index.ts";
-import { journalPage, PAGE_ENTRIES_MAX } from "../journal/journal-page.ts";
-import { calleeText } from "../journal/journal-step.ts";
+import { journalPage, JOURNAL_PAGE_MAX } from "../journal/journal-page.ts";
+import { formatCalleeTarget } from "../journal/journal-step.ts";
 import { previewValue } from "../values/value-preview.ts";
 
 /** The maximum length of each string, and the maximum number of waits shown. */
 type DisplayLimits = { readonly lengthMax: number; readonly waitsMax: number };
-const LISTED: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 100 };
+const LISTED: DisplayLimits = { lengthMax: LIST_TEXT_LENGTH_MAX, waitsMax: 100 };
 /** For summaries that a response embeds many times. */
-export const BRIEF_SUMMARY: DisplayLimits = { lengthMax: LISTED_LENGTH_MAX, waitsMax: 5 };
-const DETAILED: DisplayLimits = { lengthMax: DETAILED_LENGTH_MAX, waitsMax: 1_000 };
+export const BRIEF_SUMMARY: DisplayLimits = { lengthMax: LIST_TEXT_LENGTH_MAX, waitsMax: 5 };
+const DETAILED: DisplayLimits = { lengthMax: DETAIL_TEXT_MAX, waitsMax: 1_000 };
 
 /** Builds the wait context, which includes asking running handlers what they are waiting for. */
-export async function waitContextOf(
+export async function loadWaitContext(
   engine: EngineAccess,
   rows: ReadonlyArray<{ readonly id: string; readonly status: string }>,
 ): Promise<WaitContext> {
@@ -78,9 +78,9 @@ export function invocationSummary(
   { lengthMax, waitsMax } = LISTED,
 ): InvocationSummary {
   const { target } = row;
-  const waits = waitingFor(context, row);
+  const waits = listCallWaits(context, row);
   const reason = waitReason(context, row);
-  const failure = newestFailure(row);
+  const failure = lastAttemptFailure(row);
   return {
     id: row.id,
     target: targetText(target),
@@ -88,30 +88,30 @@ export function invocationSummary(
     handler: target.handler,
     ...(target.kind === "plain" ? {} : { key: truncateForList(target.key) }),
     ...pickFlowControl(target),
-    ...(row.extras?.queueing === undefined ? {} : { queue: queueingToOptions(row.extras.queueing) }),
+    ...(row.extras?.queueing === undefined ? {} : { queue: fromQueueConfig(row.extras.queueing) }),
     ...(row.extras?.tags === undefined ? {} : { tags: row.extras.tags }),
     status: row.status,
     createdAt: toIso(row.createdAt),
     modifiedAt: toIso(row.modifiedAt),
-    ...timeField("scheduledAt", row.scheduledAt),
-    ...timeField("startedAt", row.startedAt),
-    ...timeField("deadline", row.extras?.deadline === undefined ? 0 : timerDue(row.extras.deadline)),
-    ...timeField("completedAt", row.completedAt),
+    ...optionalTime("scheduledAt", row.scheduledAt),
+    ...optionalTime("startedAt", row.startedAt),
+    ...optionalTime("deadline", row.extras?.deadline === undefined ? 0 : timerDueAt(row.extras.deadline)),
+    ...optionalTime("completedAt", row.completedAt),
     ...(row.deployment === undefined ? {} : { deployment: row.deployment }),
     attempt: row.attempt,
     retryCount: row.retryCount,
-    ...timeField("nextRetryAt", nextRetryTime(context.tables, row)),
-    ...(failure === undefined ? {} : { lastFailure: attemptFailure(failure, lengthMax) }),
+    ...optionalTime("nextRetryAt", nextRetryTime(context.tables, row)),
+    ...(failure === undefined ? {} : { lastFailure: attemptFailureInfo(failure, lengthMax) }),
     ...(reason === undefined ? {} : { reason }),
     ...(waits.length === 0 ? {} : { waitingFor: waits.slice(0, waitsMax) }),
     ...(waits.length > waitsMax ? { waitingForCount: waits.length } : {}),
     ...(row.idempotencyKey === undefined ? {} : { idempotencyKey: truncateForList(row.idempotencyKey) }),
     invokedBy: invokedBy(row),
     ...(row.source.kind === "restart" ? { restartedFrom: row.source.id } : {}),
-    ...restartedAs(row),
+    ...restartedAsField(row),
     ...(row.extras?.failureHandler === undefined ? {} : { failureHandler: row.extras.failureHandler }),
     ...outcomeOf(row, lengthMax),
-    ...endedBy(row),
+    ...endedByField(row),
     journalEntries: row.journalLength,
     ...(row.extras?.ending?.calls ? { waitingForCallees: row.extras.ending.calls } : {}),
     ...(row.cancelledInAttempt > 0 && !hasTimedOut(row) ? { cancelRequested: true } : {}),
@@ -127,19 +127,19 @@ export async function invocationDetail(
   const summary = invocationSummary(context, row, DETAILED);
   const events = row.events.map(eventInfo);
   const streams = row.extras?.streams?.map(({ key }) => splitStreamKey(key));
-  const release = releaseName(context.tables, row);
+  const release = invocationReleaseName(context.tables, row);
   const rest = {
     ...(release === undefined ? {} : { release }),
     ...(row.result?.kind === "value" ? { value: previewValue(row.result.value) } : {}),
     journalKept: row.journalLength > 0,
     journalBytes: row.journalBytes,
-    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: toIso(from), ...timeField("to", to) })),
+    breaks: row.breaks.map(({ why, from, to }) => ({ why, from: toIso(from), ...optionalTime("to", to) })),
     ...(streams === undefined ? {} : { streams }),
-    ...timeField("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
+    ...optionalTime("retentionUntil", Math.max(row.keptUntil, row.extras?.restartableUntil ?? 0)),
   };
   const { lastFailure } = summary;
   const details = new JournalDetailCollector([lastFailure, ...events.map(({ failure }) => failure)]);
-  const journal = await journalPage(engine, row, { from: 0, limit: PAGE_ENTRIES_MAX, see: details.see });
+  const journal = await journalPage(engine, row, { from: 0, limit: JOURNAL_PAGE_MAX, see: details.see });
   return {
     ...summary,
     ...(lastFailure === undefined ? {} : { lastFailure: details.withEntryIndex(lastFailure) }),
@@ -161,7 +161,7 @@ function outcomeOf(
   return { result: "failure", failure: failureInfo(result.failure, lengthMax) };
 }
 
-export function restartedAs(row: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
+export function restartedAsField(row: Readonly<Invocation>): Pick<InvocationSummary, "restartedAs"> {
   const restart = latestRestartId(row);
   return restart === undefined ? {} : { restartedAs: restart };
 }
@@ -189,30 +189,30 @@ function invokedBy({ source }: Readonly<Invocation>): InvokedBy {
   }
 }
 
-function eventInfo(event: EngineEvent): InvocationEvent {
+function eventInfo(event: EngineEvent): InvocationEventInfo {
   return {
     at: toIso(event.at),
     kind: event.kind,
     detail: truncateForDetail(event.message),
     afterEntry: event.afterEntry,
     ...(event.count > 1 ? { count: event.count } : {}),
-    ...(event.kind === "attempt-failed" ? { failure: attemptFailure(event) } : {}),
+    ...(event.kind === "attempt-failed" ? { failure: attemptFailureInfo(event) } : {}),
   };
 }
 
 /** Builds an optional time field. A time of 0 omits the field. */
-export function timeField<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
+export function optionalTime<Name extends string>(name: Name, time: number): Partial<Record<Name, string>> {
   return time === 0 ? {} : ({ [name]: toIso(time) } as Record<Name, string>);
 }
 
 /** The status of a cancellation and of a kill. A cancelled handler that ends with another status has failed on its own. */
 const CONFLICT = 409;
 
-export function endedBy(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
+export function endedByField(row: Readonly<Invocation>): Pick<InvocationSummary, "endedBy"> {
   if (row.result?.kind !== "failure" || row.result.failure.code !== CONFLICT || hasTimedOut(row)) return {};
   if (detectKillOrCancel(row.result.failure) === "killed") return { endedBy: "kill" };
   // A handler that ran without receiving a cancellation has thrown an error of its own, or that of a callee.
-  return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && endedByRequest(row))
+  return row.cancelledInAttempt > 0 || (neverReachedHandler(row) && wasTerminated(row))
     ? { endedBy: "cancel" }
     : {};
 }
@@ -226,7 +226,7 @@ function withCalleeEndings(
     const { invocationId, completedBy = -1 } = entry;
     if (invocationId === undefined || journal[completedBy]?.failure === undefined) return entry;
     const callee = tables.invocations.get(invocationId);
-    return callee === undefined ? entry : { ...entry, ...endedBy(callee) };
+    return callee === undefined ? entry : { ...entry, ...endedByField(callee) };
   });
 }
 
@@ -264,12 +264,12 @@ class JournalDetailCollector {
     if (isCall) this.#callCount += 1;
     const isCallee = type === MessageType.CallInvocationIdCompletion && this.#calls.size > 0;
     if (!isCallee && !(isCall && this.#callCount <= CALLEES_MAX) && type !== MessageType.Input) return;
-    const message = tryDecodeEntry(entry);
+    const message = tryDecodeJournalEntry(entry);
     if (message === undefined) return;
     if (message.type === MessageType.Input)
-      this.#headers = truncatePairs(message.headers, DETAILED_LENGTH_MAX).pairs;
+      this.#headers = truncatePairs(message.headers, DETAIL_TEXT_MAX).pairs;
     else if ("invocationIdCompletionId" in message) {
-      const target = truncateForList(message.name ?? calleeText(message));
+      const target = truncateForList(message.name ?? formatCalleeTarget(message));
       this.#calls.set(message.invocationIdCompletionId, { target, entryIndex: index });
     } else if (
       message.type === MessageType.CallInvocationIdCompletion &&

@@ -7,15 +7,15 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import type { DecisionInfo, InvocationDetail, OpenDecision } from "@holdfast/protocol";
 import type { InvocationCursor } from "@holdfast/storage";
 
-import { type Procedure, type WaitContext, waitingFor } from "../../../runtime/index.ts";
+import { type Rpc, type WaitContext, listCallWaits } from "../../../runtime/index.ts";
 import type { PartitionPage } from "../pagination/merge-pages.ts";
-import { findPartitionPage, type PageRequest } from "./invocation-search.ts";
+import { findLocalInvocationPage, type CallPageRequest } from "./invocation-search.ts";
 import { invocationSummary, BRIEF_SUMMARY } from "./invocation-view.ts";
 
-export const LIST_DECISIONS: Procedure<PageRequest, PartitionPage<InvocationCursor, OpenDecision>> = {
+export const LIST_DECISIONS_RPC: Rpc<CallPageRequest, PartitionPage<InvocationCursor, OpenDecision>> = {
   name: "admin.decisions",
   run: (engine, request) =>
-    findPartitionPage(engine, request, (context, row) => {
+    findLocalInvocationPage(engine, request, (context, row) => {
       const decisions = decisionsOf(context, row);
       // Limit the number of waits in the summary. Every decision embeds the summary, so the response would otherwise grow
       // quadratically.
@@ -25,7 +25,7 @@ export const LIST_DECISIONS: Procedure<PageRequest, PartitionPage<InvocationCurs
 };
 
 /** Returns the decision fields for the detail view of one invocation. */
-export function awaitedDecisions(
+export function awaitedInputDetailFields(
   context: WaitContext,
   row: Readonly<Invocation>,
 ): Pick<InvocationDetail, "decisions" | "hasPromises"> {
@@ -36,7 +36,7 @@ export function awaitedDecisions(
 }
 
 function decisionsOf(context: WaitContext, row: Readonly<Invocation>): readonly DecisionInfo[] {
-  const waits = waitingFor(context, row);
+  const waits = listCallWaits(context, row);
   const timers = waits.filter(({ kind }) => kind === "timer");
   return waits.flatMap(({ kind, since, name = "", awakeableId: awakeable }): DecisionInfo[] => {
     if (kind !== "promise" && kind !== "awakeable") return [];

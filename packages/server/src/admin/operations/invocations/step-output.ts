@@ -6,7 +6,7 @@
 import { splitStreamKey } from "@holdfast/engine";
 import { HoldfastError, type StepOutput } from "@holdfast/protocol";
 
-import { type Procedure, StreamFeed, streamPosition } from "../../../runtime/index.ts";
+import { type Rpc, StreamFeed, streamFeedCursor } from "../../../runtime/index.ts";
 import { previewValue } from "../values/value-preview.ts";
 
 /** The number of pages that are read from the end of each stream. A page has up to 256 entries or about 16 KiB. */
@@ -17,7 +17,7 @@ const ENCRYPTED = Buffer.from('["$encrypted",');
 
 type Writer = { readonly id: string; readonly key: string };
 
-export const READ_STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = {
+export const STEP_OUTPUT_RPC: Rpc<Writer, readonly StepOutput[]> = {
   name: "step-output",
   /** Returns the output in a stream of this partition. The writer can belong to any partition. */
   async run(engine, { id, key }) {
@@ -29,7 +29,7 @@ export const READ_STEP_OUTPUT: Procedure<Writer, readonly StepOutput[]> = {
     const stream = splitStreamKey(key);
     const from = (pages.at(-PAGES_READ) ?? pages[0])?.first ?? next;
     const written = new Map(steps.map(([, execution]) => [execution, [] as Uint8Array[]]));
-    const request = { ...stream, after: streamPosition(createdAt, from) };
+    const request = { ...stream, after: streamFeedCursor(createdAt, from) };
     const feed = await StreamFeed.open(engine, request, () => {});
     // A closed feed ends at the entries that it already knows, however fast the step writes.
     feed.close();

@@ -10,28 +10,28 @@ import {
   type PausableWork,
 } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   readCancelReason,
   getCompletionIds,
   decodeJournalMessage,
-  hasRecordedOutcome,
+  failureHasStepOutcome,
   isCommandType,
   isTransactionTicketUsed,
-  stepKeyName,
+  stepDedupName,
   MessageType,
-  outcomeOfFailure,
+  stepOutcomeOfFailure,
   stepRole,
-  StepKeys,
+  StepKeyGenerator,
   wasStepAborted,
   type Command,
   type Failure,
 } from "@holdfast/protocol";
 
 import { journalScanCost, readJournal } from "./cooperative-work.ts";
-import type { Step, StepFailure } from "./journal-step.ts";
-import { setStepOutcomes } from "./step-outcomes.ts";
+import type { Step, StepFailureSummary } from "./journal-step.ts";
+import { annotateStepOutcomes } from "./step-outcomes.ts";
 
-export type CommandHistory = {
+export type JournalAnalysis = {
   /** A shallow copy whose status matches `journal`. An invocation that is in flight can complete while planning is paused. */
   readonly row: Readonly<Invocation>;
   readonly journal: readonly JournalEntry[];
@@ -50,21 +50,21 @@ export type CommandHistory = {
   readonly cancelled: ReadonlyMap<string, Step>;
 };
 
-export function* readCommandHistory(
+export function* analyzeJournal(
   tables: Tables,
   current: Readonly<Invocation>,
-): PausableWork<CommandHistory> {
+): PausableWork<JournalAnalysis> {
   const row = { ...current, extras: current.extras && { ...current.extras } };
   const steps: Step[] = [];
   const cancels: number[] = [];
   const signals: number[] = [];
   const counts = new Map<string, number>();
   const cancelled = new Map<string, Step>();
-  const keys = new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
+  const keys = new StepKeyGenerator(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
   const waiting = new Map<number, Step>();
   const resultAt = new Map<number, number>();
   const add = (command: Command, { body, attempt }: JournalEntry, at: number): void => {
-    const name = stepKeyName(command);
+    const name = stepDedupName(command);
     const occurrence = counts.get(name) ?? 0;
     if (command.type === MessageType.Run) counts.set(name, occurrence + 1);
     const seenAt =
@@ -76,7 +76,7 @@ export function* readCommandHistory(
     const step = newStep({ index: steps.length, command, body, at, issuedAt, attempt, key, occurrence });
     steps.push(step);
     for (const id of getCompletionIds(command)) waiting.set(id, step);
-    if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL)
+    if (command.type === MessageType.SendSignal && command.index === CANCEL_SIGNAL_INDEX)
       cancelled.set(command.target, step);
   };
   const journal = yield* readJournal(tables, row);
@@ -85,7 +85,7 @@ export function* readCommandHistory(
     const message = decodeJournalMessage(entry.type, entry.body);
     if (isCommandType(entry.type)) add(message as Command, entry, at);
     else if (message.type === MessageType.Signal) {
-      if (message.note === undefined) (message.index === CANCEL_SIGNAL ? cancels : signals).push(at);
+      if (message.note === undefined) (message.index === CANCEL_SIGNAL_INDEX ? cancels : signals).push(at);
     } else if ("completionId" in message && "result" in message) {
       const step = waiting.get(message.completionId);
       const { result } = message;
@@ -104,7 +104,7 @@ export function* readCommandHistory(
   if (isEndedByHandler) steps.pop();
   const ending = steps.find(endsCalls);
   const work = steps.slice(0, steps.findLastIndex((step) => !isPartOfUndo(step) && !endsCalls(step)) + 1);
-  yield* setStepOutcomes(row, steps, work.length);
+  yield* annotateStepOutcomes(row, steps, work.length);
   const history = { row, journal, steps, work, isEndedByHandler, ending, cancels, signals, cancelled };
   yield* markStopped(tables, history, waiting);
   return history;
@@ -144,7 +144,7 @@ function endsCalls({ command }: Step): boolean {
 /** Sets `lostAt` and `stoppedAt`. `byId` has the commands by their completion ids. */
 function* markStopped(
   tables: Tables,
-  history: CommandHistory,
+  history: JournalAnalysis,
   byId: ReadonlyMap<number, Step>,
 ): PausableWork<void> {
   const { steps, ending, cancels, isEndedByHandler } = history;
@@ -168,13 +168,13 @@ function* markStopped(
   }
 }
 
-function stepFailureOf(failure: Failure): StepFailure {
+function stepFailureOf(failure: Failure): StepFailureSummary {
   const cancelReason = readCancelReason(failure);
   return {
     message: failure.message,
     ...(cancelReason && { cancelReason }),
-    outcome: outcomeOfFailure(failure),
-    hasRecordedOutcome: hasRecordedOutcome(failure),
+    outcome: stepOutcomeOfFailure(failure),
+    hasRecordedOutcome: failureHasStepOutcome(failure),
     isTicketUsed: isTransactionTicketUsed(failure),
     mayHaveHappened: wasStepAborted(failure),
   };
@@ -184,7 +184,7 @@ function stepFailureOf(failure: Failure): StepFailure {
  * An aborted restart has an incomplete journal, so restarting it means restarting its original again. Returns that original,
  * unless it is gone or an edit would be lost. Otherwise, returns `row`.
  */
-export function originalInvocation(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
+export function restartOriginal(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
   const original =
     isAbortedRestart(row) && row.extras?.partial === "copy"
       ? tables.invocations.get(row.source.id)
@@ -194,7 +194,7 @@ export function originalInvocation(tables: Tables, row: Readonly<Invocation>): R
 
 /** Returns the invocation that now does this invocation's work: its newest restart, or the invocation itself. */
 export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Readonly<Invocation> {
-  let newest = originalInvocation(tables, row);
+  let newest = restartOriginal(tables, row);
   for (;;) {
     const next = tables.invocations.get(latestRestartId(newest) ?? "");
     if (next === undefined || isAbortedRestart(next)) return newest;
@@ -203,18 +203,18 @@ export function newestSuccessor(tables: Tables, row: Readonly<Invocation>): Read
 }
 
 /** Throws UnsafeRestart if a failed callee has a restart that has been removed. That restart may have done the work. */
-export function rejectRemovedRestart(tables: Tables, callee: Readonly<Invocation>): void {
+export function throwIfRestartRemoved(tables: Tables, callee: Readonly<Invocation>): void {
   const restart = latestRestartId(callee);
   if (restart !== undefined && tables.invocations.get(restart) === undefined)
     throw new UnsafeRestart(`the callee was already restarted as ${restart}, which is no longer retained`);
 }
 
-export function failureOf({ result }: Readonly<Invocation>): Failure | undefined {
+export function callFailureOf({ result }: Readonly<Invocation>): Failure | undefined {
   return result?.kind === "failure" ? result.failure : undefined;
 }
 
 /** Returns true if a key identifies the invocation, so a call that is issued again reaches the same invocation. */
-export function isIdentifiedByKey({ idempotencyKey, target }: Readonly<Invocation>): boolean {
+export function isDeduplicatedByKey({ idempotencyKey, target }: Readonly<Invocation>): boolean {
   return idempotencyKey !== undefined || target.kind === "run";
 }
 

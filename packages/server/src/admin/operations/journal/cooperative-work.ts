@@ -22,7 +22,7 @@ class JournalRemoved extends Error {
  * Runs a computation, and returns its result synchronously if it is short. `start` is called again if a journal is removed
  * while it is being read, so it must look up its rows itself.
  */
-export function withPauses<Result>(
+export function runYielding<Result>(
   engine: Pick<EngineAccess, "tables" | "pause" | "whenDurable">,
   start: () => PausableWork<Result>,
 ): Result | Promise<Result> {
@@ -87,7 +87,7 @@ export function* readJournal(
 }
 
 /** Like `Array.filter`. `cost` is the cost of one test. */
-export function* filterWithPauses<Item>(
+export function* filterCooperatively<Item>(
   items: Iterable<Item>,
   cost: number,
   test: (item: Item) => boolean,
@@ -101,7 +101,7 @@ export function* filterWithPauses<Item>(
 }
 
 /** Like `Array.find`. `cost` is the cost of one test. */
-export function* findWithPauses<Item>(
+export function* findCooperatively<Item>(
   items: Iterable<Item>,
   cost: number,
   test: (item: Item) => boolean,

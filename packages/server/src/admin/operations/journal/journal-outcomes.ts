@@ -10,8 +10,8 @@ import {
 } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { readCommandHistory } from "./command-history.ts";
-import { withPauses } from "./cooperative-work.ts";
+import { analyzeJournal } from "./command-history.ts";
+import { runYielding } from "./cooperative-work.ts";
 import type { Step } from "./journal-step.ts";
 
 /** The computation holds the whole journal in memory. */
@@ -26,26 +26,26 @@ const RECORDED = 8;
 const caches = new WeakMap<Tables, Map<string, Promise<Uint8Array>>>();
 
 /** Returns the steps of a completed invocation, or none if its journal is gone, too large or cannot be decoded. */
-export async function readSteps(engine: EngineAccess, id: string): Promise<readonly Step[]> {
+export async function readJournalSteps(engine: EngineAccess, id: string): Promise<readonly Step[]> {
   const { tables } = engine;
   function* read(): PausableWork<readonly Step[]> {
     const row = tables.invocations.get(id);
     if (row?.status !== "completed" || row.journalBytes > JOURNAL_BYTES_MAX) return [];
     // The handler never ran, so the copied steps have their outcomes in the original.
     if (isAbortedRestart(row)) return [];
-    return (yield* readCommandHistory(tables, row)).steps;
+    return (yield* analyzeJournal(tables, row)).steps;
   }
   // Unlike a restart, this work is not urgent.
   const patient = { tables, pause: () => engine.pause(), whenDurable: engine.whenDurable.bind(engine) };
   try {
-    return await withPauses(patient, read);
+    return await runYielding(patient, read);
   } catch (error) {
     if (error instanceof ProtocolError) return [];
     throw error;
   }
 }
 
-export async function withStepOutcomes(
+export async function annotateJournalOutcomes(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   entries: readonly JournalEntryInfo[],
@@ -64,7 +64,8 @@ function codesOf(engine: EngineAccess, { id, createdAt, extras }: Readonly<Invoc
   const cache = caches.get(engine.tables) ?? new Map<string, Promise<Uint8Array>>();
   caches.set(engine.tables, cache);
   const key = `${id} ${createdAt} ${extras?.outcomesVersion}`;
-  const codes = cache.get(key) ?? readSteps(engine, id).then((steps) => Uint8Array.from(steps, codeOf));
+  const codes =
+    cache.get(key) ?? readJournalSteps(engine, id).then((steps) => Uint8Array.from(steps, codeOf));
   codes.catch(() => cache.delete(key));
   cache.delete(key);
   cache.set(key, codes);
@@ -73,11 +74,11 @@ function codesOf(engine: EngineAccess, { id, createdAt, extras }: Readonly<Invoc
 }
 
 function codeOf(step: Step): number {
-  if (recordableOutcomes(step).length === 0) return 0;
+  if (allowedManualStepOutcomes(step).length === 0) return 0;
   return OUTCOMES.indexOf(step.outcome) + (step.isRecorded ? RECORDED : 0);
 }
 
-export function recordableOutcomes({ command, role }: Step): readonly ManualStepOutcome[] {
+export function allowedManualStepOutcomes({ command, role }: Step): readonly ManualStepOutcome[] {
   if (command.type === MessageType.Call || command.type === MessageType.OneWayCall) return ["undone"];
   if (role === undefined || role === "clock" || role === "ticket" || role === "undo-ticket") return [];
   return role === "undo" ? ["no-effect", "done"] : MANUAL_STEP_OUTCOMES;

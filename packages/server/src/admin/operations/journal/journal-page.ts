@@ -8,15 +8,15 @@ import type { JournalEntryInfo } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { withStepOutcomes } from "./journal-outcomes.ts";
-import { JournalView } from "./journal-view.ts";
+import { annotateJournalOutcomes } from "./journal-outcomes.ts";
+import { JournalPageBuilder } from "./journal-view.ts";
 
-export const PAGE_ENTRIES_MAX = 1_000;
+export const JOURNAL_PAGE_MAX = 1_000;
 /** The number of entries and bytes to read between pauses. */
 const STEP_ENTRIES = 500;
 const STEP_BYTES = 256 * 1024;
 
-export type JournalRequest = {
+export type JournalPageRequest = {
   readonly from: number;
   readonly limit: number;
   /** Called for every entry from `from` to the end of the journal. */
@@ -27,11 +27,11 @@ export type JournalRequest = {
 export async function journalPage(
   engine: EngineAccess,
   row: Readonly<Invocation>,
-  { from, limit, see }: JournalRequest,
+  { from, limit, see }: JournalPageRequest,
 ): Promise<readonly JournalEntryInfo[]> {
   const { id, journalLength, status } = row;
   if (from >= journalLength) return [];
-  const view = new JournalView(row);
+  const view = new JournalPageBuilder(row);
   let bytes = 0;
   await walkJournal(engine, id, from, journalLength, (entry, index) => {
     see?.(entry, index);
@@ -46,7 +46,7 @@ export async function journalPage(
     view.visitEarlier(entry, index);
     return true;
   });
-  return status === "completed" ? withStepOutcomes(engine, row, view.entries()) : view.entries();
+  return status === "completed" ? annotateJournalOutcomes(engine, row, view.entries()) : view.entries();
 }
 
 /** Walks in either direction, excluding the entry at `to`. Stops early if `see` returns false or the journal is removed. */

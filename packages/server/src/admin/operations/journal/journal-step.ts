@@ -1,17 +1,17 @@
 /** A command of a journal, as `readHistory` returns it, and its properties. */
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   MessageType,
   type CancelReason,
   type Command,
-  type StepOutcome,
+  type StepEffectOutcome,
   type StepRole,
 } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
 
 /** The parts of a failure that planning needs. A plan can hold thousands of failures, so it does not keep their stack traces. */
-export type StepFailure = {
+export type StepFailureSummary = {
   readonly message: string;
   readonly cancelReason?: CancelReason;
   /** True if the SDK recorded that the step may have taken effect, for example after a timeout. */
@@ -35,7 +35,7 @@ export type Step = {
   readonly issuedAt: number;
   /** The position of the result, or Infinity if there is none. */
   doneAt: number;
-  failure: StepFailure | undefined;
+  failure: StepFailureSummary | undefined;
   /** The position of a call's failure that only followed from the caller's failure. The call counts as having no result. */
   stoppedAt?: number;
   /** Set if the command was cancelled because it lost a race: the position of the entry that records this. */
@@ -53,7 +53,7 @@ export type Step = {
   /** Set for every `ctx.run`. */
   role: StepRole | undefined;
   /** Set for every `ctx.run`, and for a call or send that an operator recorded as undone. */
-  outcome: StepOutcome | undefined;
+  outcome: StepEffectOutcome | undefined;
   /** True if an operator recorded `outcome`. `recordedValue` is the result that the operator supplied with "done". */
   isRecorded: boolean;
   recordedValue?: Uint8Array;
@@ -101,28 +101,30 @@ export function isStateWrite({ command }: Step): boolean {
   return WRITES.has(command.type);
 }
 
-export function hasEffect({ command, role }: Step): boolean {
+export function stepHasSideEffect({ command, role }: Step): boolean {
   return !HARMLESS.has(command.type) && role !== "clock";
 }
 
 /** Returns true for a command that cancels other work. */
 export function isCancelStep({ command }: Step): boolean {
-  if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL;
+  if (command.type === MessageType.SendSignal) return command.index === CANCEL_SIGNAL_INDEX;
   return command.type === MessageType.CancelCalls || command.type === MessageType.EndCalls;
 }
 
 /** Returns true for an effect that can replace or reverse another one. */
-export function canReverseEffect(step: Step): boolean {
-  return hasEffect(step) && step.role !== "repeatable" && step.role !== "ticket" && !isCancelStep(step);
+export function mayOverrideEffect(step: Step): boolean {
+  return (
+    stepHasSideEffect(step) && step.role !== "repeatable" && step.role !== "ticket" && !isCancelStep(step)
+  );
 }
 
-export function hasSucceeded({ doneAt, failure }: Step): boolean {
+export function hasStepSucceeded({ doneAt, failure }: Step): boolean {
   return doneAt < Infinity && failure === undefined;
 }
 
 /** Returns true if the command has a result that a restart can keep. */
 export function isStepDone(step: Step): boolean {
-  return hasSucceeded(step) || step.outcome === "done";
+  return hasStepSucceeded(step) || step.outcome === "done";
 }
 
 /** Returns true if the step's failure says that it may have taken effect, although that is no longer the case. */
@@ -137,7 +139,7 @@ export function stepLabel({ command, index }: Step): string {
       return command.name === undefined ? "an unnamed step" : `step \`${command.name}\``;
     case MessageType.Call:
     case MessageType.OneWayCall:
-      return `the call to ${calleeText(command)}`;
+      return `the call to ${formatCalleeTarget(command)}`;
     case MessageType.GetPromise:
       return `promise \`${command.key}\``;
     case MessageType.EmitEvent:
@@ -155,7 +157,7 @@ export function stepLabel({ command, index }: Step): string {
 }
 
 /** Returns the name by which an operator keeps or repeats the command, if that is possible. It omits the keys of callees. */
-export function choiceNameOf(step: Step): string | undefined {
+export function keepOrRerunStepName(step: Step): string | undefined {
   const name = fullChoiceNameOf(step);
   return name && truncateForList(name);
 }
@@ -183,7 +185,7 @@ function fullChoiceNameOf(step: Step): string | undefined {
   }
 }
 
-export function calleeText(callee: {
+export function formatCalleeTarget(callee: {
   readonly service: string;
   readonly key: string;
   readonly handler: string;

@@ -2,36 +2,36 @@
 
 import {
   INVOCATION_EVENTS_MAX,
-  parseStepFailures,
+  failureCountFromCause,
   inheritedStepKeys,
   type Invocation,
   type JournalEntry,
 } from "@holdfast/engine";
 import {
-  StepKeys,
+  StepKeyGenerator,
   type JournalEntryInfo,
   type RunCommand,
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   type Command,
   formatAwakeableId,
   getCompletionIds,
-  type InvocationTarget,
+  type AttachTarget,
   isCommandType,
   MessageType,
   messageTypeName,
   type Notification,
   type NotificationResult,
-  parseSinceName,
+  parseVersionMarkerName,
   type SchemaNote,
   STEP_START_NOTE_PREFIX,
-  tryDecodeEntry,
+  tryDecodeJournalEntry,
 } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
 import { failureInfo } from "../../../runtime/index.ts";
 import { previewValue } from "../values/value-preview.ts";
-import { describeExtension, formatExtensionResult } from "./extension-command-view.ts";
-import { calleeText } from "./journal-step.ts";
+import { describeExtensionCommand, extensionResultView } from "./extension-command-view.ts";
+import { formatCalleeTarget } from "./journal-step.ts";
 
 export type Mutable<T> = { -readonly [K in keyof T]: T[K] };
 type Entry = Mutable<JournalEntryInfo>;
@@ -50,7 +50,7 @@ type Step = {
 };
 
 /** A view of consecutive entries. Their completions, and the commands that they complete, may be anywhere in the journal. */
-export class JournalView {
+export class JournalPageBuilder {
   readonly #row: Readonly<Invocation>;
   readonly #views: Entry[] = [];
   /** Commands, keyed by the ids of their missing completions. */
@@ -58,7 +58,7 @@ export class JournalView {
   /** Completions whose commands precede the first entry. */
   readonly #orphans = new Map<number, Entry>();
   readonly #steps = new Map<Entry, Step>();
-  readonly #keys: StepKeys | undefined;
+  readonly #keys: StepKeyGenerator | undefined;
   /** `#lastResult` is the latest step result in this view. `#resultBefore` is the latest step result that precedes the view. */
   #lastResult: PositionedEntry | undefined;
   #resultBefore: PositionedEntry | undefined;
@@ -86,7 +86,7 @@ export class JournalView {
       ...(entry.cause === "" || isCommandType(entry.type) ? {} : { cause: causeOf(entry) }),
     };
     this.#views.push(view);
-    const message = tryDecodeEntry(entry);
+    const message = tryDecodeJournalEntry(entry);
     if (message === undefined) view.detail = `${entry.body.length} bytes that cannot be decoded`;
     else if (message.type === MessageType.Signal) formatSignal(this.#row, view, message);
     else if (view.kind === "command") this.#formatCommand(view, message as Command);
@@ -111,7 +111,7 @@ export class JournalView {
     // name.
     const countsNames = entry.type === MessageType.Run && this.#row.inherited !== undefined;
     if (this.#orphans.size === 0 && !countsNames) return;
-    const command = tryDecodeEntry(entry) as Command | undefined;
+    const command = tryDecodeJournalEntry(entry) as Command | undefined;
     if (command === undefined) return;
     if (countsNames) this.#keys?.next(command.name ?? "", 0);
     for (const id of getCompletionIds(command)) {
@@ -125,7 +125,7 @@ export class JournalView {
 
   /** Call for the entries after the last one, while `lacksCompletions` is true. */
   visitLater(entry: JournalEntry, index: number): void {
-    const message = isCommandType(entry.type) ? undefined : tryDecodeEntry(entry);
+    const message = isCommandType(entry.type) ? undefined : tryDecodeJournalEntry(entry);
     if (message !== undefined && "completionId" in message)
       this.#complete(message as Completion, { entry, index });
   }
@@ -161,7 +161,7 @@ export class JournalView {
   }
 
   #formatCompletion(view: Entry, message: Completion, entry: JournalEntry): void {
-    const extension = formatExtensionResult(message);
+    const extension = extensionResultView(message);
     Object.assign(view, extension ?? formatResult(message.result));
     view.completionId = message.completionId;
     const command = this.#complete(message, { entry, index: view.index });
@@ -187,7 +187,7 @@ export class JournalView {
 }
 
 function causeOf({ cause }: JournalEntry): string {
-  return parseStepFailures(cause) === undefined ? cause : "handler";
+  return failureCountFromCause(cause) === undefined ? cause : "handler";
 }
 
 function completes(index: number, name: string | undefined): string {
@@ -201,14 +201,14 @@ function formatSignal(
 ): void {
   Object.assign(view, formatResult(signal.result));
   if (signal.signalName !== undefined) view.name = signal.signalName;
-  else if (signal.index === CANCEL_SIGNAL) view.name = "cancel";
+  else if (signal.index === CANCEL_SIGNAL_INDEX) view.name = "cancel";
   else if (signal.note !== undefined) Object.assign(view, formatNote(signal.note));
   else if (signal.index !== undefined) view.detail = `awakeable ${formatAwakeableId(row.id, signal.index)}`;
 }
 
 function formatNote(note: SchemaNote): EntryFields {
   if (note.subject.startsWith(STEP_START_NOTE_PREFIX)) return { name: "step started", isStepStart: true };
-  const name = parseSinceName(note);
+  const name = parseVersionMarkerName(note);
   if (name === undefined) return { name: "schema", detail: note.subject };
   const state = note.schema === "known" ? "in the code, not reached yet" : note.schema;
   return { name: "since", detail: `${JSON.stringify(name)} is ${state}` };
@@ -225,11 +225,11 @@ function describe(message: Command): EntryFields {
     case MessageType.Sleep:
       return { detail: `until ${toIso(message.wakeUpAt)}` };
     case MessageType.Call: {
-      const name = calleeText(message);
+      const name = formatCalleeTarget(message);
       return { name, detail: `call ${name}`, value: previewValue(message.parameter) };
     }
     case MessageType.OneWayCall: {
-      const name = calleeText(message);
+      const name = formatCalleeTarget(message);
       const when = message.invokeAt === 0 ? "" : ` at ${toIso(message.invokeAt)}`;
       return { name, detail: `send ${name}${when}`, value: previewValue(message.parameter) };
     }
@@ -258,7 +258,7 @@ function describe(message: Command): EntryFields {
     case MessageType.RequestEvent:
     case MessageType.CancelCalls:
     case MessageType.EndCalls:
-      return describeExtension(message);
+      return describeExtensionCommand(message);
     default:
       return describeCoordination(message);
   }
@@ -296,7 +296,7 @@ function describeCoordination(message: CoordinationCommand): EntryFields {
       const { target, index, signalName, result } = message;
       const what =
         signalName === undefined
-          ? index === CANCEL_SIGNAL
+          ? index === CANCEL_SIGNAL_INDEX
             ? "cancel"
             : `signal ${index}`
           : `signal "${signalName}"`;
@@ -331,14 +331,14 @@ function formatResult(result: NotificationResult): EntryFields {
   }
 }
 
-function addressText(target: InvocationTarget): string {
+function addressText(target: AttachTarget): string {
   switch (target.kind) {
     case "invocation":
       return target.id;
     case "workflow":
       return `${target.service}/${target.key}`;
     case "idempotent":
-      return `${calleeText(target)} with idempotency key "${target.idempotencyKey}"`;
+      return `${formatCalleeTarget(target)} with idempotency key "${target.idempotencyKey}"`;
   }
 }
 
@@ -366,9 +366,9 @@ type Executions = Pick<JournalEntryInfo, "executions" | "executionsUnknown">;
 const UNREACHED: ReadonlySet<string> = new Set(["deployment-unavailable", "deployment-not-found"]);
 
 /** Returns undefined for Restate's SDKs, whose steps have no keys. */
-function stepKeysOf(row: Readonly<Invocation>): StepKeys | undefined {
+function stepKeysOf(row: Readonly<Invocation>): StepKeyGenerator | undefined {
   if (row.restateVersion > 0) return undefined;
-  return new StepKeys(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
+  return new StepKeyGenerator(row.id, inheritedStepKeys(row) ?? { bases: [], steps: [] });
 }
 
 function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions {
@@ -384,7 +384,7 @@ function executionsOf(row: Readonly<Invocation>, step: ExecutedStep): Executions
     // A repeated event has only the position of its last occurrence.
     else if (!UNREACHED.has(code) && (isBeforeResult || count > 1)) others += count;
   }
-  const byHandler = result === undefined ? undefined : parseStepFailures(result.entry.cause);
+  const byHandler = result === undefined ? undefined : failureCountFromCause(result.entry.cause);
   const retried = byHandler ?? row.open.get(command.completionId)?.failures ?? 0;
   const ended = own + retried + (byHandler === undefined ? 0 : 1);
   const executions = Math.max(ended, issued.entry.attempt > 0 ? 1 : 0);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { runToCompletion } from "@holdfast/engine";
 import { encodeMessage, MessageType, TICKET_PREFIX } from "@holdfast/protocol";
 
-import { readCommandHistory } from "./command-history.ts";
+import { analyzeJournal } from "./command-history.ts";
 
 const failure = (name: string) => ({
   kind: "failure",
@@ -27,7 +27,7 @@ function stepsOf(messages, fields = {}) {
   }));
   const row = { id: "inv_1", seedId: "inv_1", restateVersion: 0, journalLength: entries.length, ...fields };
   const tables = { invocations: { get: () => row }, journalPart: () => ({ first: 0, entries }) };
-  return runToCompletion(readCommandHistory(tables as never, row as never)).steps;
+  return runToCompletion(analyzeJournal(tables as never, row as never)).steps;
 }
 
 /** Returns the outcomes of the steps named "pay". Completion ids start at 1, and command indexes at 0. */

@@ -5,7 +5,7 @@ import {
   TICKET_PREFIX,
   UNDO_PREFIX,
   type RunCommand,
-  type StepOutcome,
+  type StepEffectOutcome,
 } from "@holdfast/protocol";
 
 import { journalScanCost } from "./cooperative-work.ts";
@@ -14,7 +14,7 @@ import type { Step } from "./journal-step.ts";
 type RunStep = Step & { readonly command: RunCommand };
 
 /** Sets the outcome fields and `ticket` of `steps`. The trailing undo steps begin at the index `workLength`. */
-export function* setStepOutcomes(
+export function* annotateStepOutcomes(
   row: Readonly<Invocation>,
   steps: readonly Step[],
   workLength: number,
@@ -40,21 +40,21 @@ export function* setStepOutcomes(
   matchByName(runs, workLength, row.restateVersion > 0);
 }
 
-function outcomeOfResult(step: RunStep, unknownKeys: ReadonlySet<string>): StepOutcome {
+function outcomeOfResult(step: RunStep, unknownKeys: ReadonlySet<string>): StepEffectOutcome {
   const { failure, doneAt, isLate, key } = step;
   if (failure === undefined) return doneAt < Infinity ? "done" : "unknown";
   if (failure.isTicketUsed) return "no-effect";
   return unknownKeys.has(key) || (isLate && !failure.hasRecordedOutcome) ? "unknown" : failure.outcome;
 }
 
-function outcomeOfUndo(undo: RunStep, step: RunStep): StepOutcome | undefined {
+function outcomeOfUndo(undo: RunStep, step: RunStep): StepEffectOutcome | undefined {
   if (undo.role === "undo-ticket") return "no-effect";
   // An older SDK skipped the undo function if the step's failure arrived in the meantime, and did not record that.
   const mayBeSkipped = undo.command.role === undefined && !undo.isRecorded && !wasDueForUndo(step);
   return mayBeSkipped && undo.outcome === "done" ? "unknown" : undo.outcome;
 }
 
-function applyUndo(step: Step, undo: StepOutcome | undefined): void {
+function applyUndo(step: Step, undo: StepEffectOutcome | undefined): void {
   if (step.isRecorded || step.outcome === "no-effect") return;
   step.undoFailed = undo !== "done";
   step.isUndoUnknown = undo === "unknown";

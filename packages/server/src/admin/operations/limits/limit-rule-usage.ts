@@ -3,19 +3,24 @@
 import { setImmediate } from "node:timers/promises";
 
 import {
-  HANDLERS_BUCKET,
-  NO_SCOPE,
-  ROOT_BUCKET,
+  SERVICE_RULE_ROOT,
+  UNSCOPED_BUCKET,
+  SCOPES_BUCKET,
   findBucketRule,
-  toScopeBucket,
+  handlerToScopeBucket,
   type BucketRow,
   type LimitRule,
   type Tables,
 } from "@holdfast/engine";
-import { HANDLER_RULE_PREFIX, toRuleOptions, formatPattern, type LimitRuleInfo } from "@holdfast/protocol";
+import {
+  HANDLER_RULE_PREFIX,
+  toRuleOptions,
+  formatLimitPattern,
+  type LimitRuleInfo,
+} from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
-import type { Procedure } from "../../../runtime/index.ts";
+import type { Rpc } from "../../../runtime/index.ts";
 
 const PAUSES_MAX = 20;
 
@@ -25,13 +30,13 @@ const BUCKETS_PER_TICK = 10_000;
 /** `lanes` excludes the calls without a scope, which count as one scope however many partitions have them. */
 type RuleUsage = { lanes: number; running: number; waiting: number; hasUnscoped?: boolean };
 
-export const READ_RULE_USAGE: Procedure<undefined, ReadonlyMap<string, RuleUsage>> = {
+export const READ_LIMIT_RULE_USAGE_RPC: Rpc<undefined, ReadonlyMap<string, RuleUsage>> = {
   name: "rule-uses",
   /** Counts the running and waiting invocations in the buckets that each rule applies to, by pattern. */
   async run({ tables }) {
     const uses = new Map<string, RuleUsage>();
     if (tables.limitRules.size === 0) return uses;
-    for (const top of [ROOT_BUCKET, HANDLERS_BUCKET]) {
+    for (const top of [SCOPES_BUCKET, SERVICE_RULE_ROOT]) {
       const end = `${top}0`; // "0" follows "/", so this sorts after all bucket keys.
       for (let from: string | undefined = `${top}/`; from !== undefined;) {
         const page = tables.buckets.scan(from, end, BUCKETS_PER_TICK);
@@ -45,7 +50,7 @@ export const READ_RULE_USAGE: Procedure<undefined, ReadonlyMap<string, RuleUsage
 };
 
 /** Returns the pauses for `/health`, which omits the field if there are none. `prefix` filters by pattern. */
-export function activePauses(
+export function activePauseRules(
   { limits }: Tables,
   prefix = "",
 ): { readonly pauses?: readonly LimitRuleInfo[] } {
@@ -53,13 +58,13 @@ export function activePauses(
   const paused = [...limits.rules.values()].filter(
     (rule) => rule.concurrency === 0 && !rule.disabled && rule.pattern.startsWith(prefix),
   );
-  return { pauses: paused.slice(0, PAUSES_MAX).map((rule) => ruleInfo(rule)) };
+  return { pauses: paused.slice(0, PAUSES_MAX).map((rule) => toLimitRuleInfo(rule)) };
 }
 
-export function ruleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
+export function toLimitRuleInfo(rule: LimitRule, warning?: string): LimitRuleInfo {
   return {
     pattern: rule.pattern,
-    ...(rule.pattern.startsWith(HANDLER_RULE_PREFIX) ? { handler: formatPattern(rule.pattern) } : {}),
+    ...(rule.pattern.startsWith(HANDLER_RULE_PREFIX) ? { handler: formatLimitPattern(rule.pattern) } : {}),
     ...toRuleOptions(rule),
     ...(rule.afterPause === undefined
       ? {}
@@ -80,7 +85,7 @@ function addUsage(
 ): void {
   // Invocations that are queued behind a claim are in their handler's queue, but are blocked by a rule of their scope, so
   // count them for that rule. The claim itself is already counted in the scope's bucket.
-  const parked = row.isParked ? toScopeBucket(bucket) : undefined;
+  const parked = row.isParked ? handlerToScopeBucket(bucket) : undefined;
   const limits = ["concurrency", "rate"] as const;
   for (const rule of new Set(
     limits.map((limit) => findBucketRule(tables.limitRules, parked ?? bucket, limit)),
@@ -89,7 +94,7 @@ function addUsage(
     const usage = uses.get(rule.pattern) ?? { lanes: 0, running: 0, waiting: 0 };
     const isOfHandler = rule.pattern.startsWith(HANDLER_RULE_PREFIX);
     const scopes = isOfHandler ? bucketScopes(tables, bucket, row) : undefined;
-    if (scopes?.delete(NO_SCOPE) === true) usage.hasUnscoped = true;
+    if (scopes?.delete(UNSCOPED_BUCKET) === true) usage.hasUnscoped = true;
     usage.lanes += parked === undefined ? (scopes?.size ?? 1) : 0;
     usage.running += row.running;
     usage.waiting += parked === undefined ? row.waiting : row.waiting - 1;
@@ -102,7 +107,7 @@ function addUsage(
  * handlers.
  */
 function bucketScopes(tables: Tables, bucket: string, { turns }: Readonly<BucketRow>): Set<string> {
-  const isOfService = bucket.lastIndexOf("/") === HANDLERS_BUCKET.length;
+  const isOfService = bucket.lastIndexOf("/") === SERVICE_RULE_ROOT.length;
   const scopes = isOfService
     ? [...turns].flatMap((handler) => [...(tables.buckets.get(`${bucket}/${handler}`)?.turns ?? [])])
     : [...turns];

@@ -63,4 +63,4 @@ export function sumBy<Item>(items: readonly Item[], valueOf: (item: Item) => num
 }
 
 /** Sorts after the rest of every key. */
-export const LAST_KEY = "\uffff\uffff";
+export const MAX_KEY_SUFFIX = "\uffff\uffff";

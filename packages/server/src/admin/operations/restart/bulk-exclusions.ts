@@ -8,18 +8,18 @@ import {
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { failureOf, newestSuccessor, readCommandHistory } from "../journal/command-history.ts";
+import { callFailureOf, newestSuccessor, analyzeJournal } from "../journal/command-history.ts";
 
 /** The failure messages that the engine sets when it ends an invocation without involving the handler. */
 const STOPPED: ReadonlySet<string> = new Set(["cancelled", "killed"]);
 const CONFLICT = 409;
 
 /**
- * Returns true if the invocation itself was cancelled or killed. Unlike `endedByRequest`, this excludes a handler that threw
+ * Returns true if the invocation itself was cancelled or killed. Unlike `wasTerminated`, this excludes a handler that threw
  * because its callee was cancelled.
  */
 function wasStopped(row: Readonly<Invocation>): boolean {
-  const failure = failureOf(row);
+  const failure = callFailureOf(row);
   return row.cancelledInAttempt > 0 || (failure?.code === CONFLICT && STOPPED.has(failure.message));
 }
 
@@ -27,7 +27,7 @@ function wasStopped(row: Readonly<Invocation>): boolean {
  * Returns the reason if a restart would perform work that was cancelled or killed, and otherwise undefined. The search starts
  * at `start`, and adds the callees that belong to other partitions to `remote`.
  */
-export function* cancelledReason(
+export function* restartExclusionCause(
   tables: Tables,
   id: string,
   start: string = id,
@@ -41,11 +41,11 @@ export function* cancelledReason(
     // The caller's own outcome decides for a callee that ended with it.
     if (next !== id && each.extras?.cancelReason === "caller") continue;
     if (wasStopped(each)) {
-      const how = failureOf(each)?.message === "killed" ? "killed" : "cancelled";
+      const how = callFailureOf(each)?.message === "killed" ? "killed" : "cancelled";
       return `${next === id ? "it" : `${each.id}, which it called,`} was ${how}`;
     }
-    if (failureOf(each) === undefined) continue;
-    const { steps, cancelled } = yield* readCommandHistory(tables, each);
+    if (callFailureOf(each) === undefined) continue;
+    const { steps, cancelled } = yield* analyzeJournal(tables, each);
     for (const { command, callee = "" } of steps) {
       if (command.type !== MessageType.Call || cancelled.has(callee)) continue;
       yield ROW_READ_COST;
@@ -61,7 +61,7 @@ export function* cancelledReason(
  * Distinguishes sends from calls. A restart from the failed step does not repeat sends, so a failed send needs its own
  * restart.
  */
-export class Sends {
+export class OneWaySendIndex {
   readonly #tables: Tables;
   readonly #bySender = new Map<string, ReadonlySet<string>>();
 
@@ -77,7 +77,7 @@ export class Sends {
     let sent = this.#bySender.get(sender);
     if (sent === undefined) {
       const row = this.#tables.invocations.get(sender);
-      const steps = row === undefined ? [] : (yield* readCommandHistory(this.#tables, row)).steps;
+      const steps = row === undefined ? [] : (yield* analyzeJournal(this.#tables, row)).steps;
       sent = new Set(
         steps
           .filter(({ command }) => command.type === MessageType.OneWayCall)

@@ -2,13 +2,13 @@
 import type { PausableWork } from "@holdfast/engine";
 import { MessageType, commandPayload, type RestartQuestion } from "@holdfast/protocol";
 
-import { canReverseEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
-import { tryParseJson } from "../values/json-edit.ts";
-import { eachScalar } from "./input-edit.ts";
-import { containsId, idsChangedByRestart } from "./restart-point.ts";
-import { askOperator, type RestartDecisions } from "./step-decisions.ts";
+import { mayOverrideEffect, isStepDone, stepLabel, type Step } from "../journal/journal-step.ts";
+import { tryParseExactJson } from "../values/json-edit.ts";
+import { eachJsonScalar } from "./input-edit.ts";
+import { stepBodyContainsId, idsChangedByRestart } from "./restart-point.ts";
+import { askOperator, type RestartPlanContext } from "./step-decisions.ts";
 
-export type CommandMatching = {
+export type RestartCommandMatcher = {
   /** True if the command is recognized by its name and order. Otherwise, only its payload can identify it. */
   readonly isOrdered: (step: Step) => boolean;
   /** Asks if the restart could confuse the command with another one, or might not reach it. Returns false if it must run again. */
@@ -24,7 +24,9 @@ const ENCRYPTED = "$encrypted";
 const [OLD_LENGTH_MIN, OLD_VALUES_MAX] = [3, 1_000];
 
 function scalarsOf(values: ReadonlyArray<Uint8Array | undefined>): string[] {
-  return values.flatMap((value) => (value === undefined ? [] : [...eachScalar(tryParseJson(value))]));
+  return values.flatMap((value) =>
+    value === undefined ? [] : [...eachJsonScalar(tryParseExactJson(value))],
+  );
 }
 
 /** Returns a test for payloads that may contain one of these results. A match only leads to a question. */
@@ -41,11 +43,11 @@ function payloadTest(replaced: readonly Step[]): (step: Step) => boolean {
 }
 
 /** `before` is the index of the first reissued command, and `reread` that of the first read that may return a new value. */
-export function* commandMatching(
-  decisions: RestartDecisions,
+export function* createRestartCommandMatcher(
+  decisions: RestartPlanContext,
   before: number,
   reread = Infinity,
-): PausableWork<CommandMatching> {
+): PausableWork<RestartCommandMatcher> {
   const { cause, history, fates, again, horizon, edit, canKeep, isRedeployed } = decisions;
   const tail = history.work.slice(before);
   const { raced, counts } = yield* concurrencyOf(decisions);
@@ -69,7 +71,7 @@ export function* commandMatching(
   const replaced = [...again, ...tail.filter(({ role }) => role === "clock" && !canKeep)];
   const mayChangePayload = payloadTest(replaced);
   const isKeptAction = (step: Step): boolean =>
-    canReverseEffect(step) && isStepDone(step) && fates.get(step) === "keep";
+    mayOverrideEffect(step) && isStepDone(step) && fates.get(step) === "keep";
   const afterRace = firstAfterRace(tail);
   const contingent = tail.find(
     (step) => step.index >= afterRace && step.index < cause.end && isKeptAction(step),
@@ -91,7 +93,7 @@ export function* commandMatching(
     const mayChange =
       isRedeployed ||
       mayChangePayload(step) ||
-      (step.callee === undefined && containsId(step, idsChangedByRestart(history.row)));
+      (step.callee === undefined && stepBodyContainsId(step, idsChangedByRestart(history.row)));
     const source = isRedeployed ? "the deployment" : "a new result or ID";
     return (
       !mayChange || keeps("changed-input", `only its input identifies it, which may change with ${source}`)
@@ -111,7 +113,7 @@ export function* commandMatching(
 }
 
 /** Finds the commands that depend on results that can arrive in a different order, and counts the commands of each name. */
-function* concurrencyOf({ history, fates }: RestartDecisions): PausableWork<{
+function* concurrencyOf({ history, fates }: RestartPlanContext): PausableWork<{
   readonly raced: ReadonlySet<Step>;
   readonly counts: ReadonlyMap<string, number>;
 }> {
@@ -137,7 +139,9 @@ function isFinishedSleep(step: Step): boolean {
 function firstAfterRace(tail: readonly Step[]): number {
   const sleeps = new Map(tail.filter(isFinishedSleep).map((sleep) => [sleep.doneAt + 0.5, sleep]));
   const unfinished = new Set(
-    tail.filter((step) => canReverseEffect(step) && step.doneAt === Infinity).map(({ issuedAt }) => issuedAt),
+    tail
+      .filter((step) => mayOverrideEffect(step) && step.doneAt === Infinity)
+      .map(({ issuedAt }) => issuedAt),
   );
   const next = tail.find(({ issuedAt, command }) => {
     const sleep = sleeps.get(issuedAt);

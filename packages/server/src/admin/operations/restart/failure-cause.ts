@@ -4,11 +4,11 @@
  */
 import type { PausableWork } from "@holdfast/engine";
 
-import type { CommandHistory } from "../journal/command-history.ts";
-import { filterWithPauses, journalScanCost } from "../journal/cooperative-work.ts";
-import { hasEffect, canReverseEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import type { JournalAnalysis } from "../journal/command-history.ts";
+import { filterCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
+import { stepHasSideEffect, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 
-export type FailureCause = {
+export type CallFailureCause = {
   readonly kind: "stopped" | "cancelled" | "failed" | "threw";
   /** The failures that ended the invocation. */
   readonly failed: ReadonlySet<Step>;
@@ -20,31 +20,31 @@ export type FailureCause = {
 };
 
 /** `answerFor` returns the operator's choice for a failed command. `takesAll` selects the failures that the handler caught too. */
-export function* findFailureCause(
-  history: CommandHistory,
+export function* findRestartFailureCause(
+  history: JournalAnalysis,
   takesAll: boolean,
   answerFor: (step: Step) => "keep" | "rerun" | undefined,
-): PausableWork<FailureCause> {
+): PausableWork<CallFailureCause> {
   const { steps, work, isEndedByHandler, ending, cancels, cancelled } = history;
   const cause = (
-    kind: FailureCause["kind"],
+    kind: CallFailureCause["kind"],
     failed: readonly Step[],
     since: number,
     reason: string,
-  ): FailureCause => {
+  ): CallFailureCause => {
     const next = work.find((step) => step.issuedAt > since || step === ending);
     const end = kind === "threw" ? firstCleanupIndex(history) : (next?.index ?? work.length);
     return { kind, failed: new Set(failed), since, end, reason };
   };
   // A cancellation that arrived after the handler had failed is not the cause.
-  const cancelledAt = cancels.find((at) => at < cleanupStart(history)) ?? Infinity;
+  const cancelledAt = cancels.find((at) => at < cleanupStartIndex(history)) ?? Infinity;
   const isStopped = !isEndedByHandler && ending === undefined && work.length === steps.length;
   if (isStopped && cancels.length === 0)
     return cause("stopped", [], Infinity, "the handler was interrupted and resumes where it stopped");
   // Neither a race loser nor anything that failed after the handler did can be the cause.
   const failures = work.filter(
     (step) =>
-      hasEffect(step) &&
+      stepHasSideEffect(step) &&
       step.failure?.isTicketUsed === false &&
       step.lostAt === undefined &&
       step.index < (ending?.index ?? Infinity),
@@ -59,12 +59,12 @@ export function* findFailureCause(
       "the invocation was cancelled and resumes where it stopped",
     );
   }
-  const unwanted = yield* filterWithPauses(
+  const unwanted = yield* filterCooperatively(
     failures,
     1,
     ({ callee = "", doneAt }) => (cancelled.get(callee)?.issuedAt ?? Infinity) > doneAt,
   );
-  const last = takesAll ? undefined : lastFailures(work.filter(hasEffect), unwanted);
+  const last = takesAll ? undefined : lastFailures(work.filter(stepHasSideEffect), unwanted);
   const failed = unwanted.filter(
     (step) => (answerFor(step) ?? (last?.has(step) === false ? "keep" : "rerun")) === "rerun",
   );
@@ -78,7 +78,7 @@ export function* findFailureCause(
 }
 
 /** Returns the position at which the failed handler began to end its calls or to undo its steps. */
-export function cleanupStart({ ending, steps, work }: CommandHistory): number {
+export function cleanupStartIndex({ ending, steps, work }: JournalAnalysis): number {
   return ending?.at ?? steps[work.length]?.issuedAt ?? Infinity;
 }
 
@@ -86,7 +86,7 @@ export function cleanupStart({ ending, steps, work }: CommandHistory): number {
  * Returns the index of the first trailing command that cleans up or ends calls. A `finally` block runs before the SDK sees the
  * error, so its cleanup precedes the command that ends the calls.
  */
-function firstCleanupIndex({ ending, work }: CommandHistory): number {
+function firstCleanupIndex({ ending, work }: JournalAnalysis): number {
   return work.slice(0, ending?.index).findLastIndex(({ command }) => command.isCleanup !== true) + 1;
 }
 
@@ -97,7 +97,7 @@ function firstCleanupIndex({ ending, work }: CommandHistory): number {
 function lastFailures(effects: readonly Step[], failures: readonly Step[]): ReadonlySet<Step> {
   const lastAt = failures.reduce((latest, { doneAt }) => Math.max(latest, doneAt), 0);
   const actionAt =
-    effects.findLast((step) => canReverseEffect(step) && step.issuedAt < lastAt)?.issuedAt ?? 0;
+    effects.findLast((step) => mayOverrideEffect(step) && step.issuedAt < lastAt)?.issuedAt ?? 0;
   const fatal = new Set(failures.filter(({ doneAt }) => doneAt > actionAt));
   const isSequential = effects.every(({ issuedAt }, at) => issuedAt > (effects[at - 1]?.doneAt ?? 0));
   const tries = effects.filter(({ role, failure }) => role !== "ticket" || failure !== undefined);

@@ -3,7 +3,7 @@
  * its name and order. A call is matched by its handler, and then by its input or its order.
  */
 import {
-  callFingerprint,
+  restartCallIdentity,
   stableCallFingerprint,
   ROW_READ_COST,
   type RestartInheritance,
@@ -11,40 +11,45 @@ import {
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
-import { ALL_STEPS, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
+import { ALL_STEPS_ID, type CallCommand, type OneWayCallCommand } from "@holdfast/protocol";
 
 import {
-  failureOf,
-  isIdentifiedByKey,
+  callFailureOf,
+  isDeduplicatedByKey,
   newestSuccessor,
-  readCommandHistory,
-  rejectRemovedRestart,
+  analyzeJournal,
+  throwIfRestartRemoved,
   UnsafeRestart,
-  type CommandHistory,
+  type JournalAnalysis,
 } from "../journal/command-history.ts";
-import { filterWithPauses } from "../journal/cooperative-work.ts";
+import { filterCooperatively } from "../journal/cooperative-work.ts";
 import {
-  choiceNameOf,
-  hasEffect,
-  canReverseEffect,
+  keepOrRerunStepName,
+  stepHasSideEffect,
+  mayOverrideEffect,
   isStepDone,
   isObsoleteFailure,
   stepLabel,
   type Step,
 } from "../journal/journal-step.ts";
-import { commandMatching, type CommandMatching } from "./command-matching.ts";
-import { keptCallResultOf, keptCommandsOf, keptStepKeys, type JournalCut } from "./kept-results.ts";
-import { staleSignals } from "./restart-point.ts";
-import { planRestartState, stateInheritanceOf, type RestartStatePlan } from "./state-plan.ts";
+import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
+import {
+  inheritCallResult,
+  collectInheritedCommands,
+  inheritStepKeys,
+  type RestartCutoff,
+} from "./kept-results.ts";
+import { signalsToDrop } from "./restart-point.ts";
+import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {
   askOperator,
-  askAboutAtMostOnce,
-  decideSteps,
+  askToRerunAtMostOnceStep,
+  decideRestartSteps,
   CALL_DEPTH_MAX,
-  inheritsWork,
-  type QuestionContext,
-  type RestartDecisions,
-  type StepDecision,
+  inheritsResults,
+  type RestartQuestionArgs,
+  type RestartPlanContext,
+  type RestartStepFate,
   type RestartPlanOptions,
 } from "./step-decisions.ts";
 
@@ -52,21 +57,21 @@ import {
 const INHERITED_MAX = 10_000;
 const INHERITED_MIB_MAX = 8;
 
-export const NO_INHERITANCE: RestartInheritance = { keys: { bases: [], steps: [] }, calls: [] };
+export const NOTHING_INHERITED: RestartInheritance = { keys: { bases: [], steps: [] }, calls: [] };
 
 /** `keptLater` has the commands after the cut that keep their results. */
 export type InheritedWork = { readonly inherited: RestartInheritance; readonly keptLater: ReadonlySet<Step> };
 
 /** Computes the inheritance for a restart from the failed step. Throws UnsafeRestart. */
-export function* planInheritance(
+export function* planRestartInheritance(
   tables: Tables,
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   state: RestartStatePlan,
-  cut: JournalCut,
+  cut: RestartCutoff,
 ): PausableWork<InheritedWork> {
   const { history, cause, edit } = decisions;
   const { row, work } = history;
-  const matching = yield* commandMatching(decisions, cut.before, state.read?.index);
+  const matching = yield* createRestartCommandMatcher(decisions, cut.before, state.read?.index);
   const { isOrdered } = matching;
   const fates = new Map(decisions.fates);
   const calls: InheritedCall[] = [];
@@ -88,9 +93,12 @@ export function* planInheritance(
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
   // A step may have started although its command had not reached the journal when the handler was stopped.
   const isSeamless = cause.kind === "stopped" && cut.before === work.length;
-  const keys = yield* keptStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
-  const written = yield* stateInheritanceOf(decisions, state, cut.before);
-  const kept = [...(yield* keptCommandsOf(decisions, cut.before, keptLater, matching)), ...written.kept];
+  const keys = yield* inheritStepKeys(history, { ...cut, isSeamless }, (step) => fates.get(step));
+  const written = yield* planStateInheritance(decisions, state, cut.before);
+  const kept = [
+    ...(yield* collectInheritedCommands(decisions, cut.before, keptLater, matching)),
+    ...written.kept,
+  ];
   cut.budget.entries +=
     Math.max(keys.steps.length, kept.length) + calls.length + (written.state?.writes?.length ?? 0);
   const values = [...kept, ...calls.map(({ result }) => result ?? {}), ...(written.state?.earlier ?? [])];
@@ -111,9 +119,9 @@ export function* planInheritance(
 }
 
 /** An earlier restart may have inherited calls that it did not reach. Only their hashes remain, so they have no names. */
-function askAboutUnreached({ history: { row }, choices, isRedeployed }: RestartDecisions): void {
+function askAboutUnreached({ history: { row }, choices, isRedeployed }: RestartPlanContext): void {
   const isAtRisk = ({ takesAnyInput, isKept, inherited }: InheritedCall): boolean =>
-    !takesAnyInput && (isKept === true || inheritsWork(inherited));
+    !takesAnyInput && (isKept === true || inheritsResults(inherited));
   if (!isRedeployed || row.inherited?.calls.some(isAtRisk) !== true) return;
   const reason =
     "only their input identifies some calls of an earlier run, and it may change with the deployment";
@@ -123,15 +131,16 @@ function askAboutUnreached({ history: { row }, choices, isRedeployed }: RestartD
 
 /** Returns the decision for a command after the cut, where the restart must recognize it in order to keep its result or its key. */
 function reissuedDecision(
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   step: Step,
-  { confirm, isFixed }: CommandMatching,
-): StepDecision | undefined {
+  { confirm, isFixed }: RestartCommandMatcher,
+): RestartStepFate | undefined {
   const { fates, horizon, canKeep, edit, history } = decisions;
   const { command, role } = step;
   if (role === "clock") return isStepDone(step) && isFixed(step) ? "keep" : undefined;
   const decision = fates.get(step);
-  if (decision === undefined || (choiceNameOf(step) === undefined && role === undefined)) return undefined;
+  if (decision === undefined || (keepOrRerunStepName(step) === undefined && role === undefined))
+    return undefined;
   // Without kept commands, the old key is the only protection for a step that is still in effect.
   if (decision === "repeat")
     return !canKeep && step.outcome === "done" && !step.isUndoUnknown ? "retry" : decision;
@@ -161,7 +170,7 @@ function reissuedDecision(
   if (hasOldValue && !keepsOldValue(decisions, step)) return "repeat";
   // Without a failed step, the journal does not show where the error handling began.
   const mayHandleError =
-    decisions.cause.kind === "threw" && !decisions.choices.takesAll && canReverseEffect(step);
+    decisions.cause.kind === "threw" && !decisions.choices.takesAll && mayOverrideEffect(step);
   if (decision === "keep" && mayHandleError && isStepDone(step) && step.issuedAt > horizon) {
     const reason = `${stepLabel(step)} may have followed the handler's own error`;
     if (askOperator(decisions, step, "after-failure", reason) === "rerun") return "repeat";
@@ -174,20 +183,20 @@ function reissuedDecision(
 
 function fingerprintsOf(
   command: CallCommand | OneWayCallCommand,
-  caller: CommandHistory["row"],
+  caller: JournalAnalysis["row"],
 ): Pick<InheritedCall, "target" | "input" | "neutral"> {
   const neutral = stableCallFingerprint(command, caller);
-  return { ...callFingerprint(command), ...(neutral && { neutral }) };
+  return { ...restartCallIdentity(command), ...(neutral && { neutral }) };
 }
 
-function cannotKeep(context: QuestionContext, step: Step, why: string): "repeat" {
+function cannotKeep(context: RestartQuestionArgs, step: Step, why: string): "repeat" {
   askOperator(context, step, "cannot-keep", `${stepLabel(step)} may have taken effect, and ${why}`, [
     "rerun",
   ]);
   return "repeat";
 }
 
-function keepsOldValue(context: QuestionContext, step: Step): boolean {
+function keepsOldValue(context: RestartQuestionArgs, step: Step): boolean {
   const reason = `${stepLabel(step)} contains a value that the edit changes`;
   return askOperator(context, step, "old-value", reason) === "keep";
 }
@@ -195,68 +204,68 @@ function keepsOldValue(context: QuestionContext, step: Step): boolean {
 /** Returns undefined if the call's own key identifies its callee. */
 function* inheritedCall(
   tables: Tables,
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   step: Step,
-  decision: StepDecision,
-  cut: JournalCut,
+  decision: RestartStepFate,
+  cut: RestartCutoff,
 ): PausableWork<Omit<InheritedCall, "target" | "input" | "takesAnyInput"> | undefined> {
   const { history, choices, edit, depth } = decisions;
   const { command, callee: id } = step;
   if (id === undefined) return undefined;
   if (decision === "keep")
-    return { callee: id, isKept: true, inherited: NO_INHERITANCE, ...keptCallResultOf(history, step) };
+    return { callee: id, isKept: true, inherited: NOTHING_INHERITED, ...inheritCallResult(history, step) };
   const row = tables.invocations.get(id);
   const callee = row && newestSuccessor(tables, row);
   const isRetried = decision === "retry" && callee !== undefined;
-  if (isRetried && failureOf(callee) === undefined) {
+  if (isRetried && callFailureOf(callee) === undefined) {
     const isKept = edit?.isPassedOnBy(step) !== true || keepsOldValue(decisions, step);
-    return { ...(isKept && { callee: callee.id, isKept }), inherited: NO_INHERITANCE };
+    return { ...(isKept && { callee: callee.id, isKept }), inherited: NOTHING_INHERITED };
   }
   const renamed = edit?.oldValueInNameOf(step);
-  if (isRetried && isIdentifiedByKey(callee) && callee.attempt > 0 && renamed === undefined)
+  if (isRetried && isDeduplicatedByKey(callee) && callee.attempt > 0 && renamed === undefined)
     throw new UnsafeRestart(
       `${stepLabel(step)} would receive the old failure of ${callee.id}, to which its key refers. Restart that invocation first`,
     );
   const hasKey = "idempotencyKey" in command && command.idempotencyKey !== undefined;
-  if (row === undefined ? hasKey : isIdentifiedByKey(row)) return undefined;
+  if (row === undefined ? hasKey : isDeduplicatedByKey(row)) return undefined;
   // This entry only keeps the call from matching the entry of a later call.
   if (decision === "repeat" || (callee?.attempt === 0 && callee.inherited === undefined))
-    return { inherited: NO_INHERITANCE };
+    return { inherited: NOTHING_INHERITED };
   if (callee === undefined || callee.journalLength === 0) {
     cannotKeep(decisions, step, "its journal is no longer retained");
-    const keys = callee?.inherited?.keys ?? NO_INHERITANCE.keys;
+    const keys = callee?.inherited?.keys ?? NOTHING_INHERITED.keys;
     return {
       inherited: {
-        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS]] },
+        keys: { ...keys, bases: [...keys.bases, [callee?.id ?? id, ALL_STEPS_ID]] },
         calls: [],
         seedId: callee?.seedId ?? id,
       },
     };
   }
-  rejectRemovedRestart(tables, callee);
+  throwIfRestartRemoved(tables, callee);
   if (depth >= CALL_DEPTH_MAX)
     throw new UnsafeRestart(`its calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
   const options = { choices, edit, depth: depth + 1 };
-  const inner = yield* decideSteps(tables, yield* readCommandHistory(tables, callee), options);
+  const inner = yield* decideRestartSteps(tables, yield* analyzeJournal(tables, callee), options);
   // A new callee has new awakeable IDs, and an empty queue of signals.
   const hasAwakeable = inner.history.work.some(
     (each) =>
       inner.fates.get(each) !== "repeat" && each.command.positions?.some(([key]) => key === "awakeable"),
   );
-  if (hasAwakeable || inner.history.signals.length > staleSignals(inner).length)
+  if (hasAwakeable || inner.history.signals.length > signalsToDrop(inner).length)
     cannotKeep(
       decisions,
       step,
       "it would lose its signals and awakeable IDs, unless you restart its callee first",
     );
   const state = yield* planRestartState(tables, inner, true);
-  const { inherited } = yield* planInheritance(tables, inner, state, calleeCut(cut));
-  if (renamed !== undefined && (inheritsWork(inherited) || inherited.keys.steps.length > 0))
+  const { inherited } = yield* planRestartInheritance(tables, inner, state, calleeCut(cut));
+  if (renamed !== undefined && (inheritsResults(inherited) || inherited.keys.steps.length > 0))
     cannotKeep(decisions, step, `its key contains ${renamed}, which the edit changes`);
   return { inherited };
 }
 
-function calleeCut({ budget }: JournalCut): JournalCut {
+function calleeCut({ budget }: RestartCutoff): RestartCutoff {
   return { before: 1, newId: "", budget };
 }
 
@@ -265,17 +274,17 @@ function calleeCut({ budget }: JournalCut): JournalCut {
  * Only steps whose outcome is unknown keep their keys, including steps in callees. Returns undefined if there is nothing to
  * inherit.
  */
-export function* unknownOutcomesOf(
+export function* inheritUnknownSteps(
   tables: Tables,
-  history: CommandHistory,
-  cut: JournalCut,
+  history: JournalAnalysis,
+  cut: RestartCutoff,
   options: RestartPlanOptions,
 ): PausableWork<RestartInheritance | undefined> {
   const { edit, depth } = options;
   const isUnknown = (step: Step): boolean =>
-    hasEffect(step) && !isStepDone(step) && (step.outcome ?? "unknown") === "unknown";
+    stepHasSideEffect(step) && !isStepDone(step) && (step.outcome ?? "unknown") === "unknown";
   const unknown = new Set(
-    (yield* filterWithPauses(history.work.slice(cut.before), 1, isUnknown)).slice(0, INHERITED_MAX),
+    (yield* filterCooperatively(history.work.slice(cut.before), 1, isUnknown)).slice(0, INHERITED_MAX),
   );
   const mixedUp = edit?.whyMixedUp(history.work, (step) => step.index < cut.before || unknown.has(step));
   if (mixedUp !== undefined) throw new UnsafeRestart(mixedUp);
@@ -284,18 +293,18 @@ export function* unknownOutcomesOf(
   for (const step of unknown) {
     yield 3 * ROW_READ_COST;
     const { command } = step;
-    if (step.role === "at-most-once") askAboutAtMostOnce({ ...options, history }, step, ["rerun"]);
+    if (step.role === "at-most-once") askToRerunAtMostOnceStep({ ...options, history }, step, ["rerun"]);
     const row = tables.invocations.get(step.callee ?? "");
     const callee =
-      row === undefined || isIdentifiedByKey(row) || depth >= CALL_DEPTH_MAX
+      row === undefined || isDeduplicatedByKey(row) || depth >= CALL_DEPTH_MAX
         ? undefined
         : newestSuccessor(tables, row);
     const called =
       callee === undefined || callee.result?.kind === "value"
         ? undefined
-        : yield* readCommandHistory(tables, callee);
+        : yield* analyzeJournal(tables, callee);
     const inner = { ...options, depth: depth + 1 };
-    const inherited = called && (yield* unknownOutcomesOf(tables, called, calleeCut(cut), inner));
+    const inherited = called && (yield* inheritUnknownSteps(tables, called, calleeCut(cut), inner));
     const isInFlight = called !== undefined && called.row.status !== "completed";
     if (step.role === undefined && inherited === undefined && !isInFlight) continue;
     const takesAnyInput = namesakes.get(stepLabel(step))?.length === 1;
@@ -309,10 +318,10 @@ export function* unknownOutcomesOf(
         ...fingerprintsOf(command, history.row),
         takesAnyInput,
         ...(isInFlight && { callee: called.row.id }),
-        inherited: inherited ?? NO_INHERITANCE,
+        inherited: inherited ?? NOTHING_INHERITED,
       });
   }
-  const keys = yield* keptStepKeys(history, cut, (step) =>
+  const keys = yield* inheritStepKeys(history, cut, (step) =>
     unknown.has(step) ? "retry" : step.outcome === "undone" ? "repeat" : undefined,
   );
   return keys.bases.length + keys.steps.length + calls.length === 0 ? undefined : { keys, calls };

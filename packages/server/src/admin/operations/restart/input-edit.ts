@@ -11,25 +11,25 @@ import {
   EVENTS_HEADER,
   HoldfastError,
   isJsonObject,
-  joinEventBatch,
+  encodeEventBatch,
   MessageType,
-  splitEventBatch,
-  type EventHeader,
+  decodeEventBatch,
+  type EventMetadata,
   type InputCommand,
-  comparableNumber,
+  normalizeJsonNumber,
   encodeMessage,
   formatJsonPath,
-  isExactNumber,
+  isRawJsonNumber,
   isSameJson,
   truncateText,
   type RestartInputChange,
 } from "@holdfast/protocol";
 
-import { toEncodedValue, truncateForList, checkEncoded, invalidRequest } from "../../../base/index.ts";
+import { toEncodedValue, truncateForList, checkEncodedInput, invalidRequest } from "../../../base/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { hasEffect, stepLabel, type Step } from "../journal/journal-step.ts";
-import { applyMergePatch, tryParseJson } from "../values/json-edit.ts";
-import { acceptsLargeNumbers, checkLargeNumbers } from "../values/large-numbers.ts";
+import { stepHasSideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import { applyMergePatch, tryParseExactJson } from "../values/json-edit.ts";
+import { sdkTakesLargeNumbers, checkLargeNumbers } from "../values/large-numbers.ts";
 
 const CHANGES_MAX = 20;
 const VALUE_LENGTH_MAX = 100;
@@ -42,7 +42,7 @@ type Value = { readonly field: string | undefined; readonly value: unknown };
  */
 type List = { readonly path: readonly string[]; readonly moved: ReadonlySet<string> };
 
-export class InputEdit {
+export class RestartInputEdit {
   /** The encoded Input command. */
   readonly command: Uint8Array;
   /** The first changes, up to `CHANGES_MAX`. */
@@ -72,12 +72,12 @@ export class InputEdit {
     { input, patch }: ActionRequest,
     deployment: string | undefined,
     requested = row,
-  ): InputEdit | undefined {
+  ): RestartInputEdit | undefined {
     const [entry] = input === undefined && patch === undefined ? [] : tables.journal(row, 1);
     if (entry === undefined) return undefined;
     const old = decodeMessage(MessageType.Input, entry.body) as InputCommand;
     const batch = editContinuedBatch(tables, old, { input, patch }, requested);
-    const before = batch?.before ?? tryParseJson(old.value);
+    const before = batch?.before ?? tryParseExactJson(old.value);
     if (batch === undefined && input === undefined && !isJsonObject(before))
       throw new HoldfastError("input-not-patchable", { invocationId: row.id });
     const after = batch?.after ?? (input === undefined ? applyMergePatch(before, patch) : input);
@@ -85,7 +85,7 @@ export class InputEdit {
     const { json: value, oversized } = toEncodedValue(after);
     const { service, handler } = row.target;
     checkLargeNumbers(tables, service, oversized, [old.value]);
-    const acceptsLarge = acceptsLargeNumbers(tables, service);
+    const acceptsLarge = sdkTakesLargeNumbers(tables, service);
     if (input !== undefined || !acceptsLarge) rejectRoundedByClient(before, after, acceptsLarge);
     const certain = tables.deployments
       .get(deployment ?? "")
@@ -93,8 +93,8 @@ export class InputEdit {
       ?.handlers.find(({ name }) => name === handler)?.certain?.input;
     // The replacement for an encrypted input may also be encrypted, in which case only the handler can validate it.
     if (!(Array.isArray(before) && Array.isArray(after)))
-      checkEncoded(value, { what: { service, handler }, certain });
-    return new InputEdit(
+      checkEncodedInput(value, { what: { service, handler }, certain });
+    return new RestartInputEdit(
       encodeMessage(batch?.command ?? { ...old, value }),
       before,
       after,
@@ -118,14 +118,14 @@ export class InputEdit {
       const [old, now] = [new Map(Object.entries(before)), new Map(Object.entries(after))];
       const isShifted = areLists ? hasShifted(before, after) : hasShifted([...old.keys()], [...now.keys()]);
       if (isShifted) this.#shifted ??= formatJsonPath(path);
-      const inner = areLists ? { path, moved: new Set(isShifted ? eachScalar(after) : []) } : list;
+      const inner = areLists ? { path, moved: new Set(isShifted ? eachJsonScalar(after) : []) } : list;
       for (const name of new Set([...old.keys(), ...now.keys()]))
         this.#compare([...path, name], old.get(name), now.get(name), inner);
       return;
     }
     if (list !== undefined && (typeof before === "boolean" || typeof after === "boolean"))
       this.#shifted ??= formatJsonPath(list.path);
-    for (const value of eachScalar(outdated)) {
+    for (const value of eachJsonScalar(outdated)) {
       if (list?.moved.has(value) === true) continue;
       const words = wordsOf(value);
       this.#gone.set(words.join(" "), value);
@@ -177,11 +177,11 @@ export class InputEdit {
     const holder = "result" in command ? command.result : command;
     const bytes = "parameter" in holder ? holder.parameter : "value" in holder ? holder.value : undefined;
     const values = ("items" in command ? command.items : [bytes]).flatMap((each) =>
-      each instanceof Uint8Array ? [...eachValue({ field: undefined, value: tryParseJson(each) })] : [],
+      each instanceof Uint8Array ? [...eachValue({ field: undefined, value: tryParseExactJson(each) })] : [],
     );
     // Match a number or a boolean only under the same field name, because such values often coincide by chance.
     const isSame = (old: Value, { field, value }: Value): boolean =>
-      (isSameJson(old.value, value) || (isExactNumber(old.value) && Number(old.value.rawJSON) === value)) &&
+      (isSameJson(old.value, value) || (isRawJsonNumber(old.value) && Number(old.value.rawJSON) === value)) &&
       (field === undefined ||
         field === old.field ||
         typeof value === "string" ||
@@ -196,11 +196,11 @@ export class InputEdit {
    * `isTakenOver` returns true if the restart keeps a step's result or key.
    */
   whyMixedUp(steps: readonly Step[], isTakenOver: (step: Step) => boolean): string | undefined {
-    const moved = this.#movesEvents ? steps.filter(hasEffect).find(isTakenOver) : undefined;
+    const moved = this.#movesEvents ? steps.filter(stepHasSideEffect).find(isTakenOver) : undefined;
     if (moved !== undefined)
       return `removing an event moves the later events of the batch, so one of them could get the result or key of ${stepLabel(moved)}. Change the event's payload instead`;
     if (this.#shifted === undefined) return undefined;
-    const namesakes = Map.groupBy(steps.filter(hasEffect), stepLabel);
+    const namesakes = Map.groupBy(steps.filter(stepHasSideEffect), stepLabel);
     const [name] = [...namesakes].find(([, same]) => same.length > 1 && same.some(isTakenOver)) ?? [];
     return name === undefined
       ? undefined
@@ -214,7 +214,7 @@ export class InputEdit {
  */
 function rejectRoundedByClient(before: unknown, after: unknown, acceptsLarge: boolean): void {
   const old = new Set(Array.from(eachValue({ field: undefined, value: before }), ({ value }) => value));
-  const rounded = new Set([...old].filter(isExactNumber).map(({ rawJSON }) => Number(rawJSON)));
+  const rounded = new Set([...old].filter(isRawJsonNumber).map(({ rawJSON }) => Number(rawJSON)));
   for (const { field, value } of eachValue({ field: undefined, value: after })) {
     if (!Number.isInteger(value) || Number.isSafeInteger(value) || old.has(value)) continue;
     if (!acceptsLarge || rounded.has(value as number))
@@ -238,16 +238,16 @@ function hasShifted(before: readonly unknown[], after: readonly unknown[]): bool
 
 function comparableText(item: unknown): string {
   return JSON.stringify(item, (_, value: unknown) =>
-    isExactNumber(value) ? comparableNumber(value) : value,
+    isRawJsonNumber(value) ? normalizeJsonNumber(value) : value,
   );
 }
 
 /** Yields the strings and numbers at any depth, as they would appear in a name. A handler may write 2.50 as 2.5. */
-export function* eachScalar(root: unknown): Generator<string> {
+export function* eachJsonScalar(root: unknown): Generator<string> {
   for (const { value } of eachValue({ field: undefined, value: root })) {
     if (typeof value === "string") yield value;
     else if (typeof value === "number") yield String(value);
-    else if (isExactNumber(value)) yield* [value.rawJSON, String(Number(value.rawJSON))];
+    else if (isRawJsonNumber(value)) yield* [value.rawJSON, String(Number(value.rawJSON))];
   }
 }
 
@@ -284,11 +284,11 @@ type BatchEdit = {
 /** Returns undefined if the input is not a batch. Payloads that the edit does not change keep their bytes. */
 function editBatch(old: InputCommand, edit: Edit): BatchEdit | undefined {
   const at = old.headers.findIndex(([name]) => name === EVENTS_HEADER);
-  const events = JSON.parse(old.headers[at]?.[1] ?? "[]") as EventHeader[];
+  const events = JSON.parse(old.headers[at]?.[1] ?? "[]") as EventMetadata[];
   if (events[0]?.[3] === undefined) return undefined;
   const values = valuesOf(old.value, events);
   const before = values.map((value) => {
-    const payload = value.length === 0 ? null : tryParseJson(value);
+    const payload = value.length === 0 ? null : tryParseExactJson(value);
     return payload === undefined ? Buffer.from(value).toString("base64") : payload;
   });
   const after = editedPayloads(before, edit);
@@ -304,7 +304,7 @@ function editBatch(old: InputCommand, edit: Edit): BatchEdit | undefined {
   });
   if (remaining.length === 0) throw invalidBatchEdit("the patch removes every event of the batch");
   const headers = old.headers.with(at, [EVENTS_HEADER, JSON.stringify(remaining.map(({ event }) => event))]);
-  const command = { ...old, headers, value: joinEventBatch(remaining.map(({ value }) => value)) };
+  const command = { ...old, headers, value: encodeEventBatch(remaining.map(({ value }) => value)) };
   return { command, before, after, movesEvents: remaining.some(({ index }, now) => index !== now) };
 }
 
@@ -334,12 +334,12 @@ function editContinuedBatch(
   );
 }
 
-function valuesOf(input: Uint8Array, events: readonly EventHeader[]): readonly Uint8Array[] {
+function valuesOf(input: Uint8Array, events: readonly EventMetadata[]): readonly Uint8Array[] {
   const lengths = events.map(([, , , bytes = 0]) => bytes);
   // Older servers edited the input without updating the lengths in the header.
   return (
-    splitEventBatch(input, lengths) ??
-    [tryParseJson(input) ?? []].flat().map((item) => toEncodedValue(item).json)
+    decodeEventBatch(input, lengths) ??
+    [tryParseExactJson(input) ?? []].flat().map((item) => toEncodedValue(item).json)
   );
 }
 

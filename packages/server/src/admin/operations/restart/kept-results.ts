@@ -1,32 +1,32 @@
 /** Encodes the idempotency keys and the results that a restart keeps. */
 import { inheritedStepKeys, deriveRandomSeed, type InheritedCall, type PausableWork } from "@holdfast/engine";
 import {
-  STEP_ABORTED_KEY,
-  ALL_STEPS,
+  STEP_NEEDS_UNDO_KEY,
+  ALL_STEPS_ID,
   getCompletionIds,
   decodeMessage,
   encodeBase64,
   commandIdentity,
-  stepKeyName,
+  stepDedupName,
   MessageType,
-  payloadIdentity,
+  commandBodyHash,
   STEP_OUTCOME_KEY,
-  stepKey,
-  StepKeys,
+  stepIdempotencyKey,
+  StepKeyGenerator,
   type CompletionNotification,
   type Failure,
   type InheritedCommand,
   type InheritedStepKeys,
 } from "@holdfast/protocol";
 
-import type { CommandHistory } from "../journal/command-history.ts";
-import { BYTES_PER_WORK_UNIT, filterWithPauses } from "../journal/cooperative-work.ts";
+import type { JournalAnalysis } from "../journal/command-history.ts";
+import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
 import { isStepDone, isObsoleteFailure, type Step } from "../journal/journal-step.ts";
-import type { CommandMatching } from "./command-matching.ts";
-import type { QuestionContext, StepDecision } from "./step-decisions.ts";
+import type { RestartCommandMatcher } from "./command-matching.ts";
+import type { RestartQuestionArgs, RestartStepFate } from "./step-decisions.ts";
 
 /** The point at which the restart begins. `before` is the index of the first command that it does not copy. */
-export type JournalCut = {
+export type RestartCutoff = {
   readonly before: number;
   /** The id of the new invocation, or "" for a callee that is created when its call is reissued. */
   readonly newId: string;
@@ -42,12 +42,12 @@ const INTERRUPTED: Failure = {
   metadata: [[STEP_OUTCOME_KEY, "unknown"]],
 };
 
-function resultAt({ journal }: CommandHistory, at: number): CompletionNotification["result"] | undefined {
+function resultAt({ journal }: JournalAnalysis, at: number): CompletionNotification["result"] | undefined {
   const entry = journal[at];
   return entry && (decodeMessage(entry.type, entry.body) as CompletionNotification).result;
 }
 
-function resultOf(history: CommandHistory, step: Step): Pick<InheritedCommand, "value" | "failure"> {
+function resultOf(history: JournalAnalysis, step: Step): Pick<InheritedCommand, "value" | "failure"> {
   const { recordedValue, doneAt } = step;
   const value = recordedValue ?? step.value;
   if (isStepDone(step))
@@ -57,27 +57,27 @@ function resultOf(history: CommandHistory, step: Step): Pick<InheritedCommand, "
   if (!isObsoleteFailure(step)) return { failure };
   // The step must not be undone again, and its key must not be reused.
   const metadata = (failure.metadata ?? []).filter(
-    ([key]) => key !== STEP_ABORTED_KEY && key !== STEP_OUTCOME_KEY,
+    ([key]) => key !== STEP_NEEDS_UNDO_KEY && key !== STEP_OUTCOME_KEY,
   );
   return { failure: { ...failure, metadata: [...metadata, [STEP_OUTCOME_KEY, "no-effect"]] } };
 }
 
-export function keptCallResultOf(history: CommandHistory, step: Step): Pick<InheritedCall, "result"> {
+export function inheritCallResult(history: JournalAnalysis, step: Step): Pick<InheritedCall, "result"> {
   return step.command.type === MessageType.Call ? { result: resultOf(history, step) } : {};
 }
 
 /** Describes the commands in `steps` other than calls, and the inherited ones that the invocation did not reach. */
-export function* keptCommandsOf(
-  { history, choices }: QuestionContext,
+export function* collectInheritedCommands(
+  { history, choices }: RestartQuestionArgs,
   before: number,
   steps: ReadonlySet<Step>,
-  { isOrdered, isExpected }: CommandMatching,
+  { isOrdered, isExpected }: RestartCommandMatcher,
 ): PausableWork<readonly InheritedCommand[]> {
   const { row } = history;
   const kept: InheritedCommand[] = [];
   const counts = new Map<string, number>();
   // The SDK also counts rejected signals and awakeables. Counting too many only extends the check.
-  let failures = (yield* filterWithPauses(
+  let failures = (yield* filterCooperatively(
     history.signals,
     1,
     (at) => resultAt(history, at)?.kind === "failure",
@@ -87,7 +87,7 @@ export function* keptCommandsOf(
     yield 1 + (step.body.length + (step.value?.length ?? 0)) / BYTES_PER_WORK_UNIT;
     const { command } = step;
     if (step.failure !== undefined) failures += 1;
-    const identities = [commandIdentity(command), payloadIdentity(command)].filter(
+    const identities = [commandIdentity(command), commandBodyHash(command)].filter(
       (each) => each !== undefined,
     );
     for (const each of identities) counts.set(each, (counts.get(each) ?? 0) + 1);
@@ -126,16 +126,19 @@ export function* keptCommandsOf(
 }
 
 /** A copied step keeps its key unless it is repeated. A step after the cut keeps its key only if it is kept or retried. */
-export function* keptStepKeys(
-  { row, work }: CommandHistory,
-  cut: JournalCut,
-  decisionOf: (step: Step) => StepDecision | undefined,
+export function* inheritStepKeys(
+  { row, work }: JournalAnalysis,
+  cut: RestartCutoff,
+  decisionOf: (step: Step) => RestartStepFate | undefined,
 ): PausableWork<InheritedStepKeys> {
   const old = inheritedStepKeys(row) ?? { bases: [], steps: [] };
   const last = work.slice(0, cut.before).findLast(({ command }) => getCompletionIds(command).length > 0);
   const lastId = last === undefined ? 0 : (getCompletionIds(last.command).at(-1) ?? 0);
-  const bases = basesUpTo([...old.bases, [row.id, ALL_STEPS]], cut.isSeamless === true ? ALL_STEPS : lastId);
-  const derived = new StepKeys(cut.newId, { bases, steps: [] });
+  const bases = basesUpTo(
+    [...old.bases, [row.id, ALL_STEPS_ID]],
+    cut.isSeamless === true ? ALL_STEPS_ID : lastId,
+  );
+  const derived = new StepKeyGenerator(cut.newId, { bases, steps: [] });
   const named: Array<InheritedStepKeys["steps"][number]> = [];
   const counts = new Map<string, number>();
   const unknown = new Set(old.unknown);
@@ -143,7 +146,7 @@ export function* keptStepKeys(
     yield 1;
     const { command, occurrence, index } = step;
     if (command.type !== MessageType.Run) continue;
-    const [name, { completionId }] = [stepKeyName(command), command];
+    const [name, { completionId }] = [stepDedupName(command), command];
     const decision = decisionOf(step);
     counts.set(name, occurrence + 1);
     if (decision === "retry" && step.outcome === "unknown") unknown.add(step.key);
@@ -152,7 +155,7 @@ export function* keptStepKeys(
       if (decision === "keep" || decision === "retry") named.push([name, occurrence, step.key]);
       continue;
     }
-    const key = decision === "repeat" ? stepKey(cut.newId, completionId) : step.key;
+    const key = decision === "repeat" ? stepIdempotencyKey(cut.newId, completionId) : step.key;
     if (key !== derived.next(name, completionId)) named.push([name, occurrence, key]);
   }
   const notReached = old.steps.filter(([name, occurrence]) => occurrence >= (counts.get(name) ?? 0));

@@ -14,9 +14,9 @@ const NEED_NAME: ReadonlySet<RestartQuestion["kind"]> = new Set([
 ]);
 
 type Answer = "keep" | "rerun";
-export type QuestionSubject = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name">;
+export type RestartQuestionCommand = Pick<RestartQuestion, "invocationId" | "commandIndex" | "name">;
 
-export class OperatorChoices {
+export class RestartAnswers {
   /** The first open questions. */
   readonly questions: RestartQuestion[] = [];
   questionCount = 0;
@@ -43,7 +43,7 @@ export class OperatorChoices {
    * Returns the choice that names the subject. A command number takes precedence over a name. A name can be the answer to a question
    * about another step, so it does not apply if it gives the answer `unasked`.
    */
-  named({ invocationId, commandIndex, name }: QuestionSubject, unasked?: Answer): Answer | undefined {
+  named({ invocationId, commandIndex, name }: RestartQuestionCommand, unasked?: Answer): Answer | undefined {
     const answerOf = (step: string | number): Answer | undefined => {
       const given = this.#answers.get(step);
       const answer = this.#repeated.has(step)
@@ -60,7 +60,7 @@ export class OperatorChoices {
 
   /** Returns the operator's answer. Without one, records the question and returns the first answer, so planning can continue. */
   ask(
-    subject: QuestionSubject,
+    subject: RestartQuestionCommand,
     kind: RestartQuestion["kind"],
     reason: string,
     answers: RestartQuestion["answers"],
@@ -87,7 +87,7 @@ export class OperatorChoices {
 }
 
 /** Returns the answers that apply to callees. Command numbers refer only to the restarted invocation. */
-export function choicesForCallees(choices: RestartChoices): RestartChoices {
+export function restartChoicesForCallees(choices: RestartChoices): RestartChoices {
   const { keep = [], rerun = [], repeatSteps = [], others, rereadState } = choices;
   const names = (steps: ReadonlyArray<string | number>): string[] =>
     steps.filter((step) => typeof step === "string");

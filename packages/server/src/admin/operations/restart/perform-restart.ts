@@ -2,15 +2,15 @@
 import {
   type RestartRecord,
   type PausableWork,
-  isStopPropagating,
+  isCancelSpreading,
   type DocumentChange,
   latestRestartId,
   type Tables,
 } from "@holdfast/engine";
 import {
-  stepKeyName,
+  stepDedupName,
   MessageType,
-  StepKeys,
+  StepKeyGenerator,
   type JournalEntryInfo,
   type RestartPlan,
   type RestartStep,
@@ -19,21 +19,26 @@ import {
 } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { withoutAudit } from "../audit/audited-engine.ts";
+import { unauditedEngine } from "../audit/audited-engine.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
-import { type CommandHistory, newestSuccessor, originalInvocation } from "../journal/command-history.ts";
-import { BYTES_PER_WORK_UNIT, filterWithPauses } from "../journal/cooperative-work.ts";
-import { choiceNameOf } from "../journal/journal-step.ts";
-import { JournalView } from "../journal/journal-view.ts";
-import { OperatorChoices, choicesForCallees } from "./operator-choices.ts";
-import { keptDecisionWarning } from "./plan-warnings.ts";
+import { type JournalAnalysis, newestSuccessor, restartOriginal } from "../journal/command-history.ts";
+import { BYTES_PER_WORK_UNIT, filterCooperatively } from "../journal/cooperative-work.ts";
+import { keepOrRerunStepName } from "../journal/journal-step.ts";
+import { JournalPageBuilder } from "../journal/journal-view.ts";
+import { RestartAnswers, restartChoicesForCallees } from "./operator-choices.ts";
+import { keptPromiseResultWarning } from "./plan-warnings.ts";
 import { prepareRestart } from "./prepare-restart.ts";
-import { RESTART_CALLEE, restartCallees, withRemoteCallees, type CalleeRestart } from "./remote-callees.ts";
-import type { Restart } from "./restart-records.ts";
-import { withPreconditions } from "./restart-tree.ts";
-import { completeRestart } from "./sliced-restart.ts";
+import {
+  RESTART_CALLEE_RPC,
+  restartCallees,
+  planWithRemoteCallees,
+  type CalleeRestartRequest,
+} from "./remote-callees.ts";
+import type { RestartSpec } from "./restart-records.ts";
+import { restartsWithPreconditions } from "./restart-tree.ts";
+import { finishRestart } from "./sliced-restart.ts";
 
 /** The number of times that a restart is planned before concurrent changes make the request fail. */
 const PLANS_MAX = 5;
@@ -97,7 +102,7 @@ async function startRestart(
     const checked = latestRestartOf(engine.tables, id);
     const reason = whyExcluded && (await whyExcluded(id));
     if (reason !== undefined) return { id, action: "restart", outcome: "unchanged", reason };
-    const preparing = withRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
+    const preparing = planWithRemoteCallees(engine, (planner) => prepareRestart(planner, id, request));
     const tree = preparing instanceof Promise ? await preparing : preparing;
     if ("outcome" in tree) return tree;
     const { remote, choices } = tree;
@@ -112,7 +117,7 @@ async function startRestart(
       hasRestartedCallees = true;
       continue;
     }
-    const restarts = withPreconditions(engine.tables, tree, choices);
+    const restarts = restartsWithPreconditions(engine.tables, tree, choices);
     // The preconditions name the latest restart as of this check, so the state machine rejects the slice if another one follows.
     if (restarts === undefined || latestRestartOf(engine.tables, id) !== checked) continue;
     const started = { newInvocationId: tree.root.record.newId, reason: explanationOf(tree.root) };
@@ -121,7 +126,7 @@ async function startRestart(
     const first = await proposal;
     if (first.ok) return { ...started, mayHaveSlices: tree.isLarge };
     // The tables contain a slice that may not be durable, so they cannot be used for another plan.
-    if (first.code === "outcome-unknown") throw rejectionError(first, { invocationId: id });
+    if (first.code === "outcome-unknown") throw rejectionToError(first, { invocationId: id });
   }
   throw new HoldfastError(
     "restart-unsafe",
@@ -140,20 +145,20 @@ function forCallees(
   request: ActionRequest,
   isCheck: boolean,
   callers: readonly string[] = [],
-): Omit<CalleeRestart, "id"> {
+): Omit<CalleeRestartRequest, "id"> {
   return {
     fromCommand: request.fromCommand === "all-failed" ? "all-failed" : "failed",
-    choices: choicesForCallees(request),
+    choices: restartChoicesForCallees(request),
     callers: [...callers, id],
     isCheck,
   };
 }
 
 export function serveCalleeRestarts(engine: EngineAccess): void {
-  engine.partitions?.serve(RESTART_CALLEE, async ({ id, fromCommand, choices, callers, isCheck }) => {
+  engine.partitions?.serve(RESTART_CALLEE_RPC, async ({ id, fromCommand, choices, callers, isCheck }) => {
     const request = { action: "restart", fromCommand, ...choices } as const;
     await awaitStopPropagation(engine, id);
-    if (isCheck) return [...(await checkRestart(engine, id, request, callers)).unused].map(String);
+    if (isCheck) return [...(await previewRestartLeniently(engine, id, request, callers)).unused].map(String);
     await performRestart(engine, id, request, { callers });
     return undefined;
   });
@@ -167,7 +172,7 @@ async function awaitStopPropagation(engine: EngineAccess, id: string): Promise<v
 /** Runs the slices that follow a durable first slice. Returns the number of callees that could not be restarted. */
 async function awaitSlices(engine: EngineAccess, newInvocationId: string): Promise<number> {
   try {
-    return await completeRestart(withoutAudit(engine), newInvocationId);
+    return await finishRestart(unauditedEngine(engine), newInvocationId);
   } catch (error) {
     if (!(error instanceof HoldfastError && error.code === "shutting-down")) throw error;
     // Clients resend a request after `shutting-down`, which could restart the invocation a second time.
@@ -181,13 +186,13 @@ function hasPendingStop(tables: Tables, id: string): boolean {
   const row = tables.tasks.hasStops ? tables.invocations.get(id) : undefined;
   return (
     row?.status === "completed" &&
-    [row, newestSuccessor(tables, row)].some((each) => isStopPropagating(tables, each))
+    [row, newestSuccessor(tables, row)].some((each) => isCancelSpreading(tables, each))
   );
 }
 
 function latestRestartOf(tables: Tables, id: string): string | undefined {
   const row = tables.invocations.get(id);
-  return row && latestRestartId(originalInvocation(tables, row));
+  return row && latestRestartId(restartOriginal(tables, row));
 }
 
 /** Returns the expected result without changing anything, with the plan if it is a dry run. Throws if it is a rejection. */
@@ -196,22 +201,22 @@ export async function previewRestart(
   id: string,
   request: ActionRequest,
 ): Promise<InvocationActionResponse> {
-  const { response, unused } = await checkRestart(engine, id, request);
+  const { response, unused } = await previewRestartLeniently(engine, id, request);
   if (response.newInvocationId === undefined) rejectUnused(id, unused);
   return response;
 }
 
 /** Like `previewRestart`, but returns the names in `keep` and `rerun` that match nothing instead of rejecting them. */
-export async function checkRestart(
+export async function previewRestartLeniently(
   engine: EngineAccess,
   id: string,
   request: ActionRequest,
   callers?: readonly string[],
 ): Promise<{ readonly response: InvocationActionResponse; readonly unused: ReadonlySet<string | number> }> {
-  const { response, remote, unused } = await withRemoteCallees(engine, function* (planner) {
+  const { response, remote, unused } = await planWithRemoteCallees(engine, function* (planner) {
     const tree = yield* prepareRestart(planner, id, request);
     if ("outcome" in tree)
-      return { response: tree, remote: [], unused: new OperatorChoices(request, false).unused };
+      return { response: tree, remote: [], unused: new RestartAnswers(request, false).unused };
     const { root, changes, remote, choices } = tree;
     const plan =
       request.dryRun === true
@@ -242,8 +247,8 @@ function rejectUnused(invocationId: string, [name]: ReadonlySet<string | number>
   throw new HoldfastError("restart-point-invalid", { invocationId }, { message, hint });
 }
 
-function explanationOf(restart: Restart): string | undefined {
-  const parts = [restart.reason, keptDecisionWarning(restart.history, restart.record)].filter(
+function explanationOf(restart: RestartSpec): string | undefined {
+  const parts = [restart.reason, keptPromiseResultWarning(restart.history, restart.record)].filter(
     (part) => part !== undefined,
   );
   return parts.length === 0 ? undefined : parts.map((part) => truncateForList(part)).join(". ");
@@ -278,10 +283,10 @@ const VISIBLE_COMMANDS: ReadonlySet<string> = new Set([
   "WriteStream",
 ]);
 
-function* describeRestartPlan({ history, record, keptLater }: Restart): PausableWork<RestartPlan> {
+function* describeRestartPlan({ history, record, keptLater }: RestartSpec): PausableWork<RestartPlan> {
   const { fromCommand, carryOver } = record;
   const dropped = new Set(carryOver?.dropped);
-  const view = new JournalView(history.row);
+  const view = new JournalPageBuilder(history.row);
   const journal: JournalEntryInfo[] = [];
   for (const [index, entry] of history.journal.entries()) {
     journal.push(view.add(entry, index));
@@ -304,7 +309,7 @@ function* describeRestartPlan({ history, record, keptLater }: Restart): Pausable
       commandIndex <= fromCommand && entry.completed !== false && !dropped.has(entry.completedBy ?? -1);
     const isKept = isCopied || keptLater?.has(recorded) === true;
     const undo = recorded.outcome === "undone" ? "succeeded" : recorded.undoFailed ? "failed" : undefined;
-    const choiceName = choiceNameOf(recorded);
+    const choiceName = keepOrRerunStepName(recorded);
     const step: RestartStep = {
       ...stepOf(journal, entry, commandIndex),
       ...(undo && { undo }),
@@ -327,16 +332,16 @@ function* describeRestartPlan({ history, record, keptLater }: Restart): Pausable
  * order.
  */
 function* withSameKeys(
-  { steps }: CommandHistory,
+  { steps }: JournalAnalysis,
   { newId, carryOver }: RestartRecord,
 ): PausableWork<ReadonlySet<number>> {
   if (carryOver === undefined) return new Set();
-  const keys = new StepKeys(newId, carryOver.inherited.keys);
-  const same = yield* filterWithPauses(
+  const keys = new StepKeyGenerator(newId, carryOver.inherited.keys);
+  const same = yield* filterCooperatively(
     steps,
     1,
     ({ command, key }) =>
-      command.type === MessageType.Run && keys.next(stepKeyName(command), command.completionId) === key,
+      command.type === MessageType.Run && keys.next(stepDedupName(command), command.completionId) === key,
   );
   return new Set(same.map(({ index }) => index));
 }

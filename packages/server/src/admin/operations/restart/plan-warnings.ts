@@ -2,20 +2,20 @@
 import type { RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { failureOf, type CommandHistory } from "../journal/command-history.ts";
-import { hasSucceeded, canReverseEffect, stepLabel, type Step } from "../journal/journal-step.ts";
+import { callFailureOf, type JournalAnalysis } from "../journal/command-history.ts";
+import { hasStepSucceeded, mayOverrideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
-import type { RestartDecisions } from "./step-decisions.ts";
+import type { RestartPlanContext } from "./step-decisions.ts";
 
-export function restartWarnings(
-  { history: { work }, cause, fates, horizon }: RestartDecisions,
+export function restartPlanWarnings(
+  { history: { work }, cause, fates, horizon }: RestartPlanContext,
   { read, rereads, expected }: RestartStatePlan,
   { state }: RestartInheritance,
   keptLater: ReadonlySet<Step>,
 ): readonly string[] {
   const stale = [...keptLater].find(
     (step) =>
-      (canReverseEffect(step) || step.role === "repeatable") &&
+      (mayOverrideEffect(step) || step.role === "repeatable") &&
       step.issuedAt > horizon &&
       step.index < cause.end,
   );
@@ -25,7 +25,7 @@ export function restartWarnings(
   const write = rereads ? state?.writes?.find(({ entry }) => expected.has(entry)) : undefined;
   const last = work
     .slice(0, cause.end)
-    .findLast((step) => hasSucceeded(step) && "completionId" in step.command);
+    .findLast((step) => hasStepSucceeded(step) && "completionId" in step.command);
   const isExpired =
     cause.kind === "threw" && last?.command.type === MessageType.Sleep && last.issuedAt < horizon;
   return [
@@ -45,9 +45,12 @@ export function restartWarnings(
  * Returns a warning if the handler failed after waiting for a promise, and no later failure or cancellation explains why. Its
  * code may have been fixed since, so such a restart is not rejected.
  */
-export function keptDecisionWarning(history: CommandHistory, record: RestartRecord): string | undefined {
+export function keptPromiseResultWarning(
+  history: JournalAnalysis,
+  record: RestartRecord,
+): string | undefined {
   const { row, steps, cancels, isEndedByHandler } = history;
-  if (failureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
+  if (callFailureOf(row) === undefined || !isEndedByHandler || cancels.length > 0) return undefined;
   const promise = steps.findLast(({ command }) => command.type === MessageType.GetPromise);
   if (promise === undefined || record.result !== undefined) return undefined;
   const later = steps.filter(({ doneAt }, at) => at !== promise.index && doneAt > promise.at);
@@ -57,7 +60,7 @@ export function keptDecisionWarning(history: CommandHistory, record: RestartReco
     return `Warning: ${stepLabel(promise)} keeps its outcome. ${consequence}: use a new workflow key`;
   const isKeptTimeout = (step: Step): boolean =>
     step.command.type === MessageType.Sleep &&
-    hasSucceeded(step) &&
+    hasStepSucceeded(step) &&
     step.doneAt > promise.at &&
     step.index <= record.fromCommand;
   return steps.some(isKeptTimeout)

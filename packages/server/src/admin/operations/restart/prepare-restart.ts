@@ -12,23 +12,23 @@ import { invalidRequest, toEncodedValue, truncateForList } from "../../../base/i
 import { resolveDeployment } from "../deployments/deployment-lookup.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import {
-  failureOf,
-  isIdentifiedByKey,
+  callFailureOf,
+  isDeduplicatedByKey,
   newestSuccessor,
-  originalInvocation,
-  readCommandHistory,
+  restartOriginal,
+  analyzeJournal,
   UnsafeRestart,
 } from "../journal/command-history.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
-import { InputEdit } from "./input-edit.ts";
-import { OperatorChoices } from "./operator-choices.ts";
-import { outdatedRestartOf, rejectLostEdit } from "./outdated-restart.ts";
+import { RestartInputEdit } from "./input-edit.ts";
+import { RestartAnswers } from "./operator-choices.ts";
+import { outdatedRestartOf, throwIfInputEditLost } from "./outdated-restart.ts";
 import {
   restartPointError,
   requireRestartable,
-  restartFromCommand,
+  planRestartFromCommand,
   type RestartOverrides,
-  type RestartPlanner,
+  type RestartEngineAccess,
 } from "./restart-records.ts";
 import { RestartTreePlanner, type RestartTree } from "./restart-tree.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
@@ -43,32 +43,32 @@ const HOW_TO_REREAD =
 
 type Prepared = RestartTree & {
   readonly changes: readonly RestartInputChange[] | undefined;
-  readonly choices: OperatorChoices;
+  readonly choices: RestartAnswers;
 };
 
 /** Returns the plan, or the response if there is nothing to do. Throws if the restart is rejected. */
 export function* prepareRestart(
-  engine: RestartPlanner,
+  engine: RestartEngineAccess,
   id: string,
   request: ActionRequest,
 ): PausableWork<Prepared | InvocationActionResponse> {
   const { tables } = engine;
   const found = tables.invocations.get(id);
   if (found === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-  const original = originalInvocation(tables, found);
+  const original = restartOriginal(tables, found);
   const done = restartedBefore(tables, original, request);
   if (done !== undefined) return { ...done, id };
   const deployment = resolveDeployment(tables, original, request.deployment ?? "latest");
   const row = typeof request.fromCommand === "string" ? toContinue(tables, original, request) : original;
   requireRestartable(tables, row, deployment);
-  const edit = InputEdit.of(tables, row, request, deployment, original);
+  const edit = RestartInputEdit.of(tables, row, request, deployment, original);
   if (edit === undefined && typeof request.fromCommand === "string" && request.repeat !== true)
-    rejectLostEdit(row);
+    throwIfInputEditLost(row);
   if (request.rereadState === true && typeof request.fromCommand !== "string")
     throw invalidRequest('"rereadState" requires a restart from the failed step (--from failed)', {
       field: "rereadState",
     });
-  const choices = new OperatorChoices(request, request.fromCommand === "all-failed", row.id);
+  const choices = new RestartAnswers(request, request.fromCommand === "all-failed", row.id);
   try {
     const tree = yield* planRestart(engine, row, request, { deployment, edit, choices });
     return { ...tree, changes: edit?.changes, choices };
@@ -79,7 +79,7 @@ export function* prepareRestart(
 }
 
 /** Open questions take precedence, because their answers can remove the reason for a rejection. */
-function unsafeRestart(invocationId: string, choices: OperatorChoices, error: UnsafeRestart): HoldfastError {
+function unsafeRestart(invocationId: string, choices: RestartAnswers, error: UnsafeRestart): HoldfastError {
   const { questions, questionCount, summary: reason } = choices;
   if (reason === undefined)
     return new HoldfastError("restart-unsafe", { invocationId, reason: error.message });
@@ -94,10 +94,10 @@ function unsafeRestart(invocationId: string, choices: OperatorChoices, error: Un
 }
 
 function* planRestart(
-  engine: RestartPlanner,
+  engine: RestartEngineAccess,
   row: Readonly<Invocation>,
   { fromCommand = 0, result, repeat }: ActionRequest,
-  how: RestartOverrides & { readonly choices: OperatorChoices },
+  how: RestartOverrides & { readonly choices: RestartAnswers },
 ): PausableWork<RestartTree> {
   const planner = new RestartTreePlanner(engine, how.choices);
   if (result !== undefined) {
@@ -106,17 +106,17 @@ function* planRestart(
     const command =
       "command" in result ? result.command : yield* commandNamed(engine.tables, row, result.step);
     if (oversized.length > 0) {
-      const { steps } = yield* readCommandHistory(engine.tables, row);
+      const { steps } = yield* analyzeJournal(engine.tables, row);
       const replaced = steps.find(({ index }) => index === command)?.value;
       checkLargeNumbers(engine.tables, row.target.service, oversized, [replaced]);
     }
     return yield* planner.planCallees(
-      yield* restartFromCommand(engine, row, { ...how, fromCommand: command, result: edited }),
+      yield* planRestartFromCommand(engine, row, { ...how, fromCommand: command, result: edited }),
     );
   }
   if (typeof fromCommand === "number")
-    return yield* planner.planCallees(yield* restartFromCommand(engine, row, { ...how, fromCommand }));
-  if (failureOf(row) === undefined) throw restartPointError(row.id, "its failed step", "it did not fail");
+    return yield* planner.planCallees(yield* planRestartFromCommand(engine, row, { ...how, fromCommand }));
+  if (callFailureOf(row) === undefined) throw restartPointError(row.id, "its failed step", "it did not fail");
   if (repeat !== true) yield* rejectSuperseded(engine, row);
   const earlier = repeat === true || outdatedRestartOf(row) !== undefined ? undefined : latestRestartId(row);
   if (earlier !== undefined && engine.tables.invocations.get(earlier) === undefined) {
@@ -128,17 +128,17 @@ function* planRestart(
 }
 
 /** Throws if the restart of a caller has called the handler again, and so continues the work of this invocation. */
-function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>): PausableWork<void> {
+function* rejectSuperseded({ tables }: RestartEngineAccess, row: Readonly<Invocation>): PausableWork<void> {
   for (
     let callee = row, depth = 0;
-    callee.source.kind === "invocation" && !isIdentifiedByKey(callee) && depth < CALL_DEPTH_MAX;
+    callee.source.kind === "invocation" && !isDeduplicatedByKey(callee) && depth < CALL_DEPTH_MAX;
     depth++
   ) {
     const { id, source } = callee;
     const caller = tables.invocations.get(source.id);
-    if (caller === undefined || failureOf(caller) === undefined) return;
+    if (caller === undefined || callFailureOf(caller) === undefined) return;
     const restart = newestSuccessor(tables, caller);
-    const call = (yield* readCommandHistory(tables, caller)).steps.find((step) => step.callee === id);
+    const call = (yield* analyzeJournal(tables, caller)).steps.find((step) => step.callee === id);
     if (call?.command.type !== MessageType.Call) return;
     callee = caller;
     if (restart.id === caller.id) continue;
@@ -148,14 +148,14 @@ function* rejectSuperseded({ tables }: RestartPlanner, row: Readonly<Invocation>
       restart.extras?.partial !== undefined
     )
       return;
-    const calls = [...(yield* readCommandHistory(tables, restart)).steps, ...restart.inherited.calls];
+    const calls = [...(yield* analyzeJournal(tables, restart)).steps, ...restart.inherited.calls];
     if (calls.some((each) => each.callee === id)) return;
     throw new UnsafeRestart(`its caller was restarted as ${restart.id}, which continues its work`);
   }
 }
 
 function* commandNamed(tables: Tables, row: Readonly<Invocation>, name: string): PausableWork<number> {
-  const [only, other] = (yield* readCommandHistory(tables, row)).steps.filter(
+  const [only, other] = (yield* analyzeJournal(tables, row)).steps.filter(
     ({ command }) => command.name === name,
   );
   if (only !== undefined && other === undefined) return only.index;
@@ -174,8 +174,8 @@ function restartedBefore(
 ): InvocationActionResponse | undefined {
   if (typeof request.fromCommand !== "string") return undefined;
   const newest = toContinue(tables, row, request);
-  if (newest === row || failureOf(newest) !== undefined) return undefined;
-  if (InputEdit.of(tables, newest, request, undefined, row) !== undefined)
+  if (newest === row || callFailureOf(newest) !== undefined) return undefined;
+  if (RestartInputEdit.of(tables, newest, request, undefined, row) !== undefined)
     throw new HoldfastError(
       "restart-unsupported",
       {

@@ -5,23 +5,23 @@ import {
   diffStateKeys,
   digestStateValue,
   digestStateKeys,
-  toObjectKey,
-  type ExpectedState,
+  toObjectRowKey,
+  type InheritedStateRead,
   type Tables,
   type PausableWork,
 } from "@holdfast/engine";
-import { decodeListRange, MessageType } from "@holdfast/protocol";
+import { decodeListSlice, MessageType } from "@holdfast/protocol";
 
-import type { CommandHistory } from "../journal/command-history.ts";
+import type { JournalAnalysis } from "../journal/command-history.ts";
 import { isStateRead, isStateWrite, type Step } from "../journal/journal-step.ts";
 
-export type RecordedState = {
+export type RestartStateUsage = {
   /** The reads, writes and appends of each entry or list, in order. The reads of the keys have the name "". */
   readonly uses: ReadonlyMap<string, readonly Step[]>;
   /** For each entry that the invocation or an earlier one has read, the value that they left. */
-  readonly expected: ReadonlyMap<string, ExpectedState>;
+  readonly expected: ReadonlyMap<string, InheritedStateRead>;
   /** The same for the entries that they have only written. */
-  readonly unread: ReadonlyMap<string, ExpectedState>;
+  readonly unread: ReadonlyMap<string, InheritedStateRead>;
   /** The entries in `unread` that have a different value now. */
   readonly overwritten: ReadonlySet<string>;
   /** The entries in `expected` that have a different value now. */
@@ -34,15 +34,15 @@ export function stateKeyOf({ command }: Step): string {
 
 export function changedStateKeys(
   tables: Tables,
-  { row }: CommandHistory,
-  expected: RecordedState["expected"],
+  { row }: JournalAnalysis,
+  expected: RestartStateUsage["expected"],
 ): readonly string[] {
   return expected.size === 0
     ? []
-    : diffStateKeys(tables, tables.objects.get(toObjectKey(row.target)), [...expected.values()]);
+    : diffStateKeys(tables, tables.objects.get(toObjectRowKey(row.target)), [...expected.values()]);
 }
 
-export function* recordedStateOf(tables: Tables, history: CommandHistory): PausableWork<RecordedState> {
+export function* journaledState(tables: Tables, history: JournalAnalysis): PausableWork<RestartStateUsage> {
   const { row, steps } = history;
   const { expected: earlier = [], changed = [] } = row.inherited?.state ?? {};
   const inherited = new Map(earlier.map((each) => [each.name, each]));
@@ -61,7 +61,7 @@ export function* recordedStateOf(tables: Tables, history: CommandHistory): Pausa
       each.push(step);
     }
   }
-  const [expected, unread] = [new Map<string, ExpectedState>(), new Map<string, ExpectedState>()];
+  const [expected, unread] = [new Map<string, InheritedStateRead>(), new Map<string, InheritedStateRead>()];
   const wasChanged = new Set(changed);
   for (const [name, each] of uses) {
     yield each.length;
@@ -86,7 +86,7 @@ export function* recordedStateOf(tables: Tables, history: CommandHistory): Pausa
 }
 
 /** Returns true if a read saw something other than what the invocation left. */
-export function readDiffersFromFinal(read: Step, left: ExpectedState): boolean {
+export function readDiffersFromFinalState(read: Step, left: InheritedStateRead): boolean {
   return !isDeepStrictEqual(leftBy(read, left.name, undefined, []), left);
 }
 
@@ -94,9 +94,9 @@ export function readDiffersFromFinal(read: Step, left: ExpectedState): boolean {
 function leftBy(
   step: Step,
   name: string,
-  before: ExpectedState | undefined,
+  before: InheritedStateRead | undefined,
   steps: readonly Step[],
-): ExpectedState | undefined {
+): InheritedStateRead | undefined {
   const { command, value, keys } = step;
   if (keys !== undefined)
     return (
@@ -119,7 +119,7 @@ function leftBy(
         length: (before.kind === "list" ? before.length : 0) + command.items.length,
       };
     case MessageType.ReadList: {
-      const range = value && decodeListRange(value);
+      const range = value && decodeListSlice(value);
       return before?.kind === "list"
         ? before
         : { kind: "list", name, id: range?.list ?? 0, length: range?.length ?? 0 };

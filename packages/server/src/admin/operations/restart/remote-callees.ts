@@ -5,10 +5,10 @@
 import { rejectIfRepliesPending, type Invocation, type PausableWork } from "@holdfast/engine";
 import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
-import { rejectionError } from "../../../ingress/index.ts";
-import { RemoteTableOverlay, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
-import { withPauses } from "../journal/cooperative-work.ts";
-import type { RestartPlanner } from "./restart-records.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
+import { RemoteTableOverlay, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
+import type { RestartEngineAccess } from "./restart-records.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
 const COPIED_BYTES_MAX = 256 * 2 ** 20;
@@ -17,18 +17,18 @@ const [CONFIRMED_MS, POLL_MS] = [10_000, 50];
 /** The number of callees that are restarted concurrently, and how long each can take, in ms. */
 const [CONCURRENT_CALLEES, CALLEE_MS] = [32, 120_000];
 
-/** Like `withPauses`, but runs the computation again with copies of the remote invocations that it has looked up. */
-export function withRemoteCallees<Result>(
+/** Like `runYielding`, but runs the computation again with copies of the remote invocations that it has looked up. */
+export function planWithRemoteCallees<Result>(
   engine: EngineAccess,
-  start: (planner: RestartPlanner) => PausableWork<Result>,
+  start: (planner: RestartEngineAccess) => PausableWork<Result>,
 ): Result | Promise<Result> {
   const { partitions } = engine.tables;
-  if (partitions.placement === undefined) return withPauses(engine, () => start(engine));
+  if (partitions.placement === undefined) return runYielding(engine, () => start(engine));
   const unconfirmed = new Map<string, Readonly<Invocation>>();
   const copies = new RemoteTableOverlay(engine, (row) => {
     if (rejectIfRepliesPending(row) !== undefined) unconfirmed.set(row.id, row);
   });
-  const planner: RestartPlanner = {
+  const planner: RestartEngineAccess = {
     tables: copies.tables,
     invocationIdFor: (address) => engine.invocationIdFor(address),
     isRemote: (id) => partitions.remoteOwnerOf(id) !== undefined,
@@ -46,15 +46,16 @@ export function withRemoteCallees<Result>(
       return undefined;
     }
   }
-  const first = withPauses(engine, attempt);
+  const first = runYielding(engine, attempt);
   if (first !== undefined && !(first instanceof Promise)) return first[0];
   const rest = async (): Promise<Result> => {
     const until = engine.now() + CONFIRMED_MS;
-    for (let done = await first; ; done = await withPauses(engine, attempt)) {
+    for (let done = await first; ; done = await runYielding(engine, attempt)) {
       if (done !== undefined) return done[0];
       const [row] = unconfirmed.values();
       const rejection = row && rejectIfRepliesPending(row);
-      if (rejection !== undefined && engine.now() > until) throw rejectionError({ ok: false, ...rejection });
+      if (rejection !== undefined && engine.now() > until)
+        throw rejectionToError({ ok: false, ...rejection });
       if (rejection !== undefined) await engine.delay(POLL_MS);
       await copies.load([...copies.missing, ...unconfirmed.keys()], "journals", COPIED_BYTES_MAX);
       if (copies.bytes > COPIED_BYTES_MAX)
@@ -67,7 +68,7 @@ export function withRemoteCallees<Result>(
   return rest();
 }
 
-export type CalleeRestart = {
+export type CalleeRestartRequest = {
   readonly id: string;
   readonly fromCommand: "failed" | "all-failed";
   readonly choices?: RestartChoices;
@@ -78,7 +79,7 @@ export type CalleeRestart = {
 };
 
 /** A check returns the names in `choices` that match nothing. */
-export const RESTART_CALLEE: Procedure<CalleeRestart, readonly string[] | undefined> = {
+export const RESTART_CALLEE_RPC: Rpc<CalleeRestartRequest, readonly string[] | undefined> = {
   name: "restart-callee",
 };
 
@@ -89,7 +90,7 @@ export const RESTART_CALLEE: Procedure<CalleeRestart, readonly string[] | undefi
 export async function restartCallees(
   engine: EngineAccess,
   ids: readonly string[],
-  request: Omit<CalleeRestart, "id">,
+  request: Omit<CalleeRestartRequest, "id">,
   unused = new Set<string | number>(),
 ): Promise<void> {
   const { callers, isCheck } = request;
@@ -103,7 +104,7 @@ export async function restartCallees(
     try {
       const rest = await engine.partitions?.call(
         owner,
-        RESTART_CALLEE,
+        RESTART_CALLEE_RPC,
         { ...request, id },
         { timeoutMs: CALLEE_MS },
       );

@@ -3,7 +3,7 @@
  * issued before it received a result that no longer stands. Copied commands that run again lose their results.
  */
 import {
-  canReopenWait,
+  canRestartReopenWait,
   restartSpecificIds,
   ROW_READ_COST,
   type Invocation,
@@ -12,18 +12,18 @@ import {
 } from "@holdfast/engine";
 import { MessageType } from "@holdfast/protocol";
 
-import { failureOf, isIdentifiedByKey, type CommandHistory } from "../journal/command-history.ts";
-import { BYTES_PER_WORK_UNIT, findWithPauses, journalScanCost } from "../journal/cooperative-work.ts";
+import { callFailureOf, isDeduplicatedByKey, type JournalAnalysis } from "../journal/command-history.ts";
+import { BYTES_PER_WORK_UNIT, findCooperatively, journalScanCost } from "../journal/cooperative-work.ts";
 import {
-  canReverseEffect,
+  mayOverrideEffect,
   isStepDone,
   isObsoleteFailure,
   stepLabel,
   type Step,
 } from "../journal/journal-step.ts";
-import { cleanupStart } from "./failure-cause.ts";
+import { cleanupStartIndex } from "./failure-cause.ts";
 import type { RestartStatePlan } from "./state-plan.ts";
-import type { RestartDecisions } from "./step-decisions.ts";
+import type { RestartPlanContext } from "./step-decisions.ts";
 
 export type RestartPoint = {
   /** The index of the first command that is not copied. */
@@ -39,9 +39,9 @@ export type RestartPoint = {
  * `isLocked` is true if the restart must wait for its lock. With an edited input, a failed call is reissued, so that its callee
  * receives the input that the handler now passes.
  */
-export function* restartPointOf(
+export function* planRestartPoint(
   tables: Tables,
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   state: RestartStatePlan,
   isLocked: boolean,
 ): PausableWork<RestartPoint> {
@@ -65,13 +65,13 @@ export function* restartPointOf(
     },
     { step: lost, why: "must run again" },
     {
-      step: yield* firstStepWithId(kept, idsChangedByRestart(history.row, calls)),
+      step: yield* firstStepContainingId(kept, idsChangedByRestart(history.row, calls)),
       why: "passes an ID that changes on restart",
     },
     {
       step:
         edit &&
-        (yield* findWithPauses(kept, ROW_READ_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
+        (yield* findCooperatively(kept, ROW_READ_COST, (step) => calls.has(step) || edit.isPassedOnBy(step))),
       why: "receives the edited input",
     },
     { step: state.write, why: "was overwritten after the failure" },
@@ -90,12 +90,14 @@ export function* restartPointOf(
     [before, limit] = [loser.index, `, and ${stepLabel(loser)} is part of a race that runs again`];
   yield journalScanCost(work);
   const results = [...again].map(({ doneAt }) => doneAt).filter((at) => at < Infinity);
-  const cancels = history.cancels.filter((at) => cause.kind === "cancelled" || at > cleanupStart(history));
+  const cancels = history.cancels.filter(
+    (at) => cause.kind === "cancelled" || at > cleanupStartIndex(history),
+  );
   return {
     before,
     dropped: [
       ...results,
-      ...staleSignals(decisions),
+      ...signalsToDrop(decisions),
       ...cancels,
       ...kept.flatMap(({ stoppedAt }) => stoppedAt ?? []),
     ],
@@ -108,13 +110,13 @@ export function* restartPointOf(
  * Returns the signals that the restart waits for again, because they may be responses to a step whose effect is gone. Asks if
  * kept work may have requested them instead, because that work will not request them again.
  */
-export function staleSignals({ history, cause, fates, choices }: RestartDecisions): readonly number[] {
+export function signalsToDrop({ history, cause, fates, choices }: RestartPlanContext): readonly number[] {
   const { row, work, signals } = history;
   const gone = work.find(
     (step) =>
       fates.get(step) === "repeat" &&
       step.index < cause.end &&
-      canReverseEffect(step) &&
+      mayOverrideEffect(step) &&
       (isStepDone(step) || step.outcome === "undone"),
   );
   if (gone === undefined) return [];
@@ -133,7 +135,7 @@ export function staleSignals({ history, cause, fates, choices }: RestartDecision
   if (event !== undefined) ask("received events", stepLabel(event), ["keep"]);
   const stale = signals.filter((at) => at > gone.issuedAt);
   const isRequested = work.some(
-    (step) => canReverseEffect(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
+    (step) => mayOverrideEffect(step) && fates.get(step) !== "repeat" && step.issuedAt < (stale.at(-1) ?? 0),
   );
   return isRequested &&
     ask("received signals", "a signal or an awakeable result", ["keep", "rerun"]) === "keep"
@@ -144,7 +146,7 @@ export function staleSignals({ history, cause, fates, choices }: RestartDecision
 /** Among the kept commands that need a result, finds the calls whose callees failed, and the first command that is lost. */
 function* checkOpen(
   tables: Tables,
-  history: CommandHistory,
+  history: JournalAnalysis,
   kept: readonly Step[],
   again: ReadonlySet<Step>,
   isLocked: boolean,
@@ -177,13 +179,13 @@ function firstUndecidedLoser(work: readonly Step[], before: number, horizon: num
 
 /** Returns true for a call that failed because its callee failed, or that was still waiting when its callee failed. */
 function hasFailedCallee(
-  { cancelled }: CommandHistory,
+  { cancelled }: JournalAnalysis,
   step: Step,
   row: Readonly<Invocation> | undefined,
   isAgain: boolean,
 ): boolean {
   const { command, callee = "", doneAt, failure } = step;
-  const ended = row === undefined ? undefined : failureOf(row);
+  const ended = row === undefined ? undefined : callFailureOf(row);
   if (command.type !== MessageType.Call || ended === undefined || step.lostAt !== undefined) return false;
   if (doneAt === Infinity) return !cancelled.has(callee) || isAgain || row?.cancelledInAttempt === 0;
   return ended.message === failure?.message || failure?.cancelReason === "caller";
@@ -197,13 +199,13 @@ function isLost(
   { isAgain, hasFailed, isLocked }: Readonly<Record<"isAgain" | "hasFailed" | "isLocked", boolean>>,
 ): boolean {
   if (command.type !== MessageType.Call)
-    return !canReopenWait(tables, { index, command, callee, completionId: 0 });
+    return !canRestartReopenWait(tables, { index, command, callee, completionId: 0 });
   if (row === undefined) return true;
   // The callee of a cancelled call may have continued. The restart then waits for it again.
   if (!hasFailed) return isAgain && failure?.cancelReason !== "caller";
-  const isDeadlock = failureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
+  const isDeadlock = callFailureOf(row)?.metadata?.some(([, value]) => value === "deadlock") === true;
   // If the callee were restarted now, it would run while its caller is still waiting for the object's lock.
-  return isDeadlock || row.journalLength === 0 || (isLocked && !isIdentifiedByKey(row));
+  return isDeadlock || row.journalLength === 0 || (isLocked && !isDeduplicatedByKey(row));
 }
 
 const IDS = /inv_1[0-9A-Za-z]{33}|sign_1[\w-]{32}/g;
@@ -223,18 +225,18 @@ export function idsChangedByRestart(
  * Returns the first command that contains one of these ids. A replay would not match that command, because it would contain
  * the new id.
  */
-export function* firstStepWithId(
+export function* firstStepContainingId(
   steps: readonly Step[],
   ids: ReadonlySet<string>,
 ): PausableWork<Step | undefined> {
   for (const step of steps) {
-    if (step.index > 0 && containsId(step, ids)) return step;
+    if (step.index > 0 && stepBodyContainsId(step, ids)) return step;
     yield 1 + step.body.length / BYTES_PER_WORK_UNIT;
   }
   return undefined;
 }
 
-export function containsId({ body }: Step, ids: ReadonlySet<string>): boolean {
+export function stepBodyContainsId({ body }: Step, ids: ReadonlySet<string>): boolean {
   const text = Buffer.from(body.buffer, body.byteOffset, body.byteLength).toString("latin1");
   return (text.match(IDS) ?? []).some((id) => ids.has(id));
 }

@@ -2,11 +2,11 @@
 import {
   checkedRestartJournal,
   colocateId,
-  keepsOnlyInput,
+  isRestartFromBeginning,
   buildRestartJournal,
-  toObjectKey,
-  checkRestart,
-  rejectUnseededRestart,
+  toObjectRowKey,
+  checkRestartAllowed,
+  rejectOldRestateRestart,
   latestRestartId,
   ROW_READ_COST,
   type RestartInheritance,
@@ -17,44 +17,44 @@ import {
   type PausableWork,
 } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   decodeMessage,
   HoldfastError,
   MessageType,
   type Result,
-  SCHEMA_SIGNAL,
+  SCHEMA_SIGNAL_INDEX,
   type SignalNotification,
 } from "@holdfast/protocol";
 
-import { rejectionError } from "../../../ingress/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import {
-  failureOf,
-  readCommandHistory,
+  callFailureOf,
+  analyzeJournal,
   UnsafeRestart,
-  type CommandHistory,
+  type JournalAnalysis,
 } from "../journal/command-history.ts";
-import { filterWithPauses, findWithPauses } from "../journal/cooperative-work.ts";
-import { hasEffect, hasSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
-import { planInheritance, NO_INHERITANCE, unknownOutcomesOf } from "./inherited-results.ts";
-import type { InputEdit } from "./input-edit.ts";
-import type { OperatorChoices } from "./operator-choices.ts";
-import { restartWarnings } from "./plan-warnings.ts";
-import type { RecordedState } from "./recorded-state.ts";
-import { firstStepWithId, idsChangedByRestart, restartPointOf } from "./restart-point.ts";
-import { keptStateOf, planRestartState } from "./state-plan.ts";
+import { filterCooperatively, findCooperatively } from "../journal/cooperative-work.ts";
+import { stepHasSideEffect, hasStepSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
+import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "./inherited-results.ts";
+import type { RestartInputEdit } from "./input-edit.ts";
+import type { RestartAnswers } from "./operator-choices.ts";
+import { restartPlanWarnings } from "./plan-warnings.ts";
+import type { RestartStateUsage } from "./recorded-state.ts";
+import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
+import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {
   askOperator,
-  decideSteps,
-  inheritsWork,
-  type QuestionContext,
-  type RestartDecisions,
+  decideRestartSteps,
+  inheritsResults,
+  type RestartQuestionArgs,
+  type RestartPlanContext,
   type RestartPlanOptions,
 } from "./step-decisions.ts";
 
-export type Restart = {
+export type RestartSpec = {
   readonly row: Readonly<Invocation>;
-  readonly history: CommandHistory;
+  readonly history: JournalAnalysis;
   readonly record: RestartRecord;
   /** The kept calls whose callees are restarted too. */
   readonly calls: readonly Step[];
@@ -66,20 +66,20 @@ export type Restart = {
   readonly reason?: string;
   /** The invocation's latest restart ("" for none), and its state, if the plan depends on them. */
   readonly previous?: string;
-  readonly state?: RecordedState | undefined;
+  readonly state?: RestartStateUsage | undefined;
   /** True if the plan assumes that the new invocation gets its lock immediately. */
   readonly needsLock: boolean;
 };
 
 export type RestartOverrides = {
   readonly deployment?: string | undefined;
-  readonly edit?: InputEdit | undefined;
+  readonly edit?: RestartInputEdit | undefined;
 };
 
 type CommandOptions = RestartOverrides & {
   readonly fromCommand: number;
   readonly result?: Result;
-  readonly choices: OperatorChoices;
+  readonly choices: RestartAnswers;
 };
 
 type FailureOptions = RestartPlanOptions & {
@@ -89,7 +89,7 @@ type FailureOptions = RestartPlanOptions & {
   readonly sharesLock: boolean;
 };
 
-export type RestartPlanner = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
+export type RestartEngineAccess = Pick<EngineAccess, "tables" | "invocationIdFor"> & {
   /** Set if `tables` includes copies from other partitions. See `remote-callees.ts`. */
   readonly isRemote?: (id: string) => boolean;
 };
@@ -98,7 +98,7 @@ export type RestartPlanner = Pick<EngineAccess, "tables" | "invocationIdFor"> & 
 const PLAN_COST = 5 * ROW_READ_COST;
 
 function fromInput(
-  engine: RestartPlanner,
+  engine: RestartEngineAccess,
   { id, target }: Readonly<Invocation>,
   { deployment, edit }: RestartOverrides,
 ): RestartRecord {
@@ -111,7 +111,7 @@ function fromInput(
 /** Throws if the state machine would reject a restart, regardless of what it keeps. */
 export function requireRestartable(tables: Tables, row: Readonly<Invocation>, deployment?: string): void {
   const record = { kind: "restart", id: row.id, newId: "", fromCommand: 0, deployment } as const;
-  requireAccepted(record, checkRestart(tables, row, record));
+  requireAccepted(record, checkRestartAllowed(tables, row, record));
 }
 
 export function restartPointError(invocationId: string, from: string, reason: string): HoldfastError {
@@ -120,28 +120,32 @@ export function restartPointError(invocationId: string, from: string, reason: st
 
 function requireAccepted({ id, deployment }: RestartRecord, outcome: ApplyOutcome | undefined): void {
   if (outcome?.ok === false)
-    throw rejectionError(outcome, {
+    throw rejectionToError(outcome, {
       invocationId: id,
       ...(deployment === undefined ? {} : { deploymentId: deployment }),
     });
 }
 
 /** Returns a restart that depends on nothing but the journal. Throws if the state machine would reject its record. */
-function* checked(tables: Tables, history: CommandHistory, record: RestartRecord): PausableWork<Restart> {
+function* checked(
+  tables: Tables,
+  history: JournalAnalysis,
+  record: RestartRecord,
+): PausableWork<RestartSpec> {
   const { row, journal } = history;
-  requireAccepted(record, checkRestart(tables, row, record));
-  // A plan that inherits the seed comes from `restartPointOf`, which has already read every callee.
+  requireAccepted(record, checkRestartAllowed(tables, row, record));
+  // A plan that inherits the seed comes from `planRestartPoint`, which has already read every callee.
   const copy =
     record.carryOver?.inherited.seedId === undefined
       ? checkedRestartJournal(tables, journal, record)
       : buildRestartJournal(journal, record);
-  const kept = keepsOnlyInput(record) ? { entries: [] } : yield* copy;
+  const kept = isRestartFromBeginning(record) ? { entries: [] } : yield* copy;
   if ("ok" in kept) requireAccepted(record, kept);
   const signals: number[] = [];
   for (const { type, body } of "entries" in kept ? kept.entries : []) {
     if (type !== MessageType.Signal) continue;
     const { index } = decodeMessage(type, body) as SignalNotification;
-    if (index !== undefined && index !== CANCEL_SIGNAL) signals.push(index);
+    if (index !== undefined && index !== CANCEL_SIGNAL_INDEX) signals.push(index);
     yield 1;
   }
   yield PLAN_COST;
@@ -152,15 +156,15 @@ function* checked(tables: Tables, history: CommandHistory, record: RestartRecord
  * Builds a restart that keeps the journal up to a command that an operator chose, optionally with a different result for
  * that command.
  */
-export function* restartFromCommand(
-  engine: RestartPlanner,
+export function* planRestartFromCommand(
+  engine: RestartEngineAccess,
   row: Readonly<Invocation>,
   options: CommandOptions,
-): PausableWork<Restart> {
+): PausableWork<RestartSpec> {
   const { fromCommand, result, edit, choices } = options;
   const { tables } = engine;
   const record = { ...fromInput(engine, row, options), fromCommand, ...(result && { result }) };
-  const history = yield* readCommandHistory(tables, row);
+  const history = yield* analyzeJournal(tables, row);
   const kept = history.steps.slice(0, fromCommand + 1);
   // The check of the journal stops at the first missing callee. Looking up all of them now requests their copies together.
   for (const { callee, doneAt } of engine.isRemote === undefined ? [] : kept) {
@@ -169,12 +173,12 @@ export function* restartFromCommand(
   }
   const rejection = (reason: string): HoldfastError =>
     restartPointError(row.id, `command ${fromCommand}`, reason);
-  const own = result === undefined ? undefined : yield* firstStepWithId(kept, idsChangedByRestart(row));
+  const own = result === undefined ? undefined : yield* firstStepContainingId(kept, idsChangedByRestart(row));
   if (own !== undefined)
     throw rejection(
       `command ${own.index} passes the invocation's own ID, and the new invocation has a different ID`,
     );
-  const outdated = edit && (yield* findWithPauses(kept, ROW_READ_COST, (step) => edit.isPassedOnBy(step)));
+  const outdated = edit && (yield* findCooperatively(kept, ROW_READ_COST, (step) => edit.isPassedOnBy(step)));
   if (outdated !== undefined)
     throw rejection(
       `command ${outdated.index} passes a value that the edit changes. Use --from ${outdated.index - 1} or lower`,
@@ -182,13 +186,14 @@ export function* restartFromCommand(
   let inherited: RestartInheritance | undefined;
   try {
     const cut = { before: fromCommand + 1, newId: record.newId, budget: { entries: 0, bytes: 0 } };
-    inherited = yield* unknownOutcomesOf(tables, history, cut, { choices, edit, depth: 0 });
+    inherited = yield* inheritUnknownSteps(tables, history, cut, { choices, edit, depth: 0 });
   } catch (error) {
     throw error instanceof UnsafeRestart ? rejection(error.message) : error;
   }
   askAboutUndone({ choices, history }, result === undefined ? kept : kept.slice(0, fromCommand));
-  const state = fromCommand === 0 ? undefined : yield* keptStateOf(tables, history, fromCommand + 1, choices);
-  if (state !== undefined) inherited = { ...(inherited ?? NO_INHERITANCE), state };
+  const state =
+    fromCommand === 0 ? undefined : yield* restartStateToValidate(tables, history, fromCommand + 1, choices);
+  if (state !== undefined) inherited = { ...(inherited ?? NOTHING_INHERITED), state };
   // The calls that ended with the failed handler are repeated, unless the restart also keeps that failure.
   const stopped = kept.filter(
     ({ stoppedAt, index }) =>
@@ -198,17 +203,17 @@ export function* restartFromCommand(
   );
   if (inherited === undefined && stopped.length === 0) return yield* checked(tables, history, record);
   const dropped = stopped.flatMap(({ stoppedAt }) => stoppedAt ?? []);
-  const carryOver = { dropped, callees: [], inherited: inherited ?? NO_INHERITANCE };
-  const calls = yield* filterWithPauses(stopped, ROW_READ_COST, ({ callee = "" }) => {
+  const carryOver = { dropped, callees: [], inherited: inherited ?? NOTHING_INHERITED };
+  const calls = yield* filterCooperatively(stopped, ROW_READ_COST, ({ callee = "" }) => {
     const called = tables.invocations.get(callee);
-    return called !== undefined && failureOf(called) !== undefined;
+    return called !== undefined && callFailureOf(called) !== undefined;
   });
   return { ...(yield* checked(tables, history, { ...record, carryOver })), calls };
 }
 
-function askAboutUndone(context: QuestionContext, kept: readonly Step[]): void {
+function askAboutUndone(context: RestartQuestionArgs, kept: readonly Step[]): void {
   for (const step of kept) {
-    if (!hasSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
+    if (!hasStepSucceeded(step) || (step.outcome !== "undone" && !step.isUndoUnknown)) continue;
     const reason = `${stepLabel(step)} ${step.isUndoUnknown ? "may have been" : "was"} undone, and the restart would keep its result. To run it again, use --from ${step.index - 1}`;
     askOperator(context, step, "undone", reason, ["keep"]);
   }
@@ -218,34 +223,34 @@ function askAboutUndone(context: QuestionContext, kept: readonly Step[]): void {
  * Builds a restart that performs the remaining work of a failed invocation. Its kept calls still refer to the old callees.
  * Throws UnsafeRestart.
  */
-export function* restartFromFailure(
-  engine: RestartPlanner,
+export function* planRestartFromFailure(
+  engine: RestartEngineAccess,
   row: Readonly<Invocation>,
   options: FailureOptions,
-): PausableWork<Restart> {
+): PausableWork<RestartSpec> {
   const { tables } = engine;
   const previous = latestRestartId(row) ?? "";
   const record = fromInput(engine, row, options);
-  const history = yield* readCommandHistory(tables, row);
+  const history = yield* analyzeJournal(tables, row);
   if (row.attempt === 0 && row.inherited === undefined && row.commandCount === 1)
     return {
       ...(yield* checked(tables, history, record)),
       previous,
       reason: "the invocation had not started",
     };
-  const decisions = yield* decideSteps(tables, history, options);
+  const decisions = yield* decideRestartSteps(tables, history, options);
   const isExclusive = row.target.kind === "exclusive";
-  const isLocked = isExclusive && tables.objects.get(toObjectKey(row.target))?.holder !== undefined;
+  const isLocked = isExclusive && tables.objects.get(toObjectRowKey(row.target))?.holder !== undefined;
   const state = yield* planRestartState(tables, decisions, isLocked || options.isClaimed);
-  const point = yield* restartPointOf(tables, decisions, state, isLocked && !options.sharesLock);
+  const point = yield* planRestartPoint(tables, decisions, state, isLocked && !options.sharesLock);
   // Up to version 5 of Restate's protocol, the random numbers depend on the invocation's ID, so no command can be copied.
   const isFresh =
-    hasLeftNothing(decisions) || rejectUnseededRestart(row.id, row.restateVersion) !== undefined;
+    hasLeftNothing(decisions) || rejectOldRestateRestart(row.id, row.restateVersion) !== undefined;
   const [before, calls] = isFresh ? [1, []] : [point.before, point.calls];
   const cut = { before, newId: record.newId, budget: { entries: 0, bytes: 0 } };
   // With new random numbers, any command may differ from the original.
   const effective = isFresh ? { ...decisions, horizon: 0 } : decisions;
-  const { inherited, keptLater } = yield* planInheritance(tables, effective, state, cut);
+  const { inherited, keptLater } = yield* planRestartInheritance(tables, effective, state, cut);
   if (!isFresh && row.restateVersion > 0) askAboutUuids(decisions);
   const { seedId: _seedId, takesSignals: _takesSignals, ...unseeded } = inherited;
   const carryOver = {
@@ -269,12 +274,12 @@ export function* restartFromFailure(
     needsLock: isExclusive && !isLocked && (state.expected.size > 0 || calls.length > 0),
     calls,
     keptLater,
-    reason: [reason, ...restartWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
+    reason: [reason, ...restartPlanWarnings(decisions, state, inherited, keptLater)].join(". Warning: "),
   };
 }
 
 /** Restate's SDKs give steps no key, so handlers use UUIDs instead. A provider would repeat its old response for such a key. */
-function askAboutUuids(decisions: RestartDecisions): void {
+function askAboutUuids(decisions: RestartPlanContext): void {
   for (const [step, decision] of decisions.fates) {
     if (decision !== "repeat" || step.role === undefined || step.outcome === "done") continue;
     const reason = `${stepLabel(step)} would run again with the same UUIDs. If it uses one as an idempotency key, restart without --from`;
@@ -286,20 +291,21 @@ function askAboutUuids(decisions: RestartDecisions): void {
  * Returns true if every step of the invocation either failed without effect or was undone. The restart then starts from
  * scratch with new random numbers, so any key that the handler derives from them is also new.
  */
-function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartDecisions): boolean {
+function hasLeftNothing({ history: { row, work, signals }, cause, fates }: RestartPlanContext): boolean {
   const { inherited } = row;
   if (
     inherited?.seedId !== undefined ||
-    inheritsWork(inherited) ||
+    inheritsResults(inherited) ||
     (inherited?.keys.bases.length ?? 0) + (inherited?.keys.steps.length ?? 0) > 0
   )
     return false;
   const [, first] = work;
   // The input was rejected, or the handler threw before issuing any command.
   if (first === undefined) return cause.kind === "threw";
-  if (first.role === undefined || !hasEffect(first) || cause.kind === "stopped") return false;
+  if (first.role === undefined || !stepHasSideEffect(first) || cause.kind === "stopped") return false;
   // The handler's own notes are recorded as signals, but no other party has sent them.
-  if (row.settledSignals.size + signals.length > Number(row.settledSignals.has(SCHEMA_SIGNAL))) return false;
+  if (row.settledSignals.size + signals.length > Number(row.settledSignals.has(SCHEMA_SIGNAL_INDEX)))
+    return false;
   const isVoid = ([step, decision]: [Step, string]): boolean =>
     step.role !== undefined &&
     (decision === "repeat" || step.role === "ticket" || step.failure?.isTicketUsed === true);

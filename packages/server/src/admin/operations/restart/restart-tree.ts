@@ -1,40 +1,40 @@
 /** Plans the restart of an invocation together with its failed callees, and decides whether it fits into one slice. */
 import {
   type Invocation,
-  keepsOnlyInput,
+  isRestartFromBeginning,
   latestRestartId,
   type PausableWork,
   type PlannedRestart,
   ROW_READ_COST,
   type Tables,
-  toObjectKey,
+  toObjectRowKey,
 } from "@holdfast/engine";
 
 import {
-  failureOf,
+  callFailureOf,
   newestSuccessor,
-  rejectRemovedRestart,
+  throwIfRestartRemoved,
   UnsafeRestart,
 } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
-import { choicesForCallees, type OperatorChoices } from "./operator-choices.ts";
+import { restartChoicesForCallees, type RestartAnswers } from "./operator-choices.ts";
 import { changedStateKeys } from "./recorded-state.ts";
 import {
-  type Restart,
-  restartFromFailure,
+  type RestartSpec,
+  planRestartFromFailure,
   type RestartOverrides,
-  type RestartPlanner,
+  type RestartEngineAccess,
 } from "./restart-records.ts";
 import { CALL_DEPTH_MAX } from "./step-decisions.ts";
 
 /** The number of journal entries that a slice copies, per unit of `sliceSize`. */
-export const ENTRIES_PER_UNIT = 20;
+export const ENTRIES_PER_WORK_UNIT = 20;
 
 export type RestartTree = {
-  readonly root: Restart;
+  readonly root: RestartSpec;
   /** The restarts to apply before the root, innermost first. Empty for a large tree, whose slices plan their own callees. */
-  readonly callees: readonly Restart[];
+  readonly callees: readonly RestartSpec[];
   readonly isLarge: boolean;
   /** The failed callees in other partitions. The plan waits for their old outcomes, so restart them and plan again. */
   readonly remote: readonly string[];
@@ -51,23 +51,23 @@ export type PrecedingRestarts = {
 };
 
 /** Returns the size of a journal, in entries. A large entry counts as several. */
-export function journalSize({ journalLength, journalBytes }: Readonly<Invocation>): number {
+export function weightedJournalLength({ journalLength, journalBytes }: Readonly<Invocation>): number {
   return journalLength + journalBytes / BYTES_PER_WORK_UNIT;
 }
 
 /** Plans one tree. Without `preceding`, it checks every callee. Otherwise, it stops as soon as the tree is known to be large. */
 export class RestartTreePlanner {
-  readonly #engine: RestartPlanner;
-  readonly #choices: OperatorChoices;
+  readonly #engine: RestartEngineAccess;
+  readonly #choices: RestartAnswers;
   readonly #preceding: PrecedingRestarts | undefined;
   readonly #newIds = new Map<string, string>();
   readonly #locks = new Set<string>();
-  readonly #callees: Restart[] = [];
+  readonly #callees: RestartSpec[] = [];
   readonly #remote = new Set<string>();
   #count = 0;
   #size = 0;
 
-  constructor(engine: RestartPlanner, choices: OperatorChoices, preceding?: PrecedingRestarts) {
+  constructor(engine: RestartEngineAccess, choices: RestartAnswers, preceding?: PrecedingRestarts) {
     this.#engine = engine;
     this.#choices = choices;
     this.#preceding = preceding;
@@ -79,18 +79,18 @@ export class RestartTreePlanner {
   }
 
   /** Adds the failed callees to a restart. Throws like `plan`. */
-  *planCallees(own: Restart): PausableWork<RestartTree> {
-    this.#size = journalSize(own.row);
+  *planCallees(own: RestartSpec): PausableWork<RestartTree> {
+    this.#size = weightedJournalLength(own.row);
     const root = own.calls.length === 0 ? own : yield* this.#withCallees(own, 0);
     this.#choices.requireAnswers();
-    const isLarge = this.#isLarge && (own.calls.length > 0 || !keepsOnlyInput(own.record));
+    const isLarge = this.#isLarge && (own.calls.length > 0 || !isRestartFromBeginning(own.record));
     return { root, callees: isLarge ? [] : this.#callees, isLarge, remote: [...this.#remote] };
   }
 
   /** Returns the ID of the invocation that a call to `newest` must wait for, or undefined if `newest` needs a restart. */
   successorOf(newest: Readonly<Invocation>): string | undefined {
-    if (failureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
-    rejectRemovedRestart(this.#engine.tables, newest);
+    if (callFailureOf(newest) === undefined || this.#preceding?.isNew(newest) === true) return newest.id;
+    throwIfRestartRemoved(this.#engine.tables, newest);
     if (this.#engine.isRemote?.(newest.id) === true) {
       this.#remote.add(newest.id);
       return newest.id;
@@ -100,29 +100,29 @@ export class RestartTreePlanner {
 
   get #isLarge(): boolean {
     const { sliceSize } = this.#engine.tables.settings;
-    return this.#count > sliceSize || this.#size > ENTRIES_PER_UNIT * sliceSize;
+    return this.#count > sliceSize || this.#size > ENTRIES_PER_WORK_UNIT * sliceSize;
   }
 
   get #stops(): boolean {
     return this.#preceding !== undefined && this.#isLarge;
   }
 
-  *#planOne(row: Readonly<Invocation>, how: RestartOverrides, depth: number): PausableWork<Restart> {
-    const key = row.target.kind === "exclusive" ? toObjectKey(row.target) : undefined;
+  *#planOne(row: Readonly<Invocation>, how: RestartOverrides, depth: number): PausableWork<RestartSpec> {
+    const key = row.target.kind === "exclusive" ? toObjectRowKey(row.target) : undefined;
     const isClaimed = key !== undefined && (this.#locks.has(key) || this.#preceding?.locks.has(key) === true);
     if (key !== undefined) this.#locks.add(key);
     const options = { ...how, choices: this.#choices, depth, isClaimed, sharesLock: this.#sharesLock(row) };
-    return yield* restartFromFailure(this.#engine, row, options);
+    return yield* planRestartFromFailure(this.#engine, row, options);
   }
 
   #sharesLock({ target }: Readonly<Invocation>): boolean {
     if (this.#preceding === undefined || target.kind !== "exclusive") return false;
     const { objects, invocations } = this.#engine.tables;
-    const holder = invocations.get(objects.get(toObjectKey(target))?.holder ?? "");
+    const holder = invocations.get(objects.get(toObjectRowKey(target))?.holder ?? "");
     return holder?.source.kind === "restart" && this.#preceding.isNew(holder);
   }
 
-  *#withCallees(restart: Restart, depth: number): PausableWork<Restart> {
+  *#withCallees(restart: RestartSpec, depth: number): PausableWork<RestartSpec> {
     const { tables } = this.#engine;
     const callees = new Map<string, string>();
     for (const step of restart.calls) {
@@ -147,7 +147,7 @@ export class RestartTreePlanner {
     if (depth > CALL_DEPTH_MAX)
       throw new UnsafeRestart(`its failed calls are nested more than ${CALL_DEPTH_MAX} levels deep`);
     this.#count += 1;
-    this.#size += journalSize(row);
+    this.#size += weightedJournalLength(row);
     if (this.#stops) return row.id;
     const restart = yield* this.#withCallees(yield* this.#planOne(row, {}, depth), depth);
     if (!this.#isLarge) this.#callees.push(restart);
@@ -162,13 +162,13 @@ export class RestartTreePlanner {
  * Returns the restarts of a tree in the order in which they must be applied, or undefined if the tree must be planned again.
  * The state machine checks the preconditions once more, because backpressure can delay a proposal.
  */
-export function withPreconditions(
+export function restartsWithPreconditions(
   tables: Tables,
   { root, callees, isLarge }: RestartTree,
-  { takesAll, given }: Pick<OperatorChoices, "takesAll" | "given">,
+  { takesAll, given }: Pick<RestartAnswers, "takesAll" | "given">,
 ): readonly PlannedRestart[] | undefined {
   const planned: PlannedRestart[] = [];
-  const choices = choicesForCallees(given);
+  const choices = restartChoicesForCallees(given);
   for (const restart of [...callees, root]) {
     const expected = preconditionsOf(tables, restart);
     if (expected === undefined) return undefined;
@@ -181,7 +181,7 @@ export function withPreconditions(
 
 function preconditionsOf(
   tables: Tables,
-  { row: { id, createdAt, target }, history, previous, state, needsLock }: Restart,
+  { row: { id, createdAt, target }, history, previous, state, needsLock }: RestartSpec,
 ): PlannedRestart["expected"] | undefined {
   const row = tables.invocations.get(id);
   if (row?.createdAt !== createdAt || row.journalLength === 0) return undefined;
@@ -189,7 +189,7 @@ function preconditionsOf(
   if (row.extras?.outcomesVersion !== outcomesVersion) return undefined;
   const restart = latestRestartId(row) ?? "";
   if (previous !== undefined && previous !== restart) return undefined;
-  const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectKey(target));
+  const object = target.kind === "plain" ? undefined : tables.objects.get(toObjectRowKey(target));
   if (needsLock && object?.holder !== undefined) return undefined;
   const expected = {
     createdAt,

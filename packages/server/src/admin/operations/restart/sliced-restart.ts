@@ -7,7 +7,7 @@
  */
 import {
   buildRestartJournal,
-  toObjectKey,
+  toObjectRowKey,
   ROW_READ_COST,
   replaceCalleeIds,
   type Invocation,
@@ -22,22 +22,22 @@ import { HoldfastError, type RestartChoices } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { newestSuccessor, UnsafeRestart } from "../journal/command-history.ts";
-import { BYTES_PER_WORK_UNIT, readJournal, withPauses } from "../journal/cooperative-work.ts";
-import { OperatorChoices } from "./operator-choices.ts";
-import { withRemoteCallees } from "./remote-callees.ts";
-import type { RestartPlanner } from "./restart-records.ts";
+import { BYTES_PER_WORK_UNIT, readJournal, runYielding } from "../journal/cooperative-work.ts";
+import { RestartAnswers } from "./operator-choices.ts";
+import { planWithRemoteCallees } from "./remote-callees.ts";
+import type { RestartEngineAccess } from "./restart-records.ts";
 import {
-  ENTRIES_PER_UNIT,
-  journalSize,
+  ENTRIES_PER_WORK_UNIT,
+  weightedJournalLength,
   type RestartTree,
   RestartTreePlanner,
-  withPreconditions,
+  restartsWithPreconditions,
 } from "./restart-tree.ts";
 
 const RETRY_MS = 500;
 const TRANSIENT: ReadonlySet<string> = new Set(["overloaded", "disk-full", "not-ready"]);
 /** The error codes of a server that is shutting down or has lost leadership. The next leader resumes the work. */
-export const SHUTDOWN_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
+export const SHUTDOWN_ERROR_CODES: ReadonlySet<string> = new Set(["shutting-down", "outcome-unknown"]);
 
 /** The error codes of a plan that is waiting for another partition. */
 const REMOTE_DELAYS: ReadonlySet<string> = new Set([
@@ -80,18 +80,18 @@ type Planned = { readonly slice: Slice; readonly part: RestartJournalPart };
 /** Resumes the restarts that an earlier process did not finish. */
 export function resumeRestarts(engine: EngineAccess, onInternalError: (error: unknown) => void): void {
   for (const id of engine.tables.restarts.ids) {
-    completeRestart(engine, id).catch((error: unknown) => {
+    finishRestart(engine, id).catch((error: unknown) => {
       if (!isShutdown(error)) onInternalError(error);
     });
   }
 }
 
 export function isShutdown(error: unknown): boolean {
-  return error instanceof HoldfastError && SHUTDOWN_CODES.has(error.code);
+  return error instanceof HoldfastError && SHUTDOWN_ERROR_CODES.has(error.code);
 }
 
 /** Runs the remaining slices. Returns the number of callees that could not be restarted. */
-export function completeRestart(engine: EngineAccess, id: string, created?: Created): Promise<number> {
+export function finishRestart(engine: EngineAccess, id: string, created?: Created): Promise<number> {
   const { tables } = engine;
   const own = running.get(tables) ?? new Map<string, Promise<number>>();
   running.set(tables, own);
@@ -118,7 +118,7 @@ class SlicedRestart {
   async run(): Promise<number> {
     if (!this.#engine.tables.restarts.ids.includes(this.#id)) return 0;
     try {
-      await this.#proposeSlices(await withPauses(this.#engine, () => this.#readSource()));
+      await this.#proposeSlices(await runYielding(this.#engine, () => this.#readSource()));
     } catch (error) {
       // An unfinished restart would hold its lock and postpone retention until the next process starts.
       if (!isShutdown(error)) await this.#proposeSlices(undefined);
@@ -173,7 +173,7 @@ class SlicedRestart {
     const planned = await this.#plan(source, position, units);
     if (planned === undefined) return false;
     const { slice, part } = planned;
-    const trees = slice.trees.map((tree) => withPreconditions(this.#engine.tables, tree, source));
+    const trees = slice.trees.map((tree) => restartsWithPreconditions(this.#engine.tables, tree, source));
     if (!trees.every((tree) => tree !== undefined)) return false;
     const restarts = trees.flat();
     if ((await this.#propose({ kind: "restart-slice", restarts, part }))?.ok !== true) return false;
@@ -181,7 +181,7 @@ class SlicedRestart {
     for (const { record, sliced } of restarts) {
       this.#created.ids.add(record.newId);
       if (sliced !== undefined)
-        this.#skipped += await completeRestart(this.#engine, record.newId, this.#created);
+        this.#skipped += await finishRestart(this.#engine, record.newId, this.#created);
     }
     return true;
   }
@@ -189,7 +189,7 @@ class SlicedRestart {
   /** Returns undefined, after a delay, if the partition of a callee is unavailable. */
   async #plan(source: Source, position: number, units: number): Promise<Planned | undefined> {
     try {
-      return await withRemoteCallees(this.#engine, (planner) =>
+      return await planWithRemoteCallees(this.#engine, (planner) =>
         this.#planSlice(planner, source, position, units),
       );
     } catch (error) {
@@ -202,7 +202,7 @@ class SlicedRestart {
   }
 
   *#planSlice(
-    planner: RestartPlanner,
+    planner: RestartEngineAccess,
     source: Source,
     position: number,
     units: number,
@@ -216,7 +216,7 @@ class SlicedRestart {
       if (entry === undefined) break;
       const wait = source.waits.get(entry);
       slice.units +=
-        (1 + entry.body.length / BYTES_PER_WORK_UNIT) / ENTRIES_PER_UNIT + (wait === undefined ? 0 : 1);
+        (1 + entry.body.length / BYTES_PER_WORK_UNIT) / ENTRIES_PER_WORK_UNIT + (wait === undefined ? 0 : 1);
       if (wait?.callee !== undefined) {
         const callee = yield* this.#calleeFor(planner, source, slice, wait);
         calls.push([wait.completionId, callee]);
@@ -229,7 +229,7 @@ class SlicedRestart {
 
   /** Returns the invocation that a kept call waits for, or "" if there is none. Adds its restart to the slice if it needs one. */
   *#calleeFor(
-    engine: RestartPlanner,
+    engine: RestartEngineAccess,
     source: Source,
     slice: Slice,
     { index, callee = "" }: Wait,
@@ -250,7 +250,7 @@ class SlicedRestart {
     const newest = newestSuccessor(tables, called);
     const { ids, after } = this.#created;
     const isNew = ({ id, createdAt }: Readonly<Invocation>): boolean => ids.has(id) || createdAt > after;
-    const choices = new OperatorChoices(source.given, source.takesAll);
+    const choices = new RestartAnswers(source.given, source.takesAll);
     const planner = new RestartTreePlanner(engine, choices, { ...slice, isNew });
     try {
       return planner.successorOf(newest) ?? addTree(slice, yield* planner.plan(newest, {}));
@@ -280,8 +280,8 @@ function addTree(slice: Slice, tree: RestartTree): string {
   slice.units += tree.isLarge ? Infinity : tree.callees.length;
   for (const { row, record } of [...tree.callees, tree.root]) {
     slice.newIds.set(row.id, record.newId);
-    if (row.target.kind === "exclusive") slice.locks.add(toObjectKey(row.target));
-    slice.units += journalSize(row) / ENTRIES_PER_UNIT;
+    if (row.target.kind === "exclusive") slice.locks.add(toObjectRowKey(row.target));
+    slice.units += weightedJournalLength(row) / ENTRIES_PER_WORK_UNIT;
   }
   return tree.root.record.newId;
 }

@@ -1,8 +1,8 @@
 /** Plans how a restart uses its object's state, so that it neither loses an update nor applies one twice. */
 import {
   ROW_READ_COST,
-  type ExpectedState,
-  type InheritedState,
+  type InheritedStateRead,
+  type RestartStateBasis,
   type InheritedWrite,
   type Tables,
   type PausableWork,
@@ -10,16 +10,21 @@ import {
 import { encodeBase64, commandIdentity, MessageType, type InheritedCommand } from "@holdfast/protocol";
 
 import { truncateForList } from "../../../base/index.ts";
-import { UnsafeRestart, type CommandHistory } from "../journal/command-history.ts";
+import { UnsafeRestart, type JournalAnalysis } from "../journal/command-history.ts";
 import { isStateRead, isStateWrite, type Step } from "../journal/journal-step.ts";
-import type { OperatorChoices, QuestionSubject } from "./operator-choices.ts";
-import { readDiffersFromFinal, stateKeyOf, recordedStateOf, type RecordedState } from "./recorded-state.ts";
-import { inheritsWork, isKeptWork, type RestartDecisions } from "./step-decisions.ts";
+import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
+import {
+  readDiffersFromFinalState,
+  stateKeyOf,
+  journaledState,
+  type RestartStateUsage,
+} from "./recorded-state.ts";
+import { inheritsResults, mayDependOnState, type RestartPlanContext } from "./step-decisions.ts";
 
 /** The state machine filters the earlier values at each write, so their number must be small. */
 const EARLIER_MAX = 1_000;
 
-export type RestartStatePlan = RecordedState & {
+export type RestartStatePlan = RestartStateUsage & {
   /** The index of the last kept work. The reads before it must be validated. */
   readonly lastKept: number;
   /** The entries whose old values the operator has chosen to keep. */
@@ -32,7 +37,11 @@ export type RestartStatePlan = RecordedState & {
   readonly write: Step | undefined;
 };
 
-function subjectOf({ row }: CommandHistory, { uses }: RecordedState, name: string): QuestionSubject {
+function subjectOf(
+  { row }: JournalAnalysis,
+  { uses }: RestartStateUsage,
+  name: string,
+): RestartQuestionCommand {
   const commandIndex = uses.get(name)?.[0]?.index ?? 0;
   return {
     invocationId: row.id,
@@ -48,11 +57,11 @@ function entryName(name: string): string {
 /** `mayWait` is true if another invocation may get the lock first. */
 export function* planRestartState(
   tables: Tables,
-  decisions: RestartDecisions,
+  decisions: RestartPlanContext,
   mayWait: boolean,
 ): PausableWork<RestartStatePlan> {
   const { history, cause, choices, canKeep } = decisions;
-  const recorded = withUnknownEntries(yield* recordedStateOf(tables, history), cause.end);
+  const recorded = withUnknownEntries(yield* journaledState(tables, history), cause.end);
   const { uses, expected, changed } = recorded;
   const isRereadAllowed = choices.given.rereadState === true;
   const stale = isRereadAllowed ? new Set<string>() : staleEntries(history, recorded, choices);
@@ -82,7 +91,7 @@ export function* planRestartState(
  * If the handler has overwritten a skipped write after its failure, no recorded value is a safe basis for repeating that write.
  * Such an entry always counts as changed.
  */
-function withUnknownEntries(recorded: RecordedState, end: number): RecordedState {
+function withUnknownEntries(recorded: RestartStateUsage, end: number): RestartStateUsage {
   const { uses, expected, changed } = recorded;
   const unknown = [...expected.keys()].filter((name) => {
     const writes = uses.get(name)?.filter(isStateWrite) ?? [];
@@ -91,7 +100,7 @@ function withUnknownEntries(recorded: RecordedState, end: number): RecordedState
   const unmatched = unknown.map((name) => [name, { kind: "value", name, digest: "unknown" }] as const);
   return {
     ...recorded,
-    expected: new Map<string, ExpectedState>([...expected, ...unmatched]),
+    expected: new Map<string, InheritedStateRead>([...expected, ...unmatched]),
     changed: new Set([...changed, ...unknown]),
   };
 }
@@ -102,14 +111,14 @@ function isOverwritten(uses: readonly Step[], end: number): boolean {
 }
 
 /** Returns true if the invocation's failure handler may have overwritten an entry that the invocation only wrote. */
-function mayBeReversed({ row }: CommandHistory, { overwritten }: RecordedState, name: string): boolean {
+function mayBeReversed({ row }: JournalAnalysis, { overwritten }: RestartStateUsage, name: string): boolean {
   return row.extras?.failureHandler !== undefined && overwritten.has(name);
 }
 
 function staleEntries(
-  history: CommandHistory,
-  recorded: RecordedState,
-  choices: OperatorChoices,
+  history: JournalAnalysis,
+  recorded: RestartStateUsage,
+  choices: RestartAnswers,
 ): ReadonlySet<string> {
   return new Set(
     [...recorded.expected.keys()].filter(
@@ -120,11 +129,11 @@ function staleEntries(
 
 function* lastKeptWork(
   tables: Tables,
-  { history, cause, fates, depth }: RestartDecisions,
-  { uses }: RecordedState,
+  { history, cause, fates, depth }: RestartPlanContext,
+  { uses }: RestartStateUsage,
 ): PausableWork<number> {
   // An interrupted handler may have started a step that is not in its journal.
-  if (cause.kind === "stopped" || inheritsWork(history.row.inherited)) return Infinity;
+  if (cause.kind === "stopped" || inheritsResults(history.row.inherited)) return Infinity;
   for (const step of history.work.toReversed()) {
     yield 1;
     if (fates.get(step) === "repeat") continue;
@@ -132,19 +141,19 @@ function* lastKeptWork(
     const isUpdate = (): boolean =>
       isStateWrite(step) &&
       uses.get(stateKeyOf(step))?.some((each) => isStateRead(each) && each.index < step.index) === true;
-    if (isErrorHandling ? isUpdate() : yield* isKeptWork(tables, step, depth)) return step.index;
+    if (isErrorHandling ? isUpdate() : yield* mayDependOnState(tables, step, depth)) return step.index;
   }
   return 0;
 }
 
 /** Returns the state that is validated for a restart from a command that an operator chose. */
-export function* keptStateOf(
+export function* restartStateToValidate(
   tables: Tables,
-  history: CommandHistory,
+  history: JournalAnalysis,
   before: number,
-  choices: OperatorChoices,
-): PausableWork<InheritedState | undefined> {
-  const recorded = yield* recordedStateOf(tables, history);
+  choices: RestartAnswers,
+): PausableWork<RestartStateBasis | undefined> {
+  const recorded = yield* journaledState(tables, history);
   const stale = staleEntries(history, recorded, choices);
   const names = [...recorded.uses]
     .filter(([name, each]) => !stale.has(name) && (each.find(isStateRead)?.index ?? Infinity) < before)
@@ -154,12 +163,12 @@ export function* keptStateOf(
 
 /** Asks about the entries that have changed already, unless `answers` is empty. */
 function validated(
-  history: CommandHistory,
-  recorded: RecordedState,
+  history: JournalAnalysis,
+  recorded: RestartStateUsage,
   names: readonly string[],
-  choices: OperatorChoices,
+  choices: RestartAnswers,
   answers: ReadonlyArray<"keep" | "reread-state">,
-): InheritedState | undefined {
+): RestartStateBasis | undefined {
   // A shared handler holds no lock and writes nothing, so its reads can be outdated at any time.
   if (names.length === 0 || history.row.target.kind === "shared") return undefined;
   for (const name of answers.length === 0 ? [] : names.filter((each) => recorded.changed.has(each))) {
@@ -172,17 +181,17 @@ function validated(
   };
 }
 
-export type StateInheritance = {
-  readonly state: InheritedState | undefined;
+export type RestartStateInheritance = {
+  readonly state: RestartStateBasis | undefined;
   readonly kept: readonly InheritedCommand[];
 };
 
 /** Plans the state operations that the handler issues again, from the index `before` on. */
-export function* stateInheritanceOf(
-  decisions: RestartDecisions,
+export function* planStateInheritance(
+  decisions: RestartPlanContext,
   plan: RestartStatePlan,
   before: number,
-): PausableWork<StateInheritance> {
+): PausableWork<RestartStateInheritance> {
   const { history, choices, canKeep, cause, edit } = decisions;
   const { uses, expected, stale, rereads, lastKept } = plan;
   const old = history.row.inherited?.state;
@@ -194,8 +203,8 @@ export function* stateInheritanceOf(
     throw new UnsafeRestart("it would clear all state a second time");
   const kept: InheritedCommand[] = [];
   const writes: InheritedWrite[] = [];
-  const unread: ExpectedState[] = [];
-  const earlier: Array<NonNullable<InheritedState["earlier"]>[number]> = [];
+  const unread: InheritedStateRead[] = [];
+  const earlier: Array<NonNullable<RestartStateBasis["earlier"]>[number]> = [];
   for (const [name, each] of uses) {
     yield ROW_READ_COST + each.length;
     const left = isValidated(name) ? expected.get(name) : undefined;
@@ -219,7 +228,7 @@ export function* stateInheritanceOf(
     const wasReread = each.length > 0 && old?.changed?.includes(name) === true;
     if (first === undefined)
       earlier.push(...(old?.earlier ?? []).filter((one) => one.name === name && !wasReread));
-    if (first === undefined || !isStateRead(first) || !readDiffersFromFinal(first, left)) continue;
+    if (first === undefined || !isStateRead(first) || !readDiffersFromFinalState(first, left)) continue;
     if (left.kind === "value")
       earlier.push({ name, ...(first.value && { value: encodeBase64(first.value) }) });
     else if (!isReread && first.index < cause.end)
@@ -236,7 +245,7 @@ export function* stateInheritanceOf(
 
 /** Returns the writes that are skipped if their entry has changed. */
 function writesToSkip(
-  { history, choices, canKeep }: RestartDecisions,
+  { history, choices, canKeep }: RestartPlanContext,
   plan: RestartStatePlan,
   name: string,
   applied: readonly InheritedWrite[],
@@ -257,7 +266,7 @@ function writesToSkip(
  * An earlier restart has `skipped` some, because the entry had changed. The others are `applied`.
  */
 function writesOf(
-  { history: { row }, cause, horizon, edit }: RestartDecisions,
+  { history: { row }, cause, horizon, edit }: RestartPlanContext,
   entry: string,
   uses: readonly Step[],
   [before, end]: readonly [number, number],

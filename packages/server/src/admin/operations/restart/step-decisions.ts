@@ -1,49 +1,49 @@
 /** Decides what a restart from the failed step does with each command, according to docs/reference/restarts.md. */
 import { ROW_READ_COST, type RestartInheritance, type Tables, type PausableWork } from "@holdfast/engine";
-import { CLOCK_STEP, commandIdentity, MessageType, type RestartQuestion } from "@holdfast/protocol";
+import { CLOCK_STEP_NAME, commandIdentity, MessageType, type RestartQuestion } from "@holdfast/protocol";
 
 import {
-  failureOf,
-  isIdentifiedByKey,
+  callFailureOf,
+  isDeduplicatedByKey,
   newestSuccessor,
-  readCommandHistory,
+  analyzeJournal,
   UnsafeRestart,
-  type CommandHistory,
+  type JournalAnalysis,
 } from "../journal/command-history.ts";
 import {
-  choiceNameOf,
-  hasEffect,
-  canReverseEffect,
+  keepOrRerunStepName,
+  stepHasSideEffect,
+  mayOverrideEffect,
   isStepDone,
   isStateRead,
   stepLabel,
   isCancelStep,
   type Step,
 } from "../journal/journal-step.ts";
-import { findFailureCause, type FailureCause } from "./failure-cause.ts";
-import type { InputEdit } from "./input-edit.ts";
-import type { OperatorChoices } from "./operator-choices.ts";
+import { findRestartFailureCause, type CallFailureCause } from "./failure-cause.ts";
+import type { RestartInputEdit } from "./input-edit.ts";
+import type { RestartAnswers } from "./operator-choices.ts";
 
 /** The maximum depth to which a chain of failed calls is followed. */
 export const CALL_DEPTH_MAX = 100;
-const CLOCK_IDENTITY = commandIdentity({ type: MessageType.Run, completionId: 0, name: CLOCK_STEP });
+const CLOCK_IDENTITY = commandIdentity({ type: MessageType.Run, completionId: 0, name: CLOCK_STEP_NAME });
 
 /** `keep`: its result or failure stands. `retry`: it runs with its old key. `repeat`: it runs with a new key. */
-export type StepDecision = "keep" | "retry" | "repeat";
+export type RestartStepFate = "keep" | "retry" | "repeat";
 
 export type RestartPlanOptions = {
-  readonly choices: OperatorChoices;
+  readonly choices: RestartAnswers;
   /** The edit to the input of the outermost invocation. Any nested call may then have a different input. */
-  readonly edit?: InputEdit | undefined;
+  readonly edit?: RestartInputEdit | undefined;
   readonly deployment?: string | undefined;
   readonly depth: number;
 };
 
-export type RestartDecisions = RestartPlanOptions & {
-  readonly history: CommandHistory;
-  readonly cause: FailureCause;
+export type RestartPlanContext = RestartPlanOptions & {
+  readonly history: JournalAnalysis;
+  readonly cause: CallFailureCause;
   /** Has no entry for state operations, sleeps and clock reads. */
-  readonly fates: ReadonlyMap<Step, StepDecision>;
+  readonly fates: ReadonlyMap<Step, RestartStepFate>;
   /** The commands whose recorded results do not stand. */
   readonly again: ReadonlySet<Step>;
   /** The position of the first such result. The commands that the handler issued before it will be issued again. */
@@ -54,45 +54,45 @@ export type RestartDecisions = RestartPlanOptions & {
   readonly isRedeployed: boolean;
 };
 
-export type QuestionContext = Pick<RestartDecisions, "choices" | "history">;
+export type RestartQuestionArgs = Pick<RestartPlanContext, "choices" | "history">;
 
 export function askOperator(
-  { choices, history }: QuestionContext,
+  { choices, history }: RestartQuestionArgs,
   step: Step,
   kind: RestartQuestion["kind"],
   reason: string,
   answers: RestartQuestion["answers"] = ["keep", "rerun"],
 ): "keep" | "rerun" {
-  const name = choiceNameOf(step) ?? stepLabel(step);
+  const name = keepOrRerunStepName(step) ?? stepLabel(step);
   return choices.ask({ invocationId: history.row.id, commandIndex: step.index, name }, kind, reason, answers);
 }
 
 /** Returns the operator's answer for a command, unless it only follows from `others`. */
-function answerFor({ choices, history }: QuestionContext, step: Step): "keep" | "rerun" | undefined {
-  const name = choiceNameOf(step);
+function answerFor({ choices, history }: RestartQuestionArgs, step: Step): "keep" | "rerun" | undefined {
+  const name = keepOrRerunStepName(step);
   if (name === undefined) return undefined;
   const isVoid = step.outcome === "undone" || step.outcome === "no-effect";
   const unasked = isStepDone(step) ? (isVoid ? "keep" : "rerun") : undefined;
   return choices.named({ invocationId: history.row.id, commandIndex: step.index, name }, unasked);
 }
 
-export function* decideSteps(
+export function* decideRestartSteps(
   tables: Tables,
-  history: CommandHistory,
+  history: JournalAnalysis,
   options: RestartPlanOptions,
-): PausableWork<RestartDecisions> {
+): PausableWork<RestartPlanContext> {
   const { row, work } = history;
   const deployment = options.deployment ?? tables.service(row.target.service)?.deployment ?? "";
   const canKeep = tables.deployments.get(deployment)?.manifest.takesKeptCommands === true;
   const context = { choices: options.choices, history };
-  const cause = yield* findFailureCause(history, options.choices.takesAll, (step) =>
+  const cause = yield* findRestartFailureCause(history, options.choices.takesAll, (step) =>
     answerFor(context, step),
   );
-  const lastAction = work.slice(0, cause.end).findLast(canReverseEffect)?.index ?? 0;
-  const fates = new Map<Step, StepDecision>();
+  const lastAction = work.slice(0, cause.end).findLast(mayOverrideEffect)?.index ?? 0;
+  const fates = new Map<Step, RestartStepFate>();
   for (const step of work) {
     yield 1;
-    if (!hasEffect(step) && choiceNameOf(step) === undefined) continue;
+    if (!stepHasSideEffect(step) && keepOrRerunStepName(step) === undefined) continue;
     let decision = decideStep(context, cause, step);
     // The handler may have thrown because of what these steps returned.
     const isSuspect = step.role === "repeatable" && cause.kind === "threw" && step.index > lastAction;
@@ -116,7 +116,7 @@ export function* decideSteps(
   return { ...options, history, cause, fates, again, horizon, canKeep, isRedeployed };
 }
 
-function decideStep(context: QuestionContext, cause: FailureCause, step: Step): StepDecision {
+function decideStep(context: RestartQuestionArgs, cause: CallFailureCause, step: Step): RestartStepFate {
   const { outcome, role, failure, index, command, callee = "" } = step;
   const answer = answerFor(context, step);
   const isAfter = index >= cause.end;
@@ -135,7 +135,7 @@ function decideStep(context: QuestionContext, cause: FailureCause, step: Step): 
   const isRegular = context.choices.takesAll && command.isCleanup !== true;
   const isInQuestion = isAfter && !cause.failed.has(step) && !isRegular && role !== "repeatable";
   const isRerun =
-    isInQuestion && choiceNameOf(step) !== undefined && command.type !== MessageType.WriteStream
+    isInQuestion && keepOrRerunStepName(step) !== undefined && command.type !== MessageType.WriteStream
       ? askOperator(
           context,
           step,
@@ -145,11 +145,11 @@ function decideStep(context: QuestionContext, cause: FailureCause, step: Step): 
       : answer === "rerun" || (isAfter && command.type === MessageType.WriteStream);
   if (isStepDone(step)) return isRerun ? "repeat" : "keep";
   if (role !== "at-most-once") return "retry";
-  return askAboutAtMostOnce(context, step) === "keep" ? "keep" : "retry";
+  return askToRerunAtMostOnceStep(context, step) === "keep" ? "keep" : "retry";
 }
 
-export function askAboutAtMostOnce(
-  context: QuestionContext,
+export function askToRerunAtMostOnceStep(
+  context: RestartQuestionArgs,
   step: Step,
   answers?: RestartQuestion["answers"],
 ): "keep" | "rerun" {
@@ -159,12 +159,12 @@ export function askAboutAtMostOnce(
 
 /** Error handling may have reversed kept work. The operator must say that it has not, or which steps it has reversed. */
 function askAboutReversal(
-  { choices, history: { row } }: QuestionContext,
-  cause: FailureCause,
-  fates: RestartDecisions["fates"],
+  { choices, history: { row } }: RestartQuestionArgs,
+  cause: CallFailureCause,
+  fates: RestartPlanContext["fates"],
 ): void {
   const steps = [...fates].filter(
-    ([step]) => canReverseEffect(step) && (isStepDone(step) || step.outcome === "unknown"),
+    ([step]) => mayOverrideEffect(step) && (isStepDone(step) || step.outcome === "unknown"),
   );
   const kept = steps.find(([step, decision]) => step.index < cause.end && decision !== "repeat")?.[0];
   const handling = steps.find(
@@ -185,13 +185,13 @@ function askAboutReversal(
   choices.ask(subject, "reversed", reason, ["keep"]);
 }
 
-function describeEnding({ kind, reason }: FailureCause): string {
+function describeEnding({ kind, reason }: CallFailureCause): string {
   return kind === "failed" ? reason : kind === "cancelled" ? "the cancellation" : "its own error";
 }
 
 function rejectRepeatedKey(tables: Tables, step: Step): void {
   const callee = tables.invocations.get(step.callee ?? "");
-  if (callee === undefined || !isIdentifiedByKey(callee)) return;
+  if (callee === undefined || !isDeduplicatedByKey(callee)) return;
   if (newestSuccessor(tables, callee).result?.kind === "value")
     throw new UnsafeRestart(
       `${stepLabel(step)} cannot run again, because its key refers to ${callee.id}. Restart that invocation without --from`,
@@ -199,27 +199,27 @@ function rejectRepeatedKey(tables: Tables, step: Step): void {
 }
 
 /** Returns true if the command leaves a result that may depend on state that the handler read earlier. */
-export function* isKeptWork(tables: Tables, step: Step, depth: number): PausableWork<boolean> {
+export function* mayDependOnState(tables: Tables, step: Step, depth: number): PausableWork<boolean> {
   const { command, role, outcome, index } = step;
-  if (role !== undefined) return outcome === "done" && canReverseEffect(step);
+  if (role !== undefined) return outcome === "done" && mayOverrideEffect(step);
   if (command.type !== MessageType.Call || isStepDone(step))
     return index > 0 && !isStateRead(step) && isStepDone(step) && !isCancelStep(step);
   yield ROW_READ_COST;
   const called = tables.invocations.get(step.callee ?? "");
-  if (called === undefined || isIdentifiedByKey(called) || depth > CALL_DEPTH_MAX) return true;
+  if (called === undefined || isDeduplicatedByKey(called) || depth > CALL_DEPTH_MAX) return true;
   const callee = newestSuccessor(tables, called);
-  if (failureOf(callee) === undefined || (callee.journalLength === 0 && callee.attempt > 0)) return true;
-  const { work, signals } = yield* readCommandHistory(tables, callee);
-  for (const each of work) if (yield* isKeptWork(tables, each, depth + 1)) return true;
-  return signals.length > 0 || inheritsWork(callee.inherited);
+  if (callFailureOf(callee) === undefined || (callee.journalLength === 0 && callee.attempt > 0)) return true;
+  const { work, signals } = yield* analyzeJournal(tables, callee);
+  for (const each of work) if (yield* mayDependOnState(tables, each, depth + 1)) return true;
+  return signals.length > 0 || inheritsResults(callee.inherited);
 }
 
 /** Returns true if an invocation has inherited results that its own journal may not show. */
-export function inheritsWork(inherited: RestartInheritance | undefined): boolean {
+export function inheritsResults(inherited: RestartInheritance | undefined): boolean {
   const { kept = [], calls = [], state } = inherited ?? {};
   return (
     kept.some(({ identity }) => identity !== CLOCK_IDENTITY) ||
-    calls.some((call) => call.isKept === true || inheritsWork(call.inherited)) ||
+    calls.some((call) => call.isKept === true || inheritsResults(call.inherited)) ||
     (state?.writes?.length ?? 0) > 0
   );
 }

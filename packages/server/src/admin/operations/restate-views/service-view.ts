@@ -1,6 +1,6 @@
-/** Converts deployments, services and handlers to the responses of Restate's admin API. `OPENAPI_SCHEMAS` describes them. */
+/** Converts deployments, services and handlers to the responses of Restate's admin API. `RESTATE_OPENAPI_SCHEMAS` describes them. */
 
-import type { DeploymentRow, HandlerSettings, ServiceRow, Tables } from "@holdfast/engine";
+import type { DeploymentRow, HandlerSettings, ServiceEntry, Tables } from "@holdfast/engine";
 import {
   type EndpointManifest,
   formatDuration,
@@ -32,10 +32,10 @@ export function restateServiceType(kind: ServiceKind): string {
   return SERVICE_TYPES[kind];
 }
 
-export type ServiceRevision = Pick<ServiceRow, "manifest" | "deployment" | "revision" | "usesRestateSdk">;
+export type ServiceRevision = Pick<ServiceEntry, "manifest" | "deployment" | "revision" | "usesRestateSdk">;
 
 /** Converts one revision of a service, not necessarily the newest. */
-export function restateService(
+export function toRestateService(
   tables: Tables,
   row: ServiceRevision,
 ): Readonly<Record<string, unknown>> & { readonly handlers: readonly object[] } {
@@ -46,16 +46,16 @@ export function restateService(
     ty: SERVICE_TYPES[manifest.kind],
     handlers: manifest.handlers
       .toSorted((a, b) => (a.name < b.name ? -1 : 1))
-      .map((handler) => restateHandler(tables, row, handler)),
+      .map((handler) => toRestateHandler(tables, row, handler)),
     deployment_id: deployment,
     revision,
     ...options(tables.settingsOf(manifest, run), run !== undefined),
   };
 }
 
-export function restateHandler(
+export function toRestateHandler(
   tables: Tables,
-  { manifest, usesRestateSdk }: Pick<ServiceRow, "manifest" | "usesRestateSdk">,
+  { manifest, usesRestateSdk }: Pick<ServiceEntry, "manifest" | "usesRestateSdk">,
   handler: HandlerManifest,
 ): object {
   const settings = tables.settingsOf(manifest, handler);
@@ -136,7 +136,7 @@ const HIDDEN = "(hidden)";
 /** The version of the native protocol, for deployments that use it. */
 const NATIVE_VERSION = 1;
 
-export function restateDeployment(row: Readonly<DeploymentRow>): object {
+export function toRestateDeployment(row: Readonly<DeploymentRow>): object {
   const { manifest } = row;
   const isRequestResponse =
     manifest.restate?.mode === "request-response" || manifest.wires[0] === "request-response";

@@ -12,12 +12,17 @@ import {
 } from "@holdfast/engine";
 import { maskMessageValues, type RollBack, TagCounter, type Tags, truncateText } from "@holdfast/protocol";
 
-import { type EngineAccess, type PartitionJob, runJob, runJobOnAll } from "../../../runtime/index.ts";
-import { checkedInvocation } from "../check/replay-cases.ts";
-import { eachMatch, FILTER_IDS_MAX } from "../invocations/invocation-search.ts";
-import { failureOf, newestSuccessor } from "../journal/command-history.ts";
-import { withPauses } from "../journal/cooperative-work.ts";
-import { Sends, cancelledReason } from "../restart/bulk-exclusions.ts";
+import {
+  type EngineAccess,
+  type PartitionJob,
+  runJobInPartition,
+  broadcastJob,
+} from "../../../runtime/index.ts";
+import { toReplayCheckCallRef } from "../check/replay-cases.ts";
+import { matchingCalls, FILTER_IDS_MAX } from "../invocations/invocation-search.ts";
+import { callFailureOf, newestSuccessor } from "../journal/command-history.ts";
+import { runYielding } from "../journal/cooperative-work.ts";
+import { OneWaySendIndex, restartExclusionCause } from "../restart/bulk-exclusions.ts";
 import { outdatedRestartOf } from "../restart/outdated-restart.ts";
 import type { ServiceRollback } from "./service-rollbacks.ts";
 
@@ -33,7 +38,7 @@ async function* failedRows(
   periods: readonly FailurePeriod[],
 ): AsyncGenerator<Readonly<Invocation>, void, void> {
   for (const { service, deployment, since } of periods) {
-    for await (const matches of eachMatch(engine, { service, deployment, result: "failure" })) {
+    for await (const matches of matchingCalls(engine, { service, deployment, result: "failure" })) {
       for (const { id } of matches) {
         await engine.pause();
         const row = engine.tables.invocations.get(id);
@@ -64,12 +69,12 @@ function periodsOf({ history, target, sources }: ServiceRollback): FailurePeriod
 function* toRunAgain(
   tables: Tables,
   failed: Readonly<Invocation>,
-  sends: Sends,
+  sends: OneWaySendIndex,
   onRemote: (caller: { readonly id: string; readonly callee: string }) => void,
 ): PausableWork<Readonly<Invocation> | undefined> {
   for (let row: Readonly<Invocation> | undefined = failed; row !== undefined;) {
     const isRestarted = latestRestartId(row) !== undefined && outdatedRestartOf(row) === undefined;
-    if (failureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
+    if (callFailureOf(row) === undefined || isRestarted || isAbortedRestart(row)) return undefined;
     let first: Readonly<Invocation> | undefined = row;
     while (first?.source.kind === "restart") first = tables.invocations.get(first.source.id);
     if (first?.source.kind !== "invocation" || (yield* sends.has(first.source.id, first.id))) return row;
@@ -100,43 +105,43 @@ async function searchCallers(
   engine: EngineAccess,
   from: CallerSearch,
   id: string,
-  sends: Sends,
+  sends: OneWaySendIndex,
 ): Promise<CallerSearch[]> {
   const { tables } = engine;
   let caller: CallerSearch["caller"];
   const row = tables.invocations.get(id);
   const top =
-    row && (await withPauses(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
-  return top === undefined ? [] : [{ ...from, id: top.id, ownTags: checkedInvocation(top).tags, caller }];
+    row && (await runYielding(engine, () => toRunAgain(tables, row, sends, (next) => (caller = next))));
+  return top === undefined ? [] : [{ ...from, id: top.id, ownTags: toReplayCheckCallRef(top).tags, caller }];
 }
 
 export const RELEASE_FAILURES_JOB: PartitionJob<readonly FailurePeriod[], readonly CallerSearch[]> = {
   job: "release-failures",
   async run(engine, periods) {
-    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
+    const [sends, found] = [new OneWaySendIndex(engine.tables), [] as CallerSearch[]];
     for await (const row of failedRows(engine, periods)) {
-      const { id, tags = {} } = checkedInvocation(row);
-      const message = truncateText(failureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
+      const { id, tags = {} } = toReplayCheckCallRef(row);
+      const message = truncateText(callFailureOf(row)?.message ?? "", MESSAGE_LENGTH_MAX);
       found.push(...(await searchCallers(engine, { id, tags, message }, id, sends)));
     }
     return found;
   },
 };
 
-export const FAILURE_CALLERS_JOB: PartitionJob<readonly CallerSearch[], readonly CallerSearch[]> = {
+export const FIND_FAILED_CALLERS_JOB: PartitionJob<readonly CallerSearch[], readonly CallerSearch[]> = {
   job: "failure-callers",
   async run(engine, searches) {
-    const [sends, found] = [new Sends(engine.tables), [] as CallerSearch[]];
+    const [sends, found] = [new OneWaySendIndex(engine.tables), [] as CallerSearch[]];
     for (const { caller: { id = "", callee = "" } = {}, ...search } of searches) {
       await engine.pause();
-      const isSent = await withPauses(engine, () => sends.has(id, callee));
+      const isSent = await runYielding(engine, () => sends.has(id, callee));
       found.push(...(isSent ? [search] : await searchCallers(engine, search, id, sends)));
     }
     return found;
   },
 };
 
-export const FAILURE_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly CalleeSearch[]> = {
+export const FIND_FAILED_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly CalleeSearch[]> = {
   job: "failure-callees",
   async run(engine, searches) {
     const { tables } = engine;
@@ -146,7 +151,7 @@ export const FAILURE_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly
       const row = tables.invocations.get(id);
       if (row === undefined) continue;
       const [start, remote] = [newestSuccessor(tables, row).id, [] as string[]];
-      const why = await withPauses(engine, () => cancelledReason(tables, top, start, remote));
+      const why = await runYielding(engine, () => restartExclusionCause(tables, top, start, remote));
       for (const callee of remote) next.push({ top, id: callee });
       if (why !== undefined) next.push({ top, id, isCalledOff: true });
     }
@@ -154,13 +159,13 @@ export const FAILURE_CALLEES_JOB: PartitionJob<readonly CalleeSearch[], readonly
   },
 };
 
-export async function failedSinceRelease(
+export async function findFailuresSinceRelease(
   engine: EngineAccess,
   rollbacks: readonly ServiceRollback[],
 ): Promise<RollBack["failed"]> {
   const periods = rollbacks.flatMap(periodsOf);
   const tops = new Map<string, CallerSearch>();
-  let callers = (await runJobOnAll(engine, RELEASE_FAILURES_JOB, periods)).flat();
+  let callers = (await broadcastJob(engine, RELEASE_FAILURES_JOB, periods)).flat();
   while (callers.length > 0) {
     const open: CallerSearch[] = [];
     for (const search of callers) {
@@ -168,12 +173,12 @@ export async function failedSinceRelease(
       if (search.caller !== undefined) open.push(search);
       else if (!tops.has(search.id)) tops.set(search.id, search);
     }
-    callers = await runAtOwners(engine, FAILURE_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
+    callers = await runAtOwners(engine, FIND_FAILED_CALLERS_JOB, open, ({ caller }) => caller?.id ?? "");
   }
   const seen = new Set<string>();
   let searches = Array.from(tops.keys(), (id): CalleeSearch => ({ top: id, id }));
   while (searches.length > 0) {
-    const found = await runAtOwners(engine, FAILURE_CALLEES_JOB, searches, ({ id }) => id);
+    const found = await runAtOwners(engine, FIND_FAILED_CALLEES_JOB, searches, ({ id }) => id);
     for (const { top, isCalledOff } of found) if (isCalledOff === true) tops.delete(top);
     searches = found.filter(({ top, id }) => tops.has(top) && !seen.has(top + id) && seen.add(top + id));
   }
@@ -211,7 +216,9 @@ async function runAtOwners<Search>(
       searches.slice(at, at + BATCH_MAX),
       (search) => partitions.remoteOwnerOf(idOf(search)) ?? partitions.placement?.partition ?? 0,
     );
-    found.push(...(await Promise.all(Array.from(byOwner, ([to, own]) => runJob(engine, to, job, own)))));
+    found.push(
+      ...(await Promise.all(Array.from(byOwner, ([to, own]) => runJobInPartition(engine, to, job, own)))),
+    );
   }
   return found.flat();
 }

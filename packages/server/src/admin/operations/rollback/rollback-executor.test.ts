@@ -6,7 +6,7 @@ import { finalVerdict } from "@holdfast/protocol";
 import { service } from "../../../../../engine/src/testing/manifest-builders.ts";
 import { World } from "../../../../../engine/src/testing/test-world.ts";
 import { toReplayCase } from "../check/replay-cases.ts";
-import { RollbackTally } from "./rollback-executor.ts";
+import { RollbackMoveSelector } from "./rollback-executor.ts";
 
 test("if the target's SDK replays but cannot look ahead, failing and running invocations move, and those that wait for a signal stay", () => {
   const w = new World({ monitored: false });
@@ -17,7 +17,7 @@ test("if the target's SDK replays but cannot look ahead, failing and running inv
   suspend(w.attempt(sleeping));
   w.attempt(waiting).suspend([], { namedSignals: [["approved", 0]] });
   const attempt = w.attempt(running);
-  const tally = new RollbackTally({ tables: w.tables } as never, "old", false);
+  const tally = new RollbackMoveSelector({ tables: w.tables } as never, "old", false);
   const takes = (id: string): boolean => {
     const row = w.tables.invocations.get(id) ?? assert.fail();
     const { subject } = toReplayCase({ tables: w.tables } as never, row, true);
@@ -34,7 +34,7 @@ test("an unchecked rollback moves invocations with any unknown verdict, unless t
   const row = w.tables.invocations.get(w.invoke("shop/buy")) ?? assert.fail();
   const taken = (isUnchecked: boolean, kind: "stops" | "cannot-tell") =>
     (["throws", "inserted", "other-wait", "sdk", "unreachable"] as const).filter((cause) =>
-      new RollbackTally({ tables: w.tables } as never, "old", isUnchecked).takes(row, {
+      new RollbackMoveSelector({ tables: w.tables } as never, "old", isUnchecked).takes(row, {
         kind,
         cause,
         reason: "",

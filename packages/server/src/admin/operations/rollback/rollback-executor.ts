@@ -10,7 +10,7 @@
 import { setTimeout as wait } from "node:timers/promises";
 
 import {
-  checkCanContinueOn,
+  checkCanRunOnDeployment,
   releaseHistory,
   deployedRelease,
   type Invocation,
@@ -21,30 +21,30 @@ import {
   type AuditEntry,
   VerdictAggregator,
   HoldfastError,
-  isUncheckable,
+  isUncheckableFinding,
   type ReplayFinding,
   type RollBack,
   TagCounter,
   type Verdict,
 } from "@holdfast/protocol";
 
-import { shape, StoredDocument } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
+import { shape, DocumentCodec } from "../../../base/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
 import {
-  auditDocument,
+  auditEntryWrite,
   type DeployedCode,
-  documentText,
+  readDocument,
   type EngineAccess,
   listDocuments,
   type PartitionJob,
-  runJobOnAll,
+  broadcastJob,
 } from "../../../runtime/index.ts";
-import { changeLogEntry } from "../access/operator-action-log.ts";
-import type { Operator } from "../access/operator-auth.ts";
-import type { BulkDeps } from "../bulk/bulk-actions.ts";
-import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
-import { mergeCheckGroups, mergeTags } from "../check/merge-reports.ts";
-import { checkedInvocation } from "../check/replay-cases.ts";
+import { auditToLogEntry } from "../access/operator-action-log.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
+import type { BulkJobDeps } from "../bulk/bulk-actions.ts";
+import { runCompatCheck, type CompatOptions } from "../check/compatibility-check.ts";
+import { mergeCompatGroups, mergeCheckTags } from "../check/merge-reports.ts";
+import { toReplayCheckCallRef } from "../check/replay-cases.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { moveInvocations } from "../versions/move-invocations.ts";
 import { isPausedByOperator } from "../versions/unserved-invocations.ts";
@@ -52,12 +52,12 @@ import { isPausedByOperator } from "../versions/unserved-invocations.ts";
 // The stored form of a rollback request (an order).
 
 /** The in-flight invocations of `service` on the deployment `from`. */
-export type RollbackSource = { readonly service: string; readonly from: string };
+export type RollbackFromDeployment = { readonly service: string; readonly from: string };
 export type RollbackSpec = {
   /** The id of the target deployment. */
   readonly to: string;
   readonly services: readonly string[];
-  readonly sources: readonly RollbackSource[];
+  readonly sources: readonly RollbackFromDeployment[];
   readonly unchecked: boolean;
 };
 export type StoredRollback = RollbackSpec & {
@@ -68,16 +68,16 @@ export type StoredRollback = RollbackSpec & {
    */
   readonly newestReleases: Readonly<Record<string, number>>;
 };
-export type RollbackVerdicts = Pick<RollBack, "going" | "staying">;
+export type RollbackMovePreview = Pick<RollBack, "going" | "staying">;
 
 const auditShape = shape.object<Pick<AuditEntry, "id">>({ id: shape.string });
 
-export const rollbackDocument: StoredDocument<StoredRollback> = new StoredDocument<StoredRollback>({
+export const rollbackDocument: DocumentCodec<StoredRollback> = new DocumentCodec<StoredRollback>({
   name: "rollback order",
   shape: shape.object<StoredRollback>({
     to: shape.string,
     services: shape.array(shape.string),
-    sources: shape.array(shape.object<RollbackSource>({ service: shape.string, from: shape.string })),
+    sources: shape.array(shape.object<RollbackFromDeployment>({ service: shape.string, from: shape.string })),
     unchecked: shape.boolean,
     audit: (value) => auditShape(value),
     newestReleases: shape.record(shape.number),
@@ -102,7 +102,7 @@ const AGAIN_MS_MIN = 500;
 const AGAIN_MS_MAX = 10_000;
 
 /** Decides which invocations move, and counts those that move and stay. */
-export class RollbackTally {
+export class RollbackMoveSelector {
   readonly #engine: EngineAccess;
   readonly #to: string;
   readonly #isUnchecked: boolean;
@@ -128,14 +128,14 @@ export class RollbackTally {
   readonly takes = (row: Readonly<Invocation>, verdict: Verdict): boolean =>
     verdict.kind === "goes-on" || this.#incompatibility(row, verdict) === undefined;
 
-  readonly onVerdict: NonNullable<CheckOptions["onVerdict"]> = ({ id, verdict }) => {
+  readonly onVerdict: NonNullable<CompatOptions["onVerdict"]> = ({ id, verdict }) => {
     const row = this.#engine.tables.invocations.get(id);
     if (row === undefined || row.status === "completed" || this.#seen.has(id)) return;
     this.#seen.add(id);
     const finding = verdict.kind === "goes-on" ? undefined : this.#incompatibility(row, verdict);
     if (finding !== undefined) {
       if (finding.cause === "unreachable") this.unanswered.push(id);
-      this.#staying.add(row.target, checkedInvocation(row), finding);
+      this.#staying.add(row.target, toReplayCheckCallRef(row), finding);
       return;
     }
     const going = this.#going;
@@ -144,14 +144,14 @@ export class RollbackTally {
     if (row.status === "suspended") going.waiting += 1;
     else if (row.status === "running") going.running += 1;
     else if (isPausedByOperator(row)) going.held += 1;
-    this.#tags.add(checkedInvocation(row).tags);
+    this.#tags.add(toReplayCheckCallRef(row).tags);
   };
 
   #incompatibility(row: Readonly<Invocation>, verdict: ReplayFinding & Verdict): ReplayFinding | undefined {
     // Drop the suggested code edit. It is only useful for code that is still in development.
     const { edit: _edit, ...finding } = verdict;
-    if (!isUncheckable(verdict)) return finding;
-    const rejection = checkCanContinueOn(this.#engine.tables, this.#to, row);
+    if (!isUncheckableFinding(verdict)) return finding;
+    const rejection = checkCanRunOnDeployment(this.#engine.tables, this.#to, row);
     if (rejection?.ok === false) return { kind: "stops", cause: "handler-gone", reason: rejection.message };
     if (verdict.replays === true && row.status !== "suspended") this.#active.add(row.id);
     // SDK 0.1.0 cannot give a full verdict, so move an active invocation if its journal replays. Otherwise every failing
@@ -160,12 +160,12 @@ export class RollbackTally {
     return this.#isUnchecked || isActive ? undefined : finding;
   }
 
-  result(): RollbackVerdicts {
+  result(): RollbackMovePreview {
     return { going: { ...this.#going, tags: this.#tags.counts() }, staying: this.#staying.report().groups };
   }
 }
 
-type Round = { readonly judged: RollbackVerdicts; readonly left: readonly string[] | undefined };
+type Round = { readonly judged: RollbackMovePreview; readonly left: readonly string[] | undefined };
 
 export const ROLLBACK_ROUND_JOB: PartitionJob<
   { readonly order: StoredRollback; readonly ids: readonly string[] | undefined },
@@ -174,7 +174,7 @@ export const ROLLBACK_ROUND_JOB: PartitionJob<
   job: "roll-back",
   async run(engine, { order, ids }, isAborted) {
     const { to, sources, unchecked } = order;
-    const tally = new RollbackTally(engine, to, unchecked, ids);
+    const tally = new RollbackMoveSelector(engine, to, unchecked, ids);
     const busy: Array<readonly string[]> = [];
     for (const { service, from } of sources) {
       const isStopped = (): boolean => isAborted() || !isInForce(engine.tables, order, service);
@@ -197,20 +197,20 @@ export const ROLLBACK_ROUND_JOB: PartitionJob<
 /** Reports which invocations a rollback to `code` would move. Changes nothing. */
 export const PREVIEW_ROLLBACK_JOB: PartitionJob<
   { readonly code: DeployedCode; readonly wanted: Pick<RollbackSpec, "sources" | "unchecked"> },
-  RollbackVerdicts
+  RollbackMovePreview
 > = {
   job: "judge-back",
   async run(engine, { code, wanted: { sources, unchecked } }, isStopped) {
-    const tally = new RollbackTally(engine, code.id, unchecked);
+    const tally = new RollbackMoveSelector(engine, code.id, unchecked);
     const { onVerdict } = tally;
     for (const { service, from } of sources)
-      await checkInvocations(engine, code, { filter: { service, deployment: from }, onVerdict, isStopped });
+      await runCompatCheck(engine, code, { filter: { service, deployment: from }, onVerdict, isStopped });
     return tally.result();
   },
 };
 
-export function mergeRollbackVerdicts(parts: readonly RollbackVerdicts[]): RollbackVerdicts {
-  const sum = (field: Exclude<keyof RollbackVerdicts["going"], "tags">): number =>
+export function mergeRollbackVerdicts(parts: readonly RollbackMovePreview[]): RollbackMovePreview {
+  const sum = (field: Exclude<keyof RollbackMovePreview["going"], "tags">): number =>
     sumBy(parts, ({ going }) => going[field]);
   return {
     going: {
@@ -219,9 +219,9 @@ export function mergeRollbackVerdicts(parts: readonly RollbackVerdicts[]): Rollb
       running: sum("running"),
       held: sum("held"),
       unchecked: sum("unchecked"),
-      tags: mergeTags(parts.flatMap(({ going }) => going.tags)),
+      tags: mergeCheckTags(parts.flatMap(({ going }) => going.tags)),
     },
-    staying: mergeCheckGroups(parts.flatMap(({ staying }) => staying)),
+    staying: mergeCompatGroups(parts.flatMap(({ staying }) => staying)),
   };
 }
 
@@ -247,11 +247,11 @@ function formatDeployment(tables: Tables, service: string, deployment: string): 
 }
 
 export class RollbackExecutor {
-  readonly #deps: BulkDeps;
+  readonly #deps: BulkJobDeps;
   readonly #closing: AbortSignal | undefined;
 
   /** Resumes the orders that an earlier process did not finish. */
-  constructor(deps: BulkDeps, closing: AbortSignal | undefined) {
+  constructor(deps: BulkJobDeps, closing: AbortSignal | undefined) {
     this.#deps = deps;
     this.#closing = closing;
     for (const { key, text } of listDocuments(deps.engine.tables, ORDERS, ORDERS_MAX)) {
@@ -264,7 +264,7 @@ export class RollbackExecutor {
   /** Resolves when the order is durable. `registration` is absent if new calls already go to the deployment. */
   async begin(
     spec: RollbackSpec,
-    operator: Operator,
+    operator: OperatorInfo,
     registration: RecordBody | undefined,
   ): Promise<StoredRollback> {
     const { engine, audit, onAction } = this.#deps;
@@ -286,21 +286,24 @@ export class RollbackExecutor {
       }),
     );
     const order = { ...spec, audit: entry, newestReleases };
-    const documents = [{ key: ORDERS + entry.id, text: rollbackDocument.write(order) }, auditDocument(entry)];
+    const documents = [
+      { key: ORDERS + entry.id, text: rollbackDocument.write(order) },
+      auditEntryWrite(entry),
+    ];
     const outcome = await engine
       .propose(registration ?? { kind: "keep-documents" }, documents)
       .catch((error: unknown) => {
         // The order is stored even if another partition has not applied the registration yet.
-        if (documentText(tables, ORDERS + entry.id) !== undefined) void this.#finish(order, undefined);
+        if (readDocument(tables, ORDERS + entry.id) !== undefined) void this.#finish(order, undefined);
         throw error;
       });
-    if (!outcome.ok) throw rejectionError(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
-    onAction(changeLogEntry(entry));
+    if (!outcome.ok) throw rejectionToError(outcome, { url: engine.tables.deployments.get(to)?.url ?? "" });
+    onAction(auditToLogEntry(entry));
     return order;
   }
 
   /** Moves the invocations that can move now, and continues with the rest in the background. */
-  async execute(order: StoredRollback): Promise<RollbackVerdicts> {
+  async execute(order: StoredRollback): Promise<RollbackMovePreview> {
     let left: readonly string[] | undefined;
     try {
       const round = await this.#round(order, undefined);
@@ -309,7 +312,7 @@ export class RollbackExecutor {
       const stay = staying.reduce((sum, { count }) => sum + count, 0);
       const detail = `${order.audit.detail}; in-flight invocations: ${going.count} moved, ${stay} not moved`;
       await this.#deps.engine.propose({ kind: "keep-documents" }, [
-        auditDocument({ ...order.audit, detail }),
+        auditEntryWrite({ ...order.audit, detail }),
       ]);
       return round.judged;
     } finally {
@@ -347,7 +350,7 @@ export class RollbackExecutor {
   }
 
   async #round(order: StoredRollback, ids: readonly string[] | undefined): Promise<Round> {
-    const parts = await runJobOnAll(this.#deps.engine, ROLLBACK_ROUND_JOB, { order, ids }, () =>
+    const parts = await broadcastJob(this.#deps.engine, ROLLBACK_ROUND_JOB, { order, ids }, () =>
       this.#isClosing(),
     );
     return {

@@ -5,13 +5,13 @@ import { declaredScheduleName } from "@holdfast/protocol";
 
 import {
   findBreakingChange,
-  releaseHandler,
-  releaseService,
+  handlerInRelease,
+  serviceManifestOfRelease,
   type BreakingChange,
 } from "../history/breaking-changes.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
-import { releasesOf, type ReleaseSource } from "../history/releases.ts";
-import { replacedAt, type ServiceRollback } from "./service-rollbacks.ts";
+import { serviceReleases, type ReleaseDataSource } from "../history/releases.ts";
+import { releaseReplacedAt, type ServiceRollback } from "./service-rollbacks.ts";
 
 const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {
   removed: "does not exist",
@@ -22,7 +22,7 @@ const NAMES_MAX = 20;
 
 /** Returns one message per risk, most serious first. A service that is already on its target has no risks. */
 export function rollbackRisks(
-  engine: ReleaseSource,
+  engine: ReleaseDataSource,
   rollbacks: readonly ServiceRollback[],
 ): readonly string[] {
   const { tables } = engine;
@@ -99,10 +99,10 @@ function changedSchedules(
   tables: Tables,
   { history: { service, current }, target }: ServiceRollback,
 ): readonly string[] {
-  return (releaseService(tables, current, service)?.handlers ?? []).flatMap(
+  return (serviceManifestOfRelease(tables, current, service)?.handlers ?? []).flatMap(
     ({ name: handler, schedules = [] }) =>
       schedules.flatMap((now) => {
-        const then = releaseHandler(tables, target, { service, handler })?.schedules?.find(
+        const then = handlerInRelease(tables, target, { service, handler })?.schedules?.find(
           ({ name }) => name === now.name,
         );
         if (then === undefined || JSON.stringify(then) === JSON.stringify(now)) return [];
@@ -117,9 +117,9 @@ function lostEventOptions(
   tables: Tables,
   { history: { service, current }, target }: ServiceRollback,
 ): readonly string[] {
-  return (releaseService(tables, current, service)?.handlers ?? []).flatMap(
+  return (serviceManifestOfRelease(tables, current, service)?.handlers ?? []).flatMap(
     ({ name: handler, cancelOn = [], batch }) => {
-      const then = releaseHandler(tables, target, { service, handler });
+      const then = handlerInRelease(tables, target, { service, handler });
       const ignored = cancelOn.filter((event) => then?.cancelOn?.includes(event) !== true);
       return [
         ...(ignored.length === 0 ? [] : [`have cancelOn for ${listOf(ignored)}`]),
@@ -133,7 +133,7 @@ function lostEventOptions(
  * Reports other services that have changed since the target was replaced, because the target was written against their
  * earlier versions.
  */
-function changedCallees(engine: ReleaseSource, rollbacks: readonly ServiceRollback[]): readonly string[] {
+function changedCallees(engine: ReleaseDataSource, rollbacks: readonly ServiceRollback[]): readonly string[] {
   const [named] = rollbacks;
   if (named === undefined) return [];
   const { tables, store } = engine;
@@ -144,7 +144,7 @@ function changedCallees(engine: ReleaseSource, rollbacks: readonly ServiceRollba
       .filter(({ service, deployment, count }) => count > 0 && deployment !== "" && !tables.service(service))
       .map(({ service }) => `${service} is no longer registered`),
   );
-  const since = replacedAt(named);
+  const since = releaseReplacedAt(named);
   const changed = [...tables.services.keys()]
     .filter((service) => rollbacks.every(({ history }) => history.service !== service))
     .flatMap((service) => changesSince(engine, service, since));
@@ -154,9 +154,9 @@ function changedCallees(engine: ReleaseSource, rollbacks: readonly ServiceRollba
   ];
 }
 
-function changesSince(engine: ReleaseSource, service: string, since: number): readonly string[] {
+function changesSince(engine: ReleaseDataSource, service: string, since: number): readonly string[] {
   if ((releaseHistory(engine.tables, service)?.changes.at(-1)?.at ?? -1) < since) return [];
-  const history = releasesOf(engine, service);
+  const history = serviceReleases(engine, service);
   const number = history?.changes.findLast(({ at }) => at < since)?.release;
   const old = history?.releases.find(({ stored }) => stored.number === number);
   if (history === undefined || old === undefined || old === history.current) return [];

@@ -3,7 +3,7 @@
 import {
   hasSameServices,
   IN_PROCESS_SCHEME,
-  reportsOtherRelease,
+  isReportedReleaseDifferent,
   type DeploymentRow,
   type StoredRelease,
   type Tables,
@@ -12,11 +12,11 @@ import { HoldfastError, type EndpointManifest, type ReleaseInfo } from "@holdfas
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { requireDeployment, rediscover } from "../deployments/deployment-lookup.ts";
+import { requireDeployment, rediscoverManifest } from "../deployments/deployment-lookup.ts";
 import type { RatedRelease, ServiceReleases } from "../history/releases.ts";
-import { formerServices } from "./rollback-warnings.ts";
+import { formerServiceNames } from "./rollback-warnings.ts";
 
-export type RollbackChoice = {
+export type RollbackPick = {
   readonly target: RatedRelease;
   /** The reason for the choice, in one sentence. */
   readonly why: string;
@@ -35,12 +35,12 @@ export function chooseRollbackTarget(
   tables: Tables,
   history: ServiceReleases,
   requested: string | undefined,
-): RollbackChoice {
+): RollbackPick {
   const { current, isRolledBack } = history;
   if (requested === undefined) {
     rejectFirstRenamedRelease(tables, history);
     // Two operators may request the same rollback, so a repeated rollback does not go further back.
-    if (!isRolledBack) return lastHealthyBefore(history, current);
+    if (!isRolledBack) return lastHealthyRelease(history, current);
     const why = `The service was already rolled back to ${current.info.name}. To choose another release, use --to.`;
     return { target: current, why, skipped: [] };
   }
@@ -54,7 +54,8 @@ export function chooseRollbackTarget(
 /** The releases from before a rename belong to the former name. */
 function rejectFirstRenamedRelease(tables: Tables, { service, releases }: ServiceReleases): void {
   const manifest = releases.length === 1 ? tables.service(service)?.manifest : undefined;
-  const former = manifest && formerServices(manifest).findLast((name) => tables.service(name) !== undefined);
+  const former =
+    manifest && formerServiceNames(manifest).findLast((name) => tables.service(name) !== undefined);
   if (former === undefined) return;
   const hint = `Service ${service} was renamed from ${former}. Run: holdfast services rollback ${former} --reason TEXT`;
   throw new HoldfastError("no-earlier-deployment", { service }, { hint });
@@ -65,11 +66,11 @@ function rejectFirstRenamedRelease(tables: Tables, { service, releases }: Servic
  * unproven release. It never falls back to a release older than the last healthy one. The operator must request such a
  * release explicitly.
  */
-export function lastHealthyBefore(history: ServiceReleases, broken: RatedRelease): RollbackChoice {
+export function lastHealthyRelease(history: ServiceReleases, broken: RatedRelease): RollbackPick {
   const { service, releases, current } = history;
   const earlier = releases.filter(({ stored }) => stored.number < broken.stored.number).toReversed();
   if (earlier.length === 0) throw new HoldfastError("no-earlier-deployment", { service });
-  const choice = (target: RatedRelease, why: string): RollbackChoice => {
+  const choice = (target: RatedRelease, why: string): RollbackPick => {
     requireRegistered(history, target);
     return { target, why, skipped: between(history, target, current) };
   };
@@ -208,14 +209,14 @@ export async function verifyReleaseServed(
   target: RatedRelease,
 ): Promise<EndpointManifest> {
   const row = requireDeployment(engine.tables, target.info.deployment);
-  const manifest = await rediscover(engine, row).catch((error: unknown) => {
+  const manifest = await rediscoverManifest(engine, row).catch((error: unknown) => {
     if (!(error instanceof HoldfastError) || error.code !== "deployment-unreachable") throw error;
     const hint =
       `Nothing was changed. Start release ${target.info.name} again. If its address has changed, run: holdfast deployments move ${row.id} URL. ` +
       `To stop further failures in the meantime, run: holdfast services pause ${history.service} --reason TEXT.${alternatives(history, target)}`;
     throw new HoldfastError(error.code, error.details, { hint });
   });
-  if (reportsOtherRelease(target.stored, row.manifest, manifest.release))
+  if (isReportedReleaseDifferent(target.stored, row.manifest, manifest.release))
     throw notServed(history, target, `${row.url} now reports release ${manifest.release}`);
   if (!hasSameServices(row.manifest, manifest))
     throw notServed(history, target, `the handlers at ${row.url} have changed since it was registered`);

@@ -3,18 +3,18 @@
 import { countNoun, type EndpointManifest, OPEN_STATUSES, type ServiceManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { callsWithoutHandler } from "../deployments/calls-without-handler.ts";
+import { removedHandlerWarnings } from "../deployments/calls-without-handler.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
-import type { RatedRelease, ReleaseSource } from "../history/releases.ts";
-import { countAllBy } from "../invocations/invocation-counts.ts";
+import type { RatedRelease, ReleaseDataSource } from "../history/releases.ts";
+import { countAllByField } from "../invocations/invocation-counts.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { storedTriggers } from "../triggers/inventory.ts";
 import { rollbackRisks } from "./rollback-risks.ts";
 import { rolledBackRelease, type ServiceRollback } from "./service-rollbacks.ts";
 
 /** Returns the warnings for a rollback. `found` is the manifest that the target's address currently serves. */
-export function rollbackWarnings(
-  engine: ReleaseSource & Pick<EngineAccess, "health">,
+export function buildRollbackWarnings(
+  engine: ReleaseDataSource & Pick<EngineAccess, "health">,
   rollbacks: readonly [ServiceRollback, ...ServiceRollback[]],
   found: EndpointManifest,
 ): readonly string[] {
@@ -54,7 +54,7 @@ export function rollbackWarnings(
     ...staying,
     ...rollbacks
       .flatMap(({ history: { service } }) => found.services.find(({ name }) => name === service) ?? [])
-      .flatMap((next) => callsWithoutHandler(engine, next).map((warning) => `${warning}.`)),
+      .flatMap((next) => removedHandlerWarnings(engine, next).map((warning) => `${warning}.`)),
   ];
 }
 
@@ -106,7 +106,7 @@ function unprovenHandlers({
 // Reports the work that a rollback cannot move, because the target does not serve its service. A rename is the usual cause.
 
 /** Returns a warning for each service that stays on a deployment which the rollback leaves, and that has work there. */
-export async function remainingWorkWarnings(
+export async function remainingInvocationWarnings(
   engine: EngineAccess,
   rollbacks: readonly ServiceRollback[],
   target: EndpointManifest,
@@ -121,14 +121,18 @@ export async function remainingWorkWarnings(
     // Read batches before invocations, so that a batch that starts in between is not missed.
     const handlers = new Set(manifest.handlers.map(({ name }) => `${service}/${name}`));
     const events = sumBy(await storedTriggers(engine, handlers), (trigger) => trigger.events ?? 0);
-    const { total: open } = await countAllBy(engine, { service, status: [...OPEN_STATUSES] }, "status");
-    const { total: failed } = await countAllBy(engine, { service, deployment, result: "failure" }, "status");
+    const { total: open } = await countAllByField(engine, { service, status: [...OPEN_STATUSES] }, "status");
+    const { total: failed } = await countAllByField(
+      engine,
+      { service, deployment, result: "failure" },
+      "status",
+    );
     const work = [
       ...(open > 0 ? [countNoun(open, "in-flight invocation")] : []),
       ...(events > 0 ? [`${countNoun(events, "event")} in open batches`] : []),
     ];
     if (work.length > 0) {
-      const former = formerServices(manifest).find((name) => served.has(name));
+      const former = formerServiceNames(manifest).find((name) => served.has(name));
       const code =
         former === undefined
           ? `working code for ${service}`
@@ -147,7 +151,7 @@ export async function remainingWorkWarnings(
   return warnings;
 }
 
-export function formerServices({ name, handlers }: ServiceManifest): string[] {
+export function formerServiceNames({ name, handlers }: ServiceManifest): string[] {
   const names = handlers.flatMap(({ renamedFrom = [] }) =>
     renamedFrom.map((each) => each.split("/")[0] ?? ""),
   );

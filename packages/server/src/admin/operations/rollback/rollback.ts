@@ -4,23 +4,23 @@ import type { DeploymentRow, RecordBody } from "@holdfast/engine";
 import { HANDLER_RULE_PREFIX, HoldfastError, type EndpointManifest, type RollBack } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
-import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
-import type { Operator } from "../access/operator-auth.ts";
-import { DeploymentChanges } from "../deployments/deployment-changes.ts";
+import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
+import type { OperatorInfo } from "../access/operator-auth.ts";
+import { DeploymentPatcher } from "../deployments/deployment-changes.ts";
 import {
   requireDeployment,
   expandDeploymentId,
-  requireReleases,
-  activationError,
+  requireServiceReleases,
+  releaseActivationError,
 } from "../deployments/deployment-lookup.ts";
-import { deploymentUsage } from "../deployments/deployment-usage.ts";
+import { loadDeploymentUsage } from "../deployments/deployment-usage.ts";
 import type { ServiceReleases } from "../history/releases.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
-import { activePauses } from "../limits/limit-rule-usage.ts";
+import { activePauseRules } from "../limits/limit-rule-usage.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 import { compareTriggers } from "../triggers/compare.ts";
-import { renamedRuleWarnings, triggerRenames } from "../triggers/rename-warnings.ts";
-import { failedSinceRelease } from "./failed-since-release.ts";
+import { limitRuleRenameWarnings, triggerRenames } from "../triggers/rename-warnings.ts";
+import { findFailuresSinceRelease } from "./failed-since-release.ts";
 import {
   type RollbackExecutor,
   type RollbackSpec,
@@ -28,30 +28,30 @@ import {
   mergeRollbackVerdicts,
 } from "./rollback-executor.ts";
 import { chooseRollbackTarget, verifyReleaseServed } from "./rollback-target.ts";
-import { remainingWorkWarnings, rollbackWarnings } from "./rollback-warnings.ts";
+import { remainingInvocationWarnings, buildRollbackWarnings } from "./rollback-warnings.ts";
 import {
   rolledBackRelease,
-  serviceRollbacks,
-  replacedAt,
-  rollbackUndoSteps,
+  planServiceRollbacks,
+  releaseReplacedAt,
+  rollbackReversalSteps,
   type ServiceRollback,
 } from "./service-rollbacks.ts";
 
 type Dependencies = {
   readonly engine: EngineAccess;
-  readonly deployments: DeploymentChanges;
+  readonly deployments: DeploymentPatcher;
   readonly rollBacks: RollbackExecutor;
 };
 
 type RollbackOptions = {
   readonly service: string;
-  readonly operator: Operator;
+  readonly operator: OperatorInfo;
   readonly to?: string | undefined;
   readonly from?: string | undefined;
 } & { readonly [Flag in "breaking" | "unchecked" | "dryRun"]?: boolean | undefined };
 
 /** `isStopped` ends a dry run early. */
-export async function rollBack(
+export async function runRollback(
   deps: Dependencies,
   options: RollbackOptions,
   isStopped: () => boolean,
@@ -81,7 +81,7 @@ async function finish(
   const counting = countUnstarted(engine, rollbacks, code.manifest);
   const [verdicts, notStarted] = await Promise.all([
     order === undefined
-      ? runJobOnAll(engine, PREVIEW_ROLLBACK_JOB, { code, wanted: spec }, isStopped).then(
+      ? broadcastJob(engine, PREVIEW_ROLLBACK_JOB, { code, wanted: spec }, isStopped).then(
           mergeRollbackVerdicts,
         )
       : rollBacks.execute(order),
@@ -93,12 +93,12 @@ async function finish(
     ...notStarted,
     warnings: [
       ...planned.warnings,
-      ...(await remainingWorkWarnings(engine, rollbacks, code.manifest)),
-      ...renamedRuleWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
+      ...(await remainingInvocationWarnings(engine, rollbacks, code.manifest)),
+      ...limitRuleRenameWarnings(engine.tables, triggerRenames(planned.triggers ?? [])),
     ],
-    failed: await failedSinceRelease(engine, rollbacks),
+    failed: await findFailuresSinceRelease(engine, rollbacks),
     pauses: services.flatMap(
-      (service) => activePauses(engine.tables, `${HANDLER_RULE_PREFIX}${service}/`).pauses ?? [],
+      (service) => activePauseRules(engine.tables, `${HANDLER_RULE_PREFIX}${service}/`).pauses ?? [],
     ),
   };
 }
@@ -110,8 +110,8 @@ async function finish(
 async function begin({ engine, deployments, rollBacks }: Dependencies, input: RollbackOptions) {
   const { tables } = engine;
   const { dryRun = false, breaking = false, unchecked = false } = input;
-  const usage = (await deploymentUsage(engine, true)).requireComplete();
-  const initial = requireReleases(usage, input.service);
+  const usage = (await loadDeploymentUsage(engine, true)).requireComplete();
+  const initial = requireServiceReleases(usage, input.service);
   const chosen = chooseRollbackTarget(tables, initial, input.to).target;
   requireUnchanged(engine, initial, chosen.info.id, input.from);
   return await deployments.change(
@@ -120,16 +120,16 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
       const found = await verifyReleaseServed(engine, initial, chosen);
       return async () => {
         // Check again, because the history may have changed during discovery. No other deployment change can start now.
-        const history = requireReleases(usage, initial.service);
+        const history = requireServiceReleases(usage, initial.service);
         requireUnchanged(engine, history, chosen.info.id, initial.current.info.id);
         const { target, why, skipped } = chooseRollbackTarget(tables, history, input.to);
         if (target.info.id !== chosen.info.id) throw contended(history);
-        const rollbacks = serviceRollbacks(usage, history, target, to);
+        const rollbacks = planServiceRollbacks(usage, history, target, to);
         const code = { ...to, manifest: found };
         const record = registrationOf(code, rollbacks);
         const tried =
           record && (await engine.propose({ ...record, breaking: breaking || dryRun, dryRun: true }));
-        if (tried?.ok === false) throw activationError(tried, { url: to.url });
+        if (tried?.ok === false) throw releaseActivationError(tried, { url: to.url });
         const only = record?.release?.services ?? [];
         const triggers = await compareTriggers(engine, { services: found.services, deployment: to.id, only });
         const planned = {
@@ -153,10 +153,10 @@ async function begin({ engine, deployments, rollBacks }: Dependencies, input: Ro
           breaks: tried?.detail?.notes ?? [],
           ...(triggers.length > 0 && { triggers }),
           warnings: [
-            ...rollbackWarnings(usage, rollbacks, found),
+            ...buildRollbackWarnings(usage, rollbacks, found),
             ...triggers.flatMap(({ warning }) => warning ?? []),
           ],
-          undo: rollbackUndoSteps(rollbacks),
+          undo: rollbackReversalSteps(rollbacks),
         };
         const spec = toRollbackSpec(to.id, rollbacks, unchecked);
         const order = dryRun
@@ -255,10 +255,10 @@ async function countUnstarted(
   const services = rollbacks.map((rollback): Counted => {
     const { service, current } = rollback.history;
     const handlers = target.services.find(({ name }) => name === service)?.handlers ?? [];
-    const createdAfter = current === rollback.target ? undefined : replacedAt(rollback) - 1;
+    const createdAfter = current === rollback.target ? undefined : releaseReplacedAt(rollback) - 1;
     return { service, handlers: handlers.map(({ name }) => name), createdAfter };
   });
-  const parts = await runJobOnAll(engine, COUNT_UNSTARTED_JOB, services);
+  const parts = await broadcastJob(engine, COUNT_UNSTARTED_JOB, services);
   return { notBegun: sumBy(parts, (part) => part.notBegun), delayed: sumBy(parts, (part) => part.delayed) };
 }
 

@@ -4,9 +4,9 @@ import type { DeploymentRow } from "@holdfast/engine";
 import type { RollBack } from "@holdfast/protocol";
 
 import {
-  releasesOf,
+  serviceReleases,
   type RatedRelease,
-  type ReleaseSource,
+  type ReleaseDataSource,
   type ServiceReleases,
 } from "../history/releases.ts";
 
@@ -22,19 +22,19 @@ export type ServiceRollback = {
  * contains is included if it currently runs on a deployment that the requested service is leaving. A service that has moved
  * to an unrelated deployment stays there.
  */
-export function serviceRollbacks(
-  engine: ReleaseSource,
+export function planServiceRollbacks(
+  engine: ReleaseDataSource,
   history: ServiceReleases,
   target: RatedRelease,
   to: Readonly<DeploymentRow>,
 ): readonly [ServiceRollback, ...ServiceRollback[]] {
-  const named = serviceRollback(history, target);
+  const named = planServiceRollback(history, target);
   const left = new Set(named.sources.map(({ info }) => info.deployment));
   const others = to.manifest.services.flatMap(({ name }): ServiceRollback[] => {
-    const other = name === history.service ? undefined : releasesOf(engine, name);
+    const other = name === history.service ? undefined : serviceReleases(engine, name);
     const own = other?.releases.findLast(({ info }) => info.deployment === to.id);
     if (other === undefined) return [];
-    const rollback = serviceRollback(other, own ?? target);
+    const rollback = planServiceRollback(other, own ?? target);
     // If an earlier rollback already moved the service, some of its invocations may have been left behind.
     const isAlong =
       other.current === own
@@ -49,7 +49,7 @@ export function serviceRollbacks(
  * Returns the rollback for one service. Invocations are pinned to a deployment, not to a release, so each deployment's newest
  * release determines whether its invocations move.
  */
-export function serviceRollback(history: ServiceReleases, target: RatedRelease): ServiceRollback {
+export function planServiceRollback(history: ServiceReleases, target: RatedRelease): ServiceRollback {
   const newest = new Map(history.releases.map((release) => [release.info.deployment, release]));
   newest.delete(target.info.deployment);
   const left = rolledBackRelease({ history, target }).info.deployment;
@@ -71,13 +71,13 @@ export function rolledBackRelease({
  * Returns the time at which new calls last stopped going to the target, in epoch milliseconds. Returns 0 if the history no
  * longer includes that change.
  */
-export function replacedAt({ history: { changes }, target }: ServiceRollback): number {
+export function releaseReplacedAt({ history: { changes }, target }: ServiceRollback): number {
   const last = changes.findLastIndex(({ release }) => release === target.stored.number);
   return last < 0 ? 0 : (changes[last + 1]?.at ?? 0);
 }
 
 /** Returns the steps that undo the rollback, oldest release first, so that each service ends up where it was. */
-export function rollbackUndoSteps(rollbacks: readonly ServiceRollback[]): RollBack["undo"] {
+export function rollbackReversalSteps(rollbacks: readonly ServiceRollback[]): RollBack["undo"] {
   const undo = new Map<string, { readonly service: string; readonly left: RatedRelease }>();
   for (const rollback of rollbacks) {
     const left = rolledBackRelease(rollback);

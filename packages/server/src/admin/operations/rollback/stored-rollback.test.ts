@@ -4,7 +4,7 @@ import { test } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { documentText } from "../../../runtime/engine/documents.ts";
+import { readDocument } from "../../../runtime/engine/documents.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { rollbackDocument, RollbackExecutor } from "./rollback-executor.ts";
@@ -34,6 +34,6 @@ test("an unreadable order is reported and kept, and the other orders are resumed
     { engine, audit, onInternalError: (error) => codes.push(error.code), onAction() {} },
     t.signal,
   );
-  await until(() => documentText(engine.tables, released) === undefined, "the order has ended");
-  assert.deepEqual([codes, documentText(engine.tables, newer)], [["document-unreadable"], '{"version":99}']);
+  await until(() => readDocument(engine.tables, released) === undefined, "the order has ended");
+  assert.deepEqual([codes, readDocument(engine.tables, newer)], [["document-unreadable"], '{"version":99}']);
 });

@@ -1,23 +1,29 @@
 /** Decides which occurrences a backfill runs. */
 
 import {
-  scheduleRunPeriods,
-  isOccurrenceCovered,
+  coveredSchedulePeriods,
+  hasOccurrenceRun,
   SCHEDULE_HISTORY_MAX,
-  SCHEDULE_RUNS_MAX,
+  SCHEDULE_ACTIVE_MAX,
   scheduleSettings,
-  queuedRunPeriods,
+  queuedOccurrencePeriods,
   type ScheduleRunPeriod,
   type DueOccurrence,
   type ScheduleHistoryRow,
   type ScheduleRow,
   type Tables,
 } from "@holdfast/engine";
-import { HoldfastError, OVERLAP_POLICIES, type Overlap } from "@holdfast/protocol";
+import { HoldfastError, OVERLAP_POLICIES, type OverlapPolicy } from "@holdfast/protocol";
 
-import { boolean, type FieldParser, oneOf, required, toIso } from "../../../base/index.ts";
-import { Calendar, coveredPeriod, dayBounds, instantField, isDate } from "../../../runtime/index.ts";
-import type { ScheduleOverlap } from "./overlapping-schedules.ts";
+import { asBoolean, type FieldParser, oneOf, required, toIso } from "../../../base/index.ts";
+import {
+  Timetable,
+  periodCoveredByRun,
+  dayBounds,
+  isoTimestampField,
+  isIsoDate,
+} from "../../../runtime/index.ts";
+import type { DuplicateSchedulePeriod } from "./overlapping-schedules.ts";
 
 /** An instant or, for a date without a time, the wall-clock time at which that day starts. */
 type Bound = { readonly time: number; readonly isDate: boolean };
@@ -25,27 +31,27 @@ type Occurrence = Omit<DueOccurrence, "id">;
 type Request = {
   readonly from?: Bound;
   readonly to?: Bound;
-  readonly overlap?: Overlap;
+  readonly overlap?: OverlapPolicy;
   readonly again?: boolean;
   readonly includeUnknown?: boolean;
 };
 
 const bound: FieldParser<Bound> = (value, path) => ({
-  time: Date.parse(instantField(value, path)),
-  isDate: isDate(value),
+  time: Date.parse(isoTimestampField(value, path)),
+  isDate: isIsoDate(value),
 });
 
-export const BACKFILL_FIELDS: {
+export const BACKFILL_FIELD_PARSERS: {
   readonly from: FieldParser<Bound>;
   readonly to: FieldParser<Bound>;
-  readonly overlap: FieldParser<Overlap>;
+  readonly overlap: FieldParser<OverlapPolicy>;
 } & Readonly<Record<"again" | "includeUnknown" | "dryRun", FieldParser<boolean>>> = {
   from: bound,
   to: bound,
   overlap: oneOf(...OVERLAP_POLICIES),
-  again: boolean,
-  includeUnknown: boolean,
-  dryRun: boolean,
+  again: asBoolean,
+  includeUnknown: asBoolean,
+  dryRun: asBoolean,
 };
 
 /** Returns the occurrences to run, oldest first, and the `total` number of occurrences in the range. */
@@ -53,7 +59,7 @@ export function planBackfill(
   tables: Tables,
   row: Readonly<ScheduleRow>,
   request: Request,
-  related: readonly ScheduleOverlap[],
+  related: readonly DuplicateSchedulePeriod[],
   now: number,
 ): { readonly occurrences: readonly Occurrence[]; readonly total: number } {
   const all = occurrencesIn(row, request, now);
@@ -62,14 +68,14 @@ export function planBackfill(
     const history = tables.schedules.history(row);
     const ran = history.filter(({ outcome }) => outcome === "ran");
     const done = new Set([...ran, ...row.running, ...row.waiting].map(({ due }) => due));
-    occurrences = all.filter((each) => !done.has(each.due) && !isOccurrenceCovered(row, each));
+    occurrences = all.filter((each) => !done.has(each.due) && !hasOccurrenceRun(row, each));
     if (request.includeUnknown !== true) requireKnown(row, history, occurrences, related, now);
   }
   const list = request.overlap === "allow" ? "running" : "waiting";
   const earlier = row[list].filter(({ kind }) => kind === "backfill").length;
-  if (earlier + occurrences.length > SCHEDULE_RUNS_MAX)
+  if (earlier + occurrences.length > SCHEDULE_ACTIVE_MAX)
     throw backfillInvalid(
-      `${earlier} occurrences of earlier backfills are ${list}, and ${occurrences.length} more would exceed the limit of ${SCHEDULE_RUNS_MAX}`,
+      `${earlier} occurrences of earlier backfills are ${list}, and ${occurrences.length} more would exceed the limit of ${SCHEDULE_ACTIVE_MAX}`,
       "Wait for the earlier backfills, or choose a shorter range.",
     );
   return { occurrences, total: all.length };
@@ -81,14 +87,14 @@ function occurrencesIn(row: Readonly<ScheduleRow>, request: Request, now: number
   const from = first.isDate ? dayBounds(settings.zone, first.time).start : first.time;
   const to = last.isDate ? dayBounds(settings.zone, last.time).end : last.time;
   if (to < from) throw backfillInvalid('"to" is before "from"', "Specify the start of the range first.");
-  const calendar = new Calendar(settings);
-  const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_RUNS_MAX + 1);
-  if (dues.length > SCHEDULE_RUNS_MAX)
+  const calendar = new Timetable(settings);
+  const dues = calendar.between(from - 1, Math.min(to, now, firstPending(row) - 1), SCHEDULE_ACTIVE_MAX + 1);
+  if (dues.length > SCHEDULE_ACTIVE_MAX)
     throw backfillInvalid(
-      `the schedule fires more than ${SCHEDULE_RUNS_MAX} times in this range`,
+      `the schedule fires more than ${SCHEDULE_ACTIVE_MAX} times in this range`,
       `Backfill the range in parts. The first part can end at ${toIso(dues.at(-2) ?? to)}.`,
     );
-  return dues.map((due) => ({ due, covers: coveredPeriod(settings, calendar, due) }));
+  return dues.map((due) => ({ due, covers: periodCoveredByRun(settings, calendar, due) }));
 }
 
 /** Returns the time from which the schedule's own timer handles occurrences. */
@@ -105,7 +111,7 @@ function requireKnown(
   row: Readonly<ScheduleRow>,
   history: ReadonlyArray<Readonly<ScheduleHistoryRow>>,
   occurrences: readonly Occurrence[],
-  related: readonly ScheduleOverlap[],
+  related: readonly DuplicateSchedulePeriod[],
   now: number,
 ): void {
   const isComplete = row.entries <= SCHEDULE_HISTORY_MAX;
@@ -117,8 +123,8 @@ function requireKnown(
   // because earlier timings are no longer known.
   const isLegacyListed = isComplete && row.since === row.createdAt;
   const periods = [
-    ...scheduleRunPeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
-    ...queuedRunPeriods(row),
+    ...coveredSchedulePeriods(row, now).filter(({ isLegacy }) => !(isLegacy === true && isLegacyListed)),
+    ...queuedOccurrencePeriods(row),
   ];
   const unknown = occurrences.flatMap(({ due }) => {
     const contains = ({ from, until }: ScheduleRunPeriod): boolean => from <= due && due < until;

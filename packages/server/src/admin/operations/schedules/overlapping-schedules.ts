@@ -5,20 +5,20 @@
  */
 
 import {
-  scheduleProfile,
+  buildScheduleRunProfile,
   type ScheduleRunPeriod,
-  type ScheduleProfile,
+  type BackfillProfile,
   type ScheduleRow,
 } from "@holdfast/engine";
 
-import { calendarId, type EngineAccess } from "../../../runtime/index.ts";
+import { scheduleTimingHash, type EngineAccess } from "../../../runtime/index.ts";
 
 type Period = Pick<ScheduleRunPeriod, "from" | "until">;
 
 /** A period in which another schedule may have run the occurrences, with an explanatory message. */
-export type ScheduleOverlap = Period & { readonly reason: string };
+export type DuplicateSchedulePeriod = Period & { readonly reason: string };
 
-type Candidate = ScheduleProfile & {
+type Candidate = BackfillProfile & {
   readonly calendar: number;
   readonly isWorkflow: boolean;
   /** The current pause. */
@@ -29,12 +29,12 @@ type Candidate = ScheduleProfile & {
  * Returns the periods in which other schedules may have done this schedule's work. The scan periodically yields to the event
  * loop.
  */
-export async function scheduleOverlaps(
+export async function findScheduleOverlaps(
   engine: EngineAccess,
   row: Readonly<ScheduleRow>,
-): Promise<ScheduleOverlap[]> {
+): Promise<DuplicateSchedulePeriod[]> {
   const own = candidateOfRow(engine, row);
-  const periods: ScheduleOverlap[] = [];
+  const periods: DuplicateSchedulePeriod[] = [];
   for (const [other, what] of othersOf(engine, own)) {
     if (other.name !== own.name)
       for (const { from, until } of sharedPeriods(own, other))
@@ -123,7 +123,7 @@ function wasReplacedBy(old: Candidate, next: Candidate): boolean {
 }
 
 function candidateOfRow(engine: EngineAccess, row: Readonly<ScheduleRow>): Candidate {
-  const candidate = candidateOf(engine, scheduleProfile(row, engine.now()));
+  const candidate = candidateOf(engine, buildScheduleRunProfile(row, engine.now()));
   if (row.paused === undefined) return candidate;
   // The start of a pause is not stored, so estimate it. The pause began no later than the last modification, and no regular
   // occurrence has run since it began.
@@ -131,14 +131,14 @@ function candidateOfRow(engine: EngineAccess, row: Readonly<ScheduleRow>): Candi
   return { ...candidate, pause: { from, until: Number.POSITIVE_INFINITY } };
 }
 
-function candidateOf({ tables }: EngineAccess, profile: ScheduleProfile): Candidate {
+function candidateOf({ tables }: EngineAccess, profile: BackfillProfile): Candidate {
   const { service, handler } = profile.settings;
   const isWorkflow = tables.service(service)?.handlers.get(handler)?.kind === "run";
-  return { ...profile, calendar: calendarId(profile.settings), isWorkflow };
+  return { ...profile, calendar: scheduleTimingHash(profile.settings), isWorkflow };
 }
 
 /** Warns if an active runtime schedule duplicates an active declared one. */
-export function duplicateWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
+export function duplicateScheduleWarnings(engine: EngineAccess, row: Readonly<ScheduleRow>): string[] {
   if (row.declared !== undefined || !isActive(row)) return [];
   const own = candidateOfRow(engine, row);
   return [...engine.tables.schedules.all(`${own.settings.service}/${own.settings.handler}`)]

@@ -1,9 +1,9 @@
 /** All schedule operations, for both the admin API and an embedded engine. Requests are unvalidated JSON. */
 
 import {
-  SCHEDULE_RUNS_MAX,
+  SCHEDULE_ACTIVE_MAX,
   scheduleSettings,
-  type NotRunReason,
+  type RunSkipReason,
   type ScheduleHistoryRow,
   type ScheduleRow,
   newScheduleRow,
@@ -12,13 +12,13 @@ import {
   type ScheduleChange,
 } from "@holdfast/engine";
 import {
-  type ScheduleFields,
+  type ScheduleJson,
   type ScheduleInfo,
   type ScheduleTime,
   HoldfastError,
   isSameJson,
   OVERLAP_POLICIES,
-  oversizedNumbers,
+  unsafeJsonNumbers,
   SCHEDULE_STATUSES,
   truncateText,
   type BackfillResponse,
@@ -28,35 +28,40 @@ import {
 
 import {
   toIso,
-  boolean,
-  checkEncoded,
-  count,
+  asBoolean,
+  checkEncodedInput,
+  asCount,
   oneOf,
   readFields,
   required,
   text,
 } from "../../../base/index.ts";
-import { findHandler, findService, rejectionError, rejectUnsigned } from "../../../ingress/index.ts";
+import {
+  requireHandler,
+  requireService,
+  rejectionToError,
+  rejectIfHasVerifier,
+} from "../../../ingress/index.ts";
 import {
   describeSchedule,
   SchedulePlan,
   scheduleWarnings,
-  Calendar,
+  Timetable,
   checkScheduleOptions,
-  dateWarnings,
+  scheduleStartEndWarnings,
   dueOccurrence,
-  earlyRunWarning,
+  earlyScheduleRunWarning,
   type EngineAccess,
-  requireUnambiguous,
+  rejectMisleadingScheduleValues,
   SCHEDULE_FIELDS,
-  scheduleInvalid,
-  scheduleName,
-  shortField,
+  invalidScheduleError,
+  parseScheduleName,
+  shortStringField,
 } from "../../../runtime/index.ts";
 import { whenDurable } from "../journal/cooperative-work.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
-import { BACKFILL_FIELDS, planBackfill } from "./backfill-plan.ts";
-import { scheduleOverlaps, duplicateWarnings } from "./overlapping-schedules.ts";
+import { BACKFILL_FIELD_PARSERS, planBackfill } from "./backfill-plan.ts";
+import { findScheduleOverlaps, duplicateScheduleWarnings } from "./overlapping-schedules.ts";
 
 const NEXT_MAX = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;
@@ -80,8 +85,8 @@ export class ScheduleOperations {
       service: text,
       scope: text,
       status: oneOf(...SCHEDULE_STATUSES),
-      missed: boolean,
-      limit: count,
+      missed: asBoolean,
+      limit: asCount,
       cursor: text,
     };
     const { prefix, cursor, limit = SCHEDULE_PAGE_DEFAULT, ...filter } = readFields(request, shape);
@@ -109,18 +114,21 @@ export class ScheduleOperations {
     const row = this.#row(name);
     const { tables } = this.#engine;
     const info = scheduleInfo(row, tables.schedules.history(row), NEXT_MAX);
-    const early = earlyRunWarning(row, scheduleSettings(row), this.#engine.now()) ?? [];
-    return whenDurable(this.#engine, withWarnings(info, duplicateWarnings(this.#engine, row).concat(early)));
+    const early = earlyScheduleRunWarning(row, scheduleSettings(row), this.#engine.now()) ?? [];
+    return whenDurable(
+      this.#engine,
+      withWarnings(info, duplicateScheduleWarnings(this.#engine, row).concat(early)),
+    );
   }
 
   async create(request: unknown): Promise<ScheduleInfo> {
     const own = {
-      name: scheduleName,
+      name: parseScheduleName,
       service: text,
       handler: text,
-      replace: boolean,
-      paused: boolean,
-      dryRun: boolean,
+      replace: asBoolean,
+      paused: asBoolean,
+      dryRun: asBoolean,
     };
     const {
       name: input,
@@ -141,9 +149,9 @@ export class ScheduleOperations {
     // The state machine compares text, but a repeated request may write the same input differently, such as 1.50 for 1.5.
     if (!replace && known?.set.input !== undefined && isSameJson(known.set.input, settings.input))
       settings.input = known.set.input;
-    requireUnambiguous(settings, known && scheduleSettings(known));
-    if (known === undefined && new Calendar(settings).next(now) === undefined)
-      throw scheduleInvalid("it has no future occurrences");
+    rejectMisleadingScheduleValues(settings, known && scheduleSettings(known));
+    if (known === undefined && new Timetable(settings).next(now) === undefined)
+      throw invalidScheduleError("it has no future occurrences");
     const info =
       dryRun === true
         ? scheduleInfo(
@@ -153,27 +161,27 @@ export class ScheduleOperations {
           )
         : await this.#change(name, { op: "create", settings, replace, paused });
     // The warnings about date-only bounds need the request, because the schedule stores its bounds as timestamps.
-    return withWarnings(info, dateWarnings(info, request ?? {}));
+    return withWarnings(info, scheduleStartEndWarnings(info, request ?? {}));
   }
 
   async update(name: string, request: unknown): Promise<ScheduleInfo> {
     const row = this.#row(name);
     const set = readFields(request, SCHEDULE_FIELDS);
-    requireUnambiguous(set, scheduleSettings(row), row.declared);
+    rejectMisleadingScheduleValues(set, scheduleSettings(row), row.declared);
     const unset = Object.entries(request ?? {}).flatMap(([field, value]) =>
       value === null ? [field as keyof ScheduleSettings] : [],
     );
     const settings = scheduleSettings({ ...row, set: updatedScheduleOverrides(row, { set, unset }) });
     this.#check(name, settings);
     const info = await this.#change(name, { op: "update", set, unset });
-    return withWarnings(info, dateWarnings(info, request ?? {}));
+    return withWarnings(info, scheduleStartEndWarnings(info, request ?? {}));
   }
 
   /** Pauses a schedule. `reason` is used if the request does not specify a reason. */
   async pause(name: string, request: unknown, reason = ""): Promise<ScheduleInfo> {
     return this.#change(name, {
       op: "pause",
-      reason: readFields(request, { reason: shortField }).reason ?? reason,
+      reason: readFields(request, { reason: shortStringField }).reason ?? reason,
     });
   }
 
@@ -208,9 +216,9 @@ export class ScheduleOperations {
   }
 
   async backfill(name: string, request: unknown): Promise<BackfillResponse> {
-    const input = readFields(request, BACKFILL_FIELDS);
+    const input = readFields(request, BACKFILL_FIELD_PARSERS);
     const isChecked = input.again !== true && input.includeUnknown !== true;
-    const related = isChecked ? await scheduleOverlaps(this.#engine, this.#row(name)) : [];
+    const related = isChecked ? await findScheduleOverlaps(this.#engine, this.#row(name)) : [];
     // The row may have changed during the scan.
     const row = this.#row(name);
     const { occurrences, total } = planBackfill(this.#engine.tables, row, input, related, this.#engine.now());
@@ -231,15 +239,15 @@ export class ScheduleOperations {
   /** Rejects settings that would cause every run to be rejected. */
   #check(name: string, settings: ScheduleSettings): void {
     const { service, input } = settings;
-    const handler = findHandler(findService(this.#engine.tables, service), settings.handler);
-    rejectUnsigned(handler);
+    const handler = requireHandler(requireService(this.#engine.tables, service), settings.handler);
+    rejectIfHasVerifier(handler);
     checkScheduleOptions(settings, handler.kind);
     const value = Buffer.from(input === undefined ? "" : JSON.stringify(input));
     const { tables } = this.#engine;
     const row = tables.schedules.get(name);
     const replaced = Buffer.from(JSON.stringify((row && scheduleSettings(row).input) ?? null));
-    checkLargeNumbers(tables, service, oversizedNumbers(value.toString()), [replaced]);
-    checkEncoded(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
+    checkLargeNumbers(tables, service, unsafeJsonNumbers(value.toString()), [replaced]);
+    checkEncodedInput(value, { what: { service, handler: handler.name }, certain: handler.certain?.input });
   }
 
   #row(name: string): Readonly<ScheduleRow> {
@@ -252,7 +260,7 @@ export class ScheduleOperations {
   async #propose(name: string, change: ScheduleChange): Promise<ApplyOutcomeDetail | undefined> {
     if (change.op !== "create") this.#row(name);
     const outcome = await this.#engine.propose({ kind: "change-schedule", name, change });
-    if (!outcome.ok) throw rejectionError(outcome, { name });
+    if (!outcome.ok) throw rejectionToError(outcome, { name });
     return outcome.detail;
   }
 
@@ -270,14 +278,14 @@ function withWarnings(info: ScheduleInfo, added: readonly string[]): ScheduleInf
 
 const UNDECLARED = "the latest code no longer declares the schedule";
 
-const REASONS: Readonly<Record<NotRunReason, (detail: string) => string>> = {
+const REASONS: Readonly<Record<RunSkipReason, (detail: string) => string>> = {
   overlap: (id) => `run ${id} was still in flight`,
   replaced: () => "a later occurrence replaced it",
   paused: () => "the schedule was paused",
   undeclared: () => UNDECLARED,
   exists: (id) => `the workflow already has run ${id} for this occurrence`,
   late: () => "the engine was down or lagging for longer than the catch-up window",
-  backlog: () => `${SCHEDULE_RUNS_MAX} occurrences were already running or waiting`,
+  backlog: () => `${SCHEDULE_ACTIVE_MAX} occurrences were already running or waiting`,
   refused: (message) => `the call was rejected: ${message}`,
   unreadable: (message) => `this server cannot compute the schedule's occurrences: ${message}`,
 };
@@ -303,7 +311,7 @@ function scheduleInfo(
     status: scheduleStatus(row),
     ...(reason === undefined || reason === "" ? {} : { reason }),
     declared: row.declared !== undefined,
-    overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleFields>),
+    overridden: row.declared === undefined ? [] : (Object.keys(row.set) as Array<keyof ScheduleJson>),
     next: nextTimes(row, nextCount),
     running: row.running.map(({ id }) => id),
     waiting: row.waiting.length,

@@ -3,19 +3,19 @@
 import {
   type ObjectRow,
   inboxKey,
-  objectKey,
-  toObjectKey,
-  splitObjectKey,
+  objectRowKey,
+  toObjectRowKey,
+  splitObjectRowKey,
   type Invocation,
-  type ObjectName,
+  type ObjectRef,
 } from "@holdfast/engine";
 import type { StateKeyInfo, ObjectInfo } from "@holdfast/protocol";
 
 import { toIso, truncateForList } from "../../../base/index.ts";
-import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
-import { LAST_KEY } from "../pagination/merge-pages.ts";
+import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
+import { MAX_KEY_SUFFIX } from "../pagination/merge-pages.ts";
 
-export function keyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
+export function toStateKeyInfo(key: string, row: Readonly<ObjectRow>): StateKeyInfo {
   return {
     key,
     version: row.stateVersion,
@@ -33,30 +33,30 @@ const STEP_ROWS = 20;
 const FIRST_NAME = "\u0002";
 
 /** A search result. It omits the object's row, which contains all of the object's state. */
-type Found = readonly [name: ObjectName, info: ObjectInfo];
-type IsWanted = (name: ObjectName) => boolean;
+type Found = readonly [name: ObjectRef, info: ObjectInfo];
+type IsWanted = (name: ObjectRef) => boolean;
 
 type ObjectQuery = { readonly services: readonly string[]; readonly prefix: string; readonly most: number };
 
-export const FIND_OBJECTS: Procedure<ObjectQuery, Array<[string, ObjectInfo]>> = {
+export const FIND_OBJECTS_RPC: Rpc<ObjectQuery, Array<[string, ObjectInfo]>> = {
   name: "admin.objects",
   /** Returns this partition's first objects by their table keys. Returns more than `most` if it has more. */
   async run(engine, { services, prefix, most }) {
     const isMatch: IsWanted = (name) => services.includes(name.service) && name.key.startsWith(prefix);
     const found = new Map<string, ObjectInfo>();
     for (const [name, info] of await longestQueues(engine, isMatch, most + 1))
-      found.set(toObjectKey(name), info);
+      found.set(toObjectRowKey(name), info);
     for (const each of services.toSorted()) {
       if (found.size > most) break;
       for (const [name, info] of await firstKeys(engine, each, prefix, most + 1))
-        if (!found.has(toObjectKey(name))) found.set(toObjectKey(name), info);
+        if (!found.has(toObjectRowKey(name))) found.set(toObjectRowKey(name), info);
     }
     return [...found];
   },
 };
 
 /** Returns the first queued invocations in order, skipping the gaps left by cancelled ones. */
-export async function firstInQueue(
+export async function readInboxEntries(
   engine: EngineAccess,
   object: string,
   limit: number,
@@ -74,7 +74,7 @@ export async function firstInQueue(
 }
 
 /** Returns the objects with the longest queues across all services. */
-export async function longestQueuesOf(engine: EngineAccess, limit: number): Promise<readonly ObjectInfo[]> {
+export async function longestInboxes(engine: EngineAccess, limit: number): Promise<readonly ObjectInfo[]> {
   return (await longestQueues(engine, () => true, limit)).map(([, info]) => info);
 }
 
@@ -91,14 +91,14 @@ async function longestQueues(
   };
   await engine.pause();
   for (const _step of inbox.inSteps(see)) await engine.pause();
-  for await (const key of storedQueues(engine)) keys.add(key);
+  for await (const key of storedInboxKeys(engine)) keys.add(key);
   let found: Found[] = [];
   const cut = (): void => {
     found = found.toSorted(([, a], [, b]) => b.queued - a.queued).slice(0, limit);
   };
   let read = 0;
   for (const key of keys) {
-    const name = splitObjectKey(key);
+    const name = splitObjectRowKey(key);
     if (!isMatch(name)) continue;
     if (read++ % STEP_ROWS === 0) await engine.pause();
     const row = objects.get(key);
@@ -110,10 +110,10 @@ async function longestQueues(
 }
 
 /** Yields the keys of the objects that had a queue at the last checkpoint. */
-export async function* storedQueues(engine: EngineAccess): AsyncGenerator<string, void, void> {
+export async function* storedInboxKeys(engine: EngineAccess): AsyncGenerator<string, void, void> {
   for (let from = FIRST_NAME; ;) {
     await engine.pause();
-    const [first] = engine.store.scan("inbox", from, LAST_KEY, 1);
+    const [first] = engine.store.scan("inbox", from, MAX_KEY_SUFFIX, 1);
     if (first === undefined) return;
     yield objectOfEntry(first[0]);
     // Skip past all positions in this queue. Positions are digits, which sort before ":".
@@ -137,26 +137,27 @@ async function firstKeys(
   const found: Found[] = [];
   for (let scope: string | undefined; ;) {
     await engine.pause();
-    const from = objectKey(service, prefix, scope);
-    const to = objectKey(service, prefix + LAST_KEY, scope);
+    const from = objectRowKey(service, prefix, scope);
+    const to = objectRowKey(service, prefix + MAX_KEY_SUFFIX, scope);
     for (const [key, row] of objects.each(from, to)) {
-      const name = splitObjectKey(key);
+      const name = splitObjectRowKey(key);
       found.push([name, objectInfo(engine, name, row)]);
       if (found.length >= limit) return found;
       await engine.pause();
     }
-    const after = scope === undefined ? objectKey(service, "", "") : objectKey(service, LAST_KEY, scope);
+    const after =
+      scope === undefined ? objectRowKey(service, "", "") : objectRowKey(service, MAX_KEY_SUFFIX, scope);
     const [next] = objects.scan(after, service + FIRST_NAME, 1);
     if (next === undefined) return found;
-    scope = splitObjectKey(next[0]).scope;
+    scope = splitObjectRowKey(next[0]).scope;
   }
 }
 
-function objectInfo({ tables }: EngineAccess, name: ObjectName, row: Readonly<ObjectRow>): ObjectInfo {
+function objectInfo({ tables }: EngineAccess, name: ObjectRef, row: Readonly<ObjectRow>): ObjectInfo {
   const holder = row.holder === undefined ? undefined : tables.invocations.get(row.holder);
   return {
     ...name,
-    ...keyInfo(truncateForList(name.key), row),
+    ...toStateKeyInfo(truncateForList(name.key), row),
     ...(holder === undefined
       ? {}
       : {

@@ -1,15 +1,21 @@
 /** Finds the matches of a search in one partition. */
 
-import { objectKey, latestWorkflowRun, splitObjectKey, type ObjectName, type Tables } from "@holdfast/engine";
+import {
+  objectRowKey,
+  latestWorkflowRun,
+  splitObjectRowKey,
+  type ObjectRef,
+  type Tables,
+} from "@holdfast/engine";
 import { parseAwakeableId, type Identity } from "@holdfast/protocol";
 import { type TagAndKeyMatches, type KeyPrefixQuery, TagAndKeyMatcher } from "@holdfast/storage";
 
 import { truncateForList } from "../../../base/index.ts";
-import type { EngineAccess, Procedure } from "../../../runtime/index.ts";
+import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
 import { redactPayloads } from "../access/payload-redaction.ts";
-import { invocationSummary, waitContextOf, BRIEF_SUMMARY } from "../invocations/invocation-view.ts";
-import { LAST_KEY } from "../pagination/merge-pages.ts";
-import { prefixRank, SEARCH_RESULTS_MAX, type SearchMatch, MATCH_RANKS } from "./match-ranking.ts";
+import { invocationSummary, loadWaitContext, BRIEF_SUMMARY } from "../invocations/invocation-view.ts";
+import { MAX_KEY_SUFFIX } from "../pagination/merge-pages.ts";
+import { prefixMatchRank, SEARCH_RESULTS_MAX, type SearchMatch, SEARCH_RANKS } from "./match-ranking.ts";
 
 // Searches the invocations in memory, which the store may not have yet. Checkpoints limit their number.
 
@@ -60,21 +66,20 @@ type OwnMatches = {
   readonly labels: readonly TagAndKeyMatches[];
 };
 
-export const SEARCH_PARTITION: Procedure<{ readonly text: string; readonly operator: Identity }, OwnMatches> =
-  {
-    name: "admin.search",
-    async run(engine, { text, operator }) {
-      const keyQueries = keyQueriesOf(engine.tables, text);
-      // Read memory first. A row that leaves memory in the meantime is in the store by then.
-      const unstored = await searchInMemory(engine, text, keyQueries);
-      const labels = [unstored.labels, await engine.store.findLabels(text)];
-      return {
-        invocations: await matchInvocations(engine, operator, text, { ids: unstored.ids, labels }),
-        keys: await matchKeys(engine, keyQueries, unstored.keyed),
-        labels,
-      };
-    },
-  };
+export const SEARCH_PARTITION_RPC: Rpc<{ readonly text: string; readonly operator: Identity }, OwnMatches> = {
+  name: "admin.search",
+  async run(engine, { text, operator }) {
+    const keyQueries = keyQueriesOf(engine.tables, text);
+    // Read memory first. A row that leaves memory in the meantime is in the store by then.
+    const unstored = await searchInMemory(engine, text, keyQueries);
+    const labels = [unstored.labels, await engine.store.findLabels(text)];
+    return {
+      invocations: await matchInvocations(engine, operator, text, { ids: unstored.ids, labels }),
+      keys: await matchKeys(engine, keyQueries, unstored.keyed),
+      labels,
+    };
+  },
+};
 
 // Searches the keys of objects and workflows. A key exists while it has state or a retained invocation.
 
@@ -96,7 +101,7 @@ async function matchKeys(
   unstored: readonly string[],
 ): Promise<readonly SearchMatch[]> {
   const { tables, store } = engine;
-  const names: ObjectName[] = [];
+  const names: ObjectRef[] = [];
   const stored = await Promise.all(queries.map((query) => store.findKeys(query)));
   for (const id of [...stored.flat(), ...unstored]) {
     await engine.pause();
@@ -112,7 +117,7 @@ async function matchKeys(
     const name = { service, key: truncateForList(key), ...(scope === undefined ? {} : { scope }) };
     const run = serviceKind === "workflow" ? latestWorkflowRun(tables, found) : undefined;
     const result = { kind: "key", ...name, serviceKind, ...(run && { runId: run.id }) } as const;
-    return [{ rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result }];
+    return [{ rank: isExact ? SEARCH_RANKS.exact : SEARCH_RANKS.prefix, result }];
   });
 }
 
@@ -120,12 +125,12 @@ async function matchKeys(
  * Finds unscoped keys whose state may have outlived their invocations. `Table.each` would be simpler, but it sorts all
  * matching keys in memory in one tick.
  */
-async function keysWithState(engine: EngineAccess, query: KeyPrefixQuery): Promise<readonly ObjectName[]> {
+async function keysWithState(engine: EngineAccess, query: KeyPrefixQuery): Promise<readonly ObjectRef[]> {
   const { tables, store } = engine;
   const { objects } = tables;
   const starts = (query.service === undefined ? [...tables.services.keys()] : [query.service])
     .filter((service) => keyedKind(tables, service) !== undefined)
-    .map((service) => objectKey(service, query.prefix));
+    .map((service) => objectRowKey(service, query.prefix));
   const found = new Set<string>();
   // Read memory first. A row that leaves memory in the meantime is in the store by then.
   await engine.pause();
@@ -140,14 +145,14 @@ async function keysWithState(engine: EngineAccess, query: KeyPrefixQuery): Promi
     if (hasState(objects.get(start))) found.add(start);
     // A row contains all of a key's state, so read one row at a time, and no more than necessary.
     for (let from = start; found.size < query.limit && readsLeft > 0; readsLeft--) {
-      const [key] = store.scan("objects", from, start + LAST_KEY, 1)[0] ?? [];
+      const [key] = store.scan("objects", from, start + MAX_KEY_SUFFIX, 1)[0] ?? [];
       if (key === undefined) break;
       if (hasState(objects.get(key))) found.add(key);
       from = `${key}\u0000`;
       await engine.pause();
     }
   }
-  return [...found].sort().map((key) => splitObjectKey(key));
+  return [...found].sort().map((key) => splitObjectRowKey(key));
 }
 
 /** A row remains after its state has been cleared, because it holds the state version. */
@@ -179,7 +184,7 @@ async function matchInvocations(
     ...byId(engine, text, ids),
     ...[...(await byDerivedId(engine, text)), ...labeled].map(({ id, idempotencyKey }): Candidate => ({
       id,
-      rank: prefixRank(idempotencyKey, text),
+      rank: prefixMatchRank(idempotencyKey, text),
       matchedBy: "idempotencyKey",
     })),
   ];
@@ -190,7 +195,7 @@ async function matchInvocations(
     const row = chosen.has(candidate.id) ? undefined : engine.tables.invocations.get(candidate.id);
     if (row !== undefined) chosen.set(row.id, { ...candidate, status: row.status });
   }
-  const context = await waitContextOf(engine, [...chosen.values()]);
+  const context = await loadWaitContext(engine, [...chosen.values()]);
   const matches: SearchMatch[] = [];
   for (const { id, rank, matchedBy } of chosen.values()) {
     await engine.pause();
@@ -206,18 +211,18 @@ async function matchInvocations(
 }
 
 /** Returns the invocation id, or the start of one, that the string denotes. */
-export function idPrefixOf(text: string): string | undefined {
+export function parseCallIdPrefix(text: string): string | undefined {
   const prefix = parseAwakeableId(text)?.invocationId ?? text;
   return ID_START.test(prefix) ? prefix : undefined;
 }
 
 function byId({ store }: EngineAccess, text: string, unstored: readonly string[]): readonly Candidate[] {
-  const prefix = idPrefixOf(text);
+  const prefix = parseCallIdPrefix(text);
   if (prefix === undefined) return [];
   const stored = store.scan("invocations", prefix, `${prefix}\uffff`, SEARCH_RESULTS_MAX).map(([id]) => id);
   return [prefix, ...unstored, ...stored].map((id) => ({
     id,
-    rank: prefixRank(id, prefix),
+    rank: prefixMatchRank(id, prefix),
     matchedBy: "id",
   }));
 }

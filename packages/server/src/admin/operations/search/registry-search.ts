@@ -4,7 +4,7 @@ import { type Tables, IN_PROCESS_SCHEME, releaseHistory, deployedRelease } from 
 import {
   isTagValue,
   splitTag,
-  type TagInfo,
+  type TagPathInfo,
   type SearchResult,
   type Identity,
   SEARCH_LENGTH_MAX,
@@ -15,15 +15,15 @@ import type { TagAndKeyMatches } from "@holdfast/storage";
 import { type EngineAccess, callAllPartitions } from "../../../runtime/index.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
 import {
-  bestMatches,
-  MATCH_RANKS,
+  bestSearchHits,
+  SEARCH_RANKS,
   SEARCH_RESULTS_MAX,
   type SearchMatch,
-  DEPLOYMENT_ID_START,
-  matchNames,
-  prefixRank,
+  DEPLOYMENT_ID_PREFIX_REGEX,
+  nameSearchMatches,
+  prefixMatchRank,
 } from "./match-ranking.ts";
-import { idPrefixOf, SEARCH_PARTITION } from "./partition-search.ts";
+import { parseCallIdPrefix, SEARCH_PARTITION_RPC } from "./partition-search.ts";
 
 /** The number of schedules that are searched by substring. Any others are found only by prefix. */
 const SCHEDULES_MAX = 1_000;
@@ -39,7 +39,7 @@ export async function searchAll(
 ): Promise<SearchResults> {
   const text = UNQUOTED.exec(input)?.[0].slice(0, SEARCH_LENGTH_MAX).toWellFormed();
   if (text === undefined) return { items: [] };
-  const all = await callAllPartitions(engine, SEARCH_PARTITION, { text, operator });
+  const all = await callAllPartitions(engine, SEARCH_PARTITION_RPC, { text, operator });
   const kinds = [
     all.flatMap(({ invocations }) => invocations),
     await matchServices(engine, text),
@@ -52,7 +52,7 @@ export async function searchAll(
     await matchSchedules(engine, text),
     await matchDeployments(engine, text),
   ];
-  const matches = kinds.flatMap(bestMatches).toSorted((a, b) => a.rank - b.rank);
+  const matches = kinds.flatMap(bestSearchHits).toSorted((a, b) => a.rank - b.rank);
   return { items: matches.map(({ result }) => result) };
 }
 
@@ -60,11 +60,11 @@ async function matchServices(engine: EngineAccess, text: string): Promise<readon
   const [services, handlers]: readonly [SearchMatch[], SearchMatch[]] = [[], []];
   for (const [service, row] of engine.tables.services) {
     await engine.pause();
-    services.push(...matchNames({ kind: "service", service }, [service], text));
+    services.push(...nameSearchMatches({ kind: "service", service }, [service], text));
     // Without a slash, the name of a service does not match all of its handlers.
     const path = text.includes("/") ? `${service}/` : "";
     for (const handler of row.handlers.keys())
-      handlers.push(...matchNames({ kind: "service", service, handler }, [path + handler], text));
+      handlers.push(...nameSearchMatches({ kind: "service", service, handler }, [path + handler], text));
   }
   return [...services, ...handlers];
 }
@@ -76,7 +76,7 @@ async function matchSchedules(engine: EngineAccess, text: string): Promise<reado
     let seen = 0;
     await engine.pause();
     for (const { name } of schedules.all(prefix)) {
-      matches.push(...matchNames({ kind: "schedule", name }, [name], text));
+      matches.push(...nameSearchMatches({ kind: "schedule", name }, [name], text));
       if (++seen === limit) return;
       await engine.pause();
     }
@@ -100,9 +100,9 @@ async function matchDeployments(engine: EngineAccess, text: string): Promise<rea
       ...(url.startsWith(IN_PROCESS_SCHEME) ? {} : { url }),
       ...(release === undefined ? {} : { release }),
     };
-    if (DEPLOYMENT_ID_START.test(text) && id.startsWith(text))
-      matches.push({ rank: prefixRank(id, text), result });
-    else if (release !== undefined) matches.push(...matchNames(result, [release], text));
+    if (DEPLOYMENT_ID_PREFIX_REGEX.test(text) && id.startsWith(text))
+      matches.push({ rank: prefixMatchRank(id, text), result });
+    else if (release !== undefined) matches.push(...nameSearchMatches(result, [release], text));
   }
   return matches;
 }
@@ -120,27 +120,27 @@ function matchTags(
   const tags = labels.flatMap((each) => each.tags);
   const matches = tags.map(({ name, value }): SearchMatch => {
     const isExact = text === value || text === `${name}=${value}`;
-    return { rank: isExact ? MATCH_RANKS.exact : MATCH_RANKS.prefix, result: { kind: "tag", name, value } };
+    return { rank: isExact ? SEARCH_RANKS.exact : SEARCH_RANKS.prefix, result: { kind: "tag", name, value } };
   });
-  if (matches.some(({ rank }) => rank === MATCH_RANKS.exact)) return matches;
+  if (matches.some(({ rank }) => rank === SEARCH_RANKS.exact)) return matches;
   const suggested = suggestTags(tables, text);
   // Keep room for the suggestions, because they are the only way to reach a tag that only older invocations have.
-  return [...bestMatches(matches).slice(0, SEARCH_RESULTS_MAX - suggested.length), ...suggested];
+  return [...bestSearchHits(matches).slice(0, SEARCH_RESULTS_MAX - suggested.length), ...suggested];
 }
 
 function suggestTags(tables: Tables, text: string): readonly SearchMatch[] {
   const [input, value = text] = splitTag(text) ?? [];
-  const isId = idPrefixOf(text) !== undefined || DEPLOYMENT_ID_START.test(text);
+  const isId = parseCallIdPrefix(text) !== undefined || DEPLOYMENT_ID_PREFIX_REGEX.test(text);
   if (isId || !isTagValue(value) || !usesTags(tables)) return [];
   return (input === undefined ? commonNames(tables) : [input]).map((name) => ({
-    rank: MATCH_RANKS.unconfirmed,
+    rank: SEARCH_RANKS.unconfirmed,
     result: { kind: "tag", name, value, isUnconfirmed: true },
   }));
 }
 
 /** Returns the tag names with the most definitions. */
 function commonNames(tables: Tables): readonly string[] {
-  const byName = Map.groupBy(tagInfos(tables), ({ name }) => name);
+  const byName = Map.groupBy(listTagInfos(tables), ({ name }) => name);
   const sorted = [...byName].sort(([, a], [, b]) => b.length - a.length);
   return sorted.slice(0, NAMES_MAX).map(([name]) => name);
 }
@@ -150,8 +150,8 @@ function usesTags({ services }: Tables): boolean {
   return [...services.values()].some(({ tagSources }) => tagSources.size > 0);
 }
 
-export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
-  const infos = tables.tagPaths.map((each): TagInfo => ({ ...each, setBy: "operator" }));
+export function listTagInfos(tables: Tables, only?: string): readonly TagPathInfo[] {
+  const infos = tables.tagPaths.map((each): TagPathInfo => ({ ...each, setBy: "operator" }));
   for (const [service, { handlers, tagSources }] of tables.services) {
     for (const [handler, { ofOperators }] of tagSources) {
       for (const [name, path] of Object.entries(handlers.get(handler)?.tags ?? {})) {
@@ -160,7 +160,7 @@ export function tagInfos(tables: Tables, only?: string): readonly TagInfo[] {
       }
     }
   }
-  const sortKeyOf = ({ service, handler = "", name }: TagInfo): string => `${service} ${handler} ${name}`;
+  const sortKeyOf = ({ service, handler = "", name }: TagPathInfo): string => `${service} ${handler} ${name}`;
   return infos
     .filter(({ service }) => service === (only ?? service))
     .toSorted((a, b) => (sortKeyOf(a) < sortKeyOf(b) ? -1 : 1));

@@ -10,12 +10,12 @@ import {
   type TriggerChange,
 } from "@holdfast/protocol";
 
-import { earlyRunWarning, type EngineAccess } from "../../../runtime/index.ts";
+import { earlyScheduleRunWarning, type EngineAccess } from "../../../runtime/index.ts";
 import {
-  handlerName,
+  handlerLabel,
   type Trigger,
   declaredTriggers,
-  routedHandler,
+  getHandlerManifest,
   isTriggerServed,
   storedTriggers,
   type ServiceRouting,
@@ -25,7 +25,7 @@ import {
 const CHANGES_MAX = 1_000;
 const NEW_DEPLOYMENT = "the new deployment";
 
-export type ReleaseChange = {
+export type ProposedServiceRouting = {
   /** All services of the deployment. */
   readonly services: readonly ServiceManifest[];
   /** Absent for a new address. */
@@ -48,7 +48,7 @@ type Comparison = {
 
 export async function compareTriggers(
   engine: EngineAccess,
-  release: ReleaseChange,
+  release: ProposedServiceRouting,
 ): Promise<TriggerChange[]> {
   const { tables } = engine;
   const target = release.deployment ?? NEW_DEPLOYMENT;
@@ -76,7 +76,11 @@ export async function compareTriggers(
 }
 
 /** A service that a replaced deployment no longer has returns to the newest other deployment that serves it. */
-function routingAfter(tables: Tables, { services, only }: ReleaseChange, target: string): ServiceRouting {
+function routingAfter(
+  tables: Tables,
+  { services, only }: ProposedServiceRouting,
+  target: string,
+): ServiceRouting {
   const names = new Set(services.map(({ name }) => name));
   const routing = new Map<string, { manifest: ServiceManifest; deployment: string; revision: number }>();
   for (const [id, row] of tables.deployments.loaded()) {
@@ -103,10 +107,10 @@ function affectedHandlers(
   for (const [service, { manifest }] of [...before, ...after]) {
     for (const { name: handler } of manifest.handlers) {
       const [old, next] = [before, after].map((routing) => {
-        const found = routedHandler(routing, { service, handler });
+        const found = getHandlerManifest(routing, { service, handler });
         return JSON.stringify([found?.kind, found?.verifies, found?.batch !== undefined, found?.schedules]);
       });
-      if (old !== next || leftBehind.has(service)) affected.add(handlerName({ service, handler }));
+      if (old !== next || leftBehind.has(service)) affected.add(handlerLabel({ service, handler }));
     }
   }
   return affected;
@@ -137,7 +141,7 @@ function changesOf(comparison: Comparison, newTriggers: readonly Trigger[]): Tri
     const deployment = comparison.before.get(trigger.service)?.deployment;
     const fallback = deployment === comparison.target ? undefined : deployment;
     const warning = isActive(trigger)
-      ? removedTriggerWarning(trigger, routedHandler(comparison.after, trigger), fallback)
+      ? removedTriggerWarning(trigger, getHandlerManifest(comparison.after, trigger), fallback)
       : undefined;
     changes.push(changeOf(trigger, "removed", warning));
   }
@@ -168,7 +172,7 @@ function foreignDuplicates(comparison: Comparison, trigger: Trigger, deployment:
   const served = new Set(
     services.flatMap(({ name, handlers }) => handlers.map((each) => `${name}/${each.name}`)),
   );
-  return findDuplicates(comparison, trigger).filter((other) => !served.has(handlerName(other)));
+  return findDuplicates(comparison, trigger).filter((other) => !served.has(handlerLabel(other)));
 }
 
 /** Describes a trigger that becomes active. It belongs to the release, unless its service returns to an older deployment. */
@@ -206,7 +210,7 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
     const isNew = (other: Trigger): boolean =>
       !comparison.oldTriggers.some(({ id, source }) => id === other.id && source === other.source);
     const duplicate = findDuplicates(comparison, trigger).find(
-      (other) => other.isStored !== true && handlerName(other) === handlerName(trigger) && isNew(other),
+      (other) => other.isStored !== true && handlerLabel(other) === handlerLabel(trigger) && isNew(other),
     );
     return duplicate === undefined
       ? []
@@ -216,13 +220,16 @@ function kept(comparison: Comparison, old: Trigger, trigger: Trigger): TriggerCh
     const isSame = isDeepStrictEqual(old.schedule.settings, trigger.schedule.settings);
     return isSame ? [] : [changeOf(trigger, "changed", timingWarning(comparison, trigger))];
   }
-  if (trigger.kind !== "event" || routedHandler(before, old)?.kind === routedHandler(after, trigger)?.kind)
+  if (
+    trigger.kind !== "event" ||
+    getHandlerManifest(before, old)?.kind === getHandlerManifest(after, trigger)?.kind
+  )
     return [];
   return [changeOf(trigger, "changed", newKeyWarning(comparison, trigger))];
 }
 
 function timingWarning({ engine }: Comparison, { schedule }: Trigger): string | undefined {
-  return schedule?.row && earlyRunWarning(schedule.row, schedule.settings, engine.now());
+  return schedule?.row && earlyScheduleRunWarning(schedule.row, schedule.settings, engine.now());
 }
 
 function addedWarning(comparison: Comparison, trigger: Trigger): string | undefined {
@@ -240,11 +247,13 @@ function addedWarning(comparison: Comparison, trigger: Trigger): string | undefi
 /** Warns if the event gets its first subscriber that needs a key. No event is sent before the first registration. */
 function newKeyWarning({ before, after, oldTriggers }: Comparison, trigger: Trigger): string | undefined {
   const needsKey = (routing: ServiceRouting, each: Trigger): boolean =>
-    each.kind === "event" && each.name === trigger.name && routedHandler(routing, each)?.kind !== "plain";
+    each.kind === "event" &&
+    each.name === trigger.name &&
+    getHandlerManifest(routing, each)?.kind !== "plain";
   if (before.size === 0 || !needsKey(after, trigger) || oldTriggers.some((each) => needsKey(before, each)))
     return undefined;
   return (
-    `The event "${trigger.name}" will require a key, because ${handlerName(trigger)} belongs to an object or a workflow. ` +
+    `The event "${trigger.name}" will require a key, because ${handlerLabel(trigger)} belongs to an object or a workflow. ` +
     "An event without a key is then rejected for all subscribers, so make sure that every sender provides one."
   );
 }
@@ -255,9 +264,9 @@ const NAMES_MAX = 3;
 
 function subjectOf(trigger: Trigger): string {
   const { kind, name } = trigger;
-  if (kind === "event") return `The subscription of ${handlerName(trigger)} to the event "${name}"`;
+  if (kind === "event") return `The subscription of ${handlerLabel(trigger)} to the event "${name}"`;
   return kind === "kafka"
-    ? `The Kafka subscription ${name} of ${handlerName(trigger)}`
+    ? `The Kafka subscription ${name} of ${handlerLabel(trigger)}`
     : `The ${kind} ${name}`;
 }
 
@@ -273,8 +282,8 @@ function removedTriggerWarning(
   const subject = subjectOf(trigger);
   const cause =
     remaining === undefined
-      ? `the release has no handler ${handlerName(trigger)}`
-      : `${handlerName(trigger)} no longer accepts its input`;
+      ? `the release has no handler ${handlerLabel(trigger)}`
+      : `${handlerLabel(trigger)} no longer accepts its input`;
   switch (trigger.kind) {
     case "schedule":
       return trigger.isStored === true
@@ -315,14 +324,14 @@ function orphanTriggerWarning(trigger: Trigger, deployment: string, duplicate: T
       : `${fact} If that service was removed, remove the deployment.`;
   const effect =
     trigger.kind === "event"
-      ? `${handlerName(duplicate)} also subscribes, so each event starts both handlers.`
+      ? `${handlerLabel(duplicate)} also subscribes, so each event starts both handlers.`
       : `${duplicate.name} has the same timing and input, so each occurrence starts both handlers.`;
   return `${fact} ${effect} ${renameAdvice(trigger, duplicate)}`;
 }
 
 /** `deployment` is the older deployment that serves the trigger's service again. */
 function reactivatedWarning(trigger: Trigger, deployment: string, duplicate: Trigger | undefined): string {
-  const effect = duplicate === undefined ? "" : ` It then runs in addition to ${handlerName(duplicate)}.`;
+  const effect = duplicate === undefined ? "" : ` It then runs in addition to ${handlerLabel(duplicate)}.`;
   return (
     `${subjectOf(trigger)} becomes active again, because ${trigger.service} returns to the older deployment ${deployment}.` +
     `${effect} To prevent this, remove that deployment.`
@@ -336,11 +345,11 @@ function sharedSourceWarning(
 ): string | undefined {
   const [first] = others;
   if (first === undefined) return undefined;
-  const rest = others.slice(1, NAMES_MAX).map(handlerName);
+  const rest = others.slice(1, NAMES_MAX).map(handlerLabel);
   const more = others.length > NAMES_MAX ? ` and ${others.length - NAMES_MAX} more` : "";
   const also = rest.length === 0 ? "" : ` The same applies to ${rest.join(", ")}${more}.`;
   const shared = trigger.kind === "event" ? "subscribes to the same event" : "has the same timing and input";
-  return `${subjectOf(first)} keeps running on ${first.deployment}, and the new ${handlerName(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
+  return `${subjectOf(first)} keeps running on ${first.deployment}, and the new ${handlerLabel(trigger)} ${shared}.${also} ${renameAdvice(first, trigger)}`;
 }
 
 function duplicateTriggerWarning({ name }: Trigger, declared: Trigger): string {

@@ -14,11 +14,11 @@ import {
   type HandlerManifest,
   type ScheduleSettings,
   type ServiceManifest,
-  type TriggerKind,
+  type CallTriggerKind,
 } from "@holdfast/protocol";
 
-import { SUBSCRIPTIONS } from "../../../ingress/index.ts";
-import { calendarId, type EngineAccess } from "../../../runtime/index.ts";
+import { SUBSCRIPTION_DOCUMENTS } from "../../../ingress/index.ts";
+import { scheduleTimingHash, type EngineAccess } from "../../../runtime/index.ts";
 
 /** The code that receives new calls, by service. */
 export type ServiceRouting = ReadonlyMap<
@@ -27,7 +27,7 @@ export type ServiceRouting = ReadonlyMap<
 >;
 
 export type Trigger = {
-  readonly kind: TriggerKind;
+  readonly kind: CallTriggerKind;
   readonly name: string;
   readonly service: string;
   readonly handler: string;
@@ -52,11 +52,11 @@ type HandlerName = Pick<Trigger, "service" | "handler">;
 /** A batch has up to 4 MiB, so pages are small. */
 const BATCH_PAGE_ROWS = 20;
 
-export function handlerName({ service, handler }: HandlerName): string {
+export function handlerLabel({ service, handler }: HandlerName): string {
   return `${service}/${handler}`;
 }
 
-export function routedHandler(
+export function getHandlerManifest(
   routing: ServiceRouting,
   { service, handler }: HandlerName,
 ): HandlerManifest | undefined {
@@ -76,7 +76,8 @@ export function declaredTriggers({ schedules }: Tables, routing: ServiceRouting)
   for (const [name, subscribers] of indexSubscribers(services, "on")) {
     for (const { service, handler } of subscribers) {
       const formerIds =
-        routedHandler(routing, { service, handler })?.renamedFrom?.map((each) => `${each} ${name}`) ?? [];
+        getHandlerManifest(routing, { service, handler })?.renamedFrom?.map((each) => `${each} ${name}`) ??
+        [];
       const id = `${service}/${handler} ${name}`;
       triggers.push({ kind: "event", name, service, handler, id, formerIds, source: `event ${name}` });
     }
@@ -96,7 +97,7 @@ function scheduleTrigger(
   row: Readonly<ScheduleRow> | undefined,
 ): Trigger {
   const { service, handler, key, scope, limitKey, input } = settings;
-  const source = `schedule ${calendarId(settings)} ${hashText(JSON.stringify([key, scope, limitKey, input]))}`;
+  const source = `schedule ${scheduleTimingHash(settings)} ${hashText(JSON.stringify([key, scope, limitKey, input]))}`;
   return { kind: "schedule", name, service, handler, id: name, source, schedule: { settings, row } };
 }
 
@@ -108,21 +109,21 @@ export async function storedTriggers(
   const triggers: Trigger[] = [];
   if (handlers.size === 0) return triggers;
   const { tables } = engine;
-  for (const id of SUBSCRIPTIONS.names(tables)) {
-    const { service = "", handler = "" } = SUBSCRIPTIONS.tryGet(tables, id) ?? {};
-    if (handlers.has(handlerName({ service, handler })))
+  for (const id of SUBSCRIPTION_DOCUMENTS.names(tables)) {
+    const { service = "", handler = "" } = SUBSCRIPTION_DOCUMENTS.tryGet(tables, id) ?? {};
+    if (handlers.has(handlerLabel({ service, handler })))
       triggers.push({ kind: "kafka", name: id, service, handler, id, isStored: true });
   }
   for (const row of tables.schedules.all()) {
     const settings = scheduleSettings(row);
-    if (row.declared === undefined && row.ended === undefined && handlers.has(handlerName(settings)))
+    if (row.declared === undefined && row.ended === undefined && handlers.has(handlerLabel(settings)))
       triggers.push({ ...scheduleTrigger(row.name, settings, row), isStored: true });
     await engine.pause();
   }
   const batches = new Map<string, Trigger>();
-  for await (const { target, events } of openBatches(engine)) {
+  for await (const { target, events } of eachOpenEventBatch(engine)) {
     const { service, handler } = target;
-    const name = handlerName(target);
+    const name = handlerLabel(target);
     const count = events.length + (batches.get(name)?.events ?? 0);
     if (handlers.has(name))
       batches.set(name, { kind: "batch", name, service, handler, id: name, isStored: true, events: count });
@@ -132,7 +133,7 @@ export async function storedTriggers(
 
 /** Returns true if the routing has a handler that can take the work of a stored trigger. */
 export function isTriggerServed(routing: ServiceRouting, trigger: Trigger): boolean {
-  const handler = routedHandler(routing, trigger);
+  const handler = getHandlerManifest(routing, trigger);
   if (handler === undefined || handler.verifies === true) return false;
   if (trigger.kind === "batch") return handler.batch !== undefined;
   if (trigger.schedule === undefined || handler.kind === "run") return true;
@@ -140,7 +141,7 @@ export function isTriggerServed(routing: ServiceRouting, trigger: Trigger): bool
 }
 
 /** Yields the batches that have not started, pausing for other engine work in between. Only the coordinator has any. */
-export async function* openBatches(
+export async function* eachOpenEventBatch(
   engine: EngineAccess,
 ): AsyncGenerator<Readonly<EventBatchRow>, void, void> {
   const { batches } = engine.tables.events;

@@ -11,12 +11,12 @@ import {
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { compareTriggers } from "./compare.ts";
-import { handlerName } from "./inventory.ts";
+import { handlerLabel } from "./inventory.ts";
 
 /** Both names have the form "service/handler". */
 type Rename = readonly [from: string, to: string];
 
-export function declaredRenames({ name: service, handlers }: ServiceManifest): Rename[] {
+export function handlerRenames({ name: service, handlers }: ServiceManifest): Rename[] {
   return handlers.flatMap(({ name, renamedFrom = [] }) =>
     renamedFrom.map((former): Rename => [former, `${service}/${name}`]),
   );
@@ -24,12 +24,12 @@ export function declaredRenames({ name: service, handlers }: ServiceManifest): R
 
 export function triggerRenames(triggers: readonly TriggerChange[]): Rename[] {
   return triggers.flatMap((trigger): Rename[] =>
-    trigger.renamedFrom === undefined ? [] : [[handlerName(trigger.renamedFrom), handlerName(trigger)]],
+    trigger.renamedFrom === undefined ? [] : [[handlerLabel(trigger.renamedFrom), handlerLabel(trigger)]],
   );
 }
 
 /** Returns a warning for each rule that the new name lacks. Any rule replaces a limit, but only a pause replaces a pause. */
-export function renamedRuleWarnings({ limits }: Tables, renames: readonly Rename[]): string[] {
+export function limitRuleRenameWarnings({ limits }: Tables, renames: readonly Rename[]): string[] {
   const enabledRule = (pattern: string) => {
     const rule = limits.rules.get(HANDLER_RULE_PREFIX + pattern);
     return rule?.disabled === false ? rule : undefined;
@@ -60,7 +60,7 @@ function servicePattern(handler: string): string {
 // Finds the triggers that the removal of a deployment would activate again under a former name.
 
 /** Returns the reason why the removal would run work under both the former and the new name, if it would. */
-export async function reactivatedNameProblem(
+export async function formerNameConflictReason(
   engine: EngineAccess,
   { id, manifest }: Readonly<DeploymentRow>,
 ): Promise<string | undefined> {
@@ -68,15 +68,15 @@ export async function reactivatedNameProblem(
   const renames = new Map(
     manifest.services
       .filter(({ name }) => engine.tables.service(name)?.deployment !== id)
-      .flatMap(declaredRenames),
+      .flatMap(handlerRenames),
   );
   if (renames.size === 0) return undefined;
   const returning = (await compareTriggers(engine, { services: [], deployment: id })).find(
     (trigger) =>
-      (trigger.change === "added" || trigger.change === "doubled") && renames.has(handlerName(trigger)),
+      (trigger.change === "added" || trigger.change === "doubled") && renames.has(handlerLabel(trigger)),
   );
   if (returning === undefined) return undefined;
-  const former = handlerName(returning);
+  const former = handlerLabel(returning);
   return (
     `${id} cannot be removed yet: an older deployment would serve ${returning.service} again, so ${former} would run ` +
     `in addition to ${renames.get(former)}. First remove the older deployments of ${returning.service}`

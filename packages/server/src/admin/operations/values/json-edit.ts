@@ -13,7 +13,7 @@ export function applyMergePatch(target: unknown, patch: unknown): unknown {
 }
 
 /** Returns undefined if the bytes are not JSON. */
-export function tryParseJson(bytes: Uint8Array): unknown {
+export function tryParseExactJson(bytes: Uint8Array): unknown {
   try {
     return parseExactJson(new TextDecoder().decode(bytes));
   } catch {

@@ -1,17 +1,17 @@
 /** Prevents an operator from giving a JavaScript handler a number that the handler would read as a different one. */
 
 import type { Tables } from "@holdfast/engine";
-import { oversizedNumbers } from "@holdfast/protocol";
+import { unsafeJsonNumbers } from "@holdfast/protocol";
 
 import { rejectLargeNumbers } from "../../../base/index.ts";
-import { deploymentsOf } from "../deployments/deployment-lookup.ts";
+import { deploymentsFor } from "../deployments/deployment-lookup.ts";
 
 /** The names that the SDKs of languages with 64-bit integers report during discovery. */
 const SDKS = new Set(["go", "java", "kotlin", "python", "ruby", "rust"].map((name) => `restate-sdk-${name}`));
 
 /** Every deployment of the service counts, because a pinned invocation or a rollback can bring a value to any of them. */
-export function acceptsLargeNumbers(tables: Tables, service: string): boolean {
-  const serving = deploymentsOf(tables, service);
+export function sdkTakesLargeNumbers(tables: Tables, service: string): boolean {
+  const serving = deploymentsFor(tables, service);
   return serving.length > 0 && serving.every(({ manifest }) => SDKS.has(manifest.sdk.split("/")[0] ?? ""));
 }
 
@@ -25,8 +25,8 @@ export function checkLargeNumbers(
   oversized: readonly string[],
   replaced: Iterable<Uint8Array | undefined> = [],
 ): void {
-  if (oversized.length === 0 || acceptsLargeNumbers(tables, service)) return;
+  if (oversized.length === 0 || sdkTakesLargeNumbers(tables, service)) return;
   const decoder = new TextDecoder();
-  const existing = new Set([...replaced].flatMap((value) => oversizedNumbers(decoder.decode(value))));
+  const existing = new Set([...replaced].flatMap((value) => unsafeJsonNumbers(decoder.decode(value))));
   rejectLargeNumbers(oversized.find((number) => !existing.has(number)));
 }

@@ -2,7 +2,7 @@
 
 import { parseExactJson, type ValuePreview } from "@holdfast/protocol";
 
-import { decodeUtf8, exceededJsonLimit } from "../../../base/index.ts";
+import { tryDecodeUtf8, exceededJsonLimit } from "../../../base/index.ts";
 
 const JSON_BYTES_MAX = 64 * 1024;
 /** The nesting depth is limited because `JSON.stringify` uses stack space for each level. */
@@ -13,7 +13,7 @@ const BASE64_BYTES_MAX = 768;
 /** If `isBrief` is true, JSON is also truncated to the length limit for text. */
 export function previewValue(bytes: Uint8Array, isBrief = false): ValuePreview {
   if (bytes.length === 0) return { bytes: 0 };
-  const text = decodeUtf8(bytes.length > JSON_BYTES_MAX ? utf8Prefix(bytes, 4 * TEXT_LENGTH_MAX) : bytes);
+  const text = tryDecodeUtf8(bytes.length > JSON_BYTES_MAX ? utf8Prefix(bytes, 4 * TEXT_LENGTH_MAX) : bytes);
   if (text === undefined) {
     const base64 = Buffer.from(bytes.subarray(0, BASE64_BYTES_MAX)).toString("base64");
     return { bytes: bytes.length, base64, ...(bytes.length > BASE64_BYTES_MAX ? { truncated: true } : {}) };

@@ -10,14 +10,14 @@ import type { Invocation } from "@holdfast/engine";
 import { HoldfastError, type Verdict } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { checkInvocations, type CheckOptions } from "../check/compatibility-check.ts";
+import { runCompatCheck, type CompatOptions } from "../check/compatibility-check.ts";
 import { requireDeployment } from "../deployments/deployment-lookup.ts";
-import { isBlockedByCode } from "./unserved-invocations.ts";
+import { lacksCompatibleCode } from "./unserved-invocations.ts";
 
 /** The delays, in milliseconds, before rechecking invocations that were running or have made progress since their verdict. */
 const RETRY_MS = [50, 250, 1_000];
 
-export type MoveOptions = CheckOptions & {
+export type MoveCallsOptions = CompatOptions & {
   /**
    * Returns true if a paused invocation should resume after its move. By default, it resumes if it was paused for lack of
    * compatible code.
@@ -35,7 +35,7 @@ export type MoveOptions = CheckOptions & {
 export async function moveInvocations(
   engine: EngineAccess,
   deployment: string,
-  options: MoveOptions,
+  options: MoveCallsOptions,
 ): Promise<readonly string[]> {
   let busy = await moveOnce(engine, deployment, options);
   for (const ms of RETRY_MS) {
@@ -46,14 +46,18 @@ export async function moveInvocations(
   return busy;
 }
 
-async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions): Promise<readonly string[]> {
+async function moveOnce(
+  engine: EngineAccess,
+  to: string,
+  options: MoveCallsOptions,
+): Promise<readonly string[]> {
   const code = requireDeployment(engine.tables, to);
   const { id: deployment, revisions } = code;
   const busy: string[] = [];
   const inFlight = new Set<Promise<void>>();
   const move = async (row: Readonly<Invocation>, journalLength: number): Promise<void> => {
     const { id, status, target } = row;
-    const resumes = (options.resumes ?? isBlockedByCode)(row);
+    const resumes = (options.resumes ?? lacksCompatibleCode)(row);
     if (row.deployment === deployment && !(resumes && (status === "paused" || status === "backing-off")))
       return;
     if (status === "running") {
@@ -66,7 +70,7 @@ async function moveOnce(engine: EngineAccess, to: string, options: MoveOptions):
     if (outcome.ok && outcome.detail?.unchanged === true) busy.push(id);
   };
   const failures: unknown[] = [];
-  await checkInvocations(engine, code, {
+  await runCompatCheck(engine, code, {
     ...options,
     isLeftOut: (row) => row.deployment === undefined || options.isLeftOut?.(row) === true,
     onVerdict: (result) => {

@@ -3,7 +3,7 @@
  * and a metric.
  */
 
-import { IN_PROCESS_SCHEME, newestFailure, type Invocation, type Tables } from "@holdfast/engine";
+import { IN_PROCESS_SCHEME, lastAttemptFailure, type Invocation, type Tables } from "@holdfast/engine";
 import {
   VerdictAggregator,
   missingHandlerFinding,
@@ -17,7 +17,7 @@ import {
 import type { ServerProblem } from "../../../base/index.ts";
 import { type EngineAccess, LEGACY_INCOMPATIBLE_MESSAGE } from "../../../runtime/index.ts";
 import { eachOpenInvocation } from "../check/compatibility-check.ts";
-import { checkedInvocation } from "../check/replay-cases.ts";
+import { toReplayCheckCallRef } from "../check/replay-cases.ts";
 import { servesHandler } from "../deployments/deployment-lookup.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
 
@@ -34,7 +34,7 @@ export type IncompatibleVerdict = {
 };
 
 /** The columns by which the store groups its invocation counts. `deployment` is "" before the first attempt. */
-export type DeployedHandler = {
+export type HandlerGroupKey = {
   readonly service: string;
   readonly handler: string;
   readonly deployment: string;
@@ -46,16 +46,16 @@ const INCOMPATIBLE_CODES: ReadonlySet<string> = new Set([
   "deployment-not-found",
 ]);
 
-export const REPLACEMENT_WARNING =
+export const CODE_REPLACEMENT_WARNING =
   "If you replace the code at this address again, invocations that started on the current code can also become incompatible. Run holdfast check first";
 
 /**
  * Returns true if the last attempt failed because the code was incompatible or missing, and no operator has paused the
  * invocation since.
  */
-export function isBlockedByCode(row: Readonly<Invocation>): boolean {
+export function lacksCompatibleCode(row: Readonly<Invocation>): boolean {
   if (isPausedByOperator(row)) return false;
-  const { code = "", message = "" } = newestFailure(row) ?? {};
+  const { code = "", message = "" } = lastAttemptFailure(row) ?? {};
   return INCOMPATIBLE_CODES.has(code) || LEGACY_INCOMPATIBLE_MESSAGE.test(message);
 }
 
@@ -63,18 +63,18 @@ export function isPausedByOperator({ status, events }: Readonly<Invocation>): bo
   return status === "paused" && events.findLast(({ kind }) => kind === "paused")?.code === "paused";
 }
 
-export function deployedHandlerOf({ target, deployment = "" }: Readonly<Invocation>): DeployedHandler {
+export function handlerDeploymentRef({ target, deployment = "" }: Readonly<Invocation>): HandlerGroupKey {
   return { service: target.service, handler: target.handler, deployment };
 }
 
 /** Returns the deployment that receives new calls, if it differs from `pinned.deployment` and has the handler. */
-export function moveTargetOf(tables: Tables, pinned: DeployedHandler): string | undefined {
+export function latestDeploymentToMoveTo(tables: Tables, pinned: HandlerGroupKey): string | undefined {
   const latest = tables.service(pinned.service)?.deployment;
   return latest !== pinned.deployment && servesHandler(tables, latest, pinned) ? latest : undefined;
 }
 
 /** Returns the reason why no attempt can start at `pinned`, or undefined if the handler is registered. */
-function missingCodeReason(tables: Tables, pinned: DeployedHandler): ReplayFinding | undefined {
+function missingCodeReason(tables: Tables, pinned: HandlerGroupKey): ReplayFinding | undefined {
   const { service, handler, deployment } = pinned;
   if (deployment !== "" && tables.deployments.get(deployment) === undefined)
     return {
@@ -84,7 +84,7 @@ function missingCodeReason(tables: Tables, pinned: DeployedHandler): ReplayFindi
       edit: `Register compatible code. To move the invocations and resume paused ones, run: ${toLatest(deployment)} --resume`,
     };
   if (servesHandler(tables, deployment || tables.service(service)?.deployment, pinned)) return undefined;
-  if (moveTargetOf(tables, pinned) === undefined)
+  if (latestDeploymentToMoveTo(tables, pinned) === undefined)
     return {
       ...missingHandlerFinding(pinned),
       edit: "Deploy code that restores this handler. Invocations that have not executed any step then resume automatically",
@@ -97,9 +97,9 @@ function missingCodeReason(tables: Tables, pinned: DeployedHandler): ReplayFindi
   };
 }
 
-function unreachableEdit(tables: Tables, pinned: DeployedHandler, unreachable: ReadonlySet<string>): string {
+function unreachableEdit(tables: Tables, pinned: HandlerGroupKey, unreachable: ReadonlySet<string>): string {
   const { deployment } = pinned;
-  const target = moveTargetOf(tables, pinned);
+  const target = latestDeploymentToMoveTo(tables, pinned);
   if (target !== undefined && !unreachable.has(target))
     return `Restart its handlers, or move the compatible invocations to the latest deployment: ${toLatest(deployment)}`;
   if (tables.deployments.get(deployment)?.url.startsWith(IN_PROCESS_SCHEME) === true)
@@ -116,16 +116,16 @@ function toLatest(deployment: string): string {
 }
 
 /**
- * Returns each `DeployedHandler` that has in-flight invocations but no registered handler. This function uses the store's counts
+ * Returns each `HandlerGroupKey` that has in-flight invocations but no registered handler. This function uses the store's counts
  * instead of reading its rows, so the result may include handlers that no longer have any invocations.
  */
-export async function missingHandlers(engine: EngineAccess): Promise<readonly DeployedHandler[]> {
+export async function unregisteredHandlers(engine: EngineAccess): Promise<readonly HandlerGroupKey[]> {
   const { tables, store } = engine;
-  const missing = new Map<string, DeployedHandler>();
-  const see = ({ service, handler, deployment }: DeployedHandler): void =>
+  const missing = new Map<string, HandlerGroupKey>();
+  const see = ({ service, handler, deployment }: HandlerGroupKey): void =>
     void missing.set(`${service}/${handler} ${deployment}`, { service, handler, deployment });
   for (const [, row] of tables.invocations.loaded()) {
-    if (row !== undefined && row.status !== "completed") see(deployedHandlerOf(row));
+    if (row !== undefined && row.status !== "completed") see(handlerDeploymentRef(row));
     const pause = engine.pause();
     if (pause !== undefined) await pause;
   }
@@ -135,8 +135,8 @@ export async function missingHandlers(engine: EngineAccess): Promise<readonly De
   return [...missing.values()].filter((pinned) => missingCodeReason(tables, pinned) !== undefined);
 }
 
-export type UnservedCandidates = {
-  readonly missing: readonly DeployedHandler[];
+export type UnservedCriteria = {
+  readonly missing: readonly HandlerGroupKey[];
   readonly incompatible: ReadonlyMap<string, IncompatibleVerdict>;
   /** The deployments that do not respond. */
   readonly away: ReadonlySet<string>;
@@ -144,9 +144,9 @@ export type UnservedCandidates = {
   readonly listsUnreachable: boolean;
 };
 
-export async function findUnserved(
+export async function findUnservedCalls(
   engine: EngineAccess,
-  suspects: UnservedCandidates,
+  suspects: UnservedCriteria,
 ): Promise<CompatibilityReport> {
   const { missing, incompatible, away, listsUnreachable } = suspects;
   const filters: ParsedFilter[] = [
@@ -162,7 +162,7 @@ export async function findUnserved(
       const finding = found.has(row.id) ? undefined : unservedReason(engine.tables, row, suspects);
       if (finding === undefined || (finding.cause === "unreachable" && !listsUnreachable)) continue;
       found.add(row.id);
-      tally.add(row.target, checkedInvocation(row), finding);
+      tally.add(row.target, toReplayCheckCallRef(row), finding);
     }
   }
   return tally.report();
@@ -171,7 +171,7 @@ export async function findUnserved(
 function unservedReason(
   tables: Tables,
   row: Readonly<Invocation>,
-  { incompatible, away }: UnservedCandidates,
+  { incompatible, away }: UnservedCriteria,
 ): ReplayFinding | undefined {
   const { deployment = "" } = row;
   if (away.has(deployment))
@@ -179,18 +179,19 @@ function unservedReason(
       kind: "stops",
       cause: "unreachable",
       reason: `deployment ${deployment} is unreachable`,
-      edit: unreachableEdit(tables, deployedHandlerOf(row), away),
+      edit: unreachableEdit(tables, handlerDeploymentRef(row), away),
     };
   const cached = incompatible.get(row.id);
   const isCurrent = cached?.deployment === deployment && cached.commandCount === row.commandCount;
-  const known = missingCodeReason(tables, deployedHandlerOf(row)) ?? (isCurrent ? cached.finding : undefined);
-  if (known !== undefined || !isBlockedByCode(row)) return known;
+  const known =
+    missingCodeReason(tables, handlerDeploymentRef(row)) ?? (isCurrent ? cached.finding : undefined);
+  if (known !== undefined || !lacksCompatibleCode(row)) return known;
   return {
     kind: "stops",
     cause: "replaced",
     reason: "the code is incompatible with the journal",
-    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${REPLACEMENT_WARNING}`,
-    detail: newestFailure(row)?.message ?? "",
+    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${CODE_REPLACEMENT_WARNING}`,
+    detail: lastAttemptFailure(row)?.message ?? "",
   };
 }
 
@@ -214,7 +215,7 @@ export function totalUnserved(counts: UnservedCounts): number {
   return UNSERVED_CAUSES.reduce((sum, cause) => sum + counts[cause], 0);
 }
 
-export function unservedProblem(counts: UnservedCounts, listedBy: string): ServerProblem {
+export function unservedCallsProblem(counts: UnservedCounts, listedBy: string): ServerProblem {
   const causes = UNSERVED_CAUSES.filter((cause) => counts[cause] > 0);
   const parts = causes.map((cause) =>
     causes.length === 1 ? CAUSE_TEXTS[cause] : `${CAUSE_TEXTS[cause]}: ${counts[cause]}`,

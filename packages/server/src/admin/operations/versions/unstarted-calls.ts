@@ -1,13 +1,13 @@
 /**
- * Keeps delayed and queued calls off a new deployment with which they are incompatible. `checkUnstartedCall` enforces this when a call
+ * Keeps delayed and queued calls off a new deployment with which they are incompatible. `replayCheckUnstartedCall` enforces this when a call
  * starts. `pinIncompatibleCalls` decides earlier, so that a deployment that these calls need does not appear drained.
  *
  * A replay runs the handler's code outside of steps. Unless the release was registered with a check, only its manifest is
  * consulted.
  */
 import {
-  toObjectKey,
-  checkCanContinueOn,
+  toObjectRowKey,
+  checkCanRunOnDeployment,
   releaseHistory,
   type Invocation,
   type Tables,
@@ -17,25 +17,25 @@ import {
   decodeMessage,
   EVENTS_HEADER,
   MessageType,
-  type EventHeader,
+  type EventMetadata,
   type InputCommand,
-  verdictOfManifest,
+  manifestReplayFinding,
   type Verdict,
 } from "@holdfast/protocol";
 
 import {
   acceptedAt,
-  documentText,
+  readDocument,
   earlierDeployments,
   type EngineAccess,
   type ReplayChecker,
-  type StartRejection,
-  storeDocuments,
+  type IncompatibleStartInfo,
+  submitDocuments,
 } from "../../../runtime/index.ts";
-import { eachOpenInvocation, HTTP_REPLAYS_MAX } from "../check/compatibility-check.ts";
+import { eachOpenInvocation, HTTP_REPLAY_CONCURRENCY } from "../check/compatibility-check.ts";
 import { ReplayBaselines } from "../check/replay-baselines.ts";
-import { toReplayCase, runReplayCheck } from "../check/replay-cases.ts";
-import { isUnresponsive } from "../deployments/deployment-lookup.ts";
+import { toReplayCase, runReplayCheckWithEvents } from "../check/replay-cases.ts";
+import { isEndpointDown } from "../deployments/deployment-lookup.ts";
 
 /** The calls that the background pass has replayed against `release` and accepted, with their `replayInputs`. */
 type AcceptedCalls = { readonly release: number; readonly calls: Map<string, string> };
@@ -54,7 +54,7 @@ function acceptedCallsOf(engine: EngineAccess, service: string): Map<string, str
 
 /** Returns a string that changes with the stored data that a replay of the call can read. */
 function replayInputs({ objects }: Tables, { target, journalLength }: Readonly<Invocation>): string {
-  const object = target.kind === "plain" ? undefined : objects.get(toObjectKey(target));
+  const object = target.kind === "plain" ? undefined : objects.get(toObjectRowKey(target));
   const settled = [...(object?.promises.values() ?? [])].filter(({ result }) => result !== undefined);
   return `${journalLength} ${object?.stateVersion ?? 0} ${settled.length}`;
 }
@@ -71,7 +71,7 @@ function isBatch(tables: Tables, row: Readonly<Invocation>): boolean {
   const [input] = row.source.kind === "event" ? tables.journal(row, 1) : [];
   if (input === undefined) return false;
   const { headers } = decodeMessage(MessageType.Input, input.body) as InputCommand;
-  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventHeader[];
+  const events = JSON.parse(headers.find(([name]) => name === EVENTS_HEADER)?.[1] ?? "[]") as EventMetadata[];
   // Only the events of a batch have a length.
   return events[0]?.[3] !== undefined;
 }
@@ -85,7 +85,7 @@ async function firstReachable(
   for (const id of ids) {
     const code = engine.tables.deployments.get(id);
     if (code === undefined) continue;
-    const probe = probes.get(id) ?? isUnresponsive(engine, code);
+    const probe = probes.get(id) ?? isEndpointDown(engine, code);
     probes.set(id, probe);
     if (!(await probe)) return id;
   }
@@ -95,12 +95,12 @@ async function firstReachable(
 /** Whether each deployment has failed to respond. */
 type Probes = Map<string, Promise<boolean>>;
 
-/** Implements `StartCheck`. */
-export async function checkUnstartedCall(
+/** Implements `StartCompatibilityCheck`. */
+export async function replayCheckUnstartedCall(
   engine: EngineAccess,
   row: Readonly<Invocation>,
   checker: ReplayChecker,
-): Promise<StartRejection | undefined> {
+): Promise<IncompatibleStartInfo | undefined> {
   const accepted = acceptedCallsOf(engine, row.target.service);
   const baselines = new ReplayBaselines(engine);
   try {
@@ -118,17 +118,17 @@ async function checkCall(
   checker: ReplayChecker,
   baselines: ReplayBaselines,
   probes: Probes,
-): Promise<StartRejection | undefined> {
+): Promise<IncompatibleStartInfo | undefined> {
   const { tables } = engine;
   const { service } = row.target;
   const code = tables.deployments.get(tables.service(service)?.deployment ?? "");
   if (code === undefined) return undefined;
   const earlier = earlierDeployments(tables, service, acceptedAt(row)).filter(
-    (id) => checkCanContinueOn(tables, id, row) === undefined,
+    (id) => checkCanRunOnDeployment(tables, id, row) === undefined,
   );
   // An attempt that is being held back has not run.
   const call = toReplayCase(engine, { ...row, attempt: 0 }, true);
-  const known = verdictOfManifest(code.manifest, {
+  const known = manifestReplayFinding(code.manifest, {
     ...call.subject,
     ...(isBatch(tables, row) && { isBatch: true }),
   });
@@ -144,7 +144,7 @@ async function checkCall(
     // More events can arrive before the call starts, so a call that waits for one is checked again then.
     if (!input.events?.all.length) accepted.set(row.id, inputs);
   };
-  const verdict = await runReplayCheck(checker, input, code.id);
+  const verdict = await runReplayCheckWithEvents(checker, input, code.id);
   const { outlook }: Verdict = verdict;
   if (
     verdict.kind !== "stops" &&
@@ -155,7 +155,7 @@ async function checkCall(
     if (verdict.kind === "goes-on" || verdict.cause !== "unreachable") accept();
     return undefined;
   }
-  let rejection: StartRejection | undefined;
+  let rejection: IncompatibleStartInfo | undefined;
   let wasCompared = false;
   // The previous release may fail too, so go back as far as the release that accepted the call.
   for (const current of earlier) {
@@ -189,7 +189,7 @@ export async function pinIncompatibleCalls(
   const isStopped = (): boolean => isClosed() || tables.service(service)?.deployment !== code.id;
   const change = releaseHistory(tables, service)?.changes.at(-1);
   const pass = { key: `checked-calls/${service}`, text: `${code.id} ${change?.release} ${change?.at}` };
-  if (documentText(tables, pass.key) === pass.text) return;
+  if (readDocument(tables, pass.key) === pass.text) return;
   const createdBefore = (change?.at ?? 0) + 1;
   const probes: Probes = new Map();
   const rows = eachOpenInvocation(engine, {
@@ -210,9 +210,9 @@ export async function pinIncompatibleCalls(
       await engine.propose({ kind: "move", id, deployment, revision, journalLength, resumes: false });
     }
   };
-  const results = await Promise.allSettled(Array.from({ length: HTTP_REPLAYS_MAX }, work));
+  const results = await Promise.allSettled(Array.from({ length: HTTP_REPLAY_CONCURRENCY }, work));
   checker.close();
   baselines.close();
   for (const result of results) if (result.status === "rejected") throw result.reason;
-  if (!isStopped()) storeDocuments(engine, [pass]);
+  if (!isStopped()) submitDocuments(engine, [pass]);
 }

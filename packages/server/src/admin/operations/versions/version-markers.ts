@@ -6,8 +6,8 @@
 import type { DeploymentRow } from "@holdfast/engine";
 import type { SinceName } from "@holdfast/protocol";
 
-import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
-import { checkInvocations, matchesJournal, type CheckOptions } from "../check/compatibility-check.ts";
+import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
+import { runCompatCheck, isFullyReplayed, type CompatOptions } from "../check/compatibility-check.ts";
 import { allDeployments } from "../deployments/deployment-lookup.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
 
@@ -23,7 +23,7 @@ type Inconclusive = { readonly handler: string; readonly asked: readonly string[
 
 type SinceUses = { readonly uses: ReadonlyMap<string, Use>; readonly unsure: readonly Inconclusive[] };
 
-export const MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
+export const VERSION_MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
   job: "since-uses",
   async run(engine, _, isStopped) {
     const { tables } = engine;
@@ -42,7 +42,7 @@ export const MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
       for (const { name: service, handlers } of services) {
         for (const { name, since = [] } of handlers)
           for (const each of since) useOf(each, `${service}/${name}`);
-        await checkInvocations(engine, code, {
+        await runCompatCheck(engine, code, {
           filter: { service },
           isReplayOnly: true,
           isStopped,
@@ -55,7 +55,7 @@ export const MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
               const use = useOf(name, handler);
               if (!response && (use.neededBy += 1) <= EXAMPLES_MAX) use.examples.push(id);
             }
-            if (!matchesJournal(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
+            if (!isFullyReplayed(verdict) && (verdict.kind === "cannot-tell" || isOn(code, row.deployment)))
               unsure.push({ handler, asked: since.map(([name]) => name) });
           },
         });
@@ -67,9 +67,9 @@ export const MARKER_USAGE_JOB: PartitionJob<undefined, SinceUses> = {
 
 export async function versionMarkerUsage(
   engine: EngineAccess,
-  options: Pick<CheckOptions, "isStopped"> = {},
+  options: Pick<CompatOptions, "isStopped"> = {},
 ): Promise<readonly SinceName[]> {
-  const parts = await runJobOnAll(engine, MARKER_USAGE_JOB, undefined, options.isStopped);
+  const parts = await broadcastJob(engine, VERSION_MARKER_USAGE_JOB, undefined, options.isStopped);
   const unsure = parts.flatMap((part) => part.unsure);
   return Array.from(new Set(parts.flatMap(({ uses }) => [...uses.keys()])), (name) => {
     const uses = parts.flatMap((part) => part.uses.get(name) ?? []);

@@ -1,5 +1,5 @@
 /**
- * Manages in-flight invocations when code changes. `VersionWatch` moves them to new code if their handler opts in, resumes
+ * Manages in-flight invocations when code changes. `InvocationUpgrader` moves them to new code if their handler opts in, resumes
  * stopped invocations when their code is replaced with compatible code, and counts the invocations that no deployment
  * serves.
  *
@@ -9,32 +9,32 @@
 
 import {
   IN_PROCESS_SCHEME,
-  checkCanContinueOn,
+  checkCanRunOnDeployment,
   releaseHistory,
   deployedRelease,
   type Invocation,
 } from "@holdfast/engine";
 import { HoldfastError, type CompatibilityReport, UNSERVED_CAUSES } from "@holdfast/protocol";
 
-import { type MetricSample, type ServerProblem, sample } from "../../../base/index.ts";
-import { type Engine, storeDocuments } from "../../../runtime/index.ts";
-import { checkInvocations, matchesJournal, type CheckOptions } from "../check/compatibility-check.ts";
+import { type MetricSample, type ServerProblem, toSample } from "../../../base/index.ts";
+import { type Engine, submitDocuments } from "../../../runtime/index.ts";
+import { runCompatCheck, isFullyReplayed, type CompatOptions } from "../check/compatibility-check.ts";
 import {
   allDeployments,
-  deploymentsOf,
+  deploymentsFor,
   autoUpgradeHandlers,
-  isUnresponsive,
+  isEndpointDown,
 } from "../deployments/deployment-lookup.ts";
 import { moveInvocations } from "./move-invocations.ts";
 import {
   countUnserved,
-  findUnserved,
+  findUnservedCalls,
   isPausedByOperator,
-  moveTargetOf,
-  missingHandlers,
+  latestDeploymentToMoveTo,
+  unregisteredHandlers,
   totalUnserved,
-  unservedProblem,
-  type DeployedHandler,
+  unservedCallsProblem,
+  type HandlerGroupKey,
   type IncompatibleVerdict,
   type UnservedCounts,
 } from "./unserved-invocations.ts";
@@ -67,7 +67,7 @@ function hasProgressed({ commandCount, breaks }: Readonly<Invocation>): boolean 
   return commandCount > 1 || breaks.some(({ why }) => why === "suspended");
 }
 
-export type VersionWatchOptions = {
+export type InvocationUpgraderOptions = {
   /** The command or API call that lists the unserved invocations. */
   readonly listedBy: string;
   readonly onInternalError: (error: unknown) => void;
@@ -81,9 +81,9 @@ export type VersionWatchOptions = {
  */
 type Staying = { readonly journalLength: number; readonly isProvisional: boolean };
 
-export class VersionWatch {
+export class InvocationUpgrader {
   readonly #engine: Engine;
-  readonly #options: VersionWatchOptions;
+  readonly #options: InvocationUpgraderOptions;
   readonly #timer: NodeJS.Timeout;
   #isClosed = false;
   /** The round in progress, or the last one. */
@@ -100,7 +100,7 @@ export class VersionWatch {
   #releases: Map<string, number> | undefined;
   /** For each service, the deployment and revision against which its delayed and queued calls were checked. */
   readonly #checkedCode = new Map<string, string>();
-  #missingHandlers: readonly DeployedHandler[] = [];
+  #missingHandlers: readonly HandlerGroupKey[] = [];
   readonly #incompatible = new Map<string, IncompatibleVerdict>();
   /** Invocations that cannot move to the latest code. */
   #staying = new Map<string, Staying>();
@@ -116,7 +116,7 @@ export class VersionWatch {
   #silent: ReadonlySet<string> = new Set();
   #found: CompatibilityReport | undefined = undefined;
 
-  constructor(engine: Engine, options: VersionWatchOptions) {
+  constructor(engine: Engine, options: InvocationUpgraderOptions) {
     this.#engine = engine;
     this.#options = options;
     // In-process code may be different after every start.
@@ -152,12 +152,12 @@ export class VersionWatch {
     const counts = this.#counts();
     // Deployments that attempts have failed to reach are reported as separate problems.
     const reported = this.#liveOn(this.#engine.health().deploymentsUnreachable);
-    return totalUnserved(counts) > reported ? [unservedProblem(counts, this.#options.listedBy)] : [];
+    return totalUnserved(counts) > reported ? [unservedCallsProblem(counts, this.#options.listedBy)] : [];
   }
 
   measure(): readonly MetricSample[] {
     const counts = this.#counts();
-    return UNSERVED_CAUSES.map((cause) => sample("holdfast_unserved_invocations", counts[cause], cause));
+    return UNSERVED_CAUSES.map((cause) => toSample("holdfast_unserved_invocations", counts[cause], cause));
   }
 
   close(): void {
@@ -180,7 +180,7 @@ export class VersionWatch {
   }
 
   #find(listsUnreachable: boolean): Promise<CompatibilityReport> {
-    return findUnserved(this.#engine, {
+    return findUnservedCalls(this.#engine, {
       missing: this.#missingHandlers,
       incompatible: this.#incompatible,
       away: this.away(),
@@ -253,7 +253,7 @@ export class VersionWatch {
     if (hasChanged) this.#staying.clear();
     await this.#pinIncompatibleCalls();
     if (hasChanged || this.#missingHandlers.length > 0)
-      this.#missingHandlers = await missingHandlers(this.#engine);
+      this.#missingHandlers = await unregisteredHandlers(this.#engine);
     for (const deployment of Array.from(this.#replaced)) await this.#checkPinned(deployment);
     await this.#moveUnstarted();
     await this.#takeOver();
@@ -293,7 +293,7 @@ export class VersionWatch {
     const needed = allDeployments(tables).filter(
       ({ id, url, live }) => live > 0 && (!newest.has(id) || url.startsWith(IN_PROCESS_SCHEME)),
     );
-    const isSilent = await Promise.all(needed.map((row) => isUnresponsive(this.#engine, row)));
+    const isSilent = await Promise.all(needed.map((row) => isEndpointDown(this.#engine, row)));
     this.#silent = new Set(needed.filter((_, index) => isSilent[index]).map(({ id }) => id));
     this.#responding = new Set(needed.filter((_, index) => !isSilent[index]).map(({ id }) => id));
   }
@@ -326,10 +326,10 @@ export class VersionWatch {
     const busy = await moveInvocations(this.#engine, deployment, {
       ...options,
       filter: ids === undefined ? filter : { ...filter, ids },
-      takes: (_row, verdict) => matchesJournal(verdict),
+      takes: (_row, verdict) => isFullyReplayed(verdict),
       onVerdict: (result) => {
         options.onVerdict?.(result);
-        if (!matchesJournal(result.verdict)) unmatched.push(result.id);
+        if (!isFullyReplayed(result.verdict)) unmatched.push(result.id);
       },
     });
     return [...unmatched, ...busy];
@@ -337,7 +337,7 @@ export class VersionWatch {
 
   #recordCheck(unresolved: readonly string[]): void {
     const change = this.#engine.checkedRelease.changeAfterCheck(unresolved);
-    if (change !== undefined) storeDocuments(this.#engine, [change]);
+    if (change !== undefined) submitDocuments(this.#engine, [change]);
   }
 
   /**
@@ -356,7 +356,7 @@ export class VersionWatch {
       }
       const code = deployments.get(deployment);
       if (code !== undefined && !code.url.startsWith(IN_PROCESS_SCHEME) && ids.length > 0)
-        await checkInvocations(this.#engine, code, {
+        await runCompatCheck(this.#engine, code, {
           filter: { ids },
           ...this.#recordingVerdicts(deployment),
         });
@@ -367,7 +367,7 @@ export class VersionWatch {
    * Returns check options that record verdicts in `#incompatible`. These checks do not look ahead: the earlier code is gone, so
    * there is no baseline to show whether an error past the end of the journal is new.
    */
-  #recordingVerdicts(deployment: string): CheckOptions {
+  #recordingVerdicts(deployment: string): CompatOptions {
     return {
       isReplayOnly: true,
       isStopped: () => this.#isClosed,
@@ -375,7 +375,7 @@ export class VersionWatch {
         const commandCount = this.#isClosed
           ? 0
           : (this.#engine.tables.invocations.get(id)?.commandCount ?? 0);
-        if (matchesJournal(verdict)) this.#incompatible.delete(id);
+        if (isFullyReplayed(verdict)) this.#incompatible.delete(id);
         else if (verdict.kind === "stops")
           this.#incompatible.set(id, { finding: verdict, deployment, commandCount });
       },
@@ -389,14 +389,14 @@ export class VersionWatch {
   async #moveUnstarted(): Promise<void> {
     const { tables } = this.#engine;
     for (const handler of this.#missingHandlers) {
-      const to = moveTargetOf(tables, handler);
+      const to = latestDeploymentToMoveTo(tables, handler);
       if (to === undefined || tables.deployments.get(handler.deployment) === undefined) continue;
       await moveInvocations(this.#engine, to, {
         filter: handler,
         isReplayOnly: true,
         // Skip moves that the state machine would reject. They would otherwise be proposed again in every round.
-        isLeftOut: (row) => hasProgressed(row) || checkCanContinueOn(tables, to, row) !== undefined,
-        isStopped: () => this.#isClosed || moveTargetOf(tables, handler) !== to,
+        isLeftOut: (row) => hasProgressed(row) || checkCanRunOnDeployment(tables, to, row) !== undefined,
+        isStopped: () => this.#isClosed || latestDeploymentToMoveTo(tables, handler) !== to,
         takes: (_row, verdict) => verdict.kind !== "stops",
         resumes: (row) => !isPausedByOperator(row),
       });
@@ -442,7 +442,7 @@ export class VersionWatch {
    */
   #olderDeployments(service: string, newest: string): ReadonlySet<string> {
     const older = new Set([
-      ...deploymentsOf(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
+      ...deploymentsFor(this.#engine.tables, service).flatMap(({ id, live }) => (live > 0 ? [id] : [])),
       ...this.#missingHandlers.flatMap((handler) =>
         handler.service === service ? [handler.deployment] : [],
       ),

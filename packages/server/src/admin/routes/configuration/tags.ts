@@ -3,35 +3,35 @@
 import {
   formatJsonPath,
   HoldfastError,
-  JSON_PATH_RULE,
+  JSON_PATH_RULE_TEXT,
   parseJsonPath,
   truncateText,
 } from "@holdfast/protocol";
 
-import { invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
-import { findHandler, findService, rejectionError } from "../../../ingress/index.ts";
+import { invalidRequest, readFields, recordOf, required, text } from "../../../base/index.ts";
+import { requireHandler, requireService, rejectionToError } from "../../../ingress/index.ts";
 import { requireTagName } from "../../operations/invocations/invocation-search.ts";
-import { tagInfos } from "../../operations/search/registry-search.ts";
-import { jsonBody, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
+import { listTagInfos } from "../../operations/search/registry-search.ts";
+import { jsonBody, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
 const DISPLAY_LENGTH = 100;
 
-export function listTags(exchange: AdminExchange): AdminResponse {
+export function listTagPaths(exchange: AdminRequest): AdminResponse {
   const { service } = readQuery(exchange, "service");
-  return { body: { items: tagInfos(exchange.engine.tables, service) } };
+  return { body: { items: listTagInfos(exchange.engine.tables, service) } };
 }
 
-export async function putTags(exchange: AdminExchange): Promise<AdminResponse> {
+export async function putTagPaths(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const input = readFields(jsonBody(exchange), { service: text, handler: text, paths: record(text) });
+  const input = readFields(jsonBody(exchange), { service: text, handler: text, paths: recordOf(text) });
   const service = required(input.service, "service");
   const { handler } = input;
-  const known = findService(exchange.engine.tables, service);
-  if (handler !== undefined) findHandler(known, handler);
+  const known = requireService(exchange.engine.tables, service);
+  if (handler !== undefined) requireHandler(known, handler);
   const paths = [...required(input.paths, "paths")].map(([name, path]) => {
     const parsed = parseJsonPath(path);
     if (parsed === undefined)
-      throw invalidRequest(`"${truncateText(path, DISPLAY_LENGTH)}" is not ${JSON_PATH_RULE}`, {
+      throw invalidRequest(`"${truncateText(path, DISPLAY_LENGTH)}" is not ${JSON_PATH_RULE_TEXT}`, {
         field: "paths",
       });
     return [requireTagName(name, "paths"), formatJsonPath(parsed)] as const;
@@ -41,7 +41,7 @@ export async function putTags(exchange: AdminExchange): Promise<AdminResponse> {
 }
 
 /** Removes an operator-defined tag path, even if its service has been removed. */
-export async function deleteTag(exchange: AdminExchange): Promise<AdminResponse> {
+export async function deleteTagPath(exchange: AdminRequest): Promise<AdminResponse> {
   const input = readQuery(exchange, "service", "handler", "name");
   const [service, name] = [required(input.service, "service"), required(input.name, "name")];
   const { handler } = input;
@@ -57,12 +57,12 @@ export async function deleteTag(exchange: AdminExchange): Promise<AdminResponse>
 
 /** Sets or removes tag paths, and responds with all tags of the service. */
 async function change(
-  { engine }: AdminExchange,
+  { engine }: AdminRequest,
   service: string,
   handler: string | undefined,
   paths: Readonly<Record<string, string | null>>,
 ): Promise<AdminResponse> {
   const outcome = await engine.propose({ kind: "set-tag-paths", service, handler, paths });
-  if (!outcome.ok) throw rejectionError(outcome, { service });
-  return { body: { items: tagInfos(engine.tables, service) } };
+  if (!outcome.ok) throw rejectionToError(outcome, { service });
+  return { body: { items: listTagInfos(engine.tables, service) } };
 }

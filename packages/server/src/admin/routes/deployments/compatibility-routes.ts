@@ -9,7 +9,7 @@ import { pipeline } from "node:stream/promises";
 
 import { findDeploymentByUrl, type DeploymentRow } from "@holdfast/engine";
 import {
-  isEventQuery,
+  isValidEventWaitQuery,
   type EventWaitQuery,
   type JournalExportOptions,
   HoldfastError,
@@ -17,44 +17,53 @@ import {
   type EndpointManifest,
 } from "@holdfast/protocol";
 
-import { invalidRequest, readFields, record, text, boolean, list, required } from "../../../base/index.ts";
-import { checkManifest, type DeployedCode, type EngineAccess, runJobOnAll } from "../../../runtime/index.ts";
+import {
+  invalidRequest,
+  readFields,
+  recordOf,
+  text,
+  asBoolean,
+  arrayOf,
+  required,
+} from "../../../base/index.ts";
+import { checkManifest, type DeployedCode, type EngineAccess, broadcastJob } from "../../../runtime/index.ts";
 import { COMPATIBILITY_JOB } from "../../operations/check/compatibility-check.ts";
 import { journalExportBody } from "../../operations/check/journal-export.ts";
-import { mergeCheckReports } from "../../operations/check/merge-reports.ts";
+import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
 import { requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
-import { deploymentUsage } from "../../operations/deployments/deployment-usage.ts";
-import { readUrl, requireHeaders } from "../../operations/deployments/registration.ts";
+import { loadDeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { parseBaseUrl, requireValidHeaders } from "../../operations/deployments/registration.ts";
 import { expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
-import { readFilter } from "../../operations/invocations/invocation-search.ts";
+import { parseCallFilter } from "../../operations/invocations/invocation-search.ts";
 import { compareTriggers } from "../../operations/triggers/compare.ts";
-import { declaredRenames, renamedRuleWarnings } from "../../operations/triggers/rename-warnings.ts";
+import { handlerRenames, limitRuleRenameWarnings } from "../../operations/triggers/rename-warnings.ts";
 import {
-  auditExport,
+  recordExport,
   jsonBody,
   readQuery,
   type AdminResponse,
-  type AdminExchange,
+  type AdminRequest,
 } from "../request-context.ts";
 
-export async function checkCompatibility(exchange: AdminExchange): Promise<AdminResponse> {
+export async function checkCompatibility(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine, res } = exchange;
   readQuery(exchange);
   const input = readFields(jsonBody(exchange), {
     deployment: text,
     url: text,
-    additionalHeaders: record(text),
-    filter: readFilter,
+    additionalHeaders: recordOf(text),
+    filter: parseCallFilter,
   });
   if ((input.deployment === undefined) === (input.url === undefined))
     throw invalidRequest('specify the code to check with either "deployment" or "url"');
   // Fail now if a partition is unavailable, instead of after the other partitions have finished.
-  (await deploymentUsage(engine)).requireComplete();
+  (await loadDeploymentUsage(engine)).requireComplete();
   const code =
     input.url === undefined
       ? requireDeployment(engine.tables, input.deployment ?? "")
-      : await resolveCode(engine, readUrl(input.url), input.additionalHeaders);
-  if (engine.tables.deployments.get(code.id) === undefined) auditExport(exchange, "check journals", code.url);
+      : await resolveCode(engine, parseBaseUrl(input.url), input.additionalHeaders);
+  if (engine.tables.deployments.get(code.id) === undefined)
+    recordExport(exchange, "check journals", code.url);
   const options = {
     filter: await expandFilterIds(engine, input.filter ?? {}),
     withSchedules: true,
@@ -63,7 +72,7 @@ export async function checkCompatibility(exchange: AdminExchange): Promise<Admin
   };
   const isStopped = (): boolean => res.destroyed;
   return {
-    body: mergeCheckReports(await runJobOnAll(engine, COMPATIBILITY_JOB, { code, options }, isStopped)),
+    body: mergeCompatReports(await broadcastJob(engine, COMPATIBILITY_JOB, { code, options }, isStopped)),
   };
 }
 
@@ -73,29 +82,29 @@ async function resolveCode(
   own: ReadonlyMap<string, string> | undefined,
 ): Promise<DeployedCode> {
   const known: Readonly<DeploymentRow> | undefined = findDeploymentByUrl(engine.tables, url);
-  if (own !== undefined) requireHeaders(own, "additionalHeaders");
+  if (own !== undefined) requireValidHeaders(own, "additionalHeaders");
   const headers = own === undefined ? (known?.headers ?? {}) : Object.fromEntries(own);
   const isLambda = known?.manifest.restate?.lambda !== undefined;
   const manifest = await engine.discover(url, headers, { isLambda });
   return { id: known?.id ?? engine.deploymentId(), url, headers, manifest };
 }
 
-export async function sendJournals(exchange: AdminExchange): Promise<undefined> {
+export async function exportJournalsRoute(exchange: AdminRequest): Promise<undefined> {
   const { engine, res } = exchange;
   readQuery(exchange);
   const shape = {
-    filter: readFilter,
-    lookAhead: boolean,
-    baselines: boolean,
-    schedules: list(text),
+    filter: parseCallFilter,
+    lookAhead: asBoolean,
+    baselines: asBoolean,
+    schedules: arrayOf(text),
     events: eventQueries,
   };
   const { filter: input = {}, ...options } = readFields(jsonBody(exchange), shape);
   // After the headers, an unavailable partition can be reported only by closing the connection.
-  (await deploymentUsage(engine)).requireComplete();
+  (await loadDeploymentUsage(engine)).requireComplete();
   const filter = await expandFilterIds(engine, input);
   if (!(res instanceof ServerResponse)) throw new Error("Exporting journals requires a streaming response");
-  auditExport(exchange, "export journals", "in-flight invocations");
+  recordExport(exchange, "export journals", "in-flight invocations");
   res.writeHead(200, { "content-type": "application/x-ndjson", "cache-control": "no-store" });
   try {
     await pipeline(Readable.from(journalExportBody(engine, filter, options), { highWaterMark: 1 }), res);
@@ -106,20 +115,20 @@ export async function sendJournals(exchange: AdminExchange): Promise<undefined> 
 
 function eventQueries(value: unknown, path: string): NonNullable<JournalExportOptions["events"]> {
   const query = (input: unknown, at: string): EventWaitQuery => {
-    if (isEventQuery(input)) return input;
+    if (isValidEventWaitQuery(input)) return input;
     throw invalidRequest(
       `${at} must have the strings event, key and scope, and the numbers after and lookBackMs`,
     );
   };
-  return Object.fromEntries(record(list(query))(value, path));
+  return Object.fromEntries(recordOf(arrayOf(query))(value, path));
 }
 
-export async function checkTriggers(exchange: AdminExchange): Promise<AdminResponse> {
+export async function previewTriggerChanges(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { manifest } = readFields(jsonBody(exchange), { manifest: readManifest });
   const { services } = required(manifest, "manifest");
   const triggers = await compareTriggers(exchange.engine, { services });
-  const warnings = renamedRuleWarnings(exchange.engine.tables, services.flatMap(declaredRenames));
+  const warnings = limitRuleRenameWarnings(exchange.engine.tables, services.flatMap(handlerRenames));
   const body: CheckTriggersResponse = { triggers, ...(warnings.length > 0 && { warnings }) };
   return { body };
 }

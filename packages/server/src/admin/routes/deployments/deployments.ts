@@ -1,58 +1,58 @@
 /** The routes for deployments, rollbacks, invocations without compatible code, and the names of `ctx.since`. */
 
-import { IN_PROCESS_SCHEME, type ReleaseOptions } from "@holdfast/engine";
-import { type CompatibilityReport, isReleaseName, RELEASE_NAME_RULE } from "@holdfast/protocol";
+import { IN_PROCESS_SCHEME, type RegistrationReleaseOptions } from "@holdfast/engine";
+import { type CompatibilityReport, isReleaseName, RELEASE_NAME_RULE_TEXT } from "@holdfast/protocol";
 
-import { boolean, invalidRequest, readFields, record, required, text } from "../../../base/index.ts";
-import { rejectionError } from "../../../ingress/index.ts";
-import { type EngineAccess, type PartitionJob, runJobOnAll } from "../../../runtime/index.ts";
+import { asBoolean, invalidRequest, readFields, recordOf, required, text } from "../../../base/index.ts";
+import { rejectionToError } from "../../../ingress/index.ts";
+import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import { mergeCheckReports } from "../../operations/check/merge-reports.ts";
+import { mergeCompatReports } from "../../operations/check/merge-reports.ts";
 import { allDeployments, requireDeployment } from "../../operations/deployments/deployment-lookup.ts";
 import {
-  deploymentUsage,
-  proposeRemoval,
+  loadDeploymentUsage,
+  proposeUnregister,
   usageBeforeRemoval,
 } from "../../operations/deployments/deployment-usage.ts";
 import {
-  type Registration,
+  type RegisterInput,
   registerEndpoint,
   deploymentInfo,
-  readUrl,
+  parseBaseUrl,
 } from "../../operations/deployments/registration.ts";
-import { restateDeployment } from "../../operations/restate-views/service-view.ts";
-import { rollBack } from "../../operations/rollback/rollback.ts";
-import { findUnserved, missingHandlers } from "../../operations/versions/unserved-invocations.ts";
+import { toRestateDeployment } from "../../operations/restate-views/service-view.ts";
+import { runRollback } from "../../operations/rollback/rollback.ts";
+import { findUnservedCalls, unregisteredHandlers } from "../../operations/versions/unserved-invocations.ts";
 import { versionMarkerUsage } from "../../operations/versions/version-markers.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { descriptionField } from "../configuration/limit-rules.ts";
+import { parseRuleDescription } from "../configuration/limit-rules.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
   jsonBody,
-  param,
-  queryBoolean,
+  pathParam,
+  booleanParam,
   readQuery,
 } from "../request-context.ts";
 
-export async function listDeployments(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listDeploymentsRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine)).requireComplete();
+  const usage = (await loadDeploymentUsage(exchange.engine)).requireComplete();
   const rows = allDeployments(exchange.engine.tables);
   const unreachable = exchange.settings.versions?.away();
   const items = rows.map((row) => deploymentInfo(usage, row, unreachable));
-  return { body: { items, deployments: rows.map(restateDeployment) } };
+  return { body: { items, deployments: rows.map(toRestateDeployment) } };
 }
 
-export async function getDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getDeploymentRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine)).requireComplete();
-  const row = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  const usage = (await loadDeploymentUsage(exchange.engine)).requireComplete();
+  const row = requireDeployment(exchange.engine.tables, pathParam(exchange, "id"));
   const info = deploymentInfo(usage, row, exchange.settings.versions?.away());
-  return { body: { ...restateDeployment(row), ...info } };
+  return { body: { ...toRestateDeployment(row), ...info } };
 }
 
-export async function registerDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+export async function registerDeploymentRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const {
     url,
@@ -62,17 +62,17 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
   } = readFields(jsonBody(exchange), {
     url: text,
     release: text,
-    checkCalls: boolean,
-    additionalHeaders: record(text),
-    force: boolean,
-    breaking: boolean,
-    dryRun: boolean,
-    metadata: record(text),
+    checkCalls: asBoolean,
+    additionalHeaders: recordOf(text),
+    force: asBoolean,
+    breaking: asBoolean,
+    dryRun: asBoolean,
+    metadata: recordOf(text),
   });
-  const address = readUrl(required(url, "url"));
+  const address = parseBaseUrl(required(url, "url"));
   if (label !== undefined && !isReleaseName(label))
-    throw invalidRequest(RELEASE_NAME_RULE, { field: "release" });
-  const release: ReleaseOptions = {
+    throw invalidRequest(RELEASE_NAME_RULE_TEXT, { field: "release" });
+  const release: RegistrationReleaseOptions = {
     ...(label !== undefined && { label }),
     ...(checkCalls === true && { checksCalls: true }),
   };
@@ -83,16 +83,16 @@ export async function registerDeployment(exchange: AdminExchange): Promise<Admin
  * `POST /deployments/{id}/activate`. Unlike a forced registration, it asserts that the code at the address is the registered
  * release.
  */
-export async function activateDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+export async function activateDeploymentAdminRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const input = readFields(jsonBody(exchange), { breaking: boolean, dryRun: boolean });
-  const { id, url } = requireDeployment(exchange.engine.tables, param(exchange, "id"));
+  const input = readFields(jsonBody(exchange), { breaking: asBoolean, dryRun: asBoolean });
+  const { id, url } = requireDeployment(exchange.engine.tables, pathParam(exchange, "id"));
   if (url.startsWith(IN_PROCESS_SCHEME))
     throw invalidRequest(`${id} runs in the server process and is activated whenever that process starts`);
   return await register(exchange, url, { ...input, force: true, release: { intent: "activation" } });
 }
 
-async function register(exchange: AdminExchange, url: string, input: Registration): Promise<AdminResponse> {
+async function register(exchange: AdminRequest, url: string, input: RegisterInput): Promise<AdminResponse> {
   const body = await registerEndpoint(exchange.engine, exchange.deployments, url, input, (id) =>
     exchange.settings.versions?.codeReplaced(id),
   );
@@ -100,23 +100,23 @@ async function register(exchange: AdminExchange, url: string, input: Registratio
   return { status: body.created ? 201 : 200, body, headers };
 }
 
-export async function removeDeployment(exchange: AdminExchange): Promise<AdminResponse> {
+export async function removeDeploymentRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   const { force } = readQuery(exchange, "force");
-  const { id } = requireDeployment(engine.tables, param(exchange, "id"));
-  const isForced = queryBoolean(force, "force");
+  const { id } = requireDeployment(engine.tables, pathParam(exchange, "id"));
+  const isForced = booleanParam(force, "force");
   const usage = await usageBeforeRemoval(engine, isForced);
   const row = requireDeployment(engine.tables, id);
-  const outcome = await proposeRemoval(engine, usage, id, isForced);
-  if (!outcome.ok) throw rejectionError(outcome, { deploymentId: row.id, invocations: usage.live(row) });
+  const outcome = await proposeUnregister(engine, usage, id, isForced);
+  if (!outcome.ok) throw rejectionToError(outcome, { deploymentId: row.id, invocations: usage.live(row) });
   return { body: { id: row.id, removed: true, invocationsLeft: usage.live(row) } };
 }
 
-export function unservedJob(settings: AdminSettings): PartitionJob<undefined, CompatibilityReport> {
+export function unservedCallsJob(settings: AdminSettings): PartitionJob<undefined, CompatibilityReport> {
   const run = async (engine: EngineAccess): Promise<CompatibilityReport> =>
     await (settings.versions?.unserved() ??
-      findUnserved(engine, {
-        missing: await missingHandlers(engine),
+      findUnservedCalls(engine, {
+        missing: await unregisteredHandlers(engine),
         incompatible: new Map(),
         away: new Set(engine.health().deploymentsUnreachable),
         listsUnreachable: true,
@@ -124,17 +124,17 @@ export function unservedJob(settings: AdminSettings): PartitionJob<undefined, Co
   return { job: "unserved", run };
 }
 
-export async function getUnserved(exchange: AdminExchange): Promise<AdminResponse> {
+export async function unservedInvocationsRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine, settings, operator } = exchange;
   readQuery(exchange);
-  const report = mergeCheckReports(await runJobOnAll(engine, unservedJob(settings), undefined));
+  const report = mergeCompatReports(await broadcastJob(engine, unservedCallsJob(settings), undefined));
   if (maySeePayloads(operator)) return { body: report };
   // The detail may contain payload values from an invocation.
   const groups = report.groups.map(({ detail: _detail, ...group }) => group);
   return { body: { ...report, groups } };
 }
 
-export async function listSinceNames(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listVersionMarkersRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   return {
     body: { items: await versionMarkerUsage(exchange.engine, { isStopped: () => exchange.res.destroyed }) },
@@ -142,22 +142,22 @@ export async function listSinceNames(exchange: AdminExchange): Promise<AdminResp
 }
 
 const ROLLBACK_FIELDS = {
-  because: descriptionField,
-  reason: descriptionField,
+  because: parseRuleDescription,
+  reason: parseRuleDescription,
   to: text,
   from: text,
-  breaking: boolean,
-  unchecked: boolean,
-  dryRun: boolean,
+  breaking: asBoolean,
+  unchecked: asBoolean,
+  dryRun: asBoolean,
 };
 
-export async function rollBackService(exchange: AdminExchange): Promise<AdminResponse> {
+export async function rollBackServiceRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { operator, res } = exchange;
   const input = readFields(jsonBody(exchange), ROLLBACK_FIELDS);
   const reason = (input.reason ?? input.because ?? operator.reason ?? "").trim();
   if (input.dryRun !== true && reason === "")
     throw invalidRequest('a rollback requires a reason in the field "reason"', { field: "because" });
-  const request = { ...input, service: param(exchange, "service"), operator: { ...operator, reason } };
-  return { body: await rollBack(exchange, request, () => res.destroyed) };
+  const request = { ...input, service: pathParam(exchange, "service"), operator: { ...operator, reason } };
+  return { body: await runRollback(exchange, request, () => res.destroyed) };
 }

@@ -3,57 +3,57 @@
  * fields.
  */
 
-import type { HandlerSettings, ServiceRow } from "@holdfast/engine";
+import type { HandlerSettings, ServiceEntry } from "@holdfast/engine";
 import {
-  HANDLER_DURATIONS,
-  type HandlerDurations,
+  HANDLER_DURATION_OPTIONS,
+  type HandlerDurationOptions,
   type HandlerInfo,
   type HandlerManifest,
   type ServiceInfo,
-  releaseId,
+  toReleaseId,
   type ReleaseHistory,
 } from "@holdfast/protocol";
 
 import { toIso } from "../../../base/index.ts";
-import { findService } from "../../../ingress/index.ts";
+import { requireService } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import {
   allDeployments,
   autoUpgradeHandlers,
-  requireReleases,
+  requireServiceReleases,
 } from "../../operations/deployments/deployment-lookup.ts";
-import { deploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
-import { restateService } from "../../operations/restate-views/service-view.ts";
-import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
-import { param, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
+import { loadDeploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
+import { toRestateService } from "../../operations/restate-views/service-view.ts";
+import { sdkTakesLargeNumbers } from "../../operations/values/large-numbers.ts";
+import { pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
-export async function listServices(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listServices(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const usage = (await deploymentUsage(engine)).requireComplete();
+  const usage = (await loadDeploymentUsage(engine)).requireComplete();
   const names = [...engine.tables.services.keys()].toSorted();
-  const rows = names.map((name) => findService(engine.tables, name));
+  const rows = names.map((name) => requireService(engine.tables, name));
   return {
     body: {
       items: rows.map((row) => serviceInfo(engine, usage, row)),
-      services: rows.map((row) => restateService(engine.tables, row)),
+      services: rows.map((row) => toRestateService(engine.tables, row)),
     },
   };
 }
 
-export async function getService(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getService(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine } = exchange;
-  const usage = (await deploymentUsage(engine)).requireComplete();
-  const row = findService(engine.tables, param(exchange, "service"));
+  const usage = (await loadDeploymentUsage(engine)).requireComplete();
+  const row = requireService(engine.tables, pathParam(exchange, "service"));
   const info = serviceInfo(engine, usage, row);
-  const restateInfo = restateService(engine.tables, row);
+  const restateInfo = toRestateService(engine.tables, row);
   // Both lists are sorted by name.
   const handlers = info.handlers.map((handler, index) => ({ ...restateInfo.handlers[index], ...handler }));
   return { body: { ...restateInfo, ...info, handlers } };
 }
 
-function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceRow): ServiceInfo {
+function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceEntry): ServiceInfo {
   const { manifest } = row;
   const { documentation, metadata } = manifest;
   const serving = allDeployments(engine.tables).filter((deployment) =>
@@ -70,7 +70,7 @@ function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceR
     handlers: manifest.handlers
       .map((handler) => handlerInfo(engine, row, handler))
       .toSorted((a, b) => (a.name < b.name ? -1 : 1)),
-    ...(acceptsLargeNumbers(engine.tables, manifest.name) ? { acceptsLargeNumbers: true } : {}),
+    ...(sdkTakesLargeNumbers(engine.tables, manifest.name) ? { acceptsLargeNumbers: true } : {}),
     deployments: serving.map((deployment) => ({
       id: deployment.id,
       revision: deployment.revisions[manifest.name] ?? 0,
@@ -79,7 +79,7 @@ function serviceInfo(engine: EngineAccess, usage: DeploymentUsage, row: ServiceR
   };
 }
 
-function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerManifest): HandlerInfo {
+function handlerInfo(engine: EngineAccess, row: ServiceEntry, handler: HandlerManifest): HandlerInfo {
   const settings = engine.tables.handlerSettings(row.deployment, row.manifest.name, handler.name);
   const { documentation, metadata, inputRule, outputRule, promises, idempotencyHeader } = handler;
   const { inputSchema = inputRule?.jsonSchema, outputSchema = outputRule?.jsonSchema } = handler;
@@ -108,20 +108,22 @@ function handlerInfo(engine: EngineAccess, row: ServiceRow, handler: HandlerMani
   };
 }
 
-function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurations {
-  const applying = HANDLER_DURATIONS.filter(({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run");
-  return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurations;
+function durationsOf({ kind }: HandlerManifest, settings: HandlerSettings): HandlerDurationOptions {
+  const applying = HANDLER_DURATION_OPTIONS.filter(
+    ({ isOfWorkflows }) => isOfWorkflows !== true || kind === "run",
+  );
+  return Object.fromEntries(applying.map(({ field }) => [field, settings[field]])) as HandlerDurationOptions;
 }
 
-export async function listReleases(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listReleases(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
-  const usage = (await deploymentUsage(exchange.engine, true)).requireComplete();
-  const { service, releases, changes } = requireReleases(usage, param(exchange, "service"));
+  const usage = (await loadDeploymentUsage(exchange.engine, true)).requireComplete();
+  const { service, releases, changes } = requireServiceReleases(usage, pathParam(exchange, "service"));
   const body: ReleaseHistory = {
     service,
     releases: releases.map(({ info }) => info).toReversed(),
     changes: changes
-      .map(({ at, release, cause }) => ({ at: toIso(at), release: releaseId(release), cause }))
+      .map(({ at, release, cause }) => ({ at: toIso(at), release: toReleaseId(release), cause }))
       .toReversed(),
   };
   return { body };

@@ -1,21 +1,21 @@
 /** The routes for single-invocation actions, bulk actions and sends. */
 
-import { groupedRoutingKey, type Tables } from "@holdfast/engine";
+import { callGroupRoutingKey, type Tables } from "@holdfast/engine";
 import {
   IngressHeader,
-  parseQueueing,
-  ACTION_NAMES,
-  actionInfo,
+  parseQueueOptions,
+  CALL_ACTION_NAMES,
+  callActionInfo,
   closestName,
   HoldfastError,
-  oversizedNumbers,
+  unsafeJsonNumbers,
   type InvocationAction,
 } from "@holdfast/protocol";
 
 import {
   newRequestId,
-  boolean,
-  count,
+  asBoolean,
+  asCount,
   invalidRequest,
   oneOf,
   pathNotFound,
@@ -23,21 +23,25 @@ import {
   rejectLargeNumbers,
   required,
 } from "../../../base/index.ts";
-import { operatorSend, type OperatorSend } from "../../../ingress/index.ts";
-import { callAllPartitions, PING } from "../../../runtime/index.ts";
-import { performActionById } from "../../operations/actions/move-verdicts.ts";
-import { actionShape, readAction, type ActionRequest } from "../../operations/invocations/action-request.ts";
+import { sendAsOperator, type AdminSendInput } from "../../../ingress/index.ts";
+import { callAllPartitions, PING_RPC } from "../../../runtime/index.ts";
+import { actOnInvocationById } from "../../operations/actions/move-verdicts.ts";
+import {
+  actionFieldParsers,
+  parseCallAction,
+  type ActionRequest,
+} from "../../operations/invocations/action-request.ts";
 import { requireInvocation, expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
-import { readFilter } from "../../operations/invocations/invocation-search.ts";
-import { acceptsLargeNumbers } from "../../operations/values/large-numbers.ts";
+import { parseCallFilter } from "../../operations/invocations/invocation-search.ts";
+import { sdkTakesLargeNumbers } from "../../operations/values/large-numbers.ts";
 import { forwardToPartition } from "../partition-routing.ts";
 import {
-  param,
+  pathParam,
   readQuery,
   type AdminResponse,
-  type AdminExchange,
+  type AdminRequest,
   jsonBody,
-  withInspection,
+  withBodyInspection,
   requireRole,
 } from "../request-context.ts";
 
@@ -45,42 +49,43 @@ const BULK_LIMIT_DEFAULT = 1_000_000;
 
 /** The fields that a bulk request has in addition to those of its action. */
 const BULK_FIELDS = {
-  action: oneOf(...ACTION_NAMES.filter((action) => actionInfo(action).isBulk)),
-  filter: readFilter,
-  dryRun: boolean,
-  limit: count,
-  repeat: boolean,
-  includeCancelled: boolean,
+  action: oneOf(...CALL_ACTION_NAMES.filter((action) => callActionInfo(action).isBulk)),
+  filter: parseCallFilter,
+  dryRun: asBoolean,
+  limit: asCount,
+  repeat: asBoolean,
+  includeCancelled: asBoolean,
 };
 
-export async function actOnInvocation(exchange: AdminExchange): Promise<AdminResponse> {
+export async function actOnInvocation(exchange: AdminRequest): Promise<AdminResponse> {
   // Restate clients pass the deployment in the query string.
   const query = readQuery(
     exchange,
-    ...(param(exchange, "action") === "resume" ? (["deployment"] as const) : []),
+    ...(pathParam(exchange, "action") === "resume" ? (["deployment"] as const) : []),
   );
   const action = actionInPath(exchange);
-  requireRole(exchange.operator, actionInfo(action).role);
-  const { id } = requireInvocation(exchange.engine, param(exchange, "id"));
-  const response = await performActionById(exchange.engine, id, {
+  requireRole(exchange.operator, callActionInfo(action).role);
+  const { id } = requireInvocation(exchange.engine, pathParam(exchange, "id"));
+  const response = await actOnInvocationById(exchange.engine, id, {
     ...query,
     ...(await requestOf(exchange, action)),
   });
   return { status: response.outcome === "requested" ? 202 : 200, body: response };
 }
 
-function actionInPath(exchange: AdminExchange): InvocationAction {
-  const name = param(exchange, "action");
-  const action = ACTION_NAMES.find((each) => each === name);
+function actionInPath(exchange: AdminRequest): InvocationAction {
+  const name = pathParam(exchange, "action");
+  const action = CALL_ACTION_NAMES.find((each) => each === name);
   if (action !== undefined) return action;
-  const meant = closestName(name, ACTION_NAMES);
-  const { details } = pathNotFound(["invocations", param(exchange, "id"), name]);
+  const meant = closestName(name, CALL_ACTION_NAMES);
+  const { details } = pathNotFound(["invocations", pathParam(exchange, "id"), name]);
   throw new HoldfastError("not-found", details, {
-    hint: meant === undefined ? `Valid actions: ${ACTION_NAMES.join(", ")}.` : `Did you mean "${meant}"?`,
+    hint:
+      meant === undefined ? `Valid actions: ${CALL_ACTION_NAMES.join(", ")}.` : `Did you mean "${meant}"?`,
   });
 }
 
-export async function startBulk(exchange: AdminExchange): Promise<AdminResponse> {
+export async function startBulkJob(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const value = jsonBody(exchange);
   const named = readFields(
@@ -88,8 +93,11 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
     BULK_FIELDS,
   );
   const action = required(named.action, "action");
-  requireRole(exchange.operator, actionInfo(action).role);
-  const input = readFields(value, { ...BULK_FIELDS, ...actionShape(action, "many") } as typeof BULK_FIELDS);
+  requireRole(exchange.operator, callActionInfo(action).role);
+  const input = readFields(value, {
+    ...BULK_FIELDS,
+    ...actionFieldParsers(action, "many"),
+  } as typeof BULK_FIELDS);
   const filter = await expandFilterIds(exchange.engine, required(input.filter, "filter"));
   if (Object.keys(filter).length === 0) {
     throw invalidRequest(
@@ -100,7 +108,7 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
     if (input[field] !== undefined && action !== "restart")
       throw invalidRequest(`"${field}" is valid only for the restart action`, { field });
   }
-  const request = readAction(
+  const request = parseCallAction(
     action,
     fieldsWhere(value, (name) => !Object.hasOwn(BULK_FIELDS, name)),
   );
@@ -118,13 +126,13 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
   }
   // Each restart checks the numbers for its own service. Reject the job now if no service could accept them.
   const { tables } = exchange.engine;
-  const [oversized] = oversizedNumbers(JSON.stringify(request));
+  const [oversized] = unsafeJsonNumbers(JSON.stringify(request));
   const services = filter.service === undefined ? [...tables.services.keys()] : [filter.service];
-  if (oversized !== undefined && !services.some((service) => acceptsLargeNumbers(tables, service)))
+  if (oversized !== undefined && !services.some((service) => sdkTakesLargeNumbers(tables, service)))
     rejectLargeNumbers(oversized);
   const { dryRun = false, limit = BULK_LIMIT_DEFAULT, repeat = false, includeCancelled = false } = input;
   // Reject the request if a partition is already unavailable. A job that has started waits for it instead.
-  await callAllPartitions(exchange.engine, PING, undefined);
+  await callAllPartitions(exchange.engine, PING_RPC, undefined);
   const progress = await exchange.bulk.start({
     request: repeat ? { ...request, repeat } : request,
     filter,
@@ -137,16 +145,16 @@ export async function startBulk(exchange: AdminExchange): Promise<AdminResponse>
   return { status: 202, body: progress, headers: ["location", `/invocations/bulk/${progress.id}`] };
 }
 
-export function listBulk(exchange: AdminExchange): AdminResponse {
+export function listBulkJobs(exchange: AdminRequest): AdminResponse {
   return { body: { items: exchange.bulk.list() } };
 }
 
-export function getBulk(exchange: AdminExchange): AdminResponse {
-  return { body: exchange.bulk.get(param(exchange, "id")) };
+export function getBulkJob(exchange: AdminRequest): AdminResponse {
+  return { body: exchange.bulk.get(pathParam(exchange, "id")) };
 }
 
-export async function stopBulk(exchange: AdminExchange): Promise<AdminResponse> {
-  return { body: await exchange.bulk.stop(param(exchange, "id"), exchange.operator) };
+export async function stopBulkJob(exchange: AdminRequest): Promise<AdminResponse> {
+  return { body: await exchange.bulk.stop(pathParam(exchange, "id"), exchange.operator) };
 }
 
 function fieldsWhere(value: unknown, isIncluded: (name: string) => boolean): unknown {
@@ -155,20 +163,21 @@ function fieldsWhere(value: unknown, isIncluded: (name: string) => boolean): unk
 }
 
 /** Reads an action. A step result or a new input is a payload, so the limit on the number of values does not apply to it. */
-async function requestOf(exchange: AdminExchange, action: ActionRequest["action"]): Promise<ActionRequest> {
+async function requestOf(exchange: AdminRequest, action: ActionRequest["action"]): Promise<ActionRequest> {
   const { engine, body, req, inspection } = exchange;
   if (action === "restart" && inspection !== undefined)
-    return readAction(action, jsonBody(await withInspection(exchange, Infinity), Infinity));
-  if (action !== "complete-step" || inspection === undefined) return readAction(action, jsonBody(exchange));
+    return parseCallAction(action, jsonBody(await withBodyInspection(exchange, Infinity), Infinity));
+  if (action !== "complete-step" || inspection === undefined)
+    return parseCallAction(action, jsonBody(exchange));
   const { rest, value } = await engine.bodies.runOrReject("extractValue", body, req.headers["content-type"]);
   return {
-    ...readAction(action, jsonBody(await withInspection({ ...exchange, body: rest }))),
+    ...parseCallAction(action, jsonBody(await withBodyInspection({ ...exchange, body: rest }))),
     encodedValue: value,
   };
 }
 
 /** `POST /services/{service}/handlers/{handler}/send`: the body is the input. */
-export async function sendToHandler(exchange: AdminExchange): Promise<AdminResponse | undefined> {
+export async function operatorSendRoute(exchange: AdminRequest): Promise<AdminResponse | undefined> {
   const { engine, settings, body, req } = exchange;
   const { key, delay, idempotencyKey, ...flow } = readQuery(
     exchange,
@@ -180,8 +189,8 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminRespo
     "queue",
   );
   const send = {
-    service: param(exchange, "service"),
-    handler: param(exchange, "handler"),
+    service: pathParam(exchange, "service"),
+    handler: pathParam(exchange, "handler"),
     key,
     delay,
     idempotencyKey,
@@ -194,17 +203,17 @@ export async function sendToHandler(exchange: AdminExchange): Promise<AdminRespo
     await forwardToPartition(owner, exchange);
     return undefined;
   }
-  const sent = await operatorSend(engine, settings, send);
+  const sent = await sendAsOperator(engine, settings, send);
   return { status: 202, body: sent, headers: [IngressHeader.invocationId, sent.invocationId] };
 }
 
 /** Returns undefined if this partition serves the request. An invalid request is rejected wherever it is sent. */
-function ownerOf(tables: Tables, send: OperatorSend): number | undefined {
+function ownerOf(tables: Tables, send: AdminSendInput): number | undefined {
   const { partitions } = tables;
   if (partitions.placement === undefined || !partitions.isCoordinator) return undefined;
   const isPlain = tables.service(send.service)?.handlers.get(send.handler)?.kind === "plain";
-  const read = send.queue === undefined ? undefined : parseQueueing(send.queue);
+  const read = send.queue === undefined ? undefined : parseQueueOptions(send.queue);
   const queueing = typeof read === "string" ? undefined : read;
-  const routingKey = groupedRoutingKey(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
+  const routingKey = callGroupRoutingKey(tables, { ...send, key: isPlain ? "" : (send.key ?? ""), queueing });
   return partitions.remoteOwnerAt(routingKey ?? newRequestId());
 }

@@ -11,8 +11,8 @@ import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
 import { rowOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
 import { assertProblem } from "../../../ingress/testing/ingress-harness.ts";
 import { manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
-import { waitContextOf } from "../../operations/invocations/invocation-view.ts";
-import { awaitedDecisions } from "../../operations/invocations/pending-decisions.ts";
+import { loadWaitContext } from "../../operations/invocations/invocation-view.ts";
+import { awaitedInputDetailFields } from "../../operations/invocations/pending-decisions.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 
 let harness: AdminHarness;
@@ -66,7 +66,7 @@ it("a decision includes its schema and its deadline", async () => {
   const decisions = async (id: string): Promise<readonly DecisionInfo[]> => {
     await engine.settle();
     const row = rowOf(engine, id);
-    return awaitedDecisions(await waitContextOf(engine.engine, [row]), row).decisions ?? [];
+    return awaitedInputDetailFields(await loadWaitContext(engine.engine, [row]), row).decisions ?? [];
   };
   const { invocationId: flow } = await engine.send(release, "k");
   const [approval, ...others] = await decisions(flow);

@@ -11,18 +11,18 @@ import { ServerResponse } from "node:http";
 import type { Invocation } from "@holdfast/engine";
 import { CHANGE_FEED_HEARTBEAT_MS, type ChangeFeedLine } from "@holdfast/protocol";
 
-import { callPartition, type EngineAccess, type Procedure, SHORT_TIMEOUT } from "../../../runtime/index.ts";
-import { requireInvocationId } from "../../operations/invocations/invocation-lookup.ts";
-import { readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
+import { callPartition, type EngineAccess, type Rpc, SHORT_RPC_TIMEOUT } from "../../../runtime/index.ts";
+import { requireExistingCallId } from "../../operations/invocations/invocation-lookup.ts";
+import { readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
 const POLL_MS = 500;
 /** The refresh interval for changes outside the invocation's own row, such as its queue position or its callee's step. */
 const OTHERS_MS = 5_000;
 
-export async function getChangeFeed(exchange: AdminExchange): Promise<AdminResponse | undefined> {
+export async function getChangeFeed(exchange: AdminRequest): Promise<AdminResponse | undefined> {
   const { engine, res, settings } = exchange;
   const { invocation: input } = readQuery(exchange, "invocation");
-  const id = input === undefined ? undefined : await requireInvocationId(engine, input);
+  const id = input === undefined ? undefined : await requireExistingCallId(engine, input);
   const watch = new Watch(engine, id);
   await watch.start();
   // Clients in this process get a single, unstreamed response.
@@ -60,7 +60,7 @@ export async function getChangeFeed(exchange: AdminExchange): Promise<AdminRespo
 /** Fingerprints of a partition's whole state, and of the watched invocation if the partition has it in memory. */
 type Fingerprints = { readonly state: string; readonly row: string };
 
-export const READ_FINGERPRINTS: Procedure<string | undefined, Fingerprints> = {
+export const READ_STATE_FINGERPRINTS_RPC: Rpc<string | undefined, Fingerprints> = {
   name: "admin.pulse",
   run: readFingerprints,
 };
@@ -128,7 +128,7 @@ class Watch {
     const engine = this.#engine;
     const poll = async (other: number): Promise<void> => {
       this.#pending.add(other);
-      const response = callPartition(engine, other, READ_FINGERPRINTS, this.#id, SHORT_TIMEOUT);
+      const response = callPartition(engine, other, READ_STATE_FINGERPRINTS_RPC, this.#id, SHORT_RPC_TIMEOUT);
       this.#others[other] = await response.catch(() => ({ state: "unavailable", row: "" }));
       this.#pending.delete(other);
     };

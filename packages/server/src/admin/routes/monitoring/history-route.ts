@@ -5,24 +5,24 @@ import {
   parseDuration,
   parseInstant,
   METRIC_SERIES_KINDS,
-  type HistoryInfo,
+  type MetricsResponse,
 } from "@holdfast/protocol";
 
-import { instant, invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
+import { asTimestamp, invalidRequest, oneOf, sendBytes } from "../../../base/index.ts";
 import { isAuditId } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import type { HistoryQuery } from "../../operations/history/history-query.ts";
-import { HISTORY_RETENTION_MS } from "../../operations/history/resolution-tiers.ts";
-import { type AdminExchange, type AdminResponse, pageSizeOf, readQuery } from "../request-context.ts";
+import type { MetricsQuery } from "../../operations/history/history-query.ts";
+import { METRICS_RETENTION_MS } from "../../operations/history/resolution-tiers.ts";
+import { type AdminRequest, type AdminResponse, parsePageSize, readQuery } from "../request-context.ts";
 
 const PARAMETERS = ["last", "from", "to", "points", "kinds", "service", "handler", "key", "by"] as const;
 
 type Parameters = Readonly<Partial<Record<(typeof PARAMETERS)[number], string>>>;
 
-export async function getHistory(exchange: AdminExchange): Promise<undefined> {
+export async function getMetricsHistory(exchange: AdminRequest): Promise<undefined> {
   const parameters = readQuery(exchange, ...PARAMETERS);
   const { points, kinds, service, handler, key, by = "handler" } = parameters;
-  const query: HistoryQuery = {
+  const query: MetricsQuery = {
     ...periodOf(parameters, exchange.engine.now()),
     points: points === undefined ? undefined : pointsOf(points),
     kinds: kinds?.split(",").map((kind) => oneOf(...METRIC_SERIES_KINDS)(kind, "kinds")),
@@ -44,8 +44,8 @@ export async function getHistory(exchange: AdminExchange): Promise<undefined> {
 
 /** Encodes one series at a time, because a month of history can have a million points. */
 async function encode(
-  { series, ...rest }: HistoryInfo,
-  engine: AdminExchange["engine"],
+  { series, ...rest }: MetricsResponse,
+  engine: AdminRequest["engine"],
 ): Promise<Uint8Array[]> {
   const chunks = [Buffer.from(`${JSON.stringify(rest).slice(0, -1)},"series":[`)];
   for (const [index, one] of series.entries()) {
@@ -55,10 +55,10 @@ async function encode(
   return [...chunks, Buffer.from("]}")];
 }
 
-function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {
+function periodOf({ last, from, to }: Parameters, now: number): MetricsQuery {
   if (from === undefined && to === undefined) {
     const lastMs = parseDuration(last ?? "24h");
-    if (lastMs === undefined || lastMs <= 0 || lastMs > HISTORY_RETENTION_MS)
+    if (lastMs === undefined || lastMs <= 0 || lastMs > METRICS_RETENTION_MS)
       throw invalidRequest('"last" must be a duration of up to 30 days, such as 6h or 7d', { field: "last" });
     return { lastMs };
   }
@@ -68,7 +68,7 @@ function periodOf({ last, from, to }: Parameters, now: number): HistoryQuery {
   const [start, end] = [timeOf(from, "from"), to === undefined ? Infinity : timeOf(to, "to")];
   if (start >= end) throw invalidRequest('"from" must be earlier than "to"', { field: "from" });
   if (start > now) throw invalidRequest('"from" must not be in the future', { field: "from" });
-  const oldest = now - HISTORY_RETENTION_MS;
+  const oldest = now - METRICS_RETENTION_MS;
   if (end <= oldest) throw invalidRequest('"to" must be within the last 30 days', { field: "to" });
   return { from: Math.max(start, oldest), to: end };
 }
@@ -88,7 +88,7 @@ function pointsOf(text: string): number {
 
 const PAGE_DEFAULT = 50;
 
-export async function listAudit(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listAuditLog(exchange: AdminRequest): Promise<AdminResponse> {
   const query = readQuery(exchange, "name", "action", "contains", "after", "before", "limit", "cursor");
   const { limit, cursor, after, before, ...filter } = query;
   if (cursor !== undefined && !isAuditId(cursor))
@@ -96,10 +96,10 @@ export async function listAudit(exchange: AdminExchange): Promise<AdminResponse>
   const page = await exchange.audit.list(
     {
       ...filter,
-      after: after === undefined ? undefined : instant(after, "after"),
-      before: before === undefined ? undefined : instant(before, "before"),
+      after: after === undefined ? undefined : asTimestamp(after, "after"),
+      before: before === undefined ? undefined : asTimestamp(before, "before"),
     },
-    { limit: pageSizeOf(limit, PAGE_DEFAULT), cursor },
+    { limit: parsePageSize(limit, PAGE_DEFAULT), cursor },
   );
   if (maySeePayloads(exchange.operator)) return { body: page };
   return { body: { ...page, items: page.items.map(({ value: _value, ...entry }) => entry) } };

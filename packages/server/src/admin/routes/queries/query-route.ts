@@ -4,27 +4,27 @@ import { HoldfastError, findLossyInteger } from "@holdfast/protocol";
 
 import {
   invalidRequest,
-  list,
+  arrayOf,
   readFields,
   rejectLargeNumbers,
   required,
   sendBytes,
   text,
 } from "../../../base/index.ts";
-import { callPartition, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { callPartition, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import {
   ARROW_STREAM_TYPE,
   type QueryFailure,
   type QueryFormat,
-  type QueryParameter,
+  type SqlBindValue,
   QueryRefusal,
   type QueryTask,
-  STATEMENT_LENGTH_MAX,
+  SQL_LENGTH_MAX,
 } from "../../../sql/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
 import { searchAll } from "../../operations/search/registry-search.ts";
 import type { AdminSettings } from "../admin-settings.ts";
-import { jsonBody, readQuery, type AdminExchange, type AdminResponse } from "../request-context.ts";
+import { jsonBody, readQuery, type AdminRequest, type AdminResponse } from "../request-context.ts";
 
 const JSON_TYPE = "application/json";
 /** A format with the column names and one array per row, for `holdfast sql`. */
@@ -36,10 +36,10 @@ const CONTENT_TYPES: Readonly<Record<QueryFormat, string>> = {
   arrow: ARROW_STREAM_TYPE,
 };
 
-export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
+export async function sqlQueryRoute(exchange: AdminRequest): Promise<undefined> {
   readQuery(exchange);
   const { engine, res, settings } = exchange;
-  const input = readFields(jsonBody(exchange), { query: text, parameters: list(parameter) });
+  const input = readFields(jsonBody(exchange), { query: text, parameters: arrayOf(parameter) });
   rejectLargeNumbers(findLossyInteger(exchange.body));
   const sql = required(input.query, "query");
   const parameters = input.parameters ?? [];
@@ -68,10 +68,10 @@ export async function handleQuery(exchange: AdminExchange): Promise<undefined> {
 }
 
 /** Returns this partition's rows for a query that another partition runs. */
-export async function exportQueryRows(
+export async function exportPartitionQueryRows(
   engine: EngineAccess,
   settings: AdminSettings,
-  { now, ...request }: RowsRequest,
+  { now, ...request }: SqlRowsRequest,
 ): Promise<readonly Uint8Array[]> {
   const { queries, path, freshen } = requireQueries(engine, settings);
   const partitions = { count: engine.partitions?.placement.count ?? 1, now };
@@ -115,14 +115,14 @@ function formatOf(accept: string | undefined): QueryFormat {
   return accept === TABLE_TYPE ? "table" : "arrow";
 }
 
-function checkLength(sql: string, parameters: readonly QueryParameter[]): void {
+function checkLength(sql: string, parameters: readonly SqlBindValue[]): void {
   const length = parameters.reduce<number>((sum, each) => sum + String(each).length, sql.length);
-  if (length <= STATEMENT_LENGTH_MAX) return;
-  const reason = `it is longer than ${STATEMENT_LENGTH_MAX} characters, including parameters`;
+  if (length <= SQL_LENGTH_MAX) return;
+  const reason = `it is longer than ${SQL_LENGTH_MAX} characters, including parameters`;
   throw new HoldfastError("query-invalid", { reason });
 }
 
-function parameter(value: unknown, path: string): QueryParameter {
+function parameter(value: unknown, path: string): SqlBindValue {
   if (value === null || typeof value === "string" || typeof value === "number") return value;
   throw invalidRequest(`"${path}" must be a string, a number or null`, { field: path });
 }
@@ -153,10 +153,14 @@ function toQueryError(failure: QueryFailure): HoldfastError {
   }
 }
 
-export type RowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & { readonly now: number };
+export type SqlRowsRequest = Pick<QueryTask, "sql" | "parameters" | "hidesPayloads"> & {
+  readonly now: number;
+};
 
 /** Without a request, the procedure only shows that the partition is available. */
-export const QUERY_ROWS: Procedure<RowsRequest | undefined, readonly Uint8Array[]> = { name: "query-rows" };
+export const SQL_QUERY_ROWS_RPC: Rpc<SqlRowsRequest | undefined, readonly Uint8Array[]> = {
+  name: "query-rows",
+};
 
 /** How long a query waits for a partition that is unavailable, in ms. */
 const AVAILABLE_MS = 3_000;
@@ -164,19 +168,19 @@ const AVAILABLE_MS = 3_000;
 /** Fails if any partition fails. */
 async function fetchRemoteRows(
   engine: EngineAccess,
-  request: RowsRequest,
+  request: SqlRowsRequest,
   timeMs: number,
 ): Promise<Uint8Array[]> {
   const rows = engine.tables.partitions.others.map(async (partition) => {
-    await callPartition(engine, partition, QUERY_ROWS, undefined, { timeoutMs: AVAILABLE_MS });
+    await callPartition(engine, partition, SQL_QUERY_ROWS_RPC, undefined, { timeoutMs: AVAILABLE_MS });
     // The timeout applies once to the partition's checkpoint, and once to its query.
-    return await callPartition(engine, partition, QUERY_ROWS, request, {
+    return await callPartition(engine, partition, SQL_QUERY_ROWS_RPC, request, {
       timeoutMs: 2 * timeMs + AVAILABLE_MS,
     });
   });
   return (await Promise.all(rows)).flat();
 }
 
-export async function search(exchange: AdminExchange): Promise<AdminResponse> {
+export async function globalSearchRoute(exchange: AdminRequest): Promise<AdminResponse> {
   return { body: await searchAll(exchange.engine, exchange.operator, readQuery(exchange, "q").q ?? "") };
 }

@@ -6,7 +6,7 @@ import { pipeline } from "node:stream/promises";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import { auditExport, readQuery, type AdminExchange } from "../request-context.ts";
+import { recordExport, readQuery, type AdminRequest } from "../request-context.ts";
 
 /**
  * How long the client may go without reading. An unfinished backup blocks other backups, and makes changed store pages take
@@ -14,14 +14,14 @@ import { auditExport, readQuery, type AdminExchange } from "../request-context.t
  */
 const READER_MS_MAX = 10 * 60_000;
 
-export async function getBackup(exchange: AdminExchange): Promise<undefined> {
+export async function getBackup(exchange: AdminRequest): Promise<undefined> {
   readQuery(exchange);
   const { res, settings } = exchange;
   if (settings.backup === undefined || !(res instanceof ServerResponse)) {
     throw new HoldfastError("backup-unavailable", { reason: "this server does not support backups" });
   }
   await using backup = await settings.backup();
-  auditExport(exchange, "make backup", "all data");
+  recordExport(exchange, "make backup", "all data");
   if (res.destroyed) return;
   res.writeHead(200, {
     "content-type": "application/x-tar",

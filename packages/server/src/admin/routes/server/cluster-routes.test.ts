@@ -10,7 +10,7 @@ import {
 import { until } from "@holdfast/testkit";
 
 import { assertProblem } from "../../../ingress/testing/ingress-harness.ts";
-import type { OperatorAction } from "../../operations/access/operator-action-log.ts";
+import type { OperatorLogEntry } from "../../operations/access/operator-action-log.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 
 function serverNamed(name: string, role: ClusterServerInfo["role"]): ClusterServerInfo {
@@ -22,7 +22,7 @@ describe("servers that share a log", () => {
   let servers: readonly ClusterServerInfo[];
   let handedOver = 0;
   let risk: { message: string } | undefined;
-  const logged: OperatorAction[] = [];
+  const logged: OperatorLogEntry[] = [];
   const info = (): ClusterInfo => ({ epoch: 3, position: 7, checkpointPosition: 0, servers });
   let harness: AdminHarness;
   before(async () => {

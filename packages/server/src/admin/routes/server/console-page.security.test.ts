@@ -10,7 +10,7 @@ import { gzipSync } from "node:zlib";
 
 import type { HarnessResponse } from "../../../ingress/testing/ingress-harness.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
-import { consoleResponse, readConsolePage } from "./console-page.ts";
+import { consolePageResponse, readConsolePage } from "./console-page.ts";
 
 const BROWSER = { accept: "text/html,application/xhtml+xml,application/xml;q=0.9,*/*;q=0.8" };
 let harness: AdminHarness;
@@ -68,14 +68,14 @@ test("a link on another site opens the page, but another site cannot read data",
 
 test("the response reports that the console has not been built", async () => {
   const nowhere = pathToFileURL(`${import.meta.dirname}/no-such-file.json`);
-  const { status, body } = consoleResponse(await readConsolePage(nowhere), true);
+  const { status, body } = consolePageResponse(await readConsolePage(nowhere), true);
   assert.equal(status, 404);
   assert.match(Buffer.from(body).toString(), /^The console has not been built\. .*run `npm ci`/);
 });
 
 test("a client that does not accept gzip gets the uncompressed page", () => {
   const page = { policy: "default-src 'none'", gzip: gzipSync("<p>hello").toString("base64") };
-  const { headers, body } = consoleResponse(page, false);
+  const { headers, body } = consolePageResponse(page, false);
   assert.equal(Buffer.from(body).toString(), "<p>hello");
   assert.ok(!headers.includes("content-encoding"));
 });

@@ -7,11 +7,11 @@ import { readFile } from "node:fs/promises";
 import { gunzipSync } from "node:zlib";
 
 import {
-  type AccessRules,
-  checkAccess,
+  type OriginRules,
+  verifyOrigin,
   type HttpRequest,
   type HttpResponse,
-  splitTarget,
+  splitAbsoluteTarget,
 } from "../../../base/index.ts";
 
 type ConsolePage = {
@@ -30,17 +30,21 @@ const NOT_BUILT =
 /** Returns true if a browser is opening the console. Other clients accept JSON or any type. */
 export function isConsoleRequest({ method, url = "/", headers }: HttpRequest): boolean {
   if (method !== "GET" && method !== "HEAD") return false;
-  return /^\/(\?|$)/.test(splitTarget(url).url) && /\btext\/html\b/i.test(headers.accept ?? "");
+  return /^\/(\?|$)/.test(splitAbsoluteTarget(url).url) && /\btext\/html\b/i.test(headers.accept ?? "");
 }
 
 /**
- * Throws the errors of `checkAccess`. A link from another site may open the page, because that changes nothing and reveals
+ * Throws the errors of `verifyOrigin`. A link from another site may open the page, because that changes nothing and reveals
  * nothing to that site.
  */
-export async function sendConsole(rules: AccessRules, req: HttpRequest, res: HttpResponse): Promise<void> {
-  checkAccess({ ...rules, refuseCrossSite: false }, req);
+export async function sendConsolePage(
+  rules: OriginRules,
+  req: HttpRequest,
+  res: HttpResponse,
+): Promise<void> {
+  verifyOrigin({ ...rules, refuseCrossSite: false }, req);
   const takesGzip = /\bgzip\b/i.test(String(req.headers["accept-encoding"] ?? ""));
-  const { status, headers, body } = consoleResponse(await readConsolePage(PAGE), takesGzip);
+  const { status, headers, body } = consolePageResponse(await readConsolePage(PAGE), takesGzip);
   if (res.headersSent || res.destroyed) return;
   res.writeHead(status, [
     ...headers,
@@ -73,7 +77,7 @@ type PageResponse = {
   readonly body: Uint8Array;
 };
 
-export function consoleResponse(page: ConsolePage | undefined, takesGzip: boolean): PageResponse {
+export function consolePageResponse(page: ConsolePage | undefined, takesGzip: boolean): PageResponse {
   if (page === undefined) {
     return {
       status: 404,

@@ -17,43 +17,43 @@ import {
   negotiateMetricsFormat,
   sendBytes,
   toIso,
-  writeMetrics,
+  formatMetrics,
 } from "../../../base/index.ts";
 import { callAllPartitions } from "../../../runtime/index.ts";
 import { allDeployments } from "../../operations/deployments/deployment-lookup.ts";
-import { serverProblems, measureProblems } from "../../operations/health/server-problems.ts";
+import { serverProblems, serverProblemMetrics } from "../../operations/health/server-problems.ts";
 import {
-  gatherHealth,
+  gatherPartitionHealth,
   type PartitionHealth,
-  type PartitionCounts,
-  READ_COUNTS,
-  gatherMetrics,
+  type PartitionCallCounts,
+  CALL_COUNTS_RPC,
+  gatherPartitionMetrics,
 } from "../../operations/health/server-status.ts";
 import { countByStatus } from "../../operations/invocations/invocation-counts.ts";
-import { activePauses } from "../../operations/limits/limit-rule-usage.ts";
+import { activePauseRules } from "../../operations/limits/limit-rule-usage.ts";
 import { sumBy } from "../../operations/pagination/merge-pages.ts";
-import type { ClusterAccess } from "../admin-settings.ts";
+import type { ClusterAdmin } from "../admin-settings.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
   readQuery,
   withAuditEntry,
-  queryBoolean,
+  booleanParam,
 } from "../request-context.ts";
 
-type Sources = Pick<AdminExchange, "engine" | "settings">;
+type Sources = Pick<AdminRequest, "engine" | "settings">;
 
-export async function getHealth(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getHealth(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
-  const isCounted = queryBoolean(readQuery(exchange, "counts").counts, "counts");
-  const health = await gatherHealth(engine, localHealth(exchange).info);
+  const isCounted = booleanParam(readQuery(exchange, "counts").counts, "counts");
+  const health = await gatherPartitionHealth(engine, localPartitionHealth(exchange).info);
   // Omit the counts if they would be incomplete. The report then has a problem that says why.
   const hasCounts = isCounted && health.partitions.every(({ status }) => status !== "unavailable");
   const body: HealthInfo = hasCounts ? { ...health, invocations: await countByStatus(engine) } : health;
   return { status: health.status === "failed" ? 503 : 200, body };
 }
 
-export function localHealth({ engine, settings }: Sources): PartitionHealth {
+export function localPartitionHealth({ engine, settings }: Sources): PartitionHealth {
   const health = engine.health();
   const disk = settings.disk?.();
   const unreachable = [...(settings.versions?.away() ?? health.deploymentsUnreachable)];
@@ -78,36 +78,36 @@ export function localHealth({ engine, settings }: Sources): PartitionHealth {
     memory: { residentBytes: process.memoryUsage.rss() },
     ...(disk === undefined ? {} : { disk }),
     ...(engine.diskBudget === undefined ? {} : { data: engine.diskBudget.usage }),
-    ...activePauses(engine.tables),
+    ...activePauseRules(engine.tables),
     ...(settings.incidents === undefined ? {} : { incidents: settings.incidents.counts() }),
     problems: settings.problems?.() ?? serverProblems(engine),
   };
   return { info, unreachable };
 }
 
-export function getIdentity(exchange: AdminExchange): AdminResponse {
+export function getOperatorIdentity(exchange: AdminRequest): AdminResponse {
   readQuery(exchange);
   const { name, role } = exchange.operator;
   const body: Identity = name === undefined ? { role } : { name, role };
   return { body };
 }
 
-export function getLimits(exchange: AdminExchange): AdminResponse {
+export function getServerLimits(exchange: AdminRequest): AdminResponse {
   readQuery(exchange);
   return { body: { items: exchange.settings.limits } };
 }
 
-export function getConfig(exchange: AdminExchange): AdminResponse {
+export function getServerConfig(exchange: AdminRequest): AdminResponse {
   readQuery(exchange);
   return { body: { items: exchange.settings.config } };
 }
 
 /** Every open console polls this route, so it only reads counters and never waits for a checkpoint. */
-export async function getCounts(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getServerCounts(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { tables } = exchange.engine;
-  const all = await callAllPartitions(exchange.engine, READ_COUNTS, undefined);
-  const total = (name: keyof PartitionCounts): number => sumBy(all, (counts) => counts[name]);
+  const all = await callAllPartitions(exchange.engine, CALL_COUNTS_RPC, undefined);
+  const total = (name: keyof PartitionCallCounts): number => sumBy(all, (counts) => counts[name]);
   const body: ServerCounts = {
     inFlight: total("inFlight"),
     backingOff: total("backingOff"),
@@ -121,34 +121,34 @@ export async function getCounts(exchange: AdminExchange): Promise<AdminResponse>
   return { body };
 }
 
-export async function getMetrics(exchange: AdminExchange): Promise<undefined> {
+export async function getMetrics(exchange: AdminRequest): Promise<undefined> {
   const { engine, req, res } = exchange;
   readQuery(exchange);
-  sendMetrics(req, res, await gatherMetrics(engine, () => localMetrics(exchange)));
+  sendMetrics(req, res, await gatherPartitionMetrics(engine, () => partitionMetrics(exchange)));
 }
 
-export async function localMetrics({ engine, settings }: Sources): Promise<readonly MetricSample[]> {
+export async function partitionMetrics({ engine, settings }: Sources): Promise<readonly MetricSample[]> {
   return [
     ...(await engine.measure()),
-    ...measureProblems(settings.problems?.() ?? serverProblems(engine)),
+    ...serverProblemMetrics(settings.problems?.() ?? serverProblems(engine)),
     ...(settings.meters ?? []).flatMap((meter) => meter.measure()),
   ];
 }
 
 export function sendMetrics(req: HttpRequest, res: HttpResponse, samples: readonly MetricSample[]): void {
   const format = negotiateMetricsFormat(req.headers.accept);
-  sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(writeMetrics(samples, format))]);
+  sendBytes(res, 200, METRICS_CONTENT_TYPE[format], [Buffer.from(formatMetrics(samples, format))]);
 }
 
 // The routes `/cluster` and `/cluster/hand-over`, for servers that share a log.
 
-export async function getCluster(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getCluster(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   return { body: await infoOf(clusterOf(exchange)) };
 }
 
 /** Responds before handing over leadership, because the response could not be sent afterwards. */
-export async function handOver(exchange: AdminExchange): Promise<AdminResponse> {
+export async function handOverLeadershipRoute(exchange: AdminRequest): Promise<AdminResponse> {
   readQuery(exchange);
   const { engine, operator } = exchange;
   const cluster = clusterOf(exchange);
@@ -174,12 +174,12 @@ function requireSuccessor(followers: readonly ClusterServerInfo[]): void {
   throw new HoldfastError("no-other-server", {}, { message, hint });
 }
 
-function clusterOf({ settings }: AdminExchange): ClusterAccess {
+function clusterOf({ settings }: AdminRequest): ClusterAdmin {
   if (settings.cluster === undefined) throw new HoldfastError("not-clustered");
   return settings.cluster;
 }
 
-async function infoOf(cluster: ClusterAccess): Promise<ClusterInfo> {
+async function infoOf(cluster: ClusterAdmin): Promise<ClusterInfo> {
   return {
     ...cluster.info(),
     ...(cluster.partition && { partitions: await cluster.partition.partitions() }),

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { after, before, describe, it, test } from "node:test";
 
-import { objectKey } from "@holdfast/engine";
+import { objectRowKey } from "@holdfast/engine";
 import { MessageType, type BlockedBy, type KeyQueue, type ObjectList } from "@holdfast/protocol";
 import { object, service } from "@holdfast/sdk";
 
@@ -11,7 +11,7 @@ import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
 import { rowOf } from "../../../hosts/embedded/testing/semantics-harness.ts";
 import { assertProblem } from "../../../ingress/testing/ingress-harness.ts";
 import { manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
-import { blockedBy } from "../../operations/invocations/blocking-chain.ts";
+import { findBlockingChain } from "../../operations/invocations/blocking-chain.ts";
 import { AdminHarness } from "../../testing/admin-harness.ts";
 
 const bank = service("bank", {
@@ -30,7 +30,7 @@ test("a blocking chain leads from the key through its holder to the failing step
   const { invocationId: next } = await engine.send(cart.pay, "ada");
   const { invocationId: other } = await engine.send(cart.close, "bob");
   await engine.settle();
-  const found = await blockedBy(engine.engine, rowOf(engine, next));
+  const found = await findBlockingChain(engine.engine, rowOf(engine, next));
   assert.match(
     found?.text ?? "",
     /^`cart\/ada` is held by cart\/ada\/pay, which is waiting for bank\/charge: step `ask` failed .*connection refused$/,
@@ -44,12 +44,15 @@ test("a blocking chain leads from the key through its holder to the failing step
   );
   assert.equal(found?.chain[0]?.invocation.id, holder);
   assert.equal(found.circleFrom, undefined);
-  const longer = await blockedBy(engine.engine, rowOf(engine, other));
+  const longer = await findBlockingChain(engine.engine, rowOf(engine, other));
   assert.match(
     longer?.text ?? "",
     /^waiting for cart\/ada\/pay, which is waiting for `cart\/ada`, held by cart\/ada\/pay, which is waiting for bank\/charge: step/,
   );
-  assert.equal(await blockedBy(engine.engine, rowOf(engine, found.chain[1]?.invocation.id ?? "")), undefined);
+  assert.equal(
+    await findBlockingChain(engine.engine, rowOf(engine, found.chain[1]?.invocation.id ?? "")),
+    undefined,
+  );
 });
 
 describe("objects over HTTP", () => {
@@ -153,7 +156,7 @@ describe("objects over HTTP", () => {
       /^`Ring\/a` is held by Ring\/a\/run, which .* which is waiting for `Ring\/a`\. This deadlock/,
     );
     assert.equal((await circle(ids[1] ?? "")).circleFrom, 0);
-    assert.equal(harness.engine.tables.objects.get(objectKey("Ring", "a"))?.inboxLength, 2);
+    assert.equal(harness.engine.tables.objects.get(objectRowKey("Ring", "a"))?.inboxLength, 2);
     await harness.send("POST", `/invocations/${ids[0]}/kill`, {});
     assert.equal((await circle(waiting))?.circleFrom, undefined);
   });

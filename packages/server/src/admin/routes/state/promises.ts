@@ -3,34 +3,34 @@
 import {
   declaredPromises,
   promiseExpiryTime,
-  toObjectKey,
-  type ObjectName,
+  toObjectRowKey,
+  type ObjectRef,
   type Tables,
 } from "@holdfast/engine";
 import { HoldfastError, type PromiseInfo } from "@holdfast/protocol";
 
 import { PAGE_BYTES_MAX, pathNotFound, toIso, truncateForList } from "../../../base/index.ts";
 import {
-  findService,
-  type PromiseAddress,
-  type PromiseContext,
-  requirePromise,
+  requireService,
+  type PromiseRef,
+  type PromiseRouteDeps,
+  requireWorkflowPromise,
   requireRunHandler,
-  requireScope,
-  settlePromise,
+  validateScope,
+  handleSettlePromise,
 } from "../../../ingress/index.ts";
 import { failureInfo } from "../../../runtime/index.ts";
 import { redactPayloads } from "../../operations/access/payload-redaction.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
-import { param, readQuery, type AdminResponse, type AdminExchange } from "../request-context.ts";
+import { pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
 const BRIEF_LENGTH_MAX = 200;
 
-export function listPromises(exchange: AdminExchange): AdminResponse {
+export function listPromisesRoute(exchange: AdminRequest): AdminResponse {
   const { tables } = exchange.engine;
   const workflow = workflowOf(exchange);
-  requireRunHandler(findService(tables, workflow.service));
-  const object = tables.objects.get(toObjectKey(workflow));
+  requireRunHandler(requireService(tables, workflow.service));
+  const object = tables.objects.get(toObjectRowKey(workflow));
   // Reject an unknown key, which is probably misspelled. The single-promise route differs: it reports "pending" for any key.
   if (object === undefined) throw new HoldfastError("workflow-not-found", { ...workflow });
   const names = new Set([
@@ -46,26 +46,26 @@ export function listPromises(exchange: AdminExchange): AdminResponse {
   return { body: { items } };
 }
 
-export function getPromise(exchange: AdminExchange): AdminResponse {
+export function getPromiseRoute(exchange: AdminRequest): AdminResponse {
   const address = addressOf(exchange);
-  requirePromise({ ...exchange, source: "admin" }, address, "all");
+  requireWorkflowPromise({ ...exchange, source: "admin" }, address, "all");
   return { body: redactPayloads(exchange.operator, promiseInfo(exchange.engine.tables, address)) };
 }
 
-export async function completePromise(exchange: AdminExchange): Promise<undefined> {
-  const verb = param(exchange, "verb");
+export async function settlePromiseRoute(exchange: AdminRequest): Promise<undefined> {
+  const verb = pathParam(exchange, "verb");
   const address = addressOf(exchange);
   if (verb !== "resolve" && verb !== "reject") {
     throw pathNotFound(["services", address.service, "promises", address.key, address.name, verb]);
   }
-  const context: PromiseContext = { ...exchange, source: "admin" };
-  const certain = requirePromise(context, address, "all");
-  await settlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
+  const context: PromiseRouteDeps = { ...exchange, source: "admin" };
+  const certain = requireWorkflowPromise(context, address, "all");
+  await handleSettlePromise(context, exchange.req, exchange.res, { address, certain, verb }, exchange.body);
 }
 
 /** `isBrief` shortens the value, because the response is already large. */
-function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): PromiseInfo {
-  const row = tables.objects.get(toObjectKey(address))?.promises.get(address.name);
+function promiseInfo(tables: Tables, address: PromiseRef, isBrief = false): PromiseInfo {
+  const row = tables.objects.get(toObjectRowKey(address))?.promises.get(address.name);
   const result = row?.result;
   const waiting = row?.waiters.map(({ id }) => id) ?? [];
   if (row === undefined || result === undefined) return { ...address, status: "pending", waiting };
@@ -86,11 +86,15 @@ function promiseInfo(tables: Tables, address: PromiseAddress, isBrief = false): 
   return { ...address, status: "resolved", ...value, ...rest };
 }
 
-function addressOf(exchange: AdminExchange): PromiseAddress {
-  return { ...workflowOf(exchange), name: param(exchange, "name") };
+function addressOf(exchange: AdminRequest): PromiseRef {
+  return { ...workflowOf(exchange), name: pathParam(exchange, "name") };
 }
 
-function workflowOf(exchange: AdminExchange): ObjectName {
+function workflowOf(exchange: AdminRequest): ObjectRef {
   const { scope } = readQuery(exchange, "scope");
-  return { service: param(exchange, "service"), key: param(exchange, "key"), ...requireScope(scope) };
+  return {
+    service: pathParam(exchange, "service"),
+    key: pathParam(exchange, "key"),
+    ...validateScope(scope),
+  };
 }

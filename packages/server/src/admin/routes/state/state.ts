@@ -1,12 +1,12 @@
 /** The routes that list objects and their queues, and that read and repair the state of objects and workflows. */
 
 import {
-  toObjectKey,
-  objectKey,
+  toObjectRowKey,
+  objectRowKey,
   objectLists,
-  type ObjectName,
+  type ObjectRef,
   type ObjectRow,
-  splitObjectKey,
+  splitObjectRowKey,
 } from "@holdfast/engine";
 import {
   type InvocationSummary,
@@ -21,26 +21,26 @@ import {
 
 import {
   eachStateEdit,
-  RAW_BYTES_FIELD,
+  RAW_STATE_JSON_KEY,
   sendBytes,
   STATE_VERSION_MAX,
-  type StateChange,
+  type ParsedStateChange,
 } from "../../../base/index.ts";
-import { findService, rejectionError, requireKey, requireScope } from "../../../ingress/index.ts";
-import { callAllPartitions, type EngineAccess, type Procedure } from "../../../runtime/index.ts";
+import { requireService, rejectionToError, requireValidKey, validateScope } from "../../../ingress/index.ts";
+import { callAllPartitions, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
-import { blockedByHolder } from "../../operations/invocations/blocking-chain.ts";
-import { invocationSummary, waitContextOf } from "../../operations/invocations/invocation-view.ts";
+import { lockBlockerChain } from "../../operations/invocations/blocking-chain.ts";
+import { invocationSummary, loadWaitContext } from "../../operations/invocations/invocation-view.ts";
 import { compareStrings, mergePages } from "../../operations/pagination/merge-pages.ts";
-import { FIND_OBJECTS, firstInQueue, keyInfo } from "../../operations/search/object-search.ts";
+import { FIND_OBJECTS_RPC, readInboxEntries, toStateKeyInfo } from "../../operations/search/object-search.ts";
 import { checkLargeNumbers } from "../../operations/values/large-numbers.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
-  pageSizeOf,
+  parsePageSize,
   readQuery,
-  param,
-  queryCount,
+  pathParam,
+  countParam,
 } from "../request-context.ts";
 
 type Entry = readonly [name: string, value: Uint8Array];
@@ -53,18 +53,18 @@ const ATTEMPTS_MAX = 5;
 /** The number of entries that are processed between two pauses. */
 const ENTRIES_PER_STEP = 1_000;
 
-export async function listState(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listObjectStates(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
-  const service = param(exchange, "service");
+  const service = pathParam(exchange, "service");
   const { limit, cursor, scope } = readQuery(exchange, "limit", "cursor", "scope");
-  requireScope(scope);
-  const pageSize = pageSizeOf(limit);
+  validateScope(scope);
+  const pageSize = parsePageSize(limit);
   // Start right after the last key of the previous page. No string sorts between a key and that key with a NUL appended.
   const from =
-    cursor === undefined ? objectKey(service, "", scope) : `${objectKey(service, cursor, scope)}\u0000`;
-  const pages = await callAllPartitions(engine, LIST_STATE_KEYS, {
+    cursor === undefined ? objectRowKey(service, "", scope) : `${objectRowKey(service, cursor, scope)}\u0000`;
+  const pages = await callAllPartitions(engine, LIST_STATE_KEYS_RPC, {
     from,
-    to: objectKey(service, "\uffff", scope),
+    to: objectRowKey(service, "\uffff", scope),
     pageSize,
   });
   const body = mergePages(pages, pageSize, ({ key }) => key);
@@ -76,13 +76,13 @@ export async function listState(exchange: AdminExchange): Promise<AdminResponse>
 
 type KeyRange = { readonly from: string; readonly to: string; readonly pageSize: number };
 
-export const LIST_STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
+export const LIST_STATE_KEYS_RPC: Rpc<KeyRange, Page<StateKeyInfo>> = {
   name: "admin.state-keys",
   async run(engine, { from, to, pageSize }) {
     const items: StateKeyInfo[] = [];
     for (const [key, row] of engine.tables.objects.each(from, to)) {
       if (items.length === pageSize) return { items, nextCursor: items.at(-1)?.key ?? "" };
-      items.push(keyInfo(splitObjectKey(key).key, row));
+      items.push(toStateKeyInfo(splitObjectRowKey(key).key, row));
       await engine.pause();
     }
     return { items };
@@ -90,7 +90,7 @@ export const LIST_STATE_KEYS: Procedure<KeyRange, Page<StateKeyInfo>> = {
 };
 
 /** Sends the values as they are stored, because parsing them would multiply their size in memory. */
-export async function getState(exchange: AdminExchange): Promise<undefined> {
+export async function getObjectState(exchange: AdminRequest): Promise<undefined> {
   const address = requireObjectName(exchange, readQuery(exchange, "scope"));
   const row = stateRow(exchange, address);
   const lists = Array.from(objectLists(exchange.engine.tables, row), ([name, { next, bytes }]) => ({
@@ -118,15 +118,15 @@ export async function getState(exchange: AdminExchange): Promise<undefined> {
   sendBytes(exchange.res, 200, "application/json", chunks);
 }
 
-export function putState(exchange: AdminExchange): Promise<AdminResponse> {
+export function putObjectState(exchange: AdminRequest): Promise<AdminResponse> {
   return changeFromBody(exchange, "replace");
 }
 
-export function patchState(exchange: AdminExchange): Promise<AdminResponse> {
+export function patchObjectState(exchange: AdminRequest): Promise<AdminResponse> {
   return changeFromBody(exchange, "patch");
 }
 
-async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<AdminResponse> {
+async function changeFromBody(exchange: AdminRequest, mode: Mode): Promise<AdminResponse> {
   const { engine, body, req } = exchange;
   const address = requireObjectName(exchange, readQuery(exchange, "scope"));
   const contentType = req.headers["content-type"];
@@ -149,11 +149,11 @@ async function changeFromBody(exchange: AdminExchange, mode: Mode): Promise<Admi
       if (++steps % ENTRIES_PER_STEP === 0) await engine.pause();
     }
   }
-  return changeState(exchange, address, input, mode, removedLists);
+  return editObjectState(exchange, address, input, mode, removedLists);
 }
 
 /** Returns the entries that result from applying the edits to `base`. Pauses regularly if there are many. */
-export async function editedEntries(
+export async function entriesAfterStateEdits(
   engine: EngineAccess,
   edits: Uint8Array,
   base: Iterable<Entry> = [],
@@ -172,22 +172,22 @@ export async function editedEntries(
   return { entries, prebuilt: state };
 }
 
-export function clearState(exchange: AdminExchange): Promise<AdminResponse> {
+export function clearObjectState(exchange: AdminRequest): Promise<AdminResponse> {
   const { expectedVersion, scope } = readQuery(exchange, "expectedVersion", "scope");
   const address = requireObjectName(exchange, { scope });
-  const change = { expectedVersion: versionInQuery(expectedVersion), edits: new Uint8Array(0) };
-  return changeState(exchange, address, change, "clear");
+  const change = { expectedVersion: versionParam(expectedVersion), edits: new Uint8Array(0) };
+  return editObjectState(exchange, address, change, "clear");
 }
 
-export function versionInQuery(text: string | undefined): number | undefined {
-  return text === undefined ? undefined : queryCount(text, "expectedVersion", 0, STATE_VERSION_MAX);
+export function versionParam(text: string | undefined): number | undefined {
+  return text === undefined ? undefined : countParam(text, "expectedVersion", 0, STATE_VERSION_MAX);
 }
 
 /** Computes the new state from the current state, and proposes it on the condition that the state version has not changed. */
-export async function changeState(
-  exchange: AdminExchange,
-  address: ObjectName,
-  { expectedVersion, edits }: StateChange,
+export async function editObjectState(
+  exchange: AdminRequest,
+  address: ObjectRef,
+  { expectedVersion, edits }: ParsedStateChange,
   mode: Mode,
   removedLists: readonly string[] = [],
 ): Promise<AdminResponse> {
@@ -196,7 +196,7 @@ export async function changeState(
     const row = stateRow(exchange, address);
     const version = expectedVersion ?? row?.stateVersion ?? 0;
     // If the state changes while this pauses, its version changes too, and the record is rejected.
-    const edited = await editedEntries(engine, edits, mode === "patch" ? row?.state : undefined);
+    const edited = await entriesAfterStateEdits(engine, edits, mode === "patch" ? row?.state : undefined);
     const outcome = await engine.propose({
       kind: "patch-state",
       ...address,
@@ -211,30 +211,30 @@ export async function changeState(
     }
     const mayTryAgain = outcome.code === "state-version-conflict" && expectedVersion === undefined;
     if (mayTryAgain && attempts < ATTEMPTS_MAX) continue;
-    throw rejectionError(outcome, { ...address, version });
+    throw rejectionToError(outcome, { ...address, version });
   }
 }
 
 export function requireObjectName(
-  exchange: AdminExchange,
+  exchange: AdminRequest,
   { scope }: { readonly scope?: string | undefined },
-): ObjectName {
-  const service = param(exchange, "service");
-  const key = param(exchange, "key");
+): ObjectRef {
+  const service = pathParam(exchange, "service");
+  const key = pathParam(exchange, "key");
   // State outlives its service, and must remain visible and erasable.
-  const version = exchange.engine.tables.objects.get(objectKey(service, key, scope))?.stateVersion ?? 0;
+  const version = exchange.engine.tables.objects.get(objectRowKey(service, key, scope))?.stateVersion ?? 0;
   if (version === 0) requireStateful(exchange, service);
-  requireKey(service, key, exchange.settings.keyBytesMax);
-  return { service, key, ...requireScope(scope) };
+  requireValidKey(service, key, exchange.settings.keyBytesMax);
+  return { service, key, ...validateScope(scope) };
 }
 
-export function requireStateful(exchange: AdminExchange, service: string): void {
-  if (findService(exchange.engine.tables, service).manifest.kind !== "service") return;
+export function requireStateful(exchange: AdminRequest, service: string): void {
+  if (requireService(exchange.engine.tables, service).manifest.kind !== "service") return;
   throw new HoldfastError("state-not-allowed", { service, reason: "it is a plain service" });
 }
 
-function stateRow(exchange: AdminExchange, address: ObjectName): Readonly<ObjectRow> | undefined {
-  return exchange.engine.tables.objects.get(toObjectKey(address));
+function stateRow(exchange: AdminRequest, address: ObjectRef): Readonly<ObjectRow> | undefined {
+  return exchange.engine.tables.objects.get(toObjectRowKey(address));
 }
 
 /**
@@ -244,14 +244,14 @@ function stateRow(exchange: AdminExchange, address: ObjectName): Readonly<Object
 async function formatValue({ bodies }: EngineAccess, value: Uint8Array): Promise<Uint8Array> {
   if (await bodies.runOrReject("isPlainStateValue", value, undefined)) return value;
   const base64 = Buffer.from(value.buffer, value.byteOffset, value.length).toString("base64");
-  return Buffer.from(`{"${RAW_BYTES_FIELD}":"${base64}"}`);
+  return Buffer.from(`{"${RAW_STATE_JSON_KEY}":"${base64}"}`);
 }
 
 /** Lists the objects with the longest queues first, followed by the others in name order. */
-export async function listObjects(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listVirtualObjects(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   const { service, prefix = "", limit } = readQuery(exchange, "service", "prefix", "limit");
-  const pageSize = pageSizeOf(limit);
+  const pageSize = parsePageSize(limit);
   if (service !== undefined) requireStateful(exchange, service);
   // Omit workflows by default. Every workflow run has its own key, and most have neither state nor a queue.
   const services =
@@ -260,7 +260,7 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminRespons
           kind === "object" ? [name] : [],
         )
       : [service];
-  const all = await callAllPartitions(engine, FIND_OBJECTS, { services, prefix, most: pageSize });
+  const all = await callAllPartitions(engine, FIND_OBJECTS_RPC, { services, prefix, most: pageSize });
   const found = all.flat();
   if (all.length > 1) found.sort(([a, m], [b, n]) => n.queued - m.queued || compareStrings(a, b));
   const body: ObjectList = {
@@ -270,16 +270,16 @@ export async function listObjects(exchange: AdminExchange): Promise<AdminRespons
   return { body };
 }
 
-export async function getQueue(exchange: AdminExchange): Promise<AdminResponse> {
+export async function getInboxRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   const { scope, limit } = readQuery(exchange, "scope", "limit");
   const address = requireObjectName(exchange, { scope });
-  const pageSize = pageSizeOf(limit);
-  const key = toObjectKey(address);
+  const pageSize = parsePageSize(limit);
+  const key = toObjectRowKey(address);
   const holder = engine.tables.objects.get(key)?.holder;
-  const blocked = holder === undefined ? undefined : await blockedByHolder(engine, holder);
-  const rows = await firstInQueue(engine, key, pageSize);
-  const context = await waitContextOf(engine, rows);
+  const blocked = holder === undefined ? undefined : await lockBlockerChain(engine, holder);
+  const rows = await readInboxEntries(engine, key, pageSize);
+  const context = await loadWaitContext(engine, rows);
   const queue: InvocationSummary[] = [];
   for (const row of rows) {
     await engine.pause();

@@ -18,32 +18,40 @@ import {
   type RedeliveredEvents,
 } from "@holdfast/protocol";
 
-import { boolean, instant, invalidRequest, readFields, required, text, toIso } from "../../../base/index.ts";
 import {
-  auditDocument,
+  asBoolean,
+  asTimestamp,
+  invalidRequest,
+  readFields,
+  required,
+  text,
+  toIso,
+} from "../../../base/index.ts";
+import {
+  auditEntryWrite,
   callAllPartitions,
-  confirmMessages,
+  syncPartitions,
   type EngineAccess,
-  forgetExpiredEvents,
-  type Procedure,
+  removeEventMarkers,
+  type Rpc,
 } from "../../../runtime/index.ts";
-import { changeLogEntry } from "../../operations/access/operator-action-log.ts";
+import { auditToLogEntry } from "../../operations/access/operator-action-log.ts";
 import { redactPayloads } from "../../operations/access/payload-redaction.ts";
 import {
   findBatchedEvents,
   findEvents,
-  matchesTopic,
-  type EventQuery,
+  matchesEventTopic,
+  type ParsedEventFilter,
   type FoundEvent,
 } from "../../operations/events/find-events.ts";
 import { whenDurable } from "../../operations/journal/cooperative-work.ts";
 import { previewValue } from "../../operations/values/value-preview.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
   jsonBody,
-  pageSizeOf,
-  queryBoolean,
+  parsePageSize,
+  booleanParam,
   readQuery,
 } from "../request-context.ts";
 
@@ -54,7 +62,7 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 const POLL_MS = 5;
 const SELECTION = ["name", "key", "scope", "id", "before"] as const;
 
-export async function listEvents(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listEvents(exchange: AdminRequest): Promise<AdminResponse> {
   const { limit, cursor, ...filter } = readQuery(
     exchange,
     ...SELECTION,
@@ -63,8 +71,8 @@ export async function listEvents(exchange: AdminExchange): Promise<AdminResponse
     "limit",
     "cursor",
   );
-  const query = { ...withTimes(filter), missed: queryBoolean(filter.missed, "missed") };
-  const pageSize = pageSizeOf(limit, PAGE_DEFAULT);
+  const query = { ...withTimes(filter), missed: booleanParam(filter.missed, "missed") };
+  const pageSize = parsePageSize(limit, PAGE_DEFAULT);
   const items: EventInfo[] = [];
   let nextCursor: string | undefined;
   // A filter by ID selects few events, so their payloads are shown in full.
@@ -106,22 +114,22 @@ function withTimes({
   after,
   before,
   ...rest
-}: Partial<Record<(typeof SELECTION)[number] | "after", string>>): EventQuery {
+}: Partial<Record<(typeof SELECTION)[number] | "after", string>>): ParsedEventFilter {
   return {
     ...rest,
-    after: after === undefined ? undefined : instant(after, "after"),
-    before: before === undefined ? undefined : instant(before, "before"),
+    after: after === undefined ? undefined : asTimestamp(after, "after"),
+    before: before === undefined ? undefined : asTimestamp(before, "before"),
   };
 }
 
 /** Takes no filter that would leave many gaps in a topic, because a wait skips deleted events one by one. */
-export async function deleteEvents(exchange: AdminExchange): Promise<AdminResponse> {
+export async function deleteEventsRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   const { dryRun, ...filter } = readQuery(exchange, ...SELECTION, "dryRun");
   // An empty key or scope, as from an unset shell variable, must not select the events of every name.
   if (!filter.name && !filter.key && !filter.scope) throw invalidRequest('specify "name", "key" or "scope"');
   const query = withTimes(filter);
-  const isDryRun = queryBoolean(dryRun, "dryRun");
+  const isDryRun = booleanParam(dryRun, "dryRun");
   const change = auditedChange(exchange, "delete events", describe(filter));
   const remove = async (events: readonly EventPointer[], batched: readonly EventPointer[]): Promise<number> =>
     isDryRun
@@ -137,19 +145,19 @@ export async function deleteEvents(exchange: AdminExchange): Promise<AdminRespon
   for await (const batched of findBatchedEvents(engine, query))
     removedFromBatches += await remove([], batched);
   await change.finish(`deleted ${deleted}; removed ${removedFromBatches} from batches`);
-  if (!isDryRun) await confirmMessages(engine, "has not deleted the events yet", "Repeat the request.");
-  if (!isDryRun && query.id === undefined) await callAllPartitions(engine, FORGET_EVENTS, query);
+  if (!isDryRun) await syncPartitions(engine, "has not deleted the events yet", "Repeat the request.");
+  if (!isDryRun && query.id === undefined) await callAllPartitions(engine, PURGE_EXPIRED_EVENTS_RPC, query);
   return { body: { deleted, removedFromBatches } satisfies DeletedEvents };
 }
 
 /** Removes the markers of a partition's expired events, because they contain the keys. */
-export const FORGET_EVENTS: Procedure<EventQuery, void> = {
+export const PURGE_EXPIRED_EVENTS_RPC: Rpc<ParsedEventFilter, void> = {
   name: "admin.forget-events",
   run: (engine, query) =>
-    forgetExpiredEvents(
+    removeEventMarkers(
       engine,
       (topic, { position }) =>
-        matchesTopic(query, splitTopicKey(topic)) &&
+        matchesEventTopic(query, splitTopicKey(topic)) &&
         position < (query.before ?? Infinity) * EVENT_POSITIONS_PER_MS,
     ),
 };
@@ -168,14 +176,14 @@ const REDELIVERY = {
   id: text,
   after: text,
   before: text,
-  missed: boolean,
+  missed: asBoolean,
   service: text,
   handler: text,
-  again: boolean,
-  dryRun: boolean,
+  again: asBoolean,
+  dryRun: asBoolean,
 };
 
-export async function redeliverEvents(exchange: AdminExchange): Promise<AdminResponse> {
+export async function redeliverEvents(exchange: AdminRequest): Promise<AdminResponse> {
   const { engine } = exchange;
   const { again = false, dryRun = false, ...fields } = readFields(jsonBody(exchange), REDELIVERY);
   const { service: _service, handler: _handler, ...filter } = fields;
@@ -241,13 +249,13 @@ type AuditedChange = {
 };
 
 /** Gives the records of a request one audit entry. Each record carries it, so a crash cannot leave a change without it. */
-function auditedChange(exchange: AdminExchange, action: string, target: string): AuditedChange {
+function auditedChange(exchange: AdminRequest, action: string, target: string): AuditedChange {
   const { engine, audit, operator, settings } = exchange;
   const entry = audit.entryOf(operator, { action, target }, "incomplete");
   let hasChanged = false;
   return {
     async propose(body) {
-      const outcome = await engine.propose(body, [auditDocument(entry)]);
+      const outcome = await engine.propose(body, [auditEntryWrite(entry)]);
       if (!outcome.ok) {
         const { code, message } = outcome;
         throw new HoldfastError(isErrorCode(code) ? code : "internal-error", {}, { message });
@@ -258,8 +266,8 @@ function auditedChange(exchange: AdminExchange, action: string, target: string):
     async finish(detail) {
       if (!hasChanged) return;
       const done = { ...entry, detail, outcome: "done" };
-      await engine.propose({ kind: "keep-documents" }, [auditDocument(done)]);
-      settings.onAction?.(changeLogEntry(done));
+      await engine.propose({ kind: "keep-documents" }, [auditEntryWrite(done)]);
+      settings.onAction?.(auditToLogEntry(done));
     },
   };
 }

@@ -2,7 +2,7 @@
 
 import type { ScheduleInfo } from "@holdfast/protocol";
 
-import { checkInputSize } from "../../../runtime/index.ts";
+import { checkScheduleInputSize } from "../../../runtime/index.ts";
 import { maySeePayloads } from "../../operations/access/payload-redaction.ts";
 import {
   SCHEDULE_PAGE_DEFAULT,
@@ -11,32 +11,33 @@ import {
 } from "../../operations/schedules/schedule-operations.ts";
 import {
   jsonBody,
-  param,
-  queryBoolean,
-  queryCount,
+  pathParam,
+  booleanParam,
+  countParam,
   readQuery,
-  type AdminExchange,
+  type AdminRequest,
   type AdminRoute,
 } from "../request-context.ts";
 
 function scheduleRoute(
-  act: (operations: ScheduleOperations, name: string, body: unknown, exchange: AdminExchange) => unknown,
+  act: (operations: ScheduleOperations, name: string, body: unknown, exchange: AdminRequest) => unknown,
 ): AdminRoute {
   return async (exchange) => {
     readQuery(exchange);
     const operations = new ScheduleOperations(exchange.engine);
-    return { body: await act(operations, param(exchange, "name"), bodyOf(exchange), exchange) };
+    return { body: await act(operations, pathParam(exchange, "name"), bodyOf(exchange), exchange) };
   };
 }
 
 /** Parses the body, unless its input is already known to be too large. */
-function bodyOf(exchange: AdminExchange): unknown {
+function bodyOf(exchange: AdminRequest): unknown {
   const { inspection } = exchange;
-  if (inspection !== undefined && "inputBytes" in inspection) checkInputSize(inspection.inputBytes, "input");
+  if (inspection !== undefined && "inputBytes" in inspection)
+    checkScheduleInputSize(inspection.inputBytes, "input");
   return jsonBody(exchange);
 }
 
-function redactSchedule({ operator }: AdminExchange, info: ScheduleInfo): ScheduleInfo {
+function redactSchedule({ operator }: AdminRequest, info: ScheduleInfo): ScheduleInfo {
   if (maySeePayloads(operator) || info.input === undefined) return info;
   return { ...info, input: { $hidden: Buffer.byteLength(JSON.stringify(info.input)) } };
 }
@@ -46,8 +47,8 @@ export const scheduleRoutes = {
     const input = readQuery(exchange, "prefix", "service", "scope", "status", "missed", "limit", "cursor");
     const page = await new ScheduleOperations(exchange.engine).list({
       ...input,
-      missed: queryBoolean(input.missed, "missed"),
-      limit: queryCount(input.limit, "limit", SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX),
+      missed: booleanParam(input.missed, "missed"),
+      limit: countParam(input.limit, "limit", SCHEDULE_PAGE_DEFAULT, SCHEDULE_PAGE_MAX),
     });
     return { body: { ...page, items: page.items.map((info) => redactSchedule(exchange, info)) } };
   },

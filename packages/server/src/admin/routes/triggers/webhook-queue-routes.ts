@@ -10,15 +10,15 @@ import {
 
 import { invalidRequest, toIso } from "../../../base/index.ts";
 import type { WebhookQueueEntry } from "../../../ingress/index.ts";
-import { callAllPartitions, type Procedure } from "../../../runtime/index.ts";
-import type { Operator } from "../../operations/access/operator-auth.ts";
+import { callAllPartitions, type Rpc } from "../../../runtime/index.ts";
+import type { OperatorInfo } from "../../operations/access/operator-auth.ts";
 import { sumBy, compareStrings } from "../../operations/pagination/merge-pages.ts";
 import {
-  type AdminExchange,
+  type AdminRequest,
   type AdminResponse,
-  type AdminScope,
-  queryBoolean,
-  queryCount,
+  type AdminDeps,
+  booleanParam,
+  countParam,
   readQuery,
   withAuditEntry,
 } from "../request-context.ts";
@@ -27,13 +27,13 @@ type ListRequest = { readonly filter: WebhookQueueFilter; readonly cursor: strin
 type ChangeRequest = {
   readonly verb: "retry" | "delete";
   readonly filter: WebhookQueueFilter;
-  readonly operator: Operator;
+  readonly operator: OperatorInfo;
 };
 
 const FILTERS = ["id", "service", "handler", "key", "status"] as const;
 const [PAGE_SIZE, PAGE_SIZE_MAX] = [100, 1_000];
 
-export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequest, QueuedDelivery[]> => ({
+export const listWebhookQueueRpc = ({ settings }: AdminDeps): Rpc<ListRequest, QueuedDelivery[]> => ({
   name: "admin.webhook-queue-list",
   run: (_, { filter, cursor, limit }) =>
     (settings.webhookQueue?.select(filter) ?? [])
@@ -43,7 +43,7 @@ export const queueListProcedure = ({ settings }: AdminScope): Procedure<ListRequ
       .map(describe),
 });
 
-export const queueChangeProcedure = (scope: AdminScope): Procedure<ChangeRequest, number> => ({
+export const changeWebhookQueueRpc = (scope: AdminDeps): Rpc<ChangeRequest, number> => ({
   name: "admin.webhook-queue-change",
   async run(_, { verb, filter, operator }) {
     const target = FILTERS.flatMap((name) => (filter[name] === undefined ? [] : `${name}=${filter[name]}`));
@@ -55,10 +55,10 @@ export const queueChangeProcedure = (scope: AdminScope): Procedure<ChangeRequest
   },
 });
 
-export async function listQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+export async function listQueuedWebhooksRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { cursor = "", limit: requested, ...fields } = readQuery(exchange, ...FILTERS, "cursor", "limit");
-  const limit = queryCount(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
-  const parts = await callAllPartitions(exchange.engine, queueListProcedure(exchange), {
+  const limit = countParam(requested, "limit", PAGE_SIZE, PAGE_SIZE_MAX);
+  const parts = await callAllPartitions(exchange.engine, listWebhookQueueRpc(exchange), {
     filter: filterOf(fields),
     cursor,
     limit: limit + 1,
@@ -69,23 +69,23 @@ export async function listQueuedDeliveries(exchange: AdminExchange): Promise<Adm
   return { body: { items, ...(nextCursor !== undefined && { nextCursor }) } satisfies Page<QueuedDelivery> };
 }
 
-export function retryQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+export function retryQueuedWebhooksRoute(exchange: AdminRequest): Promise<AdminResponse> {
   return change(exchange, "retry", filterOf(readQuery(exchange, ...FILTERS)));
 }
 
-export function deleteQueuedDeliveries(exchange: AdminExchange): Promise<AdminResponse> {
+export function deleteQueuedWebhooksRoute(exchange: AdminRequest): Promise<AdminResponse> {
   const { all, ...fields } = readQuery(exchange, ...FILTERS, "all");
-  if (queryBoolean(all, "all") === Object.keys(fields).length > 0)
+  if (booleanParam(all, "all") === Object.keys(fields).length > 0)
     throw invalidRequest("specify either a filter, or all=true to delete every queued delivery");
   return change(exchange, "delete", filterOf(fields));
 }
 
 async function change(
-  exchange: AdminExchange,
+  exchange: AdminRequest,
   verb: ChangeRequest["verb"],
   filter: WebhookQueueFilter,
 ): Promise<AdminResponse> {
-  const counts = await callAllPartitions(exchange.engine, queueChangeProcedure(exchange), {
+  const counts = await callAllPartitions(exchange.engine, changeWebhookQueueRpc(exchange), {
     verb,
     filter,
     operator: exchange.operator,

@@ -9,11 +9,11 @@ import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { LocalClient } from "../../../hosts/embedded/local-client.ts";
 import type { EngineLimits } from "../../../runtime/engine/engine-options.ts";
 import { Engine } from "../../../runtime/engine/engine.ts";
-import { createEndpoints } from "../../../runtime/invoker/in-process-endpoints.ts";
+import { createInProcessEndpoints } from "../../../runtime/invoker/in-process-endpoints.ts";
 import { AuditLog } from "../../operations/audit/audit-log.ts";
 import { auditedEngine } from "../../operations/audit/audited-engine.ts";
 import { MetricsHistory } from "../../operations/history/metrics-history.ts";
-import { longestQueuesOf } from "../../operations/search/object-search.ts";
+import { longestInboxes } from "../../operations/search/object-search.ts";
 
 const HOUR_MS = 3_600_000;
 /** The number of event-loop ticks without a record after which handlers are assumed to be waiting for the clock. */
@@ -46,7 +46,7 @@ export class Past {
   async release(name: string, services: readonly Servable[]): Promise<void> {
     await this.close();
     const { clock } = this;
-    const [endpoint] = createEndpoints(services, { clock, log: () => {} }).values();
+    const [endpoint] = createInProcessEndpoints(services, { clock, log: () => {} }).values();
     this.#endpoints.set(name, endpoint);
     const directory = await this.#openStorage();
     const engine = await Engine.open({
@@ -62,7 +62,7 @@ export class Past {
       },
       onWarning: console.warn,
     });
-    const longestQueues = (most) => longestQueuesOf(engine, most);
+    const longestQueues = (most) => longestInboxes(engine, most);
     const history = new MetricsHistory(engine, { clock, disk: this.#disk, longestQueues });
     this.engine = engine;
     this.history = history;

@@ -1,8 +1,8 @@
-import { METRIC_GROUPS, type MetricFamily } from "../metric-families.ts";
+import { METRIC_GROUPS, type MetricFamilySpec } from "../metric-families.ts";
 
 /** Generates the tables in docs/reference/metrics.md. */
 export function generateMetricsDocs(): string {
-  return Object.entries(METRIC_GROUPS as Readonly<Record<string, Readonly<Record<string, MetricFamily>>>>)
+  return Object.entries(METRIC_GROUPS as Readonly<Record<string, Readonly<Record<string, MetricFamilySpec>>>>)
     .map(([heading, group]) => {
       const rows = Object.entries(group).map(([name, { kind, labels = [], meaning, advice }]) => {
         const shown = labels.map((label) => `\`${label}\``).join(", ");

@@ -6,9 +6,9 @@ import { readRestartQuestions } from "@holdfast/protocol";
 import { TerminalError, type Context, type RunOptions } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { performAction } from "../../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../../admin/operations/actions/invocation-actions.ts";
 import { AuditLog } from "../../../admin/operations/audit/audit-log.ts";
-import { BulkActions } from "../../../admin/operations/bulk/bulk-actions.ts";
+import { BulkJobManager } from "../../../admin/operations/bulk/bulk-actions.ts";
 import type { BulkJobSpec } from "../../../admin/operations/bulk/bulk-job.ts";
 import type { ActionRequest } from "../../../admin/operations/invocations/action-request.ts";
 import type { TestEngine } from "../test-engine.ts";
@@ -57,7 +57,7 @@ export class Bank {
 
 /** Restarts an invocation, advances the clock by a minute, and returns the ID of the new invocation. */
 export async function restart(engine: TestEngine, id: string, request = FROM_FAILED): Promise<string> {
-  const { newInvocationId = "" } = await performAction(engine.engine, rowOf(engine, id), request);
+  const { newInvocationId = "" } = await runCallAction(engine.engine, rowOf(engine, id), request);
   await engine.advance("1m");
   return newInvocationId;
 }
@@ -65,7 +65,7 @@ export async function restart(engine: TestEngine, id: string, request = FROM_FAI
 /** Restarts every failed invocation from its failed step, and advances the clock by a minute. */
 export async function restartFailures(engine: TestEngine, more: Partial<BulkJobSpec> = {}) {
   const audit = new AuditLog(engine.engine, { keptMs: 1_000, entriesMax: 10 });
-  const bulk = new BulkActions({
+  const bulk = new BulkJobManager({
     engine: engine.engine,
     audit,
     onInternalError: rethrow,

@@ -7,7 +7,7 @@
 
 import { openSync, writeSync } from "node:fs";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { object, service, workflow } from "@holdfast/sdk";
 
 import { Holdfast } from "../holdfast.ts";
@@ -117,7 +117,7 @@ async function finish(): Promise<void> {
   const counts: Record<string, number> = {};
   for (const key of KEYS) counts[key] = await engine.call(counter.add, key, 0);
   await engine.engine.checkpoint();
-  const { problems } = checkTables(tables);
+  const { problems } = verifyTables(tables);
   console.log(JSON.stringify({ flows, counts, problems }));
   await engine.close();
 }

@@ -1,14 +1,14 @@
 /** Restarts an invocation with a given inheritance, without the planner. */
 import { randomBytes } from "node:crypto";
 
-import type { ExpectedState, RestartInheritance, RestartRecord } from "@holdfast/engine";
+import type { InheritedStateRead, RestartInheritance, RestartRecord } from "@holdfast/engine";
 import { formatInvocationId, newRawInvocationId } from "@holdfast/protocol";
 
 import type { TestEngine } from "../test-engine.ts";
 import { request } from "./semantics-harness.ts";
 
 /** Never matches the state. */
-export const CHANGED: ExpectedState = { kind: "value", name: "balance", digest: "other" };
+export const CHANGED: InheritedStateRead = { kind: "value", name: "balance", digest: "other" };
 
 /** Advances the clock by a minute, and returns the ID of the restart. */
 export async function restartWith(

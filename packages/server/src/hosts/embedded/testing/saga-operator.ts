@@ -4,9 +4,9 @@
  */
 import { readRestartQuestions, type RestartPlan, type RestartQuestion } from "@holdfast/protocol";
 
-import { performAction } from "../../../admin/operations/actions/invocation-actions.ts";
+import { runCallAction } from "../../../admin/operations/actions/invocation-actions.ts";
 import { AuditLog } from "../../../admin/operations/audit/audit-log.ts";
-import { BulkActions } from "../../../admin/operations/bulk/bulk-actions.ts";
+import { BulkJobManager } from "../../../admin/operations/bulk/bulk-actions.ts";
 import type { ActionRequest } from "../../../admin/operations/invocations/action-request.ts";
 import { FROM_FAILED } from "./bank.ts";
 import { flatten, Random, type Node } from "./saga-generator.ts";
@@ -55,7 +55,7 @@ export class Operator {
   }
 
   #perform(id: string, request: ActionRequest) {
-    return performAction(this.#site.engine.engine, rowOf(this.#site.engine, id), request);
+    return runCallAction(this.#site.engine.engine, rowOf(this.#site.engine, id), request);
   }
 
   /** Returns false if no set of answers is true for all sagas. */
@@ -77,7 +77,7 @@ export class Operator {
     const audit = new AuditLog(engine, { keptMs: 1_000, entriesMax: 10 });
     const onInternalError = (error: unknown): void =>
       void this.#world.violations.push(`the bulk restart threw ${String(error)}`);
-    const progress = await new BulkActions({ engine, audit, onInternalError, onAction: () => {} }).start({
+    const progress = await new BulkJobManager({ engine, audit, onInternalError, onAction: () => {} }).start({
       request: { ...FROM_FAILED, ...all },
       filter: { result: "failure", service: "account" },
       dryRun: false,

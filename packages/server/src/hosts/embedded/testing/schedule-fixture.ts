@@ -1,7 +1,7 @@
 /** Fixtures for a scheduled handler on a test engine, and for outages of that engine. */
 import assert from "node:assert/strict";
 
-import { checkTables } from "@holdfast/engine";
+import { verifyTables } from "@holdfast/engine";
 import { scheduleOutcomeText } from "@holdfast/protocol";
 import { handler, service, TerminalError } from "@holdfast/sdk";
 
@@ -32,7 +32,7 @@ export async function started(options, { runs, definition, work } = jobs(undefin
 }
 
 export async function outcomes(engine, name = "job"): Promise<string[]> {
-  assert.deepEqual(checkTables(engine.engine.tables).problems, []);
+  assert.deepEqual(verifyTables(engine.engine.tables).problems, []);
   const { times } = await engine.schedules.get(name);
   return times.toReversed().map((time) => scheduleOutcomeText(time).replace(/inv_\w+/, "ID"));
 }

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 
 import type { Invocation, ApplyOutcomeDetail, RecordBody } from "@holdfast/engine";
-import { decodeMessage, type Message } from "@holdfast/protocol";
+import { decodeMessage, type ProtocolMessage } from "@holdfast/protocol";
 import { handler, service, type Context } from "@holdfast/sdk";
 
 import type { VirtualClock } from "../../../base/virtual-clock.ts";
@@ -22,7 +22,7 @@ export function statusOf(engine: TestEngine, id: string): string {
 }
 
 /** Returns the invocation's decoded journal. */
-export function journalOf(engine: TestEngine, id: string): Message[] {
+export function journalOf(engine: TestEngine, id: string): ProtocolMessage[] {
   return engine.engine.tables
     .journal(rowOf(engine, id))
     .map((entry) => decodeMessage(entry.type, entry.body));

@@ -1,14 +1,14 @@
 /** Reads streams and sends events in a test engine, through the same code as the ingress. */
-import { checkTables, type NewEvent, type ApplyOutcomeDetail } from "@holdfast/engine";
+import { verifyTables, type EventInput, type ApplyOutcomeDetail } from "@holdfast/engine";
 import { decodeValue, encodeValue, type StreamEvent } from "@holdfast/protocol";
 
 import { sequenceAndEventRows } from "../../../../../engine/src/testing/dump-tables.ts";
-import { eventRecord } from "../../../runtime/engine/send-events.ts";
-import { StreamFeed, type StreamRequest } from "../../../runtime/engine/stream-feed.ts";
+import { buildEmitEventRecord } from "../../../runtime/engine/send-events.ts";
+import { StreamFeed, type StreamReadRequest } from "../../../runtime/engine/stream-feed.ts";
 import type { TestEngine } from "../test-engine.ts";
 import { request } from "./semantics-harness.ts";
 
-export function openFeed({ engine }: TestEngine, stream: StreamRequest): Promise<StreamFeed> {
+export function openFeed({ engine }: TestEngine, stream: StreamReadRequest): Promise<StreamFeed> {
   return StreamFeed.open(engine, stream, () => {});
 }
 
@@ -30,7 +30,7 @@ export function formatEvents(events: readonly StreamEvent[]): unknown[] {
 }
 
 /** Returns what a new reader receives. */
-export async function readNow(engine: TestEngine, stream: StreamRequest): Promise<unknown[]> {
+export async function readNow(engine: TestEngine, stream: StreamReadRequest): Promise<unknown[]> {
   const feed = await openFeed(engine, stream);
   feed.close();
   return formatEvents(drain(feed));
@@ -41,16 +41,16 @@ export function emit(
   { name }: { readonly name: string },
   key: string,
   payload: unknown,
-  more: Pick<NewEvent, "id" | "scope"> = {},
+  more: Pick<EventInput, "id" | "scope"> = {},
 ): Promise<ApplyOutcomeDetail> {
   return request(
     engine,
-    eventRecord(engine.engine, { name, key, value: encodeValue(payload, "event"), ...more }),
+    buildEmitEventRecord(engine.engine, { name, key, value: encodeValue(payload, "event"), ...more }),
   );
 }
 
 /** Returns the keys of all rows of streams, lists and events, and any inconsistencies in the tables. */
 export function leftovers({ engine: { tables } }: TestEngine): string[] {
-  const problems = checkTables(tables).problems.map(({ problem }) => problem);
+  const problems = verifyTables(tables).problems.map(({ problem }) => problem);
   return [...sequenceAndEventRows(tables).map(([key]) => key), ...problems];
 }

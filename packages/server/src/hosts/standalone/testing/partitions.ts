@@ -9,7 +9,7 @@ import { createServer } from "node:net";
 
 import { evenLayout, partitionOfId, routeToPartition, streamKey } from "@holdfast/engine";
 import { serve } from "@holdfast/sdk";
-import { createLayout, partitionDirectory, readLayout } from "@holdfast/storage/data-directory";
+import { createPartitionLayout, partitionDirectory, readLayoutFile } from "@holdfast/storage/data-directory";
 import { growPartitionCount } from "@holdfast/storage/growth";
 import { freePort, TemporaryDirectory } from "@holdfast/testkit";
 
@@ -27,13 +27,13 @@ export function serveUnpartitioned(data: string) {
 
 /** Creates an empty data directory with partitions. */
 export function createData(data: string, count: number): void {
-  createLayout(data, { ...evenLayout(count), generation: 1 });
+  createPartitionLayout(data, { ...evenLayout(count), generation: 1 });
 }
 
 /** Adds partitions to a stopped data directory, and returns the IDs that are exceptions in its new layout. */
 export async function growData(data: string, count: number): Promise<string[]> {
   await growPartitionCount(data, count);
-  return Object.keys(readLayout(data).exceptions ?? {});
+  return Object.keys(readLayoutFile(data).exceptions ?? {});
 }
 
 export async function servePartitions(t, services, settings = {}) {
@@ -43,7 +43,7 @@ export async function servePartitions(t, services, settings = {}) {
   const config = loadConfig({ arguments: { data: folder.path, "partitions.count": 3, ...settings } });
   // If `settings.data` names a directory with partitions, they are served, and no deployment is registered.
   const { generation, ...layout } =
-    readLayout(config.values.data) ??
+    readLayoutFile(config.values.data) ??
     evenLayout(config.values["partitions.count"], config.values["partitions.pinned"]);
   const numbers = Array.from({ length: layout.count }, (_, number) => number);
   const handlers = await serve({ services, port: await freePort(), log: () => {} });

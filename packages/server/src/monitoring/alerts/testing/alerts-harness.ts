@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 
-import { documentKey } from "@holdfast/engine";
+import { documentRowKey } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
@@ -85,7 +85,7 @@ export class AlertsHarness {
 
   /** The keys of the stored threads. */
   threads(): string[] {
-    return [...this.documents.keys()].filter((key) => key.startsWith(documentKey("alerts/")));
+    return [...this.documents.keys()].filter((key) => key.startsWith(documentRowKey("alerts/")));
   }
 
   /** Waits until a retry is scheduled, and returns its delay in milliseconds. */
@@ -118,8 +118,8 @@ export class AlertsHarness {
       submit: (_body, _done, _urgency, changes) => {
         if (this.isDiskFull) throw new HoldfastError("disk-full");
         for (const { key, text } of changes) {
-          if (text === undefined) documents.delete(documentKey(key));
-          else documents.set(documentKey(key), text);
+          if (text === undefined) documents.delete(documentRowKey(key));
+          else documents.set(documentRowKey(key), text);
         }
       },
       whenDurable: (notify, reject) => (this.isDiskFull ? reject(new HoldfastError("disk-full")) : notify()),

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import type { TestContext } from "node:test";
 
-import { createAdmin, STREAMED_PATHS } from "../../../admin/admin.ts";
+import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../../../admin/admin.ts";
 import { readAdminTokens } from "../../../admin/operations/access/operator-auth.ts";
 import { adminSettings } from "../../../admin/testing/admin-harness.ts";
 import { HttpServer } from "../../../base/http/http-server.ts";
@@ -18,8 +18,12 @@ export async function serveAdmin(
   const token = "secret";
   const tokens = readAdminTokens([`ada:operator=${hash("sha256", token)}`]);
   const settings = { ...adminSettings, tokens, incidents: harness.watch, history: harness.past.history };
-  const listening = listenOptions(createAdmin(harness.past.engine, settings, assert.ifError));
-  const server = await HttpServer.listen({ ...listening, source: "admin", streamedPaths: STREAMED_PATHS });
+  const listening = listenOptions(createAdminApi(harness.past.engine, settings, assert.ifError));
+  const server = await HttpServer.listen({
+    ...listening,
+    source: "admin",
+    streamedPaths: STREAMED_RESPONSE_PATHS,
+  });
   t.after(() => server.close());
   return { url: server.url, token };
 }

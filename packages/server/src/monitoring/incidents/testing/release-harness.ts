@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import type { TestContext } from "node:test";
 
-import { rollbackWarnings, type RollBack, type Servable } from "@holdfast/protocol";
+import { rollbackPlanWarnings, type RollBack, type Servable } from "@holdfast/protocol";
 import { handler, object, serve, service, TerminalError } from "@holdfast/sdk";
 
 import { serveAdmin } from "./harness-admin.ts";
@@ -60,7 +60,7 @@ export async function start(t: TestContext) {
   const warnings = async (): Promise<string> => {
     const [{ service: name, to }] = (await incident()).actions;
     const { body } = await post(`/services/${name}/roll-back`, { dryRun: true, to });
-    return rollbackWarnings(body).join("\n");
+    return rollbackPlanWarnings(body).join("\n");
   };
   return { harness, send, release, post, rollBack, serveAt, incident, warnings };
 }

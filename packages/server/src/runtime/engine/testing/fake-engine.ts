@@ -7,7 +7,7 @@
 import {
   StateMachine,
   Tables,
-  type AwaitingSet,
+  type AwaitedIds,
   type DocumentChange,
   type Effect,
   type LogRecord,
@@ -20,20 +20,20 @@ import {
   HoldfastError,
   MessageType,
   type EndpointManifest,
-  type Message,
+  type ProtocolMessage,
   type Result,
   type StartMessage,
 } from "@holdfast/protocol";
-import { MemoryStore, rowSource, type CheckpointStore } from "@holdfast/storage";
+import { MemoryStore, storeRowReader, type CheckpointStore } from "@holdfast/storage";
 
-import { BodyProcessor } from "../../../base/bodies/body-processor.ts";
+import { BodyTaskDispatcher } from "../../../base/bodies/body-processor.ts";
 import { HandlerMeters } from "../../../base/metrics/handler-meters.ts";
 import type { MetricSample } from "../../../base/metrics/metric-families.ts";
 import { ReplayChecker } from "../../invoker/replay-checker.ts";
-import type { CollectedResponse } from "../../invoker/restate/buffered-request.ts";
+import type { BufferedEndpointResponse } from "../../invoker/restate/buffered-request.ts";
 import { WebhookVerifications } from "../../invoker/webhook-verifications.ts";
 import type { RecordUrgency } from "../../processor/batcher.ts";
-import { type InvocationAddress, InvocationIds } from "../../processor/invocation-ids.ts";
+import { type InvocationIdInputs, InvocationIdGenerator } from "../../processor/invocation-ids.ts";
 import type { EngineAccess, EngineHealth } from "../engine-access.ts";
 
 export type FakeInput = {
@@ -43,14 +43,14 @@ export type FakeInput = {
 };
 
 /** Outcome of a fake handler's attempt: a result, messages to send, or "running" to keep the attempt open. */
-export type FakeHandler = (input: FakeInput) => Result | readonly Message[] | "running";
+export type FakeHandler = (input: FakeInput) => Result | readonly ProtocolMessage[] | "running";
 
 type Discovery = Parameters<EngineAccess["discover"]>;
 type Asked = Parameters<EngineAccess["postToDeployment"]>;
 type StartEffect = Extract<Effect, { readonly kind: "start-attempt" }>;
 
 export class FakeEngine implements EngineAccess {
-  readonly bodies: BodyProcessor = new BodyProcessor(true);
+  readonly bodies: BodyTaskDispatcher = new BodyTaskDispatcher(true);
   readonly tables: Tables;
   readonly store: CheckpointStore;
   /** The fake handlers, keyed by "Service/handler". Attempts of any other handler stay open. */
@@ -59,7 +59,7 @@ export class FakeEngine implements EngineAccess {
   readonly endpoints = new Map<string, EndpointManifest>();
   /** The arguments of every call to `postToDeployment`. `answerAsked` supplies the response. */
   readonly asked: Asked[] = [];
-  answerAsked: (...asked: Asked) => Promise<CollectedResponse> = () =>
+  answerAsked: (...asked: Asked) => Promise<BufferedEndpointResponse> = () =>
     Promise.reject(new Error("nobody answers"));
   /** The arguments of every call to `discover`. */
   readonly discovered: Discovery[] = [];
@@ -77,14 +77,14 @@ export class FakeEngine implements EngineAccess {
   time = Date.parse("2030-01-01T00:00:00Z");
   readonly #partition: StateMachine;
   readonly meters: HandlerMeters = new HandlerMeters([]);
-  readonly #ids = new InvocationIds(() => this.time);
+  readonly #ids = new InvocationIdGenerator(() => this.time);
   readonly #listeners = new Map<string, Set<(result: Result) => void>>();
   #position = 0;
   #durable = 0;
 
   private constructor(store: CheckpointStore) {
     this.store = store;
-    this.tables = new Tables(rowSource(store));
+    this.tables = new Tables(storeRowReader(store));
     this.#partition = new StateMachine(this.tables, this.meters);
     this.meters.start();
   }
@@ -176,7 +176,7 @@ export class FakeEngine implements EngineAccess {
     return this.#ids.forDeployment();
   }
 
-  invocationIdFor(target: InvocationAddress): string {
+  invocationIdFor(target: InvocationIdInputs): string {
     return this.#ids.forInvocation(target, this.tables);
   }
 
@@ -190,7 +190,7 @@ export class FakeEngine implements EngineAccess {
     );
   }
 
-  postToDeployment(...asked: Asked): Promise<CollectedResponse> {
+  postToDeployment(...asked: Asked): Promise<BufferedEndpointResponse> {
     this.asked.push(asked);
     return this.answerAsked(...asked);
   }
@@ -208,8 +208,8 @@ export class FakeEngine implements EngineAccess {
 
   askToSuspend(): void {}
 
-  queryWaits(): Promise<ReadonlyMap<string, AwaitingSet>> {
-    return Promise.resolve(new Map<string, AwaitingSet>());
+  queryWaits(): Promise<ReadonlyMap<string, AwaitedIds>> {
+    return Promise.resolve(new Map<string, AwaitedIds>());
   }
 
   async checkpoint(): Promise<void> {
@@ -258,7 +258,7 @@ export class FakeEngine implements EngineAccess {
   }
 
   /** Sends messages of an attempt from outside of its handler function. */
-  send(id: string, attempt: number, messages: readonly Message[]): void {
+  send(id: string, attempt: number, messages: readonly ProtocolMessage[]): void {
     const childIds = messages.map(() =>
       this.invocationIdFor({ service: "", handler: "", key: "", isRun: false }),
     );

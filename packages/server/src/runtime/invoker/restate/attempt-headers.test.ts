@@ -3,13 +3,13 @@
 import assert from "node:assert/strict";
 import { describe, test, type TestContext } from "node:test";
 
-import { ErrorBehavior, MessageType, type Header, type Message } from "@holdfast/protocol";
+import { ErrorBehavior, MessageType, type HeaderPair, type ProtocolMessage } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import type { Span } from "../../tracing/otlp-encoder.ts";
 import { script } from "../testing/scripted-endpoint.ts";
 import { quickRetries, SessionWorld, type WorldOptions } from "../testing/session-harness.ts";
-import { CLUSTER_NAME } from "./http-exchange.ts";
+import { RESTATE_CLUSTER_NAME } from "./http-exchange.ts";
 import { ScriptedRestate, type ScriptedAttempt } from "./testing/scripted-restate.ts";
 
 const traceparent = "00-4bf92f3577b34da6a3ce929d0e0e4736-00f067aa0ba902b7-01";
@@ -34,7 +34,7 @@ async function attemptOf({ attempts }: ScriptedRestate, handler: string, time = 
 
 const traceOf = ({ headers }: ScriptedAttempt): unknown[] => [headers["traceparent"], headers["tracestate"]];
 
-function inputHeaders(attempt: ScriptedAttempt): readonly Header[] {
+function inputHeaders(attempt: ScriptedAttempt): readonly HeaderPair[] {
   const input = attempt.messages()[1];
   assert.ok(input?.type === MessageType.Input);
   return input.headers;
@@ -47,14 +47,14 @@ const call = {
   parameter: NOTHING,
   invocationIdCompletionId: 1,
 };
-const callOther = (headers: readonly Header[] = []): Message => ({
+const callOther = (headers: readonly HeaderPair[] = []): ProtocolMessage => ({
   ...call,
   type: MessageType.Call,
   headers,
   completionId: 2,
 });
-const sendOther: Message = { ...call, type: MessageType.OneWayCall, headers: [], invokeAt: 0 };
-const sendToThing: Message = { ...sendOther, service: "thing", handler: "go", key: "k" };
+const sendOther: ProtocolMessage = { ...call, type: MessageType.OneWayCall, headers: [], invokeAt: 0 };
+const sendToThing: ProtocolMessage = { ...sendOther, service: "thing", handler: "go", key: "k" };
 
 test("every HTTP/2 request includes the cluster name and sends the host only in :authority", async (t) => {
   const [endpoint, world] = await openWorld(t);
@@ -80,7 +80,7 @@ test("every HTTP/2 request includes the cluster name and sends the host only in 
     ],
   );
   for (const headers of asked)
-    assert.deepEqual([headers.host, headers["x-restate-cluster-name"]], [undefined, CLUSTER_NAME]);
+    assert.deepEqual([headers.host, headers["x-restate-cluster-name"]], [undefined, RESTATE_CLUSTER_NAME]);
 });
 
 describe("the trace context of a request", () => {

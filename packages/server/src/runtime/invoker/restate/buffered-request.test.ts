@@ -6,17 +6,17 @@ import { describe, it } from "node:test";
 import { freePort } from "@holdfast/testkit";
 
 import { systemClock } from "../../../base/clock.ts";
-import { EndpointAddresses } from "../endpoint-address.ts";
-import { networkRules } from "../network-rules.ts";
+import { EndpointResolver } from "../endpoint-address.ts";
+import { invokerNetworkRules } from "../network-rules.ts";
 import { requestBuffered } from "./buffered-request.ts";
-import type { ExchangeRequest } from "./http-exchange.ts";
+import type { HttpExchangeHead } from "./http-exchange.ts";
 import { requestOverTransport, RestateTransport } from "./restate-transport.ts";
 import { ManualClock } from "./testing/manual-clock.ts";
 import { FakeExchange } from "./testing/session-harness.ts";
 
 const TIMEOUT_MS = 1_000;
 const BYTES_MAX = 10;
-const REQUEST: ExchangeRequest = { method: "POST", path: "/serdes/a/decode/b", headers: {} };
+const REQUEST: HttpExchangeHead = { method: "POST", path: "/serdes/a/decode/b", headers: {} };
 
 function ask() {
   const clock = new ManualClock();
@@ -83,7 +83,7 @@ describe("a response", () => {
 });
 
 it("no request is sent to a deployment at a denied address", async () => {
-  const addresses = new EndpointAddresses(networkRules({ allowed: [], denied: ["loopback"] }));
+  const addresses = new EndpointResolver(invokerNetworkRules({ allowed: [], denied: ["loopback"] }));
   for (const http of ["1.1", "2"] as const) {
     const url = `http://127.0.0.1:${await freePort()}`;
     const transport = new RestateTransport({

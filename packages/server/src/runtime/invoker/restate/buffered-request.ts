@@ -3,10 +3,10 @@
 import type { IncomingHttpHeaders } from "node:http";
 
 import type { Clock } from "../../../base/index.ts";
-import { INCOMPLETE_RESPONSE } from "../discovery-errors.ts";
-import type { HttpExchange, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import { INCOMPLETE_RESPONSE_CODE } from "../discovery-errors.ts";
+import type { EndpointStream, HttpExchangeHead, HttpTransport } from "./http-exchange.ts";
 
-export type CollectedResponse = {
+export type BufferedEndpointResponse = {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
@@ -38,12 +38,12 @@ export type BufferedRequestOptions = {
 /** Rejects with a `NoAnswer` if there is no complete response. The caller validates the response. */
 export function requestBuffered(
   transport: HttpTransport,
-  request: ExchangeRequest,
+  request: HttpExchangeHead,
   body: Uint8Array | undefined,
   { clock, timeoutMs, bytesMax }: BufferedRequestOptions,
-): Promise<CollectedResponse> {
+): Promise<BufferedEndpointResponse> {
   return new Promise((resolve, reject) => {
-    let head: Omit<CollectedResponse, "body"> = { status: 0, headers: {} };
+    let head: Omit<BufferedEndpointResponse, "body"> = { status: 0, headers: {} };
     let hasSent = false;
     let size = 0;
     const chunks: Uint8Array[] = [];
@@ -52,7 +52,7 @@ export function requestBuffered(
       exchange.cancel();
       reject(reason);
     };
-    const exchange: HttpExchange = transport.open(request, {
+    const exchange: EndpointStream = transport.open(request, {
       onWritable: () => {
         if (hasSent) return;
         hasSent = true;
@@ -74,7 +74,7 @@ export function requestBuffered(
       },
       onBroken: (reason, isReached) => {
         stopWaiting();
-        reject(new NoAnswer(reason, { code: isReached ? INCOMPLETE_RESPONSE : codeOf(reason) }));
+        reject(new NoAnswer(reason, { code: isReached ? INCOMPLETE_RESPONSE_CODE : codeOf(reason) }));
       },
     });
     const stopWaiting = clock.after(timeoutMs, () =>

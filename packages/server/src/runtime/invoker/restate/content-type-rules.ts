@@ -2,16 +2,16 @@
 
 import { validateHeaderValue } from "node:http";
 
-import { type InputRule, isJsonObject, type OutputRule } from "@holdfast/protocol";
+import { type HandlerInputSpec, isJsonObject, type HandlerOutputSpec } from "@holdfast/protocol";
 
-import { formatValue, type JsonObject } from "../manifest-check.ts";
+import { formatBadValue, type JsonObject } from "../manifest-check.ts";
 
 /** Type and subtype, either of which may be a wildcard, with optional parameters. */
 const MEDIA_RANGE = /^(\*|[\w!#$&^.+-]+)\/(\*|[\w!#$&^.+-]+)\s*(;.*)?$/;
 
 export class RuleProblem extends Error {}
 
-export function readInputRule(owner: string, input: unknown): { readonly inputRule?: InputRule } {
+export function parseInputSpec(owner: string, input: unknown): { readonly inputRule?: HandlerInputSpec } {
   if (input === undefined || input === null) return {};
   if (!isJsonObject(input)) throw new RuleProblem(`${owner} has an input that is not an object`);
   const { required, contentType } = input;
@@ -19,7 +19,7 @@ export function readInputRule(owner: string, input: unknown): { readonly inputRu
     throw new RuleProblem(`${owner} has an input.required that is not true or false`);
   if (isPresent(contentType) && !(typeof contentType === "string" && MEDIA_RANGE.test(contentType)))
     throw new RuleProblem(
-      `${owner} has the input.contentType ${formatValue(contentType)}, which is not a media type`,
+      `${owner} has the input.contentType ${formatBadValue(contentType)}, which is not a media type`,
     );
   return {
     inputRule: {
@@ -30,13 +30,13 @@ export function readInputRule(owner: string, input: unknown): { readonly inputRu
   };
 }
 
-export function readOutputRule(owner: string, output: unknown): { readonly outputRule?: OutputRule } {
+export function parseOutputSpec(owner: string, output: unknown): { readonly outputRule?: HandlerOutputSpec } {
   if (output === undefined || output === null) return {};
   if (!isJsonObject(output)) throw new RuleProblem(`${owner} has an output that is not an object`);
   const { contentType, setContentTypeIfEmpty: always } = output;
   if (isPresent(contentType) && !isHeaderValue(contentType)) {
     throw new RuleProblem(
-      `${owner} has the output.contentType ${formatValue(contentType)}, which is not a valid header value`,
+      `${owner} has the output.contentType ${formatBadValue(contentType)}, which is not a valid header value`,
     );
   }
   if (isPresent(always) && typeof always !== "boolean")
@@ -72,7 +72,7 @@ function schemaOf(what: string, { jsonSchema }: JsonObject): { readonly jsonSche
   const reference = foreignReference(jsonSchema);
   if (reference !== undefined)
     throw new RuleProblem(
-      `${what} that refers to ${formatValue(reference)}; only local references are supported`,
+      `${what} that refers to ${formatBadValue(reference)}; only local references are supported`,
     );
   return { jsonSchema };
 }

@@ -10,9 +10,9 @@ import {
   type DiscoveryResponse,
   type DiscoveryRequest,
 } from "../discovery-request.ts";
-import { authorityOf } from "../request-signer.ts";
+import { hostHeaderFor } from "../request-signer.ts";
 import { requestBuffered, NoAnswer } from "./buffered-request.ts";
-import type { ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import type { HttpExchangeHead, HttpTransport } from "./http-exchange.ts";
 import { Http2Transport } from "./http2-transport.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
 
@@ -20,10 +20,10 @@ import { LambdaTransport } from "./lambda-transport.ts";
 export function discoverOverHttp2(discovery: DiscoveryRequest): Promise<DiscoveryResponse> {
   const { base, addresses, headers } = discovery;
   const transport = new Http2Transport({ clock: systemClock, base, addresses });
-  const request: ExchangeRequest = {
+  const request: HttpExchangeHead = {
     method: "GET",
     path: discoveryPath(base),
-    headers: { ...headers, host: authorityOf(base, headers) },
+    headers: { ...headers, host: hostHeaderFor(base, headers) },
   };
   return discoverOver(transport, request, discovery.url, "2");
 }
@@ -35,7 +35,7 @@ export function discoverLambda(discovery: DiscoveryRequest): Promise<DiscoveryRe
     clock: systemClock,
     base,
     addresses,
-    headers: { ...headers, host: authorityOf(base, headers) },
+    headers: { ...headers, host: hostHeaderFor(base, headers) },
     compresses: false,
   });
   return discoverOver(transport, { method: "GET", path: "/discover", headers }, url, "1.1");
@@ -43,7 +43,7 @@ export function discoverLambda(discovery: DiscoveryRequest): Promise<DiscoveryRe
 
 async function discoverOver(
   transport: HttpTransport,
-  request: ExchangeRequest,
+  request: HttpExchangeHead,
   url: string,
   http: DiscoveryResponse["http"],
 ): Promise<DiscoveryResponse> {

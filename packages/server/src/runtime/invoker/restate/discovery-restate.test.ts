@@ -9,13 +9,13 @@ import type { EndpointManifest } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { listen } from "../../../base/http/testing/loopback.ts";
-import { discover, type DiscoveryOptions } from "../discovery.ts";
+import { discoverManifest, type DiscoveryOptions } from "../discovery.ts";
 import { anyAddress } from "../testing/session-harness.ts";
-import { CLUSTER_NAME } from "./http-exchange.ts";
+import { RESTATE_CLUSTER_NAME } from "./http-exchange.ts";
 import { MANIFEST_V4, ScriptedRestate, scriptedRestateManifest } from "./testing/scripted-restate.ts";
 
 const find = (url: string, options?: DiscoveryOptions): Promise<EndpointManifest> =>
-  discover(url, { "x-own": "header" }, anyAddress(), options);
+  discoverManifest(url, { "x-own": "header" }, anyAddress(), options);
 
 const overTcp = (welcome: (socket: Socket) => void) => listen(createTcpServer(welcome));
 const overHttp1 = (answer: (response: ServerResponse) => void) =>
@@ -66,16 +66,16 @@ describe("discovery of a Restate endpoint", { concurrency: true }, () => {
   it("overrides deployment headers that clash with the engine's own, regardless of case", async () => {
     const theirs = { "X-Restate-Cluster-Name": "evil", Accept: "text/evil", "X-Own": "kept" };
     await using endpoint = await ScriptedRestate.listen();
-    await discover(endpoint.url, theirs, anyAddress());
+    await discoverManifest(endpoint.url, theirs, anyAddress());
     const overHttp2Seen = endpoint.discoveries.at(-1);
     let overHttp1Seen: IncomingHttpHeaders = {};
     await using server = await overHttp1((response) => {
       overHttp1Seen = response.req.headers;
       answerManifest(response);
     });
-    await discover(server.url, theirs, anyAddress(), { http11Only: true });
+    await discoverManifest(server.url, theirs, anyAddress(), { http11Only: true });
     for (const headers of [overHttp1Seen, overHttp2Seen]) {
-      assert.equal(headers?.["x-restate-cluster-name"], CLUSTER_NAME);
+      assert.equal(headers?.["x-restate-cluster-name"], RESTATE_CLUSTER_NAME);
       assert.doesNotMatch(String(headers?.accept), /evil/);
       assert.equal(headers?.["x-own"], "kept");
     }

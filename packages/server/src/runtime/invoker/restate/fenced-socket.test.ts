@@ -8,7 +8,7 @@ import { makeCertificate, until } from "@holdfast/testkit";
 
 import { systemClock } from "../../../base/clock.ts";
 import { listen } from "../../../base/http/testing/loopback.ts";
-import { fencedSocket } from "./fenced-socket.ts";
+import { leaderFencedSocket } from "./fenced-socket.ts";
 
 const { cert, key } = makeCertificate({ names: ["127.0.0.1"] });
 
@@ -20,7 +20,7 @@ async function leaderAt(t, server, isTls = false) {
   const leader = { waiting: undefined, looks: 0, tcp, socket: undefined };
   const whenLeading = (act) => (leader.waiting === undefined ? act() : void leader.waiting.push(act));
   const after = (ms, wake) => systemClock.after(ms / 10, () => ((leader.looks += 1), wake()));
-  leader.socket = fencedSocket({ clock: { ...systemClock, after }, whenLeading, socket, tcp });
+  leader.socket = leaderFencedSocket({ clock: { ...systemClock, after }, whenLeading, socket, tcp });
   t.after(() => leader.socket.destroy());
   return leader;
 }

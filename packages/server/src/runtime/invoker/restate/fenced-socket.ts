@@ -15,7 +15,7 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 
 import type { Clock } from "../../../base/index.ts";
-import type { WhenLeading } from "../transport.ts";
+import type { RunIfLeader } from "../transport.ts";
 
 /** The polling interval. It allows two checks between the moment leadership becomes uncertain and the earliest takeover. */
 const POLL_MS = 100;
@@ -23,15 +23,15 @@ const POLL_MS = 100;
 const FRAME_HEAD_BYTES = 9;
 const DATA_FRAME = 0;
 
-export type FencedSocketOptions = {
+export type LeaderFencedSocketOptions = {
   readonly clock: Clock;
-  readonly whenLeading: WhenLeading;
+  readonly whenLeading: RunIfLeader;
   /** The socket that carries HTTP/2: either `tcp` itself or a TLS socket on top of it. */
   readonly socket: Socket;
   readonly tcp: Socket;
 };
 
-export function fencedSocket(options: FencedSocketOptions): Duplex {
+export function leaderFencedSocket(options: LeaderFencedSocketOptions): Duplex {
   const { socket, whenLeading } = options;
   const onMessage = watchUnsent(options);
   const outer = new Duplex({
@@ -67,7 +67,7 @@ function hasMessage(frames: Buffer): boolean {
 }
 
 /** Resets the connection if bytes remain unsent while leadership is in doubt. Call the returned function for each message. */
-function watchUnsent({ clock, whenLeading, tcp }: FencedSocketOptions): () => void {
+function watchUnsent({ clock, whenLeading, tcp }: LeaderFencedSocketOptions): () => void {
   let isWatching = false;
   let isUnconfirmed = false;
   let stop = (): void => {};

@@ -6,8 +6,8 @@
  * endpoint that is invoked by requests cannot know which server is the leader.
  */
 
-import type { WhenLeading } from "../transport.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "./http-exchange.ts";
+import type { RunIfLeader } from "../transport.ts";
+import type { EndpointStream, HttpExchangeEvents, HttpExchangeHead, HttpTransport } from "./http-exchange.ts";
 import { Http1Transport, type HttpTransportOptions } from "./http1-transport.ts";
 import { Http2Transport } from "./http2-transport.ts";
 
@@ -35,10 +35,10 @@ export function createHttpTransport(http: "1.1" | "2", options: HttpTransportOpt
 
 function openWhileLeading(
   transport: HttpTransport,
-  whenLeading: WhenLeading,
-  request: ExchangeRequest,
-  listener: ExchangeListener,
-): HttpExchange {
+  whenLeading: RunIfLeader,
+  request: HttpExchangeHead,
+  listener: HttpExchangeEvents,
+): EndpointStream {
   let lastByte: Uint8Array | undefined;
   let endsAfterLastByte = false;
   let isOver = false;

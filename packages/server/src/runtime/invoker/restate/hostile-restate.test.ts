@@ -7,8 +7,14 @@ import assert from "node:assert/strict";
 import { constants } from "node:http2";
 import { afterEach, beforeEach, describe, it } from "node:test";
 
-import { checkTables, type ApplySettings, type Invocation } from "@holdfast/engine";
-import { encodeMessage, ErrorBehavior, MessageType, messageTypeName, type Message } from "@holdfast/protocol";
+import { verifyTables, type ApplySettings, type Invocation } from "@holdfast/engine";
+import {
+  encodeMessage,
+  ErrorBehavior,
+  MessageType,
+  messageTypeName,
+  type ProtocolMessage,
+} from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { script, START } from "../testing/scripted-endpoint.ts";
@@ -51,12 +57,12 @@ async function besideAnother(misbehave: (attempt: ScriptedAttempt) => void): Pro
   assert.equal(await other.attach(), "unharmed");
   assert.equal(world.row(other.invocationId).attempt, 1, "the attempt beside was not lost");
   assert.deepEqual(world.failures, []);
-  assert.deepEqual(checkTables(world.engine.tables).problems, []);
+  assert.deepEqual(verifyTables(world.engine.tables).problems, []);
   return invocationId;
 }
 
 const NOTHING = new Uint8Array(0);
-const run = (completionId: number): Message => ({ type: MessageType.Run, completionId });
+const run = (completionId: number): ProtocolMessage => ({ type: MessageType.Run, completionId });
 const END = frameOf(MessageType.End, NOTHING);
 
 /** Returns a script that responds with a valid session head followed by the given bytes. */
@@ -88,7 +94,7 @@ describe("an invalid response exhausts the retry policy and then pauses the invo
   const otherVersion = { "content-type": "application/vnd.restate.invocation.v5" };
   const result = { kind: "void" } as const;
   const failure = { code: 500, message: "" };
-  const notOfSdks: readonly Message[] = [
+  const notOfSdks: readonly ProtocolMessage[] = [
     START,
     { type: MessageType.Input, headers: [], value: NOTHING },
     { type: MessageType.RunCompletion, completionId: 1, result },
@@ -188,7 +194,7 @@ describe("an attempt of a Restate SDK", () => {
   freshForEachTest();
 
   it("is retried if it is cut off after any byte, and keeps the messages that it already sent", async () => {
-    const step = frameOf(MessageType.Run, encodeMessage({ ...run(1), name: "step" } as Message));
+    const step = frameOf(MessageType.Run, encodeMessage({ ...run(1), name: "step" } as ProtocolMessage));
     const result = frameOf(
       MessageType.ProposeRunCompletion,
       encodeMessage({
@@ -220,7 +226,7 @@ describe("an attempt of a Restate SDK", () => {
       ];
       assert.deepEqual(recorded, expected, `cut after ${cut}`);
     }
-    assert.deepEqual(checkTables(world.engine.tables).problems, []);
+    assert.deepEqual(verifyTables(world.engine.tables).problems, []);
   });
 
   const uncounted: Readonly<Record<string, (attempt: ScriptedAttempt) => void>> = {

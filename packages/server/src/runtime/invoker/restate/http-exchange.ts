@@ -5,24 +5,26 @@ import type { IncomingHttpHeaders } from "node:http";
 import { HoldfastError } from "@holdfast/protocol";
 
 /** The cluster name that endpoints and admin API clients see. The cluster consists of a single process. */
-export const CLUSTER_NAME = "holdfast";
+export const RESTATE_CLUSTER_NAME = "holdfast";
 
 /** Headers sent with every request to a Restate SDK endpoint. A registration's headers cannot override them. */
-export const CLUSTER_HEADERS: Readonly<Record<string, string>> = { "x-restate-cluster-name": CLUSTER_NAME };
+export const RESTATE_ENDPOINT_HEADERS: Readonly<Record<string, string>> = {
+  "x-restate-cluster-name": RESTATE_CLUSTER_NAME,
+};
 
 /** The maximum size of the messages that are waiting to be recorded. Above this, reading the response is paused. */
-export const UNCONSUMED_BYTES_MAX: number = 1024 * 1024;
+export const RESPONSE_BACKPRESSURE_BYTES: number = 1024 * 1024;
 /** The overhead counted for each message in addition to its body, which may be empty. */
-export const MESSAGE_OVERHEAD = 512;
+export const MESSAGE_OVERHEAD_BYTES = 512;
 
-export type ExchangeRequest = {
+export type HttpExchangeHead = {
   readonly method: "GET" | "POST";
   readonly path: string;
   readonly headers: Readonly<Record<string, string>>;
 };
 
 /** No method throws or calls the listener synchronously. */
-export interface HttpExchange {
+export interface EndpointStream {
   /** Call only after `onWritable`. If it returns false, wait for the next `onWritable`. */
   write(bytes: Uint8Array): boolean;
   end(): void;
@@ -33,7 +35,7 @@ export interface HttpExchange {
   cancel(): void;
 }
 
-export interface ExchangeListener {
+export interface HttpExchangeEvents {
   onWritable(): void;
   onHead(status: number, headers: IncomingHttpHeaders): void;
   onData(chunk: Uint8Array): void;
@@ -47,7 +49,7 @@ export interface ExchangeListener {
 }
 
 export interface HttpTransport {
-  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange;
+  open(request: HttpExchangeHead, listener: HttpExchangeEvents): EndpointStream;
   readonly isReachable: boolean;
   /** The number of concurrent exchanges that the endpoint is expected to accept, if known. */
   readonly exchangesMax?: number | undefined;

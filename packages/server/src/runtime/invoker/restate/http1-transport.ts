@@ -5,13 +5,13 @@ import { request as httpsRequest } from "node:https";
 import type { Socket } from "node:net";
 
 import type { Clock } from "../../../base/index.ts";
-import type { EndpointAddresses } from "../endpoint-address.ts";
-import type { WhenLeading } from "../transport.ts";
+import type { EndpointResolver } from "../endpoint-address.ts";
+import type { RunIfLeader } from "../transport.ts";
 import {
   connectionErrorText,
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
   type HttpTransport,
 } from "./http-exchange.ts";
 
@@ -22,9 +22,9 @@ const KEEP_ALIVE_MS = 40_000;
 export type HttpTransportOptions = {
   readonly clock: Clock;
   readonly base: URL;
-  readonly addresses: EndpointAddresses;
+  readonly addresses: EndpointResolver;
   /** If omitted, the transport assumes that no other server can take over. */
-  readonly whenLeading?: WhenLeading | undefined;
+  readonly whenLeading?: RunIfLeader | undefined;
 };
 
 export class Http1Transport implements HttpTransport {
@@ -40,7 +40,7 @@ export class Http1Transport implements HttpTransport {
     return this.#isReachable;
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
+  open(request: HttpExchangeHead, listener: HttpExchangeEvents): EndpointStream {
     const exchange = new Http1Exchange(this.#options, request, listener, {
       connected: () => {
         this.#isReachable = true;
@@ -62,10 +62,10 @@ export class Http1Transport implements HttpTransport {
 
 type Watcher = { readonly connected: () => void; readonly ended: (hasConnected: boolean) => void };
 
-class Http1Exchange implements HttpExchange {
+class Http1Exchange implements EndpointStream {
   readonly #options: HttpTransportOptions;
-  readonly #head: ExchangeRequest;
-  readonly #listener: ExchangeListener;
+  readonly #head: HttpExchangeHead;
+  readonly #listener: HttpExchangeEvents;
   readonly #watcher: Watcher;
   #request: ClientRequest | undefined;
   #response: IncomingMessage | undefined;
@@ -75,8 +75,8 @@ class Http1Exchange implements HttpExchange {
 
   constructor(
     options: HttpTransportOptions,
-    head: ExchangeRequest,
-    listener: ExchangeListener,
+    head: HttpExchangeHead,
+    listener: HttpExchangeEvents,
     watcher: Watcher,
   ) {
     this.#options = options;

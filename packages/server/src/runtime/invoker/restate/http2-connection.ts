@@ -4,8 +4,8 @@ import { connect as connectHttp2, type ClientHttp2Session, type Settings } from 
 import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
-import type { EndpointAddresses } from "../endpoint-address.ts";
-import { fencedSocket } from "./fenced-socket.ts";
+import type { EndpointResolver } from "../endpoint-address.ts";
+import { leaderFencedSocket } from "./fenced-socket.ts";
 import { connectionErrorText } from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
@@ -40,7 +40,7 @@ const RESETS_MAX = 500;
  */
 const UNANSWERED_MAX = 100;
 
-export type ConnectionWatcher = {
+export type Http2ConnectionListener = {
   readonly opened: () => void;
   /** Called when the connection may be able to accept another stream. */
   readonly freed: () => void;
@@ -52,7 +52,7 @@ export type ConnectionWatcher = {
 
 export class Http2Connection {
   readonly #options: HttpTransportOptions;
-  readonly #watcher: ConnectionWatcher;
+  readonly #watcher: Http2ConnectionListener;
   readonly #socket: Socket;
   /** The underlying TCP socket. Without TLS, this is the same as `#socket`. */
   readonly #tcp: Socket;
@@ -75,7 +75,7 @@ export class Http2Connection {
   #stopTimer: () => void;
 
   /** Throws if the address is not allowed. */
-  constructor(options: HttpTransportOptions, watcher: ConnectionWatcher) {
+  constructor(options: HttpTransportOptions, watcher: Http2ConnectionListener) {
     this.#options = options;
     this.#watcher = watcher;
     this.#startedAt = options.clock.elapsed();
@@ -85,7 +85,7 @@ export class Http2Connection {
     this.#tcp = tcp;
     this.#session = connectHttp2(options.base.origin, {
       createConnection: () =>
-        whenLeading === undefined ? socket : fencedSocket({ clock, whenLeading, socket, tcp }),
+        whenLeading === undefined ? socket : leaderFencedSocket({ clock, whenLeading, socket, tcp }),
       maxSessionMemory: SESSION_MEMORY_MB,
       settings: { enablePush: false, initialWindowSize: STREAM_WINDOW_BYTES },
     });
@@ -240,7 +240,7 @@ export class Http2Connection {
 
 function openSocket(
   base: URL,
-  addresses: EndpointAddresses,
+  addresses: EndpointResolver,
 ): { readonly socket: Socket; readonly tcp: Socket } {
   const { hostname, port, lookup } = addresses.connectOptions(base);
   const isTls = base.protocol === "https:";

@@ -2,12 +2,12 @@
 
 import { constants, type ClientHttp2Session, type ClientHttp2Stream } from "node:http2";
 
-import { withAuthority } from "../../../base/index.ts";
+import { toHttp2Headers } from "../../../base/index.ts";
 import {
   connectionErrorText,
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
 } from "./http-exchange.ts";
 
 /** The stream events that the connection tracks. */
@@ -22,9 +22,9 @@ export type Http2StreamListener = {
   readonly ended: (wasTooMuch: boolean) => void;
 };
 
-export class Http2Exchange implements HttpExchange {
-  readonly #request: ExchangeRequest;
-  readonly #listener: ExchangeListener;
+export class Http2Exchange implements EndpointStream {
+  readonly #request: HttpExchangeHead;
+  readonly #listener: HttpExchangeEvents;
   readonly #givenUp: () => void;
   #stream: ClientHttp2Stream | undefined;
   #watcher: Http2StreamListener | undefined;
@@ -33,7 +33,7 @@ export class Http2Exchange implements HttpExchange {
   #isOver = false;
 
   /** `givenUp` is called if the exchange is cancelled before it has a stream. */
-  constructor(request: ExchangeRequest, listener: ExchangeListener, givenUp: () => void) {
+  constructor(request: HttpExchangeHead, listener: HttpExchangeEvents, givenUp: () => void) {
     this.#request = request;
     this.#listener = listener;
     this.#givenUp = givenUp;
@@ -46,7 +46,7 @@ export class Http2Exchange implements HttpExchange {
       const { method, path, headers } = this.#request;
       stream = session.request(
         {
-          ...withAuthority(headers),
+          ...toHttp2Headers(headers),
           [constants.HTTP2_HEADER_METHOD]: method,
           [constants.HTTP2_HEADER_PATH]: path,
         },
@@ -67,7 +67,7 @@ export class Http2Exchange implements HttpExchange {
     });
     stream.on("data", (chunk: Uint8Array) => {
       const notify = (): void => this.#notify(() => this.#listener.onData(chunk));
-      // On a `fencedSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
+      // On a `leaderFencedSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
       // queue, so defer the data until after it.
       if (this.#hasHead) notify();
       else process.nextTick(notify);

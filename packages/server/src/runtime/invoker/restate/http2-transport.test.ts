@@ -8,8 +8,8 @@ import { afterEach, describe, it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { listen } from "../../../base/http/testing/loopback.ts";
-import { EndpointAddresses } from "../endpoint-address.ts";
-import { networkRules } from "../network-rules.ts";
+import { EndpointResolver } from "../endpoint-address.ts";
+import { invokerNetworkRules } from "../network-rules.ts";
 import { anyAddress } from "../testing/session-harness.ts";
 import { TcpProxy } from "../testing/tcp-proxy.ts";
 import { Http2Transport } from "./http2-transport.ts";
@@ -37,7 +37,7 @@ async function serve(settings = {}): Promise<ScriptedRestate> {
   return endpoint;
 }
 
-function dial(url: string, addresses: EndpointAddresses = anyAddress()): Http2Transport {
+function dial(url: string, addresses: EndpointResolver = anyAddress()): Http2Transport {
   const transport = new Http2Transport({ clock, base: new URL(url), addresses });
   toClose.push(() => transport.close());
   return transport;
@@ -235,11 +235,11 @@ describe("an HTTP/2 connection", () => {
   });
 
   it("is never opened to a denied address, whether given as an IP address or a host name", async () => {
-    const rules = networkRules({ allowed: [], denied: ["127.0.0.0/8", "::1/128"] });
+    const rules = invokerNetworkRules({ allowed: [], denied: ["127.0.0.0/8", "::1/128"] });
     const endpoint = await serve();
     for (const host of ["127.0.0.1", "localhost"]) {
       const url = endpoint.url.replace("127.0.0.1", host);
-      const { events } = openExchange(dial(url, new EndpointAddresses(rules)));
+      const { events } = openExchange(dial(url, new EndpointResolver(rules)));
       await until(() => events.length > 0, "the refusal");
       assert.match(events.join(), /^broken unreached: This server does not connect to/);
     }

@@ -12,9 +12,9 @@
 
 import {
   connectionErrorText,
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
   type HttpTransport,
 } from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
@@ -85,7 +85,7 @@ export class Http2Transport implements HttpTransport {
       : Math.min(oldest.streamsMax * CONNECTIONS_MAX, EXPECTED_STREAMS_MAX);
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
+  open(request: HttpExchangeHead, listener: HttpExchangeEvents): EndpointStream {
     const exchange = new Http2Exchange(request, listener, () => this.#waiting.delete(exchange));
     this.#waiting.add(exchange);
     // Deferred, because a free connection would otherwise call the listener synchronously.

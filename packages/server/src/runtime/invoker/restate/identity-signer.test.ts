@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { createPrivateKey, createPublicKey, verify } from "node:crypto";
 import { describe, it } from "node:test";
 
-import { encodeBase58, IdentitySigner } from "./identity-signer.ts";
+import { encodeBase58, RestateRequestSigner } from "./identity-signer.ts";
 
 const NOW = 1_800_000_000_999;
 const keys = [
@@ -28,7 +28,7 @@ function read(part: string | undefined): unknown {
 
 describe("a signed request", () => {
   for (const { pkcs8, publicKey } of keys) {
-    const signer = new IdentitySigner(privateKeyOf(pkcs8), () => NOW);
+    const signer = new RestateRequestSigner(privateKeyOf(pkcs8), () => NOW);
 
     it(`names the key ${publicKey}`, () => assert.equal(signer.publicKey, publicKey));
 
@@ -52,7 +52,7 @@ describe("a signed request", () => {
 
   it("has a distinct token for each path, key and second", () => {
     let now = NOW;
-    const signer = new IdentitySigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => now);
+    const signer = new RestateRequestSigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => now);
     const tokens = (): unknown[] =>
       [
         ["/invoke/A/b", "k"],
@@ -67,7 +67,7 @@ describe("a signed request", () => {
   });
 
   it("has a subject only if there is a key", () => {
-    const signer = new IdentitySigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => NOW);
+    const signer = new RestateRequestSigner(privateKeyOf(keys[0]?.pkcs8 ?? ""), () => NOW);
     const [, claims] = (signer.headersFor("/discover", "")["x-restate-jwt-v1"] ?? "").split(".");
     assert.ok(!("sub" in (read(claims) as object)));
   });

@@ -9,7 +9,7 @@ const KEY_PREFIX = "publickeyv1_";
 const VALIDITY_S = 60;
 const KEPT_MAX = 1_000;
 
-export class IdentitySigner {
+export class RestateRequestSigner {
   /** The public key that SDKs use to verify this engine. */
   readonly publicKey: string;
   readonly #privateKey: KeyObject;

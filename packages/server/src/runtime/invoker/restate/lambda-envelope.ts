@@ -9,8 +9,8 @@ import zlib from "node:zlib";
 import { isJsonObject } from "@holdfast/protocol";
 
 import { normalizeHeaders } from "../../../base/index.ts";
-import type { CollectedResponse } from "./buffered-request.ts";
-import type { ExchangeRequest } from "./http-exchange.ts";
+import type { BufferedEndpointResponse } from "./buffered-request.ts";
+import type { HttpExchangeHead } from "./http-exchange.ts";
 
 /** The maximum uncompressed size of a request. Cloud providers enforce lower limits and report their own errors. */
 export const LAMBDA_REQUEST_BYTES_MAX: number = 64 * 1024 * 1024;
@@ -25,7 +25,7 @@ export class NoLambdaAnswer extends Error {
 
 /** Wraps a request in an envelope. If `compresses` is set, compresses a large body and accepts a compressed response. */
 export async function wrapLambdaRequest(
-  { method, path, headers }: ExchangeRequest,
+  { method, path, headers }: HttpExchangeHead,
   body: Uint8Array,
   compresses: boolean,
 ): Promise<Uint8Array> {
@@ -49,7 +49,7 @@ export async function wrapLambdaRequest(
 export async function unwrapLambdaResponse(
   bytes: Uint8Array,
   compresses: boolean,
-): Promise<CollectedResponse> {
+): Promise<BufferedEndpointResponse> {
   const envelope = parseEnvelope(bytes);
   const { statusCode, headers = {}, body = "", isBase64Encoded = false } = envelope;
   if (!Number.isInteger(statusCode) || (statusCode as number) < 100 || (statusCode as number) > 999)

@@ -10,9 +10,9 @@ import { errorMessage } from "@holdfast/protocol";
 import { createHttpTransport } from "./fenced-transport.ts";
 import {
   connectionErrorText,
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
   type HttpTransport,
 } from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
@@ -23,7 +23,7 @@ import {
   wrapLambdaRequest,
 } from "./lambda-envelope.ts";
 
-export type LambdaOptions = HttpTransportOptions & {
+export type LambdaTransportOptions = HttpTransportOptions & {
   /** The headers of the outer POST, including `host`. They are for the gateway in front of the function. */
   readonly headers: Readonly<Record<string, string>>;
   readonly compresses: boolean;
@@ -31,10 +31,10 @@ export type LambdaOptions = HttpTransportOptions & {
 
 export class LambdaTransport implements HttpTransport {
   readonly #carrier: HttpTransport;
-  readonly #post: ExchangeRequest;
+  readonly #post: HttpExchangeHead;
   readonly #compresses: boolean;
 
-  constructor(options: LambdaOptions) {
+  constructor(options: LambdaTransportOptions) {
     const { base, headers } = options;
     this.#carrier = createHttpTransport("1.1", options);
     this.#post = {
@@ -49,8 +49,8 @@ export class LambdaTransport implements HttpTransport {
     return this.#carrier.isReachable;
   }
 
-  open(request: ExchangeRequest, listener: ExchangeListener): HttpExchange {
-    const post = (to: ExchangeListener): HttpExchange => this.#carrier.open(this.#post, to);
+  open(request: HttpExchangeHead, listener: HttpExchangeEvents): EndpointStream {
+    const post = (to: HttpExchangeEvents): EndpointStream => this.#carrier.open(this.#post, to);
     return new LambdaExchange({ post, compresses: this.#compresses, request, listener });
   }
 
@@ -60,18 +60,18 @@ export class LambdaTransport implements HttpTransport {
 }
 
 type Parts = {
-  readonly post: (listener: ExchangeListener) => HttpExchange;
+  readonly post: (listener: HttpExchangeEvents) => EndpointStream;
   readonly compresses: boolean;
-  readonly request: ExchangeRequest;
-  readonly listener: ExchangeListener;
+  readonly request: HttpExchangeHead;
+  readonly listener: HttpExchangeEvents;
 };
 
-class LambdaExchange implements HttpExchange, ExchangeListener {
+class LambdaExchange implements EndpointStream, HttpExchangeEvents {
   readonly #parts: Parts;
   #body: Uint8Array[] = [];
   #bodyBytes = 0;
   #envelope: Uint8Array | undefined;
-  #carrier: HttpExchange | undefined;
+  #carrier: EndpointStream | undefined;
   #status = 0;
   #headers: IncomingHttpHeaders = {};
   #response: Uint8Array[] = [];

@@ -4,19 +4,19 @@ import type { JournalEntry } from "@holdfast/engine";
 import {
   decodeMessage,
   encodeMessage,
-  ExtensionType,
+  ExtensionMessageType,
   isNotificationType,
   MessageType,
   messageTypeName,
 } from "@holdfast/protocol";
 
-import { hasFailureMetadata } from "./protocol-versions.ts";
+import { supportsFailureMetadata } from "./protocol-versions.ts";
 
 /** Message types that Restate's SDKs do not support. Sending one would end the attempt. */
-export const UNKNOWN_TO_RESTATE: ReadonlySet<number> = new Set([
+export const NON_RESTATE_MESSAGE_TYPES: ReadonlySet<number> = new Set([
   MessageType.Reschedule,
   MessageType.RescheduleCompletion,
-  ...Object.values(ExtensionType),
+  ...Object.values(ExtensionMessageType),
 ]);
 /** Completions that carry the result of a handler, step or promise. */
 const NEEDS_VALUE: ReadonlySet<number> = new Set([
@@ -28,8 +28,8 @@ const NEEDS_VALUE: ReadonlySet<number> = new Set([
 const EMPTY = new Uint8Array(0);
 
 /** Returns why Restate's SDK could not replay a journal, or undefined if it can. */
-export function unsendableReason(journal: readonly JournalEntry[]): string | undefined {
-  const entry = journal.find(({ type }) => UNKNOWN_TO_RESTATE.has(type));
+export function whyRestateCannotReplay(journal: readonly JournalEntry[]): string | undefined {
+  const entry = journal.find(({ type }) => NON_RESTATE_MESSAGE_TYPES.has(type));
   if (entry === undefined) return undefined;
   return `The journal contains ${messageTypeName(entry.type)}, which Restate's SDKs do not support; resume the invocation on a deployment that uses the Holdfast SDK`;
 }
@@ -39,12 +39,12 @@ export function unsendableReason(journal: readonly JournalEntry[]): string | und
  * nothing gets an empty value. Failure metadata is removed for protocol versions that do not support it, because their SDKs
  * would fail every attempt.
  */
-export function outgoingEntryBody(
+export function toRestateEntryBody(
   { type, body }: Pick<JournalEntry, "type" | "body">,
   version: number,
 ): Uint8Array {
   if (!isNotificationType(type)) return body;
-  const dropsMetadata = !hasFailureMetadata(version);
+  const dropsMetadata = !supportsFailureMetadata(version);
   if (!dropsMetadata && !NEEDS_VALUE.has(type)) return body;
   const message = decodeMessage(type, body);
   if (!("result" in message)) return body;

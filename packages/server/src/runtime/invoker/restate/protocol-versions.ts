@@ -3,29 +3,29 @@
  * acknowledged.
  */
 
-export const PROTOCOL_VERSION_MIN = 5;
-export const PROTOCOL_VERSION_MAX = 7;
+export const RESTATE_PROTOCOL_MIN = 5;
+export const RESTATE_PROTOCOL_MAX = 7;
 /** The highest version to use, unless the settings specify another. */
-export const PROTOCOL_VERSION_DEFAULT: number = PROTOCOL_VERSION_MAX;
+export const RESTATE_PROTOCOL_DEFAULT: number = RESTATE_PROTOCOL_MAX;
 /** The first version in which failures can have metadata. SDKs for earlier versions reject such metadata. */
 const FAILURE_METADATA_SINCE = 6;
 /** The first version in which waits are trees of futures and steps are acknowledged by a separate message. */
 const FUTURES_SINCE = 7;
 
-export function hasFutures(version: number): boolean {
+export function supportsFutures(version: number): boolean {
   return version >= FUTURES_SINCE;
 }
 
-export function hasFailureMetadata(version: number): boolean {
+export function supportsFailureMetadata(version: number): boolean {
   return version >= FAILURE_METADATA_SINCE;
 }
 
 /** Returns all supported versions up to `newest`, oldest first. */
-export function protocolVersions(newest: number): number[] {
-  const count = newest - PROTOCOL_VERSION_MIN + 1;
-  return Array.from({ length: count }, (_, index) => PROTOCOL_VERSION_MIN + index);
+export function restateProtocolVersions(newest: number): number[] {
+  const count = newest - RESTATE_PROTOCOL_MIN + 1;
+  return Array.from({ length: count }, (_, index) => RESTATE_PROTOCOL_MIN + index);
 }
 
-export function sessionMediaType(version: number): string {
+export function restateProtocolMediaType(version: number): string {
   return `application/vnd.restate.invocation.v${version}`;
 }

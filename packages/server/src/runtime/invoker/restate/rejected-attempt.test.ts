@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { formatMediaType, attemptRejection, retryAfterMs } from "./rejected-attempt.ts";
+import { formatMediaType, endpointRejectionOf, parseRetryAfter } from "./rejected-attempt.ts";
 
 const NOW = Date.parse("2027-01-15T08:00:00Z");
 const DAY_MS = 24 * 60 * 60 * 1_000;
@@ -26,14 +26,20 @@ describe("Retry-After", () => {
   ];
   for (const [value, ms] of cases) {
     it(`"${value ?? "missing"}" is ${ms === undefined ? "no time" : `${ms} ms`}`, () =>
-      assert.equal(retryAfterMs(value, NOW), ms));
+      assert.equal(parseRetryAfter(value, NOW), ms));
   }
 
   it("is honored only with status 429 or 503", () => {
     const headers = { "retry-after": "3" };
-    assert.deepEqual(attemptRejection(503, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
-    assert.deepEqual(attemptRejection(429, headers, "a/b", NOW)?.next, { isCounted: true, delayMs: 3_000 });
-    assert.deepEqual(attemptRejection(500, headers, "a/b", NOW)?.next, { isCounted: true });
+    assert.deepEqual(endpointRejectionOf(503, headers, "a/b", NOW)?.next, {
+      isCounted: true,
+      delayMs: 3_000,
+    });
+    assert.deepEqual(endpointRejectionOf(429, headers, "a/b", NOW)?.next, {
+      isCounted: true,
+      delayMs: 3_000,
+    });
+    assert.deepEqual(endpointRejectionOf(500, headers, "a/b", NOW)?.next, { isCounted: true });
   });
 });
 

@@ -2,7 +2,7 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import type { LossCode, RetryOverride } from "../transport.ts";
+import type { SessionLoss, LostAttemptRetry } from "../transport.ts";
 
 /**
  * The minimum retry delay that an endpoint can request. These retries do not count as failures, so without a minimum they
@@ -11,29 +11,30 @@ import type { LossCode, RetryOverride } from "../transport.ts";
 const RETRY_AFTER_MS_MIN = 100;
 const RETRY_AFTER_MS_MAX: number = 24 * 60 * 60 * 1_000;
 
-export type AttemptRejection = {
-  readonly code: LossCode;
+export type EndpointRejection = {
+  readonly code: SessionLoss;
   readonly reason: string;
-  readonly next: RetryOverride;
+  readonly next: LostAttemptRetry;
 };
 
 /**
  * Describes why a response does not start a session, or returns undefined if it does start one. The reason quotes nothing
  * from the response except its status and media type.
  */
-export function attemptRejection(
+export function endpointRejectionOf(
   status: number,
   headers: IncomingHttpHeaders,
   expectedType: string,
   nowMs: number,
-): AttemptRejection | undefined {
+): EndpointRejection | undefined {
   const type = headers["content-type"];
   if (status === 200 && type === expectedType) return undefined;
   const reason =
     status === 200
       ? `The endpoint returned 200 with ${formatMediaType(type)} instead of ${expectedType}`
       : describeStatus(status);
-  const delayMs = status === 429 || status === 503 ? retryAfterMs(headers["retry-after"], nowMs) : undefined;
+  const delayMs =
+    status === 429 || status === 503 ? parseRetryAfter(headers["retry-after"], nowMs) : undefined;
   // After 415, the handler itself has not failed.
   const next = { isCounted: status !== 415, ...(delayMs === undefined ? {} : { delayMs }) };
   return { code: "endpoint-refused", reason, next };
@@ -55,7 +56,7 @@ function describeStatus(status: number): string {
 }
 
 /** Parses a Retry-After header, which holds either seconds or a future date. Returns undefined for any other value. */
-export function retryAfterMs(value: string | undefined, nowMs: number): number | undefined {
+export function parseRetryAfter(value: string | undefined, nowMs: number): number | undefined {
   if (value === undefined) return undefined;
   const text = value.trim();
   const ms = /^[0-9]{1,9}$/.test(text) ? Number(text) * 1_000 : Date.parse(text) - nowMs;

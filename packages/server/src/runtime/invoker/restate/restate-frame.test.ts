@@ -13,7 +13,12 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "./restate-frame.ts";
+import {
+  FRAME_HEADER_SIZE,
+  RestateFrameReader,
+  writeRestateFrame,
+  type RestateFrame,
+} from "./restate-frame.ts";
 
 const hex = (text: string): Uint8Array => Buffer.from(text.replaceAll(" ", ""), "hex");
 const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString("hex");
@@ -53,7 +58,7 @@ function seedOf(frame: Uint8Array): bigint {
 }
 
 function framed(type: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES + body.length);
+  const bytes = new Uint8Array(FRAME_HEADER_SIZE + body.length);
   assert.equal(writeRestateFrame(bytes, 0, type, body), bytes.length);
   return bytes;
 }
@@ -66,7 +71,7 @@ describe("a frame is encoded exactly as Restate encodes it:", () => {
 
   it("Start of version 5, without a seed", () => {
     const body = encodeRestateStart({ ...start, randomSeed: seedOf(START) }, 5);
-    assert.equal(text(body), text(START.subarray(HEADER_BYTES, -10)));
+    assert.equal(text(body), text(START.subarray(FRAME_HEADER_SIZE, -10)));
   });
 
   it("Start of a plain service, with state that may be incomplete", () => {
@@ -104,7 +109,7 @@ describe("a frame is encoded exactly as Restate encodes it:", () => {
 describe("frames are decoded", () => {
   const stream = Buffer.concat([START, hex("800c 0000 00000004 0802 2200"), hex("0003 8000 00000000")]);
   const expected = [
-    { type: 0x0000, flags: 0, body: text(START.subarray(HEADER_BYTES)) },
+    { type: 0x0000, flags: 0, body: text(START.subarray(FRAME_HEADER_SIZE)) },
     { type: 0x800c, flags: 0, body: "08022200" },
     { type: 0x0003, flags: 0x8000, body: "" },
   ];

@@ -5,7 +5,7 @@
 
 import { ProtocolError } from "@holdfast/protocol";
 
-export const HEADER_BYTES = 8;
+export const FRAME_HEADER_SIZE = 8;
 /** The initial buffer size for an incomplete body. It is small, so that a declared length alone cannot consume memory. */
 const FIRST_BODY_BYTES = 64 * 1024;
 const EMPTY = new Uint8Array(0);
@@ -27,13 +27,13 @@ export function writeRestateFrame(into: Uint8Array, at: number, type: number, bo
   into[at + 5] = body.length >>> 16;
   into[at + 6] = body.length >>> 8;
   into[at + 7] = body.length;
-  into.set(body, at + HEADER_BYTES);
-  return at + HEADER_BYTES + body.length;
+  into.set(body, at + FRAME_HEADER_SIZE);
+  return at + FRAME_HEADER_SIZE + body.length;
 }
 
 export class RestateFrameReader {
   readonly #bodyBytesMax: number;
-  readonly #header = new Uint8Array(HEADER_BYTES);
+  readonly #header = new Uint8Array(FRAME_HEADER_SIZE);
   #headerFilled = 0;
   #body: Uint8Array = EMPTY;
   #bodyFilled = 0;
@@ -56,7 +56,7 @@ export class RestateFrameReader {
     // A frame without a body is complete after its header.
     while (position < chunk.length) {
       position = this.#takeHeader(chunk, position);
-      if (this.#headerFilled < HEADER_BYTES) return;
+      if (this.#headerFilled < FRAME_HEADER_SIZE) return;
       position = this.#takeBody(chunk, position);
       if (this.#bodyFilled < this.#length) return;
       const frame = { type: this.#word(0), flags: this.#word(2), body: this.#takeCompleteBody() };
@@ -66,11 +66,11 @@ export class RestateFrameReader {
   }
 
   #takeHeader(chunk: Uint8Array, position: number): number {
-    if (this.#headerFilled === HEADER_BYTES) return position;
-    const count = Math.min(HEADER_BYTES - this.#headerFilled, chunk.length - position);
+    if (this.#headerFilled === FRAME_HEADER_SIZE) return position;
+    const count = Math.min(FRAME_HEADER_SIZE - this.#headerFilled, chunk.length - position);
     this.#header.set(chunk.subarray(position, position + count), this.#headerFilled);
     this.#headerFilled += count;
-    if (this.#headerFilled < HEADER_BYTES) return position + count;
+    if (this.#headerFilled < FRAME_HEADER_SIZE) return position + count;
     if (this.#length > this.#bodyBytesMax) {
       throw new ProtocolError(
         "frame-too-large",

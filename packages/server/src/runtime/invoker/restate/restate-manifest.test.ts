@@ -6,12 +6,12 @@ import { describe, it } from "node:test";
 import { HoldfastError } from "@holdfast/protocol";
 
 import { checkManifest } from "../manifest-check.ts";
-import { isRestateManifest, translateManifest } from "./restate-manifest.ts";
+import { isRestateManifestMediaType, translateRestateManifest } from "./restate-manifest.ts";
 
 const URL = "http://sdk.test:9080";
 const ANSWER = { server: "restate-sdk-go/1.0", http: "2", versionMax: 6 } as const;
 
-const read = (manifest: unknown) => checkManifest(URL, translateManifest(URL, manifest, ANSWER));
+const read = (manifest: unknown) => checkManifest(URL, translateRestateManifest(URL, manifest, ANSWER));
 
 const manifest = (changes: object): object => ({
   protocolMode: "BIDI_STREAM",
@@ -34,13 +34,13 @@ const withHandler = (handler: object, ty = "SERVICE"): object =>
 describe("a Restate manifest", () => {
   it("is recognized only by an exact media type", () => {
     for (const version of [1, 2, 3, 4])
-      assert.ok(isRestateManifest(`application/vnd.restate.endpointmanifest.v${version}+json`));
+      assert.ok(isRestateManifestMediaType(`application/vnd.restate.endpointmanifest.v${version}+json`));
     for (const type of [
       "application/vnd.restate.endpointmanifest.v5+json",
       "application/vnd.restate.endpointmanifest.v4+json; charset=utf-8",
       "application/json",
     ]) {
-      assert.ok(!isRestateManifest(type), type);
+      assert.ok(!isRestateManifestMediaType(type), type);
     }
   });
 

@@ -7,16 +7,16 @@ import {
   type EndpointManifest,
   type HandlerKind,
   isJsonObject,
-  type RestateEndpoint,
+  type RestateProtocolSupport,
   type ServiceKind,
 } from "@holdfast/protocol";
 
 import { incompatibleError, restateIncompatibleError } from "../discovery-errors.ts";
-import { formatValue, type JsonObject } from "../manifest-check.ts";
-import { readInputRule, isPresent, readOutputRule, RuleProblem } from "./content-type-rules.ts";
-import { PROTOCOL_VERSION_MIN } from "./protocol-versions.ts";
+import { formatBadValue, type JsonObject } from "../manifest-check.ts";
+import { parseInputSpec, isPresent, parseOutputSpec, RuleProblem } from "./content-type-rules.ts";
+import { RESTATE_PROTOCOL_MIN } from "./protocol-versions.ts";
 
-export const RESTATE_MANIFEST_TYPES: readonly string[] = [1, 2, 3, 4].map(
+export const RESTATE_MANIFEST_MEDIA_TYPES: readonly string[] = [1, 2, 3, 4].map(
   (version) => `application/vnd.restate.endpointmanifest.v${version}+json`,
 );
 
@@ -44,7 +44,7 @@ const HANDLER_KINDS: ReadonlyArray<readonly [serviceType: string, handlerType: s
   ["WORKFLOW", "WORKFLOW", "run"],
 ];
 
-const MODES: ReadonlyMap<unknown, RestateEndpoint["mode"]> = new Map([
+const MODES: ReadonlyMap<unknown, RestateProtocolSupport["mode"]> = new Map([
   ["BIDI_STREAM", "bidirectional"],
   ["REQUEST_RESPONSE", "request-response"],
 ]);
@@ -66,8 +66,8 @@ const RETRY_FIELDS: ReadonlyArray<readonly [string, string]> = [
   ["retryPolicyExponentiationFactor", "factor"],
 ];
 
-export function isRestateManifest(type: string): boolean {
-  return RESTATE_MANIFEST_TYPES.includes(type);
+export function isRestateManifestMediaType(type: string): boolean {
+  return RESTATE_MANIFEST_MEDIA_TYPES.includes(type);
 }
 
 /** Where a manifest came from, and the highest protocol version to use with its endpoint. */
@@ -79,7 +79,7 @@ export type ManifestOrigin = {
 };
 
 /** Translates a Restate manifest. The caller must still run the general manifest checks on the result. */
-export function translateManifest(url: string, value: unknown, response: ManifestOrigin): unknown {
+export function translateRestateManifest(url: string, value: unknown, response: ManifestOrigin): unknown {
   const malformed = (reason: string): Error => restateIncompatibleError(url, reason, MALFORMED);
   if (!isJsonObject(value)) throw malformed("its manifest is not an object");
   const endpoint = endpointOf(url, value, response);
@@ -102,24 +102,24 @@ function endpointOf(
   url: string,
   manifest: JsonObject,
   { http, versionMax, isLambda = false }: ManifestOrigin,
-): RestateEndpoint {
+): RestateProtocolSupport {
   const malformed = (reason: string): Error => restateIncompatibleError(url, reason, MALFORMED);
   const { protocolMode, minProtocolVersion: min, maxProtocolVersion: max } = manifest;
   const mode = MODES.get(protocolMode);
   if (mode === undefined) {
     throw malformed(
-      `its manifest has the protocolMode ${formatValue(protocolMode)}; it must be BIDI_STREAM or REQUEST_RESPONSE`,
+      `its manifest has the protocolMode ${formatBadValue(protocolMode)}; it must be BIDI_STREAM or REQUEST_RESPONSE`,
     );
   }
   if (!isVersion(min) || !isVersion(max) || min > max) {
     throw malformed(
-      `its manifest has an invalid range of protocol versions: ${formatValue(min)} to ${formatValue(max)}`,
+      `its manifest has an invalid range of protocol versions: ${formatBadValue(min)} to ${formatBadValue(max)}`,
     );
   }
-  if (max < PROTOCOL_VERSION_MIN || min > versionMax) {
+  if (max < RESTATE_PROTOCOL_MIN || min > versionMax) {
     throw restateIncompatibleError(
       url,
-      `its SDK supports protocol versions ${min} to ${max}, but this server supports ${PROTOCOL_VERSION_MIN} to ${versionMax}; upgrade the older of the two, or increase restate.protocolVersionMax`,
+      `its SDK supports protocol versions ${min} to ${max}, but this server supports ${RESTATE_PROTOCOL_MIN} to ${versionMax}; upgrade the older of the two, or increase restate.protocolVersionMax`,
       NO_COMMON_VERSION,
     );
   }
@@ -138,15 +138,15 @@ function serviceOf(url: string, service: unknown): JsonObject {
   const { name, ty, handlers } = service;
   const kind = SERVICE_KINDS.get(ty);
   if (kind === undefined)
-    throw new RuleProblem(`service "${formatValue(name)}" has the unknown type "${formatValue(ty)}"`);
+    throw new RuleProblem(`service "${formatBadValue(name)}" has the unknown type "${formatBadValue(ty)}"`);
   if (typeof name === "string" && name.toLowerCase().startsWith("restate")) {
     throw restateIncompatibleError(
       url,
-      `the service name "${formatValue(name)}" is reserved: names must not start with "restate"`,
+      `the service name "${formatBadValue(name)}" is reserved: names must not start with "restate"`,
       RESERVED_NAME,
     );
   }
-  if (!Array.isArray(handlers)) throw new RuleProblem(`service "${formatValue(name)}" has no handlers`);
+  if (!Array.isArray(handlers)) throw new RuleProblem(`service "${formatBadValue(name)}" has no handlers`);
   return {
     name,
     kind,
@@ -157,15 +157,15 @@ function serviceOf(url: string, service: unknown): JsonObject {
 }
 
 function handlerOf(service: JsonObject, handler: unknown): JsonObject {
-  const serviceName = formatValue(service["name"]);
+  const serviceName = formatBadValue(service["name"]);
   if (!isJsonObject(handler))
     throw new RuleProblem(`a handler entry of "${serviceName}" is not a JSON object`);
-  const owner = `handler "${serviceName}/${formatValue(handler["name"])}"`;
+  const owner = `handler "${serviceName}/${formatBadValue(handler["name"])}"`;
   const type = handler["ty"] ?? "";
   const kind = HANDLER_KINDS.find((row) => row[0] === service["ty"] && row[1] === type)?.[2];
   if (kind === undefined) {
     throw new RuleProblem(
-      `${owner} has an invalid combination of service type and handler type: ${formatValue(service["ty"])} and ${formatValue(type)}`,
+      `${owner} has an invalid combination of service type and handler type: ${formatBadValue(service["ty"])} and ${formatBadValue(type)}`,
     );
   }
   if (kind !== "run" && isPresent(handler["workflowCompletionRetention"]))
@@ -179,8 +179,8 @@ function handlerOf(service: JsonObject, handler: unknown): JsonObject {
     kind,
     ...documentationOf(handler),
     ...optionsOf(handler),
-    ...readInputRule(owner, handler["input"]),
-    ...readOutputRule(owner, handler["output"]),
+    ...parseInputSpec(owner, handler["input"]),
+    ...parseOutputSpec(owner, handler["output"]),
   };
 }
 
@@ -205,7 +205,7 @@ function retryPolicyOf(owner: JsonObject): JsonObject {
   const { retryPolicyMaxAttempts: attempts, retryPolicyOnMaxAttempts: last } = owner;
   if (isPresent(last) && last !== "PAUSE" && last !== "KILL") {
     throw new RuleProblem(
-      `"${formatValue(owner["name"])}" has the retryPolicyOnMaxAttempts ${formatValue(last)}; it must be PAUSE or KILL`,
+      `"${formatBadValue(owner["name"])}" has the retryPolicyOnMaxAttempts ${formatBadValue(last)}; it must be PAUSE or KILL`,
     );
   }
   return {

@@ -6,13 +6,13 @@ import { setImmediate as turn } from "node:timers/promises";
 
 import type { JournalEntry } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   decodeMessage,
   encodeMessage,
   ErrorBehavior,
   MessageType,
   type ErrorMessage,
-  type Message,
+  type ProtocolMessage,
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
@@ -28,7 +28,7 @@ const hex = (text: string): Uint8Array => Uint8Array.from(Buffer.from(text.repla
 /** Returns a proposal frame that requests an acknowledgement. */
 function proposal(completionId: number): Uint8Array {
   const result = { kind: "value", value: Uint8Array.of(1) } as const;
-  const message: Message = { type: MessageType.ProposeRunCompletion, completionId, result };
+  const message: ProtocolMessage = { type: MessageType.ProposeRunCompletion, completionId, result };
   const frame = frameOf(message.type, encodeMessage(message));
   frame[2] = 0x80;
   return frame;
@@ -147,7 +147,7 @@ describe("a Restate protocol version 7 session", () => {
   it("decodes the scope and limit key of a call, and the scope of an attach target", () => {
     const call = { service: "a", handler: "b", key: "", parameter: EMPTY, headers: [] };
     const flow = { scope: "tenant-1", limitKey: "api/eu" };
-    const messages: readonly Message[] = [
+    const messages: readonly ProtocolMessage[] = [
       { type: MessageType.Call, ...call, ...flow, invocationIdCompletionId: 1, completionId: 2 },
       { type: MessageType.OneWayCall, ...call, ...flow, invokeAt: 0, invocationIdCompletionId: 3 },
       {
@@ -176,17 +176,17 @@ describe("a Restate protocol version 7 suspension", () => {
     assert.deepEqual(suspension, {
       type: MessageType.Suspension,
       completions: [1, 2, 3, 4],
-      signals: [17, CANCEL_SIGNAL],
+      signals: [17, CANCEL_SIGNAL_INDEX],
       namedSignals: [["go", 0]],
     });
   });
 
   it("omits notifications that the handler has received, but still waits for another cancel or named signal", async () => {
-    const journal = [input, slept(2), settled(17), settled(CANCEL_SIGNAL), signal("go")];
+    const journal = [input, slept(2), settled(17), settled(CANCEL_SIGNAL_INDEX), signal("go")];
     assert.deepEqual(await awaitedBy(TREE, journal), {
       type: MessageType.Suspension,
       completions: [1, 3, 4],
-      signals: [CANCEL_SIGNAL],
+      signals: [CANCEL_SIGNAL_INDEX],
       namedSignals: [["go", 1]],
     });
   });

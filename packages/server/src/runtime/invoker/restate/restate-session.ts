@@ -13,7 +13,7 @@ import { isCancelSignal, type JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   encodeRestateStart,
-  endsAttempt,
+  isFinalAttemptMessage,
   errorMessage,
   MessageType,
   type StartMessage,
@@ -22,25 +22,30 @@ import {
 
 import type { Clock } from "../../../base/index.ts";
 import {
-  type LossCode,
-  lossCodeOf,
-  type RetryOverride,
-  type Session,
+  type SessionLoss,
+  toSessionLoss,
+  type LostAttemptRetry,
+  type SdkSession,
   type SessionListener,
 } from "../transport.ts";
 import {
-  type ExchangeListener,
-  type ExchangeRequest,
-  type HttpExchange,
+  type HttpExchangeEvents,
+  type HttpExchangeHead,
+  type EndpointStream,
   type HttpTransport,
-  MESSAGE_OVERHEAD,
-  UNCONSUMED_BYTES_MAX,
+  MESSAGE_OVERHEAD_BYTES,
+  RESPONSE_BACKPRESSURE_BYTES,
 } from "./http-exchange.ts";
-import { isAdvisory, readAwaitingOn, decodeIncoming, WANTS_ACK } from "./incoming-message.ts";
-import { outgoingEntryBody } from "./outgoing-journal.ts";
-import { hasFutures } from "./protocol-versions.ts";
-import { attemptRejection } from "./rejected-attempt.ts";
-import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "./restate-frame.ts";
+import { isAwaitingOnFrame, decodeAwaitingOn, decodeRestate, WANTS_ACK_FLAG } from "./incoming-message.ts";
+import { toRestateEntryBody } from "./outgoing-journal.ts";
+import { supportsFutures } from "./protocol-versions.ts";
+import { endpointRejectionOf } from "./rejected-attempt.ts";
+import {
+  FRAME_HEADER_SIZE,
+  RestateFrameReader,
+  writeRestateFrame,
+  type RestateFrame,
+} from "./restate-frame.ts";
 import { SentNotifications } from "./sent-notifications.ts";
 
 /** Small frames are combined up to this size. */
@@ -51,7 +56,7 @@ const DRAIN_TIMEOUT_MS = 5_000;
 export type RestateSessionOptions = {
   readonly clock: Clock;
   readonly transport: HttpTransport;
-  readonly request: ExchangeRequest;
+  readonly request: HttpExchangeHead;
   /** The media type of both the request and the response. */
   readonly contentType: string;
   readonly protocolVersion: number;
@@ -60,12 +65,12 @@ export type RestateSessionOptions = {
   readonly messageBytesMax: number;
 };
 
-export class RestateSession implements Session, ExchangeListener {
+export class RestateSession implements SdkSession, HttpExchangeEvents {
   missesCancel = false;
   readonly #options: RestateSessionOptions;
   readonly #listener: SessionListener;
   readonly #reader: RestateFrameReader;
-  readonly #exchange: HttpExchange;
+  readonly #exchange: EndpointStream;
   /** The frames to write, in order. The first `#sent` frames have already been written. */
   #queue: Array<Pick<JournalEntry, "type" | "body">>;
   #sent = 0;
@@ -154,7 +159,7 @@ export class RestateSession implements Session, ExchangeListener {
    */
   requestAwaited(): boolean {
     const body = this.#awaitingOn;
-    const awaiting = body === undefined || this.#isOver ? undefined : readAwaitingOn(body);
+    const awaiting = body === undefined || this.#isOver ? undefined : decodeAwaitingOn(body);
     if (body === undefined || awaiting === undefined) return false;
     queueMicrotask(() => {
       if (!this.#isOver) this.#listener.onMessage(awaiting, body, 0);
@@ -170,7 +175,7 @@ export class RestateSession implements Session, ExchangeListener {
 
   consumed(bytes: number): void {
     this.#unconsumed -= bytes;
-    if (!this.#isPaused || this.#unconsumed > UNCONSUMED_BYTES_MAX / 2) return;
+    if (!this.#isPaused || this.#unconsumed > RESPONSE_BACKPRESSURE_BYTES / 2) return;
     this.#isPaused = false;
     this.#exchange.resume();
   }
@@ -205,8 +210,8 @@ export class RestateSession implements Session, ExchangeListener {
     const frames: Array<Pick<JournalEntry, "type" | "body">> = [];
     let bytes = 0;
     for (let next = this.#queue[this.#sent]; next !== undefined; next = this.#queue[++this.#sent]) {
-      const body = outgoingEntryBody(next, this.#options.protocolVersion);
-      const more = HEADER_BYTES + body.length;
+      const body = toRestateEntryBody(next, this.#options.protocolVersion);
+      const more = FRAME_HEADER_SIZE + body.length;
       if (bytes > 0 && bytes + more > CHUNK_BYTES) break;
       bytes += more;
       this.#sentNotifications.record(next);
@@ -228,7 +233,7 @@ export class RestateSession implements Session, ExchangeListener {
   onHead(status: number, headers: IncomingHttpHeaders): void {
     this.#hasHead = true;
     const { contentType, clock } = this.#options;
-    const rejection = attemptRejection(status, headers, contentType, clock.now());
+    const rejection = endpointRejectionOf(status, headers, contentType, clock.now());
     if (rejection !== undefined) this.#lose(rejection.code, rejection.reason, rejection.next);
   }
 
@@ -238,11 +243,11 @@ export class RestateSession implements Session, ExchangeListener {
     try {
       this.#reader.push(chunk, (frame) => this.#take(frame));
     } catch (error) {
-      const code = lossCodeOf(error);
+      const code = toSessionLoss(error);
       // A message that is too large is not retried, because the same code would send it again.
       this.#lose(code, errorMessage(error), code === "message-too-large" ? undefined : { isCounted: true });
     }
-    if (this.#isOver || this.#isPaused || this.#unconsumed <= UNCONSUMED_BYTES_MAX) return;
+    if (this.#isOver || this.#isPaused || this.#unconsumed <= RESPONSE_BACKPRESSURE_BYTES) return;
     this.#isPaused = true;
     this.#exchange.pause();
   }
@@ -250,23 +255,23 @@ export class RestateSession implements Session, ExchangeListener {
   #take(frame: RestateFrame): void {
     if (this.#isOver) return;
     const { protocolVersion } = this.#options;
-    if (isAdvisory(frame, protocolVersion)) {
+    if (isAwaitingOnFrame(frame, protocolVersion)) {
       // These messages can be very frequent, so they are decoded only on request.
       this.#awaitingOn = frame.body.slice();
       this.#steps.reported(this.#awaitingOn);
       return;
     }
-    let { message, body } = decodeIncoming(frame, protocolVersion);
+    let { message, body } = decodeRestate(frame, protocolVersion);
     if (message.type === MessageType.Suspension) {
       message = this.#sentNotifications.withoutSent(message, this.#hasEnded);
       body = encodeMessage(message);
-    } else if (message.type === MessageType.ProposeRunCompletion && frame.flags === WANTS_ACK) {
+    } else if (message.type === MessageType.ProposeRunCompletion && frame.flags === WANTS_ACK_FLAG) {
       this.#wantAck.add(message.completionId);
     }
     this.#steps.received(message.type);
-    const bytes = MESSAGE_OVERHEAD + body.length;
+    const bytes = MESSAGE_OVERHEAD_BYTES + body.length;
     this.#unconsumed += bytes;
-    if (endsAttempt(message)) this.#drain();
+    if (isFinalAttemptMessage(message)) this.#drain();
     this.#listener.onMessage(message, body, bytes);
   }
 
@@ -284,7 +289,7 @@ export class RestateSession implements Session, ExchangeListener {
     this.#stopDraining = this.#options.clock.after(DRAIN_TIMEOUT_MS, () => this.#exchange.cancel());
   }
 
-  #lose(code: LossCode, reason: string, next?: RetryOverride): void {
+  #lose(code: SessionLoss, reason: string, next?: LostAttemptRetry): void {
     if (this.#isOver) return;
     this.abort(reason);
     this.#listener.onLost(code, reason, true, next);
@@ -322,7 +327,7 @@ class StepActivity {
   #isCancelled = false;
 
   constructor(protocolVersion: number, journal: readonly JournalEntry[]) {
-    this.#hasReports = hasFutures(protocolVersion);
+    this.#hasReports = supportsFutures(protocolVersion);
     for (const entry of journal) this.sent(entry);
   }
 
@@ -351,6 +356,6 @@ class StepActivity {
     if (!this.#hasReports) return this.#isStepLatest;
     // SDKs may omit the report while a step is executing.
     if (this.#report === undefined) return true;
-    return readAwaitingOn(this.#report)?.completions.some((id) => openSteps.has(id)) === true;
+    return decodeAwaitingOn(this.#report)?.completions.some((id) => openSteps.has(id)) === true;
   }
 }

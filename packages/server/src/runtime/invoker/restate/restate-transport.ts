@@ -1,42 +1,42 @@
 /** The transport to one deployment that uses a Restate SDK. Each attempt is one HTTP request. */
 
 import type { JournalEntry } from "@holdfast/engine";
-import type { RestateEndpoint, StartMessage } from "@holdfast/protocol";
+import type { RestateProtocolSupport, StartMessage } from "@holdfast/protocol";
 
 import { normalizeHeaders } from "../../../base/index.ts";
 import { unreachableError } from "../discovery-errors.ts";
-import type { EndpointAddresses } from "../endpoint-address.ts";
-import { authorityOf } from "../request-signer.ts";
+import type { EndpointResolver } from "../endpoint-address.ts";
+import { hostHeaderFor } from "../request-signer.ts";
 import {
   boundedStartMessage,
-  type NoTransport,
+  type TransportDown,
   type RemoteTransportOptions,
-  type RestateAttempt,
-  type Session,
+  type RestateAttemptInfo,
+  type SdkSession,
   type SessionListener,
-  type Transport,
-  unsendableSession,
+  type DeploymentLink,
+  failedSession,
 } from "../transport.ts";
-import { requestBuffered, NoAnswer, type CollectedResponse } from "./buffered-request.ts";
+import { requestBuffered, NoAnswer, type BufferedEndpointResponse } from "./buffered-request.ts";
 import { createHttpTransport } from "./fenced-transport.ts";
-import { CLUSTER_HEADERS, type ExchangeRequest, type HttpTransport } from "./http-exchange.ts";
-import type { IdentitySigner } from "./identity-signer.ts";
+import { RESTATE_ENDPOINT_HEADERS, type HttpExchangeHead, type HttpTransport } from "./http-exchange.ts";
+import type { RestateRequestSigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
-import { unsendableReason } from "./outgoing-journal.ts";
-import { sessionMediaType } from "./protocol-versions.ts";
+import { whyRestateCannotReplay } from "./outgoing-journal.ts";
+import { restateProtocolMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";
 
 export type RestateTransportOptions = RemoteTransportOptions & {
-  readonly endpoint: RestateEndpoint;
-  readonly addresses: EndpointAddresses;
+  readonly endpoint: RestateProtocolSupport;
+  readonly addresses: EndpointResolver;
   /** If omitted, requests are not signed. */
-  readonly signer?: IdentitySigner | undefined;
+  readonly signer?: RestateRequestSigner | undefined;
 };
 
 /** The timeout for requests other than attempts. A client is waiting for these requests. */
 const REQUEST_TIMEOUT_MS = 10_000;
 
-export class RestateTransport implements Transport {
+export class RestateTransport implements DeploymentLink {
   readonly #options: RestateTransportOptions;
   readonly #base: URL;
   readonly #transport: HttpTransport;
@@ -51,7 +51,7 @@ export class RestateTransport implements Transport {
     const { clock, addresses, headers, endpoint, whenLeading } = this.#options;
     const options = { clock, addresses, base: this.#base, whenLeading };
     if (endpoint.lambda !== undefined) {
-      const host = authorityOf(this.#base, headers);
+      const host = hostHeaderFor(this.#base, headers);
       const compresses = endpoint.lambda.compression === "zstd";
       return new LambdaTransport({
         ...options,
@@ -77,10 +77,10 @@ export class RestateTransport implements Transport {
     start: StartMessage,
     journal: readonly JournalEntry[],
     listener: SessionListener,
-    attempt: RestateAttempt,
-  ): Session {
-    const unsendable = unsendableReason(journal);
-    if (unsendable !== undefined) return unsendableSession(listener, "protocol-violation", unsendable);
+    attempt: RestateAttemptInfo,
+  ): SdkSession {
+    const unsendable = whyRestateCannotReplay(journal);
+    if (unsendable !== undefined) return failedSession(listener, "protocol-violation", unsendable);
     const { clock, endpoint, messageBytesMax } = this.#options;
     const { version } = attempt;
     return new RestateSession(
@@ -92,7 +92,7 @@ export class RestateTransport implements Transport {
           path: this.#fullPath(invokePath(start)),
           headers: this.#headers(start, attempt),
         },
-        contentType: sessionMediaType(version),
+        contentType: restateProtocolMediaType(version),
         protocolVersion: version,
         isRequestResponse: endpoint.mode === "request-response" || endpoint.http === "1.1",
         messageBytesMax,
@@ -104,15 +104,15 @@ export class RestateTransport implements Transport {
   }
 
   /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
-  post(path: string, body: Uint8Array, timeoutMs: number): Promise<CollectedResponse> {
+  post(path: string, body: Uint8Array, timeoutMs: number): Promise<BufferedEndpointResponse> {
     const { clock, headers, signer, messageBytesMax } = this.#options;
-    const request: ExchangeRequest = {
+    const request: HttpExchangeHead = {
       method: "POST",
       path: this.#fullPath(path),
       headers: {
         ...normalizeHeaders(Object.entries(headers)),
-        ...CLUSTER_HEADERS,
-        host: authorityOf(this.#base, headers),
+        ...RESTATE_ENDPOINT_HEADERS,
+        host: hostHeaderFor(this.#base, headers),
         "content-type": "application/octet-stream",
         // Except for discovery and attempts, SDKs verify the signature against the full request path.
         ...signer?.headersFor(this.#prefix + path, ""),
@@ -130,13 +130,13 @@ export class RestateTransport implements Transport {
     return this.#prefix + path + (this.#options.endpoint.lambda === undefined ? this.#base.search : "");
   }
 
-  #headers(start: StartMessage, { version, trace }: RestateAttempt): Readonly<Record<string, string>> {
+  #headers(start: StartMessage, { version, trace }: RestateAttemptInfo): Readonly<Record<string, string>> {
     const { headers, signer } = this.#options;
-    const mediaType = sessionMediaType(version);
+    const mediaType = restateProtocolMediaType(version);
     return {
       ...normalizeHeaders(Object.entries(headers)),
-      ...CLUSTER_HEADERS,
-      host: authorityOf(this.#base, headers),
+      ...RESTATE_ENDPOINT_HEADERS,
+      host: hostHeaderFor(this.#base, headers),
       "content-type": mediaType,
       accept: mediaType,
       ...trace(),
@@ -163,9 +163,9 @@ function escapedKey(key: string): string {
 
 /** Like `ask`, but accepts any transport. Rejects with a `HoldfastError`. */
 export async function requestOverTransport(
-  transport: Transport | NoTransport,
+  transport: DeploymentLink | TransportDown,
   { url, path, body }: { readonly url: string; readonly path: string; readonly body: Uint8Array },
-): Promise<CollectedResponse> {
+): Promise<BufferedEndpointResponse> {
   if ("isGone" in transport) throw unreachableError(url, transport.reason);
   if (!(transport instanceof RestateTransport)) throw unreachableError(url, "it does not use a Restate SDK");
   try {

@@ -9,7 +9,7 @@
 
 import type { JournalEntry } from "@holdfast/engine";
 import {
-  CANCEL_SIGNAL,
+  CANCEL_SIGNAL_INDEX,
   getCompletionId,
   decodeMessage,
   isNotificationType,
@@ -17,7 +17,7 @@ import {
   type SuspensionMessage,
 } from "@holdfast/protocol";
 
-import { hasFutures } from "./protocol-versions.ts";
+import { supportsFutures } from "./protocol-versions.ts";
 
 export class SentNotifications {
   readonly #hasFutures: boolean;
@@ -31,7 +31,7 @@ export class SentNotifications {
   readonly #signals = new Set<number>();
 
   constructor(version: number) {
-    this.#hasFutures = hasFutures(version);
+    this.#hasFutures = supportsFutures(version);
   }
 
   record({ type, body }: Pick<JournalEntry, "type" | "body">): void {
@@ -41,7 +41,7 @@ export class SentNotifications {
       this.recordCompletion(getCompletionId(message) ?? 0);
     } else if (message.signalName !== undefined) {
       this.#named.set(message.signalName, (this.#named.get(message.signalName) ?? 0) + 1);
-    } else if (message.index !== undefined && message.index !== CANCEL_SIGNAL) {
+    } else if (message.index !== undefined && message.index !== CANCEL_SIGNAL_INDEX) {
       // Cancels are excluded, because they can be repeated.
       this.#signals.add(message.index);
     }

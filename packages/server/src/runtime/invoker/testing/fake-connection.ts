@@ -2,7 +2,7 @@ import { EventEmitter } from "node:events";
 
 import type { ByteSocket } from "../../../base/byte-socket.ts";
 import { VirtualClock } from "../../../base/virtual-clock.ts";
-import { NativeConnection } from "../native-connection.ts";
+import { NativeEndpointLink } from "../native-connection.ts";
 
 /** Creates a native transport connection whose socket and clock the test controls. */
 export function fakeConnection(write: (bytes: Uint8Array) => boolean = () => true) {
@@ -14,7 +14,7 @@ export function fakeConnection(write: (bytes: Uint8Array) => boolean = () => tru
     destroySoon: ignore,
     isLost: false,
   });
-  const connection = new NativeConnection({
+  const connection = new NativeEndpointLink({
     clock,
     socket: socket as unknown as ByteSocket,
     messageBytesMax: 1_000_000,

@@ -2,11 +2,11 @@
 
 import { request } from "node:http";
 
-import { discover } from "../discovery.ts";
+import { discoverManifest } from "../discovery.ts";
 import { anyAddress } from "./session-harness.ts";
 
 const [, , url = ""] = process.argv;
-const manifest = await discover(url, {}, anyAddress());
+const manifest = await discoverManifest(url, {}, anyAddress());
 console.log(`discovered ${manifest.sdk}`);
 // This ordinary request uses the proxy, which proves to the test that the environment took effect.
 request(url, (response) => response.resume()).end();

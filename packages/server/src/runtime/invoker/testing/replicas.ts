@@ -8,7 +8,7 @@ import {
   FrameType,
   FrameWriter,
   MessageType,
-  type Message,
+  type ProtocolMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -16,7 +16,7 @@ import type { ByteSocket } from "../../../base/byte-socket.ts";
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import type { DialListener } from "../native-dial.ts";
 import { NativeTransport } from "../native-transport.ts";
-import type { Session } from "../transport.ts";
+import type { SdkSession } from "../transport.ts";
 import { START } from "./scripted-endpoint.ts";
 
 class FakeSocket extends EventEmitter {
@@ -77,7 +77,7 @@ export class Replica {
   }
 
   /** Sends messages in the session of an invocation. */
-  answer(invocationId: string, ...messages: readonly Message[]): void {
+  answer(invocationId: string, ...messages: readonly ProtocolMessage[]): void {
     this.#write(invocationId, (writer, session) => {
       for (const message of messages) writer.appendMessage(session, message);
     });
@@ -162,7 +162,7 @@ export class ReplicaWorld {
       socket.say((writer) => writer.appendAtWork(atWork));
   }
 
-  open(invocationId: string, attempt = 1): Session {
+  open(invocationId: string, attempt = 1): SdkSession {
     return this.wire.open({ ...START, invocationId, attempt }, [], {
       onMessage: () => {},
       onLost: (_code, _reason, reached) => this.lost.set(invocationId, reached),

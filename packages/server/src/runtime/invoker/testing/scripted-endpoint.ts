@@ -12,9 +12,9 @@ import {
   MessageType,
   NATIVE_UPGRADE_TOKEN,
   type EndpointManifest,
-  type Frame,
+  type TransportFrame,
   type HandlerRef,
-  type Message,
+  type ProtocolMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
@@ -66,7 +66,7 @@ export class ScriptedSession {
   readonly number: number;
   readonly start: StartMessage;
   /** All frames after Start. */
-  readonly received: Frame[] = [];
+  readonly received: TransportFrame[] = [];
   receivedBytes = 0;
   isClosed = false;
   readonly connection: ScriptedConnection;
@@ -77,7 +77,7 @@ export class ScriptedSession {
     this.start = start;
   }
 
-  send(...messages: readonly Message[]): void {
+  send(...messages: readonly ProtocolMessage[]): void {
     for (const message of messages) this.connection.writer.appendMessage(this.number, message);
     this.connection.flush();
   }
@@ -95,7 +95,7 @@ export class ScriptedSession {
   }
 
   /** Returns the decoded messages that followed Start. */
-  messages(): Message[] {
+  messages(): ProtocolMessage[] {
     return this.received
       .filter(({ type }) => type < FrameType.Ping)
       .map(({ type, body }) => decodeMessage(type, body));
@@ -126,7 +126,7 @@ export class ScriptedConnection {
     for (const frame of this.#decoder.push(chunk)) this.#take({ ...frame, body: frame.body.slice() });
   }
 
-  #take(frame: Frame): void {
+  #take(frame: TransportFrame): void {
     if (frame.session === 0) {
       if (frame.type === FrameType.Ping) {
         this.writer.appendPong(frame.body);
@@ -189,12 +189,12 @@ export class ScriptedEndpoint {
   }
 }
 
-export const run = (completionId: number, name = "step"): Message => ({
+export const run = (completionId: number, name = "step"): ProtocolMessage => ({
   type: MessageType.Run,
   completionId,
   name,
 });
-export const proposal = (completionId: number, text = "result"): Message => ({
+export const proposal = (completionId: number, text = "result"): ProtocolMessage => ({
   type: MessageType.ProposeRunCompletion,
   completionId,
   result: { kind: "value", value: new TextEncoder().encode(JSON.stringify(text)) },

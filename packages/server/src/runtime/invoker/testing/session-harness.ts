@@ -7,7 +7,12 @@ import { createServer as createHttp2Server } from "node:http2";
 
 import type { ApplySettings, Invocation, ApplyOutcomeDetail, RecordBody } from "@holdfast/engine";
 import { defaultApplySettings } from "@holdfast/engine";
-import { decodeMessage, type EndpointManifest, type Message, type Servable } from "@holdfast/protocol";
+import {
+  decodeMessage,
+  type EndpointManifest,
+  type ProtocolMessage,
+  type Servable,
+} from "@holdfast/protocol";
 import { fetchHandler, serve, toNodeHandler, type NodeRequest, type NodeResponse } from "@holdfast/sdk";
 import { MemoryLogData, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
@@ -18,20 +23,20 @@ import type { EngineLimits } from "../../engine/engine-options.ts";
 import { Engine } from "../../engine/engine.ts";
 import { registration, StagedLog, waitTicks } from "../../processor/testing/partition-harness.ts";
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
-import { EndpointAddresses } from "../endpoint-address.ts";
-import { createEndpoints } from "../in-process-endpoints.ts";
-import { networkRules } from "../network-rules.ts";
+import { EndpointResolver } from "../endpoint-address.ts";
+import { createInProcessEndpoints } from "../in-process-endpoints.ts";
+import { invokerNetworkRules } from "../network-rules.ts";
 import { RequestSigner } from "../request-signer.ts";
 
 /** Returns the default address rules, with no allowed or denied networks configured. */
-export function anyAddress(): EndpointAddresses {
-  return new EndpointAddresses(networkRules({ allowed: [], denied: [] }));
+export function anyAddress(): EndpointResolver {
+  return new EndpointResolver(invokerNetworkRules({ allowed: [], denied: [] }));
 }
 
 /** Describes how the engine reaches a set of handlers. */
 export interface HandlerConnection {
   /** Handlers in the engine's process. */
-  readonly endpoints?: ReturnType<typeof createEndpoints>;
+  readonly endpoints?: ReturnType<typeof createInProcessEndpoints>;
   /** The URL of a deployment. */
   readonly url?: string;
   /** The key that the engine uses to sign its requests. */
@@ -43,7 +48,7 @@ export type ConnectHandlers = (services: readonly Servable[]) => Promise<Handler
 
 /** Runs the handlers in the engine's own process. */
 export const inProcess: ConnectHandlers = (services) =>
-  Promise.resolve({ endpoints: createEndpoints(services) });
+  Promise.resolve({ endpoints: createInProcessEndpoints(services) });
 
 /** Serves the handlers on a local socket. */
 export const overSocket: ConnectHandlers = async (services) => {
@@ -161,7 +166,7 @@ export class SessionWorld {
     return this.engine.tables.invocations.get(id)?.status ?? "gone";
   }
 
-  journal(id: string): Message[] {
+  journal(id: string): ProtocolMessage[] {
     return this.engine.tables.journal(this.row(id)).map((entry) => decodeMessage(entry.type, entry.body));
   }
 

@@ -8,12 +8,12 @@ import {
   type ApplyOutcome,
   type RecordBody,
 } from "@holdfast/engine";
-import { joinParts } from "@holdfast/engine/byte-parts";
+import { joinByteParts } from "@holdfast/engine/byte-parts";
 import { encodeMessage, MessageType, type EndpointManifest } from "@holdfast/protocol";
 import {
   type AppendOutcome,
   type LogBatch,
-  type NewBatch,
+  type BatchToAppend,
   type PartitionLog,
   MemoryLogData,
   MemoryLog,
@@ -25,7 +25,7 @@ import {
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
 import { checkpointDefaults } from "../checkpointer.ts";
-import { type ProcessorOptions, PartitionProcessor } from "../processor.ts";
+import { type PartitionProcessorOptions, PartitionProcessor } from "../processor.ts";
 
 export const START_TIME = 1_900_000_000_000;
 
@@ -90,12 +90,12 @@ export class StagedLog implements PartitionLog {
     return this.#log.head();
   }
 
-  append(batch: NewBatch, expectedTail: number): Promise<AppendOutcome> {
+  append(batch: BatchToAppend, expectedTail: number): Promise<AppendOutcome> {
     const decided = this.verdict?.(batch.position);
     if (decided instanceof Error) return Promise.reject(decided);
     if (decided !== undefined) return Promise.resolve(decided);
     // Copy the payload, because the caller reuses the bytes once the append has resolved.
-    this.appended.push({ ...batch, payload: joinParts(batch.payload).slice() });
+    this.appended.push({ ...batch, payload: joinByteParts(batch.payload).slice() });
     return this.#log.append(batch, expectedTail);
   }
 
@@ -183,7 +183,7 @@ export const harnessManifest: EndpointManifest = {
   ],
 };
 
-export type HarnessOptions = Partial<ProcessorOptions> & {
+export type HarnessOptions = Partial<PartitionProcessorOptions> & {
   readonly logMemory?: MemoryLogData;
   readonly storeMemory?: MemoryStoreData;
   /** Runs while the partition is starting. */

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 
 import fc from "fast-check";
 
-import { Calendar } from "../calendar.ts";
+import { Timetable } from "../calendar.ts";
 
 /**
  * Time zones that cover unusual clock changes: at midnight, by 30 minutes, by two hours, four times a year, and backward in
@@ -265,7 +265,7 @@ export function compareTwoYears(
   moments: readonly number[],
 ): void {
   const cron = parts.map(({ text }) => text);
-  const calendar = new Calendar({ cron, zone });
+  const calendar = new Timetable({ cron, zone });
   const expected = [...new Set(parts.flatMap((part) => slowTimes(part, zone)))].toSorted((a, b) => a - b);
   const found = calendar.between(FROM - 1, TO - 1, Number.POSITIVE_INFINITY);
   const wrong = [...expected, TO].findIndex((at, index) => at !== (found[index] ?? TO));

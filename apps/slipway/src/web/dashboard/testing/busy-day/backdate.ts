@@ -5,10 +5,14 @@ import { join } from "node:path";
 import { DatabaseSync } from "node:sqlite";
 
 import { TrafficHistory } from "../../../../database/traffic-history.ts";
-import { countRequest, emptyCounts, SAMPLE_INTERVAL_MS } from "../../../../model/traffic-counts.ts";
+import {
+  addToTrafficCounts,
+  emptyTrafficCounts,
+  TRAFFIC_SAMPLE_MS,
+} from "../../../../model/traffic-counts.ts";
 import type { ProjectView } from "../../../../operations/views.ts";
 import { RotatingLog } from "../../../../processes/rotating-log.ts";
-import { readLog } from "../../../../runtimes/local/log-reader.ts";
+import { readAppLog } from "../../../../runtimes/local/log-reader.ts";
 import { PROJECTS, type ProjectName } from "./projects.ts";
 
 const MINUTE_MS = 60_000;
@@ -54,7 +58,7 @@ export function backdate(data: string): void {
 
 function moveLog(directory: string, ms: number): void {
   const path = join(directory, "build.log");
-  const { lines } = readLog(path, 1_000);
+  const { lines } = readAppLog(path, 1_000);
   rmSync(path, { force: true });
   const log = new RotatingLog(path);
   for (const { text, at } of lines) log.write(Buffer.from(`${text}\n`), at && at - ms);
@@ -76,12 +80,12 @@ export function writeTraffic(data: string, projects: readonly ProjectView[]): vo
     const { rate, ms } = PROJECTS[name as ProjectName];
     const environment = environments.find((each) => each.name === "production")?.id ?? "";
     const samples = [];
-    for (let at = now - (now % SAMPLE_INTERVAL_MS) - 26 * HOUR_MS; at <= now; at += SAMPLE_INTERVAL_MS) {
+    for (let at = now - (now % TRAFFIC_SAMPLE_MS) - 26 * HOUR_MS; at <= now; at += TRAFFIC_SAMPLE_MS) {
       const ageMs = now - at;
       const isBad = name === "storefront" && ageMs < BAD_AGE_MS && ageMs > ROLLBACK_AGE_MS;
-      const sample = { environment, at, ...emptyCounts() };
+      const sample = { environment, at, ...emptyTrafficCounts() };
       const waves = 1 + 0.08 * Math.sin(at / 400_000) + 0.05 * Math.sin(at / 1_700_000);
-      const seconds = Math.min(SAMPLE_INTERVAL_MS, ageMs) / 1_000;
+      const seconds = Math.min(TRAFFIC_SAMPLE_MS, ageMs) / 1_000;
       const count = Math.floor(
         rate * seconds * loadAt(ageMs) * waves * (0.85 + 0.3 * Math.random()) + Math.random(),
       );
@@ -91,7 +95,11 @@ export function writeTraffic(data: string, projects: readonly ProjectView[]): vo
         const status = chance < errorRate ? 500 : chance > 0.975 ? 404 : 200;
         const spread =
           Math.exp(1.1 * (Math.random() + Math.random() + Math.random() - 1.5)) + 5 * Math.random() ** 40;
-        countRequest(sample, status, ms * spread * waves * (0.75 + 0.25 * loadAt(ageMs)) * (isBad ? 4 : 1));
+        addToTrafficCounts(
+          sample,
+          status,
+          ms * spread * waves * (0.75 + 0.25 * loadAt(ageMs)) * (isBad ? 4 : 1),
+        );
       }
       if (count > 0) samples.push(sample);
     }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 
-import type { HttpExchange, HttpTransport } from "../http-exchange.ts";
+import type { EndpointStream, HttpTransport } from "../http-exchange.ts";
 
-export type RecordedExchange = { readonly events: string[]; readonly exchange: HttpExchange };
+export type RecordedExchange = { readonly events: string[]; readonly exchange: EndpointStream };
 
 export type ExchangeOptions = {
   /** The size of the body to send before ending the request. If omitted, the request stays open. */
   readonly bytes?: number;
   readonly headers?: Readonly<Record<string, string>>;
-  readonly onHead?: (exchange: HttpExchange) => void;
+  readonly onHead?: (exchange: EndpointStream) => void;
 };
 
 /** Opens an exchange and records its events. */
@@ -18,7 +18,7 @@ export function openExchange(
 ): RecordedExchange {
   const events: string[] = [];
   let hasWritten = false;
-  const exchange: HttpExchange = transport.open(
+  const exchange: EndpointStream = transport.open(
     { method: "POST", path: "/invoke/script/go", headers },
     {
       onWritable: () => {

@@ -9,10 +9,15 @@ import {
   type Settings,
 } from "node:http2";
 
-import { decodeMessage, encodeMessage, MessageType, type Message } from "@holdfast/protocol";
+import { decodeMessage, encodeMessage, MessageType, type ProtocolMessage } from "@holdfast/protocol";
 
 import { listen, type Listener } from "../../../../base/http/testing/loopback.ts";
-import { HEADER_BYTES, RestateFrameReader, writeRestateFrame, type RestateFrame } from "../restate-frame.ts";
+import {
+  FRAME_HEADER_SIZE,
+  RestateFrameReader,
+  writeRestateFrame,
+  type RestateFrame,
+} from "../restate-frame.ts";
 
 export const scriptedServices = [
   { name: "script", ty: "SERVICE", handlers: [{ name: "go" }, { name: "other" }] },
@@ -70,7 +75,7 @@ export class ScriptedAttempt {
     });
   }
 
-  send(...messages: readonly Message[]): void {
+  send(...messages: readonly ProtocolMessage[]): void {
     this.sendBytes(Buffer.concat(messages.map((message) => frameOf(message.type, encodeMessage(message)))));
   }
 
@@ -86,13 +91,13 @@ export class ScriptedAttempt {
     else this.stream.on("end", () => this.stream.end());
   }
 
-  messages(): Message[] {
+  messages(): ProtocolMessage[] {
     return this.received.map(({ type, body }) => decodeMessage(type, body));
   }
 }
 
 export function frameOf(type: number, body: Uint8Array): Uint8Array {
-  const bytes = new Uint8Array(HEADER_BYTES + body.length);
+  const bytes = new Uint8Array(FRAME_HEADER_SIZE + body.length);
   writeRestateFrame(bytes, 0, type, body);
   return bytes;
 }

@@ -6,29 +6,34 @@ import type { JournalEntry } from "@holdfast/engine";
 import {
   encodeMessage,
   MessageType,
-  type Message,
+  type ProtocolMessage,
   type SdkMessage,
   type StartMessage,
 } from "@holdfast/protocol";
 
 import { START } from "../../testing/scripted-endpoint.ts";
 import type { SessionListener } from "../../transport.ts";
-import type { HttpExchange, ExchangeListener, ExchangeRequest, HttpTransport } from "../http-exchange.ts";
-import { sessionMediaType } from "../protocol-versions.ts";
+import type {
+  EndpointStream,
+  HttpExchangeEvents,
+  HttpExchangeHead,
+  HttpTransport,
+} from "../http-exchange.ts";
+import { restateProtocolMediaType } from "../protocol-versions.ts";
 import { RestateFrameReader, type RestateFrame } from "../restate-frame.ts";
 import { RestateSession } from "../restate-session.ts";
 import { ManualClock } from "./manual-clock.ts";
 import { frameOf } from "./scripted-restate.ts";
 
-const REQUEST: ExchangeRequest = { method: "POST", path: "/invoke/a/b", headers: {} };
+const REQUEST: HttpExchangeHead = { method: "POST", path: "/invoke/a/b", headers: {} };
 
 /** An exchange that the test controls. */
-export class FakeExchange implements HttpExchange {
+export class FakeExchange implements EndpointStream {
   readonly log: string[] = [];
   readonly frames: RestateFrame[] = [];
   /** The number of chunks after which `write` returns false. */
   chunksMax = Number.POSITIVE_INFINITY;
-  listener!: ExchangeListener;
+  listener!: HttpExchangeEvents;
   readonly #reader = new RestateFrameReader(64 * 1024 * 1024);
 
   write(bytes: Uint8Array): boolean {
@@ -56,7 +61,7 @@ export class FakeExchange implements HttpExchange {
 
   /** A transport that always returns this exchange. */
   get transport(): HttpTransport {
-    const open = (_request: ExchangeRequest, listener: ExchangeListener): HttpExchange =>
+    const open = (_request: HttpExchangeHead, listener: HttpExchangeEvents): EndpointStream =>
       Object.assign(this, { listener });
     return { isReachable: true, close: () => {}, open };
   }
@@ -66,7 +71,7 @@ export class FakeExchange implements HttpExchange {
   }
 }
 
-export const entry = (message: Message): JournalEntry => ({
+export const entry = (message: ProtocolMessage): JournalEntry => ({
   type: message.type,
   body: encodeMessage(message),
   at: 0,
@@ -108,7 +113,7 @@ export type SessionOptions = {
 
 export function open(journal: readonly JournalEntry[] = [input], options: SessionOptions = {}) {
   const { isRequestResponse = false, version = 6 } = options;
-  const contentType = sessionMediaType(version);
+  const contentType = restateProtocolMediaType(version);
   const clock = new ManualClock();
   const exchange = new FakeExchange();
   const heard = new RecordingListener();
@@ -126,7 +131,7 @@ export function open(journal: readonly JournalEntry[] = [input], options: Sessio
     journal,
     heard,
   );
-  const say = (...messages: readonly Message[]): void => {
+  const say = (...messages: readonly ProtocolMessage[]): void => {
     for (const message of messages) exchange.listener.onData(frameOf(message.type, encodeMessage(message)));
   };
   const begin = (): void => {
