@@ -80,14 +80,14 @@ function writeNode(path: string): void {
 
 /** Has Node generate the single-executable blob for the program. */
 function writeBlob(folder: string, program: string, compiler: string): string {
-  // Stack traces show this bare file name, and file-error.ts depends on it.
+  // Stack traces show this bare file name, and services-load-error.ts depends on it.
   const settings = {
     main: "holdfast.cjs",
     output: "holdfast.blob",
     disableExperimentalSEAWarning: true,
     useCodeCache: true,
     assets: { [COMPILER_FILE]: COMPILER_FILE },
-    // This warning is about the user's package.json. self-command.ts disables it in development too.
+    // This warning is about the user's package.json. cli-spawn-command.ts disables it in development too.
     execArgv: ["--disable-warning=MODULE_TYPELESS_PACKAGE_JSON"],
   };
   writeFileSync(join(folder, settings.main), program);

@@ -16,10 +16,10 @@ const MAIN = "packages/cli/src/main.ts";
 
 /** The files that may use `import.meta`. They use it only when they run from files on disk. */
 const LOCATION_AWARE_FILES: ReadonlySet<string> = new Set([
-  "packages/cli/src/dev/file-error.ts",
-  "packages/cli/src/shared/self-command.ts",
+  "packages/cli/src/dev/services-load-error.ts",
+  "packages/cli/src/shared/cli-spawn-command.ts",
   "packages/cli/src/loader/typescript.ts",
-  "packages/server/src/sql/query-program.ts",
+  "packages/server/src/sql/query-spawn-command.ts",
 ]);
 
 const OPTIONS: BuildOptions = { absWorkingDir: ROOT, target: "node24" };

@@ -4,7 +4,7 @@ import { fileURLToPath } from "node:url";
 
 import { CliExitCode } from "../src/cli/command-context.ts";
 import type { RunDemos } from "../src/cli/commands/demo.ts";
-import { errorSummary } from "../src/model/error-reason.ts";
+import { errorSummary } from "../src/model/error-messages.ts";
 import { UsageError } from "../src/platform/config.ts";
 import { isInNetns, netnsMissing, runInNetns } from "../test-servers/network-namespace.ts";
 import { connectors } from "./connectors/connectors.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { promisify } from "node:util";
 
-import { DockerApiClient } from "../src/runtimes/container-engine/container-engine.ts";
+import { DockerApiClient } from "../src/runtimes/container-engine/docker-api-client.ts";
 
 const START_MS_MAX = 60_000;
 const LOOK_MS = 50;

@@ -3,6 +3,7 @@ import { readLimitOption, warnOfUnknownOptions, type HandlerRef, type StreamEven
 import { TerminalError } from "@holdfast/sdk";
 import type { UIMessage } from "ai";
 
+import { isChatInputStored, toUiMessages } from "./chat-history.ts";
 import {
   isStoredChatMessage,
   chatStreamName,
@@ -11,7 +12,6 @@ import {
   type ChatSubmission,
 } from "./chat-protocol.ts";
 import type { ChatDefinition } from "./chat.ts";
-import { isChatInputStored, toUiMessages } from "./history.ts";
 import { parseChatRouteRequest } from "./validate-request.ts";
 
 /** The methods that the route uses. The result of `connect`, the embedded engine and the test engine all have them. */

@@ -7,7 +7,7 @@
 import { type ListView, type ObjectContext, TerminalError } from "@holdfast/sdk";
 import { readUIMessageStream, type UIMessage, type UIMessageChunk } from "ai";
 
-import { failOpenToolCalls, isOpenToolCall } from "./history.ts";
+import { failOpenToolCalls, isOpenToolCall } from "./chat-history.ts";
 import { truncateChatMessageParts } from "./message-size.ts";
 import type { RetryableChatResponse } from "./response-retry.ts";
 

@@ -13,6 +13,7 @@ import {
 } from "@holdfast/sdk";
 import { convertToModelMessages, type UIMessage } from "ai";
 
+import { newChatEntries, toUiMessages, findStoredChatReply, warnOfChatMismatch } from "./chat-history.ts";
 import { chatStreamName, type ChatTail, type ChatSubmission } from "./chat-protocol.ts";
 import {
   appendChatMessages,
@@ -25,7 +26,6 @@ import {
   RETRYABLE_CHAT_RESPONSE_KEY,
 } from "./chat-state.ts";
 import { DurableLlmCall, type StreamTextSettings, type StepsOptions } from "./durable-call.ts";
-import { newChatEntries, toUiMessages, findStoredChatReply, warnOfChatMismatch } from "./history.ts";
 import { messageToChunks } from "./message-chunks.ts";
 import { checkChatMessageSize, CHAT_TOO_LARGE_CODE } from "./message-size.ts";
 import { mapAiSdkError } from "./provider-error.ts";

@@ -1,13 +1,13 @@
 /** Continues an answer that is not waiting for the user after its completed tool calls, so that they do not run again. */
 import { isToolUIPart, type UIMessage } from "ai";
 
+import { isOpenToolCall } from "./chat-history.ts";
 import {
   countMessageSteps,
   uiMessageTextLength,
   type ChatSubmission,
   type UserToolResponse,
 } from "./chat-protocol.ts";
-import { isOpenToolCall } from "./history.ts";
 
 /** An answer that has failed or was stopped. It can be retried while the history has `version` entries. */
 export type RetryableChatResponse = { readonly messageId: string; readonly version: number };

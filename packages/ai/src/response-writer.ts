@@ -17,10 +17,10 @@ import {
   type UIMessageChunk,
 } from "ai";
 
+import { failOpenToolCalls } from "./chat-history.ts";
 import type { ChatStreamItem } from "./chat-protocol.ts";
 import { applyUiChunks, CHAT_TOOL_CALLS_KEY } from "./chat-state.ts";
 import type { ModelCallObserver, ToolCall } from "./durable-call.ts";
-import { failOpenToolCalls } from "./history.ts";
 import { truncateChatMessageParts } from "./message-size.ts";
 import type { ModelPart } from "./model-call.ts";
 import { toJsonValue } from "./tool-output.ts";

@@ -31,7 +31,7 @@ function commands<Name extends string>(
   return (Object.keys(summaries) as Name[]).map((name) => command(name, summaries[name], loadModule));
 }
 
-const listCommands: readonly CliCommandInfo[] = commands(() => import("./commands/lists.ts"), {
+const listCommands: readonly CliCommandInfo[] = commands(() => import("./commands/state-lists.ts"), {
   list: "list the lists and their sizes",
   read: "print the items of a list",
   delete: "delete a list",
@@ -152,7 +152,7 @@ const journals: readonly CliCommandInfo[] = [
   },
 ];
 
-const log: readonly CliCommandInfo[] = commands(() => import("./commands/log.ts"), {
+const log: readonly CliCommandInfo[] = commands(() => import("./commands/copy-log.ts"), {
   copy: "move a server's data from a data directory to a shared log, or back",
 });
 
@@ -206,7 +206,7 @@ const schedules: readonly CliCommandInfo[] = commands(() => import("./commands/s
   delete: "delete a schedule",
 });
 
-const rules: readonly CliCommandInfo[] = commands(() => import("./commands/rules.ts"), {
+const rules: readonly CliCommandInfo[] = commands(() => import("./commands/limit-rules.ts"), {
   list: "list limit rules and their current usage",
   set: "set a concurrency or rate limit for a scope or handler",
   delete: "delete a limit rule",
@@ -252,7 +252,7 @@ export const commandGroups: readonly CommandGroup[] = [
       command(
         "check",
         "check that your services file is compatible with in-flight invocations",
-        () => import("./commands/check.ts"),
+        () => import("./commands/compatibility-check.ts"),
       ),
       {
         name: "check-services",

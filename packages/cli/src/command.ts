@@ -1,9 +1,9 @@
 /** Defines the shape of a command: the data for its help and parser, and the function that runs it. */
 import type { Client } from "@holdfast/client";
 
-import type { CliEnv } from "./environment.ts";
 import type { ExitCode } from "./exit-code.ts";
 import type { CliOutput } from "./output/output.ts";
+import type { CliEnv } from "./process-environment.ts";
 
 export type CliOptionSpec =
   | { readonly type: "boolean"; readonly short?: string; readonly help: string }

@@ -15,9 +15,9 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError } from "./cli-error.ts";
-import { isConfiguredAdminUrl, type CliEnv } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
 import { noColor, type Colorizer } from "./output/colors.ts";
+import { isConfiguredAdminUrl, type CliEnv } from "./process-environment.ts";
 
 /** An error prepared for display. With --json, this object is printed on stderr. */
 export type ErrorReport = {

@@ -4,7 +4,7 @@ import module from "node:module";
 // Enable Node's compile cache, which makes the next start several times faster. bin/holdfast.mjs has already enabled it, but
 // other programs may start this file directly.
 module.enableCompileCache?.();
-const { processCliEnvironment } = await import("./environment.ts");
+const { processCliEnvironment } = await import("./process-environment.ts");
 const { runHoldfastCli } = await import("./run-command-line.ts");
 
 // The reader may close the pipe, as in `holdfast invocations list | head`, or the output disk may be full. A server must

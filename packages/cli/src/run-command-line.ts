@@ -1,11 +1,11 @@
 /** Runs the command line: finds the command, parses its options, runs it, and reports errors. */
 import type { CliCommandInfo } from "./command-table.ts";
 import type { CliCommand, CliCommandContext, ConnectionOptionValues } from "./command.ts";
-import type { CliEnv } from "./environment.ts";
 import { ExitCode } from "./exit-code.ts";
 import { findCliCommand, cliCommandName, type CliCommandMatch } from "./find-command.ts";
 import { CliOutput } from "./output/output.ts";
 import { parseCliOptions } from "./parse-options.ts";
+import type { CliEnv } from "./process-environment.ts";
 
 /** Runs one command line and returns its exit code. Never throws. */
 export async function runHoldfastCli(argv: readonly string[], environment: CliEnv): Promise<ExitCode> {

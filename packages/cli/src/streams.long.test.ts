@@ -5,7 +5,7 @@ import { describe, it } from "node:test";
 import { event, handler, object, service, type Context } from "@holdfast/sdk";
 import { until } from "@holdfast/testkit";
 
-import { processCliEnvironment } from "./environment.ts";
+import { processCliEnvironment } from "./process-environment.ts";
 import { runHoldfastCli } from "./run-command-line.ts";
 import { CommandHarness } from "./testing/command-harness.ts";
 

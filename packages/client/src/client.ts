@@ -47,11 +47,16 @@ import {
 import { defaultFetch } from "#default-fetch";
 
 import { AdminClient } from "./admin/admin-client.ts";
-import { splitHandlerCallArgs, ingressPath, flowControlHeaders, scopeUrlPath } from "./call-address.ts";
+import {
+  splitHandlerCallArgs,
+  ingressPath,
+  flowControlHeaders,
+  scopeUrlPath,
+} from "./call-paths-and-headers.ts";
 import { webhookQueuedError, validateOrThrowClientError, throwAsClientError } from "./errors.ts";
+import { ClientServerSelector } from "./failover-server-selector.ts";
 import { InvocationHandle, WorkflowHandle } from "./invocation-handle.ts";
 import { PromiseHandle, promiseUrlPath } from "./promise-handle.ts";
-import { ClientServerSelector } from "./server-selector.ts";
 import { cancelStream, requestStreamToken, readStream } from "./streams.ts";
 import {
   bearerHeader,
@@ -60,7 +65,7 @@ import {
   toUtf8Header,
   type RequestOptions,
 } from "./transport.ts";
-import { DEFAULT_VALUE_CODEC, EXACT_NUMBER_JSON_CODEC } from "./value-format.ts";
+import { DEFAULT_VALUE_CODEC, EXACT_NUMBER_JSON_CODEC } from "./value-codec.ts";
 
 /** Options for `connect`. */
 export interface ConnectOptions {

@@ -10,7 +10,7 @@ import {
   type CancellationDetails,
 } from "@holdfast/protocol";
 
-import type { ClientCodec } from "./value-format.ts";
+import type { ClientCodec } from "./value-codec.ts";
 
 /** The fields of a HoldfastClientError. */
 export interface ClientErrorDetails {

@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { AdminClient } from "./admin/admin-client.ts";
-import { ingressPath, flowControlHeaders, scopeUrlPath } from "./call-address.ts";
+import { ingressPath, flowControlHeaders, scopeUrlPath } from "./call-paths-and-headers.ts";
 import { HoldfastClientError } from "./errors.ts";
 import { PromiseHandle, promiseUrlPath } from "./promise-handle.ts";
 import { encodeCallBody, type ClientTransport } from "./transport.ts";

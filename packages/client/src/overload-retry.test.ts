@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { ClientServerSelector } from "./server-selector.ts";
+import { ClientServerSelector } from "./failover-server-selector.ts";
 import { ClientTransport } from "./transport.ts";
-import { DEFAULT_VALUE_CODEC } from "./value-format.ts";
+import { DEFAULT_VALUE_CODEC } from "./value-codec.ts";
 
 /** Returns a transport to a fake server that rejects the first `rejections` requests. */
 function rejecting(rejections: number, { source = "ingress", seconds = "0", overloadRetries = 2 } = {}) {

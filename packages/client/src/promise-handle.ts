@@ -6,7 +6,7 @@ import {
   type SettlePromiseResponse,
 } from "@holdfast/protocol";
 
-import { scopeUrlPath } from "./call-address.ts";
+import { scopeUrlPath } from "./call-paths-and-headers.ts";
 import { HoldfastClientError, decodeValueInJson } from "./errors.ts";
 import type { RequestOptions, ClientTransport } from "./transport.ts";
 

@@ -13,7 +13,7 @@ import {
   type StreamTokenResponse,
 } from "@holdfast/protocol";
 
-import { scopeUrlPath } from "./call-address.ts";
+import { scopeUrlPath } from "./call-paths-and-headers.ts";
 import { HoldfastClientError } from "./errors.ts";
 import { sleep } from "./overload-retry.ts";
 import type { ClientTransport } from "./transport.ts";

@@ -7,9 +7,9 @@ import {
 } from "@holdfast/protocol";
 
 import { errorFromResponse, HoldfastClientError } from "./errors.ts";
+import type { ClientServerSelector } from "./failover-server-selector.ts";
 import { retryOverloaded } from "./overload-retry.ts";
-import type { ClientServerSelector } from "./server-selector.ts";
-import type { ClientCodec } from "./value-format.ts";
+import type { ClientCodec } from "./value-codec.ts";
 
 export interface ClientTransportOptions {
   readonly servers: ClientServerSelector;

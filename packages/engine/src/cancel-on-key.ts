@@ -1,4 +1,4 @@
-/** The stored data from which `events/cancel-on-keys.ts` decides whether an event cancels an invocation. */
+/** The stored data from which `events/cancel-on-filters.ts` decides whether an event cancels an invocation. */
 
 /** Identifies a `cancelOn` event of a partition other than the coordinator. Such an event gets its position later. */
 export type CancelOnEventId = readonly [partition: number, sequence: number];

@@ -60,7 +60,7 @@ export type EventRowStatus = {
 /** Identifies an event by its position and by the key of the topic or batch that contains it. */
 export type EventPointer = readonly [row: string, position: number];
 
-/** An event name from which a release removed the last subscriber. See `events/lost-subscriptions.ts`. */
+/** An event name from which a release removed the last subscriber. See `events/events-without-subscribers.ts`. */
 export type OrphanedEventName = {
   readonly name: string;
   /** The former subscribers, as "service/handler". */

@@ -71,17 +71,17 @@ export {
   routeNewId,
 } from "./partition-placement.ts";
 export type { PartitionMessage, ReceivedPeerMessage, PartitionMessagesRecord } from "./partition-rows.ts";
-export type { CountRunningRecord } from "./permit-rows.ts";
+export type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 export { updatedScheduleOverrides } from "./records/change-schedule.ts";
 export { declaredPromises } from "./records/complete-promise.ts";
 export { previewAdminAction } from "./records/operator-actions.ts";
 export { hasReceivedEvent, knownEventRecipients } from "./records/retained-events.ts";
 export { findBreakingChanges } from "./records/register-deployment.ts";
 export { buildRestartJournal, isRestartFromBeginning, replaceCalleeIds } from "./records/restart-journal.ts";
-export { canRestartReopenWait } from "./records/restart-waits.ts";
+export { canRestartReopenWait } from "./records/restart-pending-commands.ts";
 export { checkedRestartJournal, checkRestartAllowed, isCancelSpreading } from "./records/restart.ts";
 export { scheduledTargetKey } from "./records/schedules-due.ts";
-export { checkAcceptsManualOutcomes } from "./records/store-step-outcome.ts";
+export { checkAcceptsManualOutcomes } from "./records/manual-step-outcome.ts";
 export type {
   HandlerOutcomeCounts,
   ReleaseOutcomeCounts,
@@ -147,7 +147,7 @@ export { addProgressToStartMessage, replayCheckStartMessage } from "./rules/disp
 export { countCapacityWaiters, isInBacklog, nextRetryTime } from "./rules/dispatch/backlog.ts";
 export { callGroupKey } from "./rules/dispatch/call-groups.ts";
 export { callGroupRoutingKey } from "./rules/dispatch/call-partitioning.ts";
-export { pendingPermitRecounts } from "./rules/dispatch/permit-reports.ts";
+export { pendingPermitRecounts } from "./rules/dispatch/partition-permit-exchange.ts";
 export { neverReachedHandler, INCOMPATIBLE_UNSENT_CODE } from "./rules/dispatch/undelivered-attempts.ts";
 export { eventOffsetAfter } from "./rules/events/event-topics.ts";
 export { hasDeferredCancel, isCancelSignal } from "./rules/journal/cancel-signal.ts";
@@ -158,7 +158,7 @@ export {
 } from "./rules/journal/durable-promises.ts";
 export { type EventWaiterFields, findRetainedEvent } from "./rules/journal/event-waits.ts";
 export { isNamedUndoStep, isUndoing, pendingStepNames } from "./rules/journal/journal-limits.ts";
-export { rejectIfRepliesPending } from "./rules/journal/late-replies.ts";
+export { rejectIfRepliesPending } from "./rules/journal/late-partition-replies.ts";
 export { failureCountFromCause } from "./rules/journal/journal.ts";
 export { hasWorkflowStarted, promiseExpiryTime } from "./rules/journal/unclaimed-promises.ts";
 export { ENGINE_CRASHED, ENGINE_RESTARTED } from "./rules/lifecycle/attempt-end.ts";
@@ -198,15 +198,15 @@ export {
   latestRestartId,
   restartSpecificIds,
   stableCallFingerprint,
-} from "./rules/restarts/restart-identity.ts";
+} from "./rules/restarts/restart-keys-and-lineage.ts";
 export {
   coveredSchedulePeriods,
   hasOccurrenceRun,
   queuedOccurrencePeriods,
-} from "./rules/schedules/covered-occurrences.ts";
-export { buildScheduleRunProfile } from "./rules/schedules/schedule-profile.ts";
+} from "./rules/schedules/occurrence-run-periods.ts";
+export { buildScheduleRunProfile } from "./rules/schedules/schedule-backfill-signature.ts";
 export { newScheduleRow, scheduleSettings } from "./rules/schedules/schedules.ts";
-export { remoteOwnerOfStream, findStreamRef } from "./rules/streams/remote-streams.ts";
+export { remoteOwnerOfStream, findStreamRef } from "./rules/streams/cross-partition-streams.ts";
 export {
   objectLists,
   readListItems,

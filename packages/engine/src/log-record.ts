@@ -14,8 +14,8 @@ import type {
 
 import type { DeadlockCandidate } from "./deferred-task-rows.ts";
 import type { EventPointer, EventInput, EventRecipient } from "./event-rows.ts";
+import type { CountRunningRecord } from "./partition-limit-permit-rows.ts";
 import type { PartitionMessagesRecord, SetPlacementRecord } from "./partition-rows.ts";
-import type { CountRunningRecord } from "./permit-rows.ts";
 import type {
   OptionalCallFields,
   LimitRuleContent,

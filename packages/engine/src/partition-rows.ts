@@ -3,8 +3,8 @@ import type { CancelReason, Result } from "@holdfast/protocol";
 
 import type { Task } from "./deferred-task-rows.ts";
 import type { EventRelayMessage } from "./event-rows.ts";
+import type { PermitGrantMessage, PermitReportMessage } from "./partition-limit-permit-rows.ts";
 import type { OwnPartition } from "./partition-placement.ts";
-import type { PermitGrantMessage, PermitReportMessage } from "./permit-rows.ts";
 import type { RestartInheritance, InvocationExtras, InvocationSource, HandlerTarget } from "./rows.ts";
 import type { ScheduleRunReport } from "./schedule-rows.ts";
 import type { PartitionStreamMessage } from "./stream-list-rows.ts";
@@ -66,7 +66,7 @@ export type RemoteInvoke = {
   readonly isCancelled?: true | undefined;
   /** Set with `isCancelled` if the call has a cancellation rule, so that a shared or detached callee continues. */
   readonly hasRule?: true | undefined;
-  /** The key of the sender's document that receives the outcome. See `records/receive-messages.ts`. */
+  /** The key of the sender's document that receives the outcome. See `records/receive-partition-messages.ts`. */
   readonly replyTo?: string | undefined;
   /** See `InvokeRecord`. */
   readonly replyIf?: string | undefined;

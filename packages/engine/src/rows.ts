@@ -63,7 +63,7 @@ export type JournalEntry = {
 /** The cancellation of the caller cancels an `owned` call, but not a `cleanup` call. */
 export type CallOwnershipMode = "owned" | "cleanup" | "cancelled";
 
-/** The wait of a failed invocation for its callees. See `lifecycle/callee-wait.ts`. */
+/** The wait of a failed invocation for its callees. See `lifecycle/wait-for-callees-on-failure.ts`. */
 export type WaitForCalleesState = {
   readonly since: number;
   /** The number of open calls, or 0 once the wait is over. */
@@ -275,7 +275,7 @@ export type Invocation = {
   readonly inputHash: number;
   /**
    * The string from which the handler's random seed is derived. It is the invocation's id, or the `seedId` of the earlier
-   * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `restarts/restart-identity.ts`.
+   * invocation whose work this invocation continues. An id that can be reused gets a suffix. See `restarts/restart-keys-and-lineage.ts`.
    */
   readonly seedId: string;
   inherited: RestartInheritance | undefined;

@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 import { Child, freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
-import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
+import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
 import { openMysqlLogStore } from "./mysql-entry-store.ts";
 
 const VTCOMBO = process.env["HOLDFAST_TEST_VTCOMBO"];

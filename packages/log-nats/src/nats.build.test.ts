@@ -19,7 +19,7 @@ import { jetstreamManager, type JetStreamManager } from "@nats-io/jetstream";
 import { connect, type NatsConnection } from "@nats-io/transport-node";
 
 import { sequence } from "../../storage/src/log/log.contract.ts";
-import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
+import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
 import { openNatsLogStore } from "./nats-entry-store.ts";
 import { parseNatsUrl } from "./server-address.ts";
 

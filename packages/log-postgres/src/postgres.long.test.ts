@@ -3,7 +3,7 @@ import { after, before, describe, it, test } from "node:test";
 
 import { PgBouncer, pgBouncerProgram, postgresPrograms, PostgresServer, until } from "@holdfast/testkit";
 
-import { leading, testSharedLogIn } from "../../storage/src/shared/entry-store.contract.ts";
+import { leading, testSharedLogIn } from "../../storage/src/shared/shared-log-store.contract.ts";
 import { parsePostgresUrl } from "./database-address.ts";
 import { openPostgresLogStore } from "./postgres-entry-store.ts";
 

@@ -76,7 +76,7 @@ export type {
 } from "./admin/server.ts";
 export { SEARCH_LENGTH_MAX, type SearchResult, type SearchResults } from "./admin/search.ts";
 export type { Page } from "./admin/pagination.ts";
-export type { QueryRequest, QueryResponse, SqlQueryValue } from "./admin/query.ts";
+export type { QueryRequest, QueryResponse, SqlQueryValue } from "./admin/sql-query.ts";
 export type {
   KeyQueue,
   ObjectInfo,

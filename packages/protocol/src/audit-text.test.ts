@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { CALL_ACTION_NAMES } from "./admin/invocation-actions.ts";
+import { CALL_ACTION_NAMES } from "./admin/invocation-action-table.ts";
 import { auditActionText } from "./audit-text.ts";
 
 test("an action is shown in the past tense", () => {

@@ -5,7 +5,7 @@ import {
   OUTPUT_PROTO_FIELDS,
   SIGNAL_PROTO_FIELDS,
 } from "./command-encoder.ts";
-import { readExtensionMessage } from "./extension-codec.ts";
+import { readExtensionMessage } from "./extension-message-codec.ts";
 import { MessageType, type Command, type HeaderPair, type AttachTarget } from "./message.ts";
 import type { ProtobufReader } from "./protobuf-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";

@@ -3,7 +3,7 @@
  * extensions.
  */
 
-import { writeExtensionMessage } from "./extension-codec.ts";
+import { writeExtensionMessage } from "./extension-message-codec.ts";
 import {
   MessageType,
   type CallCommand,

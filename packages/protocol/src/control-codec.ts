@@ -8,7 +8,7 @@ import {
   readNested,
   writeExtensionMessage,
   writeNested,
-} from "./extension-codec.ts";
+} from "./extension-message-codec.ts";
 import { formatInvocationId, parseInvocationId, RAW_INVOCATION_ID_BYTES } from "./ids.ts";
 import type { InheritedCommand } from "./inherited-commands.ts";
 import {

@@ -341,7 +341,7 @@ export {
   type ActionFieldJsonTypes,
   type InvocationAction,
   type InvocationActionRequest,
-} from "./admin/invocation-actions.ts";
+} from "./admin/invocation-action-table.ts";
 export { isRole, roleCovers, ADMIN_API_ROLES, type Identity, type Role } from "./roles.ts";
 export {
   normalizeJsonNumber,
@@ -359,9 +359,9 @@ export {
   type ComparedStep,
   compareInvocationSteps,
   comparedStepDiffText,
-} from "./run-comparison.ts";
+} from "./invocation-comparison.ts";
 export { HighChurnMap } from "./high-churn-map.ts";
-export { redactUrl, redactUrlsInText } from "./redact-address.ts";
+export { redactUrl, redactUrlsInText } from "./redact-url.ts";
 export {
   formatJsonPath,
   formatTagFilter,
@@ -486,7 +486,7 @@ export {
   decodeReceivedEvent,
   encodeListReadResult,
   encodeReceivedEvent,
-} from "./extension-codec.ts";
+} from "./extension-message-codec.ts";
 export {
   ExtensionMessageType,
   type AppendListCommand,
@@ -580,6 +580,11 @@ export {
 } from "./cancellation.ts";
 export { FAILURE_INFO_HEADER, failureHandlerProblem, type OnFailureHeader } from "./failure-handler.ts";
 export { ACCEPTS_OPTIONS_HEADER, NEGOTIATED_MANIFEST_FIELDS } from "./negotiated-options.ts";
-export { activeSchedules, FORMER_NAMES_MAX, hasRenamedSubscriber, dedupeByFormerNames } from "./renames.ts";
+export {
+  activeSchedules,
+  FORMER_NAMES_MAX,
+  hasRenamedSubscriber,
+  dedupeByFormerNames,
+} from "./renamed-handlers.ts";
 
 export { concatBytes, isSameBytes, toHex } from "./bytes.ts";

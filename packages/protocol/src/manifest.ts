@@ -107,7 +107,7 @@ export type HandlerManifest = HandlerOptions & {
    */
   readonly tags?: Readonly<Record<string, string | null>>;
   readonly schedules?: readonly DeclaredSchedule[];
-  /** The handler's former names, as "service/handler". The manifest also has a handler for each. See `renames.ts`. */
+  /** The handler's former names, as "service/handler". The manifest also has a handler for each. See `renamed-handlers.ts`. */
   readonly renamedFrom?: readonly string[];
   /** The handler receives the request body as bytes, with any content type. See `raw-input.ts`. */
   readonly isRaw?: true;

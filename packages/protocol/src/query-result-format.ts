@@ -1,4 +1,4 @@
-import type { QueryResponse, SqlQueryValue } from "./admin/query.ts";
+import type { QueryResponse, SqlQueryValue } from "./admin/sql-query.ts";
 import { escapeLine } from "./format-text.ts";
 
 export function formatQueryValue(value: SqlQueryValue): string {

@@ -76,7 +76,7 @@ export {
   copyToShared,
   type Copied,
   type CopyOptions,
-} from "./hosts/standalone/partitioned-copy.ts";
+} from "./hosts/standalone/partitioned-log-copy.ts";
 export type { ClusterPart, RunningServer, ServerOptions } from "./hosts/standalone/running-server.ts";
 export { versionInfo } from "./hosts/standalone/serve-engine.ts";
 export { startServer } from "./hosts/standalone/server.ts";

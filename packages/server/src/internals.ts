@@ -5,7 +5,7 @@
 export { MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 export type { AdminSettings } from "./admin/routes/admin-settings.ts";
-export { createAdminApi } from "./admin/admin.ts";
+export { createAdminApi } from "./admin/admin-api.ts";
 export { runCompatCheck } from "./admin/operations/check/compatibility-check.ts";
 export type { ByteSocket } from "./base/byte-socket.ts";
 export { type Clock, createClock, systemClock } from "./base/clock.ts";
@@ -13,7 +13,7 @@ export { VirtualClock } from "./base/virtual-clock.ts";
 export { LeaderEligibility } from "./cluster/leader-eligibility.ts";
 export { ClusterMember, type StandbyEngine } from "./cluster/member.ts";
 export { toLogWriterId } from "./cluster/node.ts";
-export { openStoreReplica, type StoreReplicaLocation } from "./cluster/replica.ts";
+export { openStoreReplica, type StoreReplicaLocation } from "./cluster/store-replica.ts";
 export { SharedCheckpoints } from "./cluster/shared-checkpoints.ts";
 export { createStandby } from "./cluster/standby.ts";
 export { LocalClient } from "./hosts/embedded/local-client.ts";

@@ -10,7 +10,7 @@ export {
   readBackupManifest,
   unpackBackup,
 } from "./backup/archive.ts";
-export { dataDirectoryFingerprint } from "./backup/directory-owner.ts";
+export { dataDirectoryFingerprint } from "./backup/directory-fingerprint.ts";
 export { backUpOffline, DirectoryDamagedError } from "./backup/offline-backup.ts";
 export {
   createEmptyLog,

@@ -1,7 +1,7 @@
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
-import type { DoctorFinding } from "../../src/platform/check-connectors.ts";
+import type { DoctorFinding } from "../../src/platform/check-external-services.ts";
 import { CONFIG_FILE } from "../../src/platform/config-file.ts";
 import { findOwnedProcesses } from "../../src/processes/orphans.ts";
 import type { DemoResponse } from "../demo-app.ts";

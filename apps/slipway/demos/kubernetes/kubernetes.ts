@@ -1,6 +1,6 @@
 import { join } from "node:path";
 
-import type { DoctorFinding } from "../../src/platform/check-connectors.ts";
+import type { DoctorFinding } from "../../src/platform/check-external-services.ts";
 import { RegistryServer } from "../../test-servers/registry-server.ts";
 import type { DemoHarness } from "../demo-harness.ts";
 import type { Demo } from "../demo.ts";

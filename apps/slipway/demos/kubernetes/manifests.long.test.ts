@@ -8,7 +8,7 @@ import { after, before, describe, it } from "node:test";
 
 import { until } from "@holdfast/testkit";
 
-import { K8S_PATCH_FILE } from "../../src/model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../src/model/patch/kubernetes-patch.ts";
 import { startCluster } from "../../src/runtimes/kubernetes/testing/cluster-harness.ts";
 import { TEAM_MANIFESTS } from "../../src/runtimes/kubernetes/testing/team-manifests.ts";
 import { REGISTRY_LOGIN } from "../../src/testing/docker-registry.ts";

@@ -4,7 +4,7 @@ import type { Duplex } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../src/model/error-reason.ts";
+import { errorSummary } from "../../src/model/error-messages.ts";
 import type { TimedRequest, Site } from "./site.ts";
 
 /** The interval between requests to a site, regardless of response times. */

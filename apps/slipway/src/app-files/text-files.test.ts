@@ -5,9 +5,9 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
+import { inspectApp } from "../builders/app-source.ts";
 import { planBuild } from "../builders/build-plan.ts";
 import { IgnoreRules } from "../builders/ignore-rules.ts";
-import { inspectApp } from "../builders/source.ts";
 import { readProcfile } from "./procfile.ts";
 import { convertFilesToUtf8 } from "./text-files.ts";
 

@@ -12,11 +12,11 @@ import { after, before, describe, it, type TestContext } from "node:test";
 import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
-import { WatchdogGuardedProcess } from "../processes/guarded-process.ts";
+import { WatchdogGuardedProcess } from "../processes/process-with-watchdog.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
-import { DiskBuildCaches } from "./folder-caches.ts";
+import { inspectApp } from "./app-source.ts";
+import { DiskBuildCaches } from "./disk-build-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
-import { inspectApp } from "./source.ts";
 
 type Files = Readonly<Record<string, string | object>>;
 

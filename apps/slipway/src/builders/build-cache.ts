@@ -3,7 +3,7 @@ import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
-import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { cacheDirName } from "./build-environment.ts";
 

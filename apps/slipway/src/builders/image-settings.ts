@@ -3,9 +3,9 @@ import { join } from "node:path";
 
 import { readAppTextFile } from "../app-files/text-files.ts";
 import { SLIPWAY_JSON, parseRawSlipwayJson } from "../model/app-settings.ts";
-import { k8sPatchError, K8S_PATCH_FILE } from "../model/patch/cluster-patch.ts";
-import { toStoredK8sPatch } from "../model/patch/read-patch.ts";
-import { parseK8sPatchYaml } from "./patch-yaml.ts";
+import { k8sPatchError, K8S_PATCH_FILE } from "../model/patch/kubernetes-patch.ts";
+import { toStoredK8sPatch } from "../model/patch/parse-kubernetes-patch.ts";
+import { parseK8sPatchYaml } from "./kubernetes-patch-yaml.ts";
 
 const PATCH_KB_MAX = 1_024;
 

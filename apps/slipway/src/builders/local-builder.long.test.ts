@@ -10,7 +10,7 @@ import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
-import { DiskBuildCaches } from "./folder-caches.ts";
+import { DiskBuildCaches } from "./disk-build-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
 
 const HUNGRY = `node -e "globalThis.kept = Buffer.alloc(200e6, 1); setInterval(() => {}, 1000)"`;

@@ -14,20 +14,20 @@ import type {
   BuildResult,
   BuildQueuePosition,
 } from "../model/interfaces/builder.ts";
-import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
+import { findDockerfile } from "./app-source.ts";
 import { BuildCacheIndex, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheDirName } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, BuildLimitMonitor, sizeOnDisk } from "./build-limits.ts";
 import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
+import type { DiskBuildCaches } from "./disk-build-caches.ts";
 import type { ImageBuilder } from "./dockerfile/image-build.ts";
-import type { DiskBuildCaches } from "./folder-caches.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 import type { BuildStep } from "./language-plan.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
-import { findDockerfile } from "./source.ts";
 import { writeAppStartFiles } from "./start-environment.ts";
 import { installTools } from "./tool-installer.ts";
 import { unsetVariablesWarning } from "./unset-variables.ts";

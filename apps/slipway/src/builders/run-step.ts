@@ -4,8 +4,8 @@ import { StringDecoder } from "node:string_decoder";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
-import { WatchdogGuardedProcess } from "../processes/guarded-process.ts";
 import { killByEnvVar } from "../processes/orphans.ts";
+import { WatchdogGuardedProcess } from "../processes/process-with-watchdog.ts";
 import { BUILD_DIR_VARIABLE } from "./build-environment.ts";
 import type { BuildLimitMonitor } from "./build-limits.ts";
 import { type BuildLog, LineSplitter } from "./build-log.ts";

@@ -2,8 +2,8 @@ import type { Writable } from "node:stream";
 
 import { userWorkingDirectory, type EnvVars } from "../platform/config.ts";
 import { slipwayCommandName } from "../platform/installation.ts";
-import { escapeForTerminal } from "../text/printable.ts";
-import { formatCliCommand, type CliInvocationPrefix } from "../text/report.ts";
+import { formatCliCommand, type CliInvocationPrefix } from "../text/cli-messages.ts";
+import { escapeForTerminal } from "../text/escape-for-terminal.ts";
 import type { SlipwayClient } from "../web/api/client.ts";
 import {
   connectionFlags,

@@ -2,7 +2,7 @@ import { it } from "node:test";
 
 import { assertGenerated } from "@holdfast/testkit";
 
-import { ansiColors } from "../text/printable.ts";
+import { ansiColors } from "../text/escape-for-terminal.ts";
 import { createSlipwayCliProgram } from "./program.ts";
 import { commandReference } from "./testing/command-reference.ts";
 

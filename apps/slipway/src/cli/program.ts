@@ -20,11 +20,11 @@ import { addEdgeCommand } from "./commands/edge.ts";
 import { addLogCommands } from "./commands/logs.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRunCommand } from "./commands/run.ts";
-import { addEnvVarAndDomainCommands, addTokenCommands } from "./commands/settings.ts";
 import { addServerStartCommands } from "./commands/start.ts";
 import { addStatusCommands } from "./commands/status.ts";
 import { addTrafficSwitchCommands } from "./commands/traffic-switches.ts";
-import { printCliFailure } from "./failure.ts";
+import { addEnvVarAndDomainCommands, addTokenCommands } from "./commands/variables-and-domains.ts";
+import { printCliFailure } from "./print-failure.ts";
 
 const KEY_AS_OPTION =
   "error: the argument looks like a key, not an option. To set it as a variable: env set NAME < FILE";

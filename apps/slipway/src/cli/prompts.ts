@@ -3,7 +3,7 @@ import { buffer } from "node:stream/consumers";
 
 import { decodeText, normalizeNewlines } from "../model/text-decoding.ts";
 import { UsageError } from "../platform/config.ts";
-import { escapeForTerminal } from "../text/printable.ts";
+import { escapeForTerminal } from "../text/escape-for-terminal.ts";
 import type { CliProcess } from "./command-context.ts";
 
 /** Asks a yes/no question. Without a terminal, throws an error that tells the user to pass --yes. */

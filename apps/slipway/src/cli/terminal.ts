@@ -1,8 +1,8 @@
 import { ReadStream } from "node:tty";
 
 import type { EnvVars } from "../platform/config.ts";
-import { escapeForTerminal, ansiColors, type AnsiColors } from "../text/printable.ts";
-import type { CliScreen } from "../text/progress-view.ts";
+import type { CliScreen } from "../text/deploy-progress-display.ts";
+import { escapeForTerminal, ansiColors, type AnsiColors } from "../text/escape-for-terminal.ts";
 
 const COLUMNS = 100;
 

@@ -5,8 +5,8 @@ import { hostname, tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { inspectApp } from "../builders/source.ts";
-import type { UploadGrant } from "../operations/upload-requests.ts";
+import { inspectApp } from "../builders/app-source.ts";
+import type { UploadGrant } from "../operations/source-uploads.ts";
 import { packArchive } from "../storage/archive-file.ts";
 import {
   isBucketUploadUrl,

@@ -4,13 +4,18 @@ import { DatabaseError } from "../database/database-error.ts";
 import type { WithEnvPlan } from "../model/environment-plan.ts";
 import { failingWorkers, followDeployment } from "../operations/follow-deployment.ts";
 import type { DeploymentDetail } from "../operations/views.ts";
-import { deployImpactLines } from "../text/plan-report.ts";
-import { CliProgress } from "../text/progress-view.ts";
-import { deploymentTitle, projectRenameWarning, deployReport, formatMultiline } from "../text/report.ts";
+import {
+  deploymentTitle,
+  projectRenameWarning,
+  deployReport,
+  formatMultiline,
+} from "../text/cli-messages.ts";
+import { CliProgress } from "../text/deploy-progress-display.ts";
+import { deployImpactLines } from "../text/environment-plan-report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 import { isServerDownError, NotRunningError, SLIPWAY_RECONNECT_WAIT_MS } from "./connection.ts";
-import { environmentUrl } from "./target.ts";
+import { environmentUrl } from "./resolve-target.ts";
 
 const RECONNECT_MS = 500;
 /** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */

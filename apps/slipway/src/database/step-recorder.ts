@@ -1,5 +1,5 @@
 import { asRecord } from "../model/as-record.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { SlipwayClock } from "../model/interfaces/clock.ts";
 import type { DeployStepExecution, DeployStepStore } from "../model/interfaces/step-recorder.ts";

@@ -160,7 +160,7 @@ export interface DeploymentDbTable {
 }
 
 /**
- * A request in flight. See `model/request-order.ts`. The request's workflow deletes the row, so the row can briefly outlive
+ * A request in flight. See `model/environment-request-order.ts`. The request's workflow deletes the row, so the row can briefly outlive
  * its environment.
  */
 export interface EnvRequestDbTable {

@@ -13,16 +13,16 @@ import {
 } from "../model/image-name.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
+import type { DirTreeRef, FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import type {
   PullSpecProvider,
   ImageProvider,
   ImagePullSpec,
   ExternalImage,
 } from "../model/interfaces/images.ts";
-import type { DirTreeRef, FileTreeStore } from "../model/interfaces/tree-store.ts";
 import { pullSecretWarnings } from "../model/registry-credentials.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
-import { normalizeRegistryHost, ImageBlobAuthorizer } from "./image-access.ts";
+import { normalizeRegistryHost, ImageBlobAuthorizer } from "./blob-authorizer.ts";
 import { ImageStore, type ImageWriter } from "./image-store.ts";
 import { deriveImageConfig, type ImageRunSettings } from "./inspect-image.ts";
 import { imageNotFound, type ImageReader, type ImageManifest } from "./manifests.ts";

@@ -4,7 +4,7 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { FolderBlobStore } from "../storage/folder-blobs.ts";
+import { FolderBlobStore } from "../storage/folder-blob-store.ts";
 import { makeImage, makeIndex } from "../testing/synthetic-images.ts";
 import { ImageStore } from "./image-store.ts";
 import { sha256Digest, parseOciManifest } from "./manifests.ts";

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 import { z } from "zod";
 
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { DOCKER_HUB, isLocalRegistry, canonicalRegistry } from "../model/image-name.ts";
 import { RegistryUnavailableError, type RegistryCredentials } from "../model/interfaces/images.ts";
 import { base64Login } from "../model/registry-credentials.ts";

@@ -5,8 +5,8 @@ import { isRecordLike } from "./as-record.ts";
 import { CANARY_FORMAT_HINT, parseCanarySettings, type CanarySettings } from "./canary-settings.ts";
 import { closestKnownName } from "./closest-name.ts";
 import { jsonSyntaxError, jsonLimitError } from "./json-errors.ts";
-import { omit, type K8sPatch } from "./patch/cluster-patch.ts";
-import { toStoredK8sPatch } from "./patch/read-patch.ts";
+import { omit, type K8sPatch } from "./patch/kubernetes-patch.ts";
+import { toStoredK8sPatch } from "./patch/parse-kubernetes-patch.ts";
 import { lineNumber } from "./text-decoding.ts";
 import { WORKER_NAME_PATTERN } from "./workers.ts";
 

@@ -8,7 +8,7 @@ import {
   type CanaryCheck,
   type CanaryTolerances,
 } from "./canary-checks.ts";
-import { toVersionTraffic, type VersionTraffic } from "./canary-evidence.ts";
+import { toVersionTraffic, type VersionTraffic } from "./canary-traffic-stats.ts";
 import {
   klDivergence,
   logLikelihoodRatio,

@@ -1,7 +1,7 @@
 /** The stored state of a canary rollout, and the pure rules that advance it. See docs/slipway/canary.md. */
 
-import { failureRatesText } from "./canary-evidence.ts";
 import type { CanaryRules, CanarySettings } from "./canary-settings.ts";
+import { failureRatesText } from "./canary-traffic-stats.ts";
 import { compareCanary, comparableTrafficCounts, type CanaryComparison } from "./canary-verdict.ts";
 import type { EdgeCanary } from "./interfaces/edge.ts";
 import { addTrafficCounts, emptyTrafficCounts, type TrafficCounts } from "./traffic-counts.ts";

@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 
-import { toDnsLabel, DNS_LABEL_LENGTH_MAX } from "./host-label.ts";
+import { toDnsLabel, DNS_LABEL_LENGTH_MAX } from "./dns-label.ts";
 
 /** Number of hexadecimal digits that follow the prefix. */
 export const DEPLOYMENT_ID_DIGITS = 8;

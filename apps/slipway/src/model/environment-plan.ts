@@ -1,6 +1,7 @@
 /** Derives an environment's plan from its state: what is live, what will be live, and what is abandoned. */
 
 import { DEPLOYING_STATUSES } from "./deployment-status.ts";
+import { newDeployRequest, isActivationObsolete, keepsLiveVersion } from "./environment-request-order.ts";
 import {
   compareEnvRequestOrder,
   getDeployState,
@@ -10,7 +11,6 @@ import {
   type EnvironmentState,
   type EnvRequestKind,
 } from "./environment-state.ts";
-import { newDeployRequest, isActivationObsolete, keepsLiveVersion } from "./request-order.ts";
 
 /** A deployment or another request in flight. */
 export interface PlannedEnvRequest {

@@ -3,8 +3,9 @@
  * Operations and workflows call it through `dispatch` in `database/environment-state.ts`, and carry out the outcome.
  */
 
-import * as commands from "./command-transitions.ts";
 import { isFinalDeployStatus, DEPLOYING_STATUSES } from "./deployment-status.ts";
+import * as commands from "./environment-command-transitions.ts";
+import { newDeployRequest, keepsLiveVersion, requestPrecedence } from "./environment-request-order.ts";
 import {
   cloneEnvState,
   getDeployState,
@@ -13,8 +14,7 @@ import {
   type EnvironmentState,
   type EnvRequest,
 } from "./environment-state.ts";
-import { newDeployRequest, keepsLiveVersion, requestPrecedence } from "./request-order.ts";
-import * as progress from "./workflow-transitions.ts";
+import * as progress from "./environment-workflow-transitions.ts";
 
 const { withdrawRollout, ...steps } = progress;
 const TRANSITIONS = { ...commands, ...steps };

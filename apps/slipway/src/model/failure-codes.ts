@@ -1,7 +1,7 @@
 /** Describes a way in which a deployment can fail. The failure codes are part of the API and are never renamed. */
 
 import { asRecord } from "./as-record.ts";
-import { messageWithoutCauses } from "./error-reason.ts";
+import { messageWithoutCauses } from "./error-messages.ts";
 
 export interface DeployFailureKind {
   /** A one-sentence explanation for the user. */

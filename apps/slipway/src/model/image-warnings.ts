@@ -1,7 +1,7 @@
-import { errorSummary } from "./error-reason.ts";
+import { errorSummary } from "./error-messages.ts";
 import { portGuessText } from "./image-ports.ts";
 import { needsPasswdLookup, noImageUserWarning, findImageUser } from "./image-user.ts";
-import { containerPatches, selectPatches, objectAtPath, type K8sPatch } from "./patch/cluster-patch.ts";
+import { containerPatches, selectPatches, objectAtPath, type K8sPatch } from "./patch/kubernetes-patch.ts";
 import type { RunPlan } from "./run-plan.ts";
 
 /** Returns warnings about image fields that behave differently in a cluster than under Docker. */

@@ -2,8 +2,8 @@
 
 import { hash } from "node:crypto";
 
+import { toDnsLabel } from "./dns-label.ts";
 import { PRODUCTION } from "./environment-names.ts";
-import { toDnsLabel } from "./host-label.ts";
 
 const HASH_CHARACTERS = 6;
 

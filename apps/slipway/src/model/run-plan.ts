@@ -4,7 +4,7 @@ import { DEFAULT_APP_SETTINGS } from "./app-settings.ts";
 import type { PortGuess } from "./image-ports.ts";
 import type { BuildResult } from "./interfaces/builder.ts";
 import type { InstanceSpec, Region, ResourceRequests } from "./interfaces/region.ts";
-import { resolveK8sPatch } from "./patch-resolution/resolve-patch.ts";
+import { resolveK8sPatch } from "./patch-resolution/resolve-kubernetes-patch.ts";
 import type { K8sServiceLinks } from "./service-discovery.ts";
 import { workerInstanceIds, type AppWorker } from "./workers.ts";
 

@@ -1,6 +1,6 @@
 /** The names by which pods call other environments in a region with edge replicas. */
 
-import { toDnsLabel, DNS_LABEL_LENGTH_MAX } from "./host-label.ts";
+import { toDnsLabel, DNS_LABEL_LENGTH_MAX } from "./dns-label.ts";
 
 export const K8S_SERVICE_PORT = 80;
 /** `toDnsLabel` never returns consecutive hyphens, so a name with this prefix cannot be the label of another environment. */

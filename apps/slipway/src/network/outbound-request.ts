@@ -7,7 +7,7 @@ import type { Duplex } from "node:stream";
 import { checkServerIdentity, connect, createSecureContext, getCACertificates } from "node:tls";
 
 import { unbracketedHost } from "./proxy-choice.ts";
-import { openProxyTunnel } from "./tunnel.ts";
+import { openProxyTunnel } from "./proxy-tunnel.ts";
 
 const AGENTS_MAX = 64;
 const IDLE_MS = 5_000;

@@ -4,8 +4,8 @@ import { afterEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
-import { BucketBlobStore, BucketUploadStore } from "../storage/bucket-blobs.ts";
-import { FolderBlobStore } from "../storage/folder-blobs.ts";
+import { BucketBlobStore, BucketUploadStore } from "../storage/bucket-blob-store.ts";
+import { FolderBlobStore } from "../storage/folder-blob-store.ts";
 import { FolderObjectStore } from "../storage/folder-upload-store.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { openWorld, testUploads } from "./uploads.contract.ts";

@@ -4,7 +4,7 @@ import type { DbTransaction, DbReader } from "../database/database.ts";
 import { findEnvRequest, dispatchEnvEvent, readEnvState } from "../database/environment-state.ts";
 import { deploymentQuery } from "../database/queries.ts";
 import { DEPLOYING_STATUSES } from "../model/deployment-status.ts";
-import { isCanaryStillEligible } from "../model/request-order.ts";
+import { isCanaryStillEligible } from "../model/environment-request-order.ts";
 import { canaryProblem } from "../workflows/canary-health.ts";
 import { waitUntilDb } from "../workflows/request-precedence.ts";
 import { canaryView, type CanaryAction, type CanaryReport } from "./canary-view.ts";

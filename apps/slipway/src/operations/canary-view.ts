@@ -2,8 +2,8 @@ import { formatDuration } from "@holdfast/sdk";
 import type { Selectable } from "kysely";
 
 import type { DeploymentDbTable } from "../database/tables.ts";
-import { toBasicCanaryStats, type VersionTraffic } from "../model/canary-evidence.ts";
 import { CANARY_GAP_MS_MAX } from "../model/canary-measurements.ts";
+import { toBasicCanaryStats, type VersionTraffic } from "../model/canary-traffic-stats.ts";
 import { minCanaryRequests } from "../model/canary-verdict.ts";
 import {
   canaryStepDeadline,

@@ -2,7 +2,7 @@ import type { Holdfast } from "@holdfast/server";
 
 import type { DbTransaction } from "../database/database.ts";
 import { lockEnvironment } from "../database/environment-state.ts";
-import { readEnvRevisionDigests } from "../database/revisions.ts";
+import { readEnvRevisionDigests } from "../database/revision-digests.ts";
 import { outOfScopeMessage, type ProjectScope } from "../model/token-scope.ts";
 import type { WorkflowDeps } from "../workflows/dependencies.ts";
 import type { SlipwayServices } from "../workflows/services.ts";

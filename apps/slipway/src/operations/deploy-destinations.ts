@@ -2,8 +2,8 @@ import { randomBytes, randomInt } from "node:crypto";
 
 import type { DbTransaction, DbReader } from "../database/database.ts";
 import { environmentsWithProject, updateRow, insertRow, findProject } from "../database/queries.ts";
+import { toDnsLabel } from "../model/dns-label.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { toDnsLabel } from "../model/host-label.ts";
 import { resolveEnvName, envNameWarning, previewName, type PreviewEnvNames } from "../model/preview-name.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { RefusedError, requireProjectAccess } from "./dependencies.ts";

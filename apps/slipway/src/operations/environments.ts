@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 
-import { stopIfUnrouted, type ActivationResult } from "../database/activate.ts";
+import { stopIfUnrouted, type ActivationResult } from "../database/activate-deployment.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { findHaltedCanary, runningCanary } from "../database/canaries.ts";
 import type { DbTransaction, DbReader } from "../database/database.ts";
@@ -8,7 +8,7 @@ import { dispatchEnvEvent, readEnvPlan, readEnvState } from "../database/environ
 import { addProjectEvent } from "../database/event-log.ts";
 import { findDbRow, requireRowById, updateRow } from "../database/queries.ts";
 import { whyActionBlocked, isActionDone } from "../model/allowed-actions.ts";
-import type { EnvCommandAck } from "../model/command-transitions.ts";
+import type { EnvCommandAck } from "../model/environment-command-transitions.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
 import { envPlanAfterCommand, plannedCanary, type WithEnvPlan } from "../model/environment-plan.ts";
 import {
@@ -19,8 +19,8 @@ import {
   type IfRevision,
 } from "./dependencies.ts";
 import { readDeployActionInfo, findEnvRollbackTarget } from "./deployment-history.ts";
+import { startEnvRequestWorkflow, wakeLiveDeployment } from "./environment-request-submission.ts";
 import { reconcileAbandonedDeploys } from "./maintenance-loop.ts";
-import { startEnvRequestWorkflow, wakeLiveDeployment } from "./request-submission.ts";
 
 export interface EnvActionRequest extends IfRevision {
   readonly actor: string;

@@ -11,7 +11,7 @@ import { failDeployment } from "../workflows/deployment-rows.ts";
 import { oneOffExitWaits } from "../workflows/regions.ts";
 import type { OperationDeps } from "./dependencies.ts";
 import { DeploymentOperations } from "./deployments.ts";
-import { recoverEnvRequests, wakeLiveDeployment } from "./request-submission.ts";
+import { recoverEnvRequests, wakeLiveDeployment } from "./environment-request-submission.ts";
 import { pruneDeployments } from "./retention.ts";
 
 const FIRST_DELAY_MS = 60_000;

@@ -1,5 +1,5 @@
 import type { DbAvailability } from "../database/availability.ts";
-import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { type AuditEntryDto, type AuditQuery, listAuditEntries } from "./audit.ts";
 import { CanaryOperations } from "./canaries.ts";
 import { ProjectDeletions } from "./deletions.ts";
@@ -11,8 +11,8 @@ import { ProjectEventReader } from "./events.ts";
 import { DeploymentLogReader } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
 import { readSlipwayEntityCounts, type SlipwayRowCounts } from "./resource-counts.ts";
+import { SourceUploadOperations } from "./source-uploads.ts";
 import { AccessTokenOperations } from "./tokens.ts";
-import { SourceUploadOperations } from "./upload-requests.ts";
 import { EnvVarOperations } from "./variables.ts";
 import { SlipwayViewReader } from "./views.ts";
 

@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { recordAudit } from "../database/audit.ts";
 import { findDbRow, updateRow, insertRow } from "../database/queries.ts";
 import type { TokenTable } from "../database/tables.ts";
-import { toDnsLabel } from "../model/host-label.ts";
+import { toDnsLabel } from "../model/dns-label.ts";
 import {
   parseTokenScope,
   serializeTokenScope,

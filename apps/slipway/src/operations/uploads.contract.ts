@@ -8,12 +8,12 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { UploadStore } from "../model/interfaces/object-store.ts";
+import { AppSourceProvider } from "../sources/app-source-provider.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
-import { AppSourceProvider } from "../sources/local-sources.ts";
 import { packArchive } from "../storage/archive-file.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { SourceUploadOperations } from "./upload-requests.ts";
+import { SourceUploadOperations } from "./source-uploads.ts";
 
 /** Opens the object store under test. `put` uploads to a URL as a client would. */
 export type OpenUploads = (

@@ -4,9 +4,9 @@ import { readEnvPlan } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
 import { insertRow } from "../database/queries.ts";
 import { readVariableRows } from "../database/variables.ts";
+import { toDnsLabel } from "../model/dns-label.ts";
 import { EnvFileError, VARIABLE_NAME_RULE, RESERVED_VARIABLES, parseEnvFile } from "../model/env-file.ts";
 import { ALL_PREVIEWS_ENV_NAME, PRODUCTION } from "../model/environment-names.ts";
-import { toDnsLabel } from "../model/host-label.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import {

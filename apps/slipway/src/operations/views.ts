@@ -2,10 +2,11 @@ import type { Selectable } from "kysely";
 
 import type { EnvRequestRow } from "../database/environment-state.ts";
 import { deploymentsWithEnvironment, deploymentsWithProject } from "../database/queries.ts";
-import { projectRevisionDigest, envRevisionDigest } from "../database/revisions.ts";
+import { projectRevisionDigest, envRevisionDigest } from "../database/revision-digests.ts";
 import type { TrafficSwitchTable, DeploymentDbTable } from "../database/tables.ts";
 import { projectUrlVariable, projectUrlVariables } from "../database/variables.ts";
 import { canRollBackTo, allowedDeploymentActions, type DeploymentAction } from "../model/allowed-actions.ts";
+import { diffDeployments, type DeploymentDifference, type VersionToDiff } from "../model/deployment-diff.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { DEPLOYING_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
@@ -17,7 +18,6 @@ import { environmentHosts, appPublicHost } from "../model/public-hosts.ts";
 import { parseRunPlan, type RunPlan } from "../model/run-plan.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { shouldDeploymentRun, unexpectedStopText } from "../model/unexpected-stop.ts";
-import { diffDeployments, type DeploymentDifference, type VersionToDiff } from "../model/version-diff.ts";
 import type { AppWorker } from "../model/workers.ts";
 import { decryptVariables } from "../workflows/desired-state.ts";
 import { readDeployedBranches, type DeployedBranch } from "./branches.ts";
@@ -25,14 +25,14 @@ import { canaryView, type CanaryReport } from "./canary-view.ts";
 import { type OperationDeps, unknownDeploymentError } from "./dependencies.ts";
 import { findExistingEnvironment, type EnvironmentRef } from "./deploy-destinations.ts";
 import { readDeployActionInfo, readTrafficSwitchHistory, listRollbackTargets } from "./deployment-history.ts";
-import { deploymentRegionReport } from "./deployment-region-notes.ts";
+import { deploymentRegionReport } from "./deployment-region-report.ts";
 import {
   blockingEnvRequest,
   type EnvironmentPendingWork,
   readEnvActivityView,
   readInFlightEnvRequests,
   type EnvRequestView,
-} from "./request-views.ts";
+} from "./environment-request-views.ts";
 import { findWorkflowProblem, type BlockedDeployWorkflowInfo } from "./workflow-problem.ts";
 
 export interface ProjectView {

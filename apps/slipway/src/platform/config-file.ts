@@ -10,7 +10,7 @@ import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
 import { readAppTextFile } from "../app-files/text-files.ts";
 import { closestKnownName } from "../model/closest-name.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";
 import { lineNumber } from "../model/text-decoding.ts";
 import { k8sClustersToJson, parseK8sClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";

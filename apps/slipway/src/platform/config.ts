@@ -8,10 +8,10 @@ import { parse } from "jsonc-parser";
 
 import { readAppTextFile } from "../app-files/text-files.ts";
 import { parseSlipwayMysqlUrl, type MysqlAddress } from "../database/mysql/address.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { isImageRepositoryPrefix } from "../model/image-name.ts";
 import { MATCH_ALL_GIT_TAGS, parseImageTagPatterns } from "../model/preview-tags.ts";
-import type { AcmeSettings } from "../proxy/certificates/certificate-authority.ts";
+import type { AcmeSettings } from "../proxy/certificates/acme-certificate-client.ts";
 import { EDGE_DEFAULTS } from "../proxy/edge-listener.ts";
 import { parseTrustedHeaders } from "../proxy/forwarded-headers.ts";
 import type { EdgeNetworkSettings } from "../proxy/open-edge.ts";
@@ -28,7 +28,7 @@ import {
   type SettingSpec,
   textSetting,
   UsageError,
-} from "./setting.ts";
+} from "./setting-spec.ts";
 
 export { parseSettingValue, UsageError, type SettingSpec };
 

@@ -3,7 +3,7 @@
 import { globSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
 
-import { reconnectDetachedProcess, isDetachedProcessRunning } from "../processes/lifeline.ts";
+import { reconnectDetachedProcess, isDetachedProcessRunning } from "../processes/detached-process-socket.ts";
 import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
 import { sendEdgeMessage } from "../proxy/control-messages.ts";
 import { edgeLocatorFilePath } from "../proxy/edge-process.ts";
@@ -47,7 +47,7 @@ export async function stopDetachedProcesses(
 async function removeContainers(dataDirectory: string): Promise<void> {
   const socket = readIfExists(join(dataDirectory, DOCKER_SOCKET_PATH_FILE))?.toString();
   if (socket === undefined) return;
-  const { DockerApiClient } = await import("../runtimes/container-engine/container-engine.ts");
+  const { DockerApiClient } = await import("../runtimes/container-engine/docker-api-client.ts");
   // If the engine is unavailable, the next Slipway run removes them.
   await removeOrphanContainers(new DockerApiClient(socket), dataDirectory, () => true).catch(() => undefined);
 }

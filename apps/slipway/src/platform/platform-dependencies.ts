@@ -1,7 +1,7 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { DiskBuildCaches } from "../builders/folder-caches.ts";
+import { DiskBuildCaches } from "../builders/disk-build-caches.ts";
 import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builder.ts";
 import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { ImageResolver } from "../images/image-service.ts";
@@ -15,13 +15,13 @@ import type { AppDirManager } from "../runtimes/files/app-folders.ts";
 import type { KubernetesRegion, KubernetesRegionOptions } from "../runtimes/kubernetes/kubernetes-region.ts";
 import { openLocalRegions } from "../runtimes/local/open-regions.ts";
 import { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
+import { AppSourceProvider } from "../sources/app-source-provider.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
-import { AppSourceProvider } from "../sources/local-sources.ts";
 import type { WorkflowDeps } from "../workflows/dependencies.ts";
 import { DesiredStatePublisher } from "../workflows/desired-state.ts";
 import type { Config } from "./config.ts";
 import { openSlipwayDb, type DbOutageOptions } from "./database/open-database.ts";
-import { openArtifactStores, type ArtifactStores } from "./open-store.ts";
+import { openArtifactStores, type ArtifactStores } from "./open-artifact-stores.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 
 export interface PlatformCallbacks extends DbOutageOptions {

@@ -3,14 +3,14 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
-import { inspectApp, requireBuildableApp } from "../builders/source.ts";
+import { inspectApp, requireBuildableApp } from "../builders/app-source.ts";
 import { TrafficHistory } from "../database/traffic-history.ts";
 import type { ImageResolver } from "../images/image-service.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "../operations/dependencies.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
+import { readSlipwayHostView, type SlipwayHostView } from "../operations/host-view.ts";
 import { InstanceEventRecorder } from "../operations/instance-events.ts";
-import { readSlipwayHostView, type SlipwayHostView } from "../operations/machine-view.ts";
 import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
 import { SlipwayOperations } from "../operations/operations.ts";
 import { TrafficStats } from "../operations/traffic.ts";

@@ -1,7 +1,7 @@
 /** The settings that determine the URLs at which users reach applications. */
 
 import { isHostName, LOCAL_DOMAIN } from "../model/public-hosts.ts";
-import { parseSettingValue, UsageError, type SettingSpec } from "./setting.ts";
+import { parseSettingValue, UsageError, type SettingSpec } from "./setting-spec.ts";
 
 export interface PublicAddress {
   /** See `Machine.publicDomains`. */

@@ -3,7 +3,7 @@
 import { existsSync, readFileSync, statSync } from "node:fs";
 import { join, resolve } from "node:path";
 
-import { textSetting, UsageError } from "./setting.ts";
+import { textSetting, UsageError } from "./setting-spec.ts";
 
 export interface StartupSecrets {
   /** The first admin token. If undefined, Slipway generates and prints one. */

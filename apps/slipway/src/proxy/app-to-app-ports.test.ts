@@ -6,7 +6,7 @@ import { it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { tryListenOnPort } from "../network/listen.ts";
-import { EdgeProxyServer } from "./public-server.ts";
+import { EdgeProxyServer } from "./edge-proxy-server.ts";
 
 it("an application is reachable on its own port under any host name, while the port is assigned to it", async (t) => {
   const application = createServer((request, response) => response.end(`asked for ${request.headers.host}`));

@@ -7,7 +7,11 @@ import { fileURLToPath } from "node:url";
 
 import type { DrainOptions, HostTraffic } from "../model/interfaces/edge.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
-import { reconnectDetachedProcess, DETACHED_LINGER_MS, startDetachedProcess } from "../processes/lifeline.ts";
+import {
+  reconnectDetachedProcess,
+  DETACHED_LINGER_MS,
+  startDetachedProcess,
+} from "../processes/detached-process-socket.ts";
 import { killOrphans, PROCESS_OWNER_ENV_VAR } from "../processes/orphans.ts";
 import { onEdgeMessage, sendEdgeMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
 import type { Certificate, EdgeListener, EdgeListenConfig, EdgePorts } from "./edge-listener.ts";

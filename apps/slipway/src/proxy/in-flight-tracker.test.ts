@@ -9,7 +9,7 @@ import { afterEach, beforeEach, describe, it } from "node:test";
 import { until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
-import { HELD_REQUEST_CONCURRENCY } from "./admission-queue.ts";
+import { HELD_REQUEST_CONCURRENCY } from "./held-request-queue.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 
 const EVENTS = { "Content-Type": "text/event-stream" };

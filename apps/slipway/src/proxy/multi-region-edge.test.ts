@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { EdgeProxyServer } from "./edge-proxy-server.ts";
 import { MultiRegionEdge } from "./multi-region-edge.ts";
-import { EdgeProxyServer } from "./public-server.ts";
 
 const { signal } = new AbortController();
 const regionWith = (name, edge) => ({

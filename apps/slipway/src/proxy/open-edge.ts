@@ -1,7 +1,7 @@
 import { join } from "node:path";
 
 import type { SlipwayClock } from "../model/interfaces/clock.ts";
-import { AcmeCertificateClient, type AcmeSettings } from "./certificates/certificate-authority.ts";
+import { AcmeCertificateClient, type AcmeSettings } from "./certificates/acme-certificate-client.ts";
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import type { EdgeListenConfig } from "./edge-listener.ts";
 import { EdgeProcess } from "./edge-process.ts";

@@ -2,7 +2,7 @@
 //
 //   node program.ts SOCKET LINGER_MS FILE VERSION
 //
-// Slipway stays connected to SOCKET and sends routing updates over it. See `lifeline.ts` for when the process exits without
+// Slipway stays connected to SOCKET and sends routing updates over it. See `detached-process-socket.ts` for when the process exits without
 // Slipway.
 //
 // To upgrade, this process starts the new version and passes it the listening sockets. Both processes keep the sockets open
@@ -11,10 +11,10 @@
 import { spawn } from "node:child_process";
 import { Server, type Socket } from "node:net";
 
-import { messageWithoutCauses } from "../model/error-reason.ts";
-import { DetachedProcessSocket } from "../processes/lifeline.ts";
+import { messageWithoutCauses } from "../model/error-messages.ts";
+import { DetachedProcessSocket } from "../processes/detached-process-socket.ts";
 import { onEdgeMessage, sendEdgeMessage, type EdgeCommand, type EdgeReport } from "./control-messages.ts";
-import { EdgeProxyServer, type PortHandover } from "./public-server.ts";
+import { EdgeProxyServer, type PortHandover } from "./edge-proxy-server.ts";
 
 /** The interval between traffic reports to Slipway, in milliseconds. */
 const REPORT_MS = 500;

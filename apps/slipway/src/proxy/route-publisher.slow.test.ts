@@ -7,7 +7,7 @@ import { freePort, until } from "@holdfast/testkit";
 
 import { fetchPage } from "../testing/slipway-process.ts";
 import { EDGE_DEFAULTS } from "./edge-listener.ts";
-import { EdgeProxyServer } from "./public-server.ts";
+import { EdgeProxyServer } from "./edge-proxy-server.ts";
 import { RoutePublisher } from "./route-publisher.ts";
 import { EdgeHarness, HOST } from "./testing/edge-harness.ts";
 

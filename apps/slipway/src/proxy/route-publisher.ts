@@ -11,8 +11,8 @@ import {
   type EdgeListener,
   type EdgeListenConfig,
 } from "./edge-listener.ts";
+import { EdgeProxyServer } from "./edge-proxy-server.ts";
 import { SMOKE_TEST_HEADER } from "./forwarded-headers.ts";
-import { EdgeProxyServer } from "./public-server.ts";
 import { collectUpstreams, type UpstreamSource, type RoutingSnapshot } from "./routing-snapshot.ts";
 
 /** The timeout for the `EdgeListener` to receive an ACME challenge response. */

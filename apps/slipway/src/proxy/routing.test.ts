@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
-import { HELD_REQUEST_SLOT_MS, HELD_REQUEST_CONCURRENCY } from "./admission-queue.ts";
+import { HELD_REQUEST_SLOT_MS, HELD_REQUEST_CONCURRENCY } from "./held-request-queue.ts";
 import { InFlightTracker } from "./in-flight-tracker.ts";
 import { EdgeRequestRouter, EDGE_RETRY_DELAY_MS } from "./routing.ts";
 import { TrafficCounter } from "./traffic-counter.ts";

@@ -1,11 +1,11 @@
 import type { IncomingMessage } from "node:http";
 
 import type { EdgeRoute } from "../model/interfaces/edge.ts";
-import { HeldRequestQueue } from "./admission-queue.ts";
 import { requestedResourceKind } from "./asset-request-detection.ts";
 import { CanaryRequestAssigner } from "./canary-split.ts";
 import { EDGE_DEFAULTS } from "./edge-listener.ts";
 import { isGrpcCall } from "./grpc.ts";
+import { HeldRequestQueue } from "./held-request-queue.ts";
 import type { InFlightRequest, InFlightTracker } from "./in-flight-tracker.ts";
 import { instanceAffinityCookie, LoadBalancer, type StickyClientKey } from "./load-balancer.ts";
 import { hasBody, type ProxyOutcome } from "./proxy-request.ts";

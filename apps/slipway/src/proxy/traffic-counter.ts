@@ -8,7 +8,7 @@ import {
   type CanarySampleLabel,
   type TrafficSample,
 } from "../model/traffic-counts.ts";
-import { CanaryPerClientLimiter } from "./canary-sample-limits.ts";
+import { CanaryPerClientLimiter } from "./canary-per-client-limiter.ts";
 
 /** The most samples that wait for Slipway, about 60 MB. Above this limit, the oldest samples are dropped. */
 const WAITING_MAX = 50_000;

@@ -2,7 +2,7 @@ import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { loadOrCreateSecretsKey, type SecretsEncryptionKey } from "./key-file.ts";
 
 const CIPHER = "aes-256-gcm";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { TerminalError } from "@holdfast/sdk";
 
 import { readTextLossy } from "../app-files/text-files.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { requireFreeSpace } from "../storage/free-space.ts";
 import { renameWithRetry } from "../storage/rename-with-retry.ts";
 import { SourceSizeLimiter } from "../storage/source-size-limits.ts";

@@ -11,10 +11,10 @@ import type {
   PutTreeOptions,
   DirTreeRef,
   FileTreeStore,
-} from "../model/interfaces/tree-store.ts";
+} from "../model/interfaces/file-tree-store.ts";
 import { DIGEST_ALGORITHM, archiveDigest, packArchive, unpackArchive } from "./archive-file.ts";
 import { DS_STORE } from "./ds-store.ts";
-import { FolderBlobStore } from "./folder-blobs.ts";
+import { FolderBlobStore } from "./folder-blob-store.ts";
 import { diskFullError, isDiskFull } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { packFileTree } from "./tar-writer.ts";

@@ -3,7 +3,7 @@ import { existsSync } from "node:fs";
 import { mkdir, open, readdir, readFile, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
-import { syncDirectory } from "./folder-blobs.ts";
+import { syncDirectory } from "./folder-blob-store.ts";
 
 /** The subdirectory of the store that holds the name files. It exists once a bucket has been used. */
 const NAMES_FOLDER = "names";

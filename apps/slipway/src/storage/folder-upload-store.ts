@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import type { BlobInfo } from "../model/interfaces/blobs.ts";
 import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";
-import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import { ignoreMissingFile } from "../secrets/private-files.ts";
 import { requireFreeSpace } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";

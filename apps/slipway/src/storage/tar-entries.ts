@@ -5,7 +5,7 @@
 
 import { extract, type Extract, type Header } from "tar-stream";
 
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { USTAR_BLOCK_BYTES, tarPaddedSize, TarError } from "./tar-header.ts";
 
 export interface StreamedTarEntry {

@@ -9,7 +9,7 @@ import { isAbsolute, join, posix, relative, resolve } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import type { ExcludeFilter, PutTreeOptions } from "../model/interfaces/tree-store.ts";
+import type { ExcludeFilter, PutTreeOptions } from "../model/interfaces/file-tree-store.ts";
 import { USTAR_BLOCK_BYTES, encodeTarHeader, tarBlockPadding } from "./tar-header.ts";
 
 export const FILE_TREE_BYTES_MAX = 2 * 1024 * 1024 * 1024;

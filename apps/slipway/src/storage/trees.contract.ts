@@ -16,7 +16,7 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import type { FileTreeStore } from "../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 
 export const ALL = (): boolean => false;
 

@@ -8,7 +8,7 @@ import { openBucket } from "@holdfast/server";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3Server } from "../../test-servers/s3-server.ts";
-import type { BucketLocation } from "../storage/bucket-blobs.ts";
+import type { BucketLocation } from "../storage/bucket-blob-store.ts";
 
 export class BucketHarness {
   server!: S3Server;

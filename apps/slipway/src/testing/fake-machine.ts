@@ -10,6 +10,7 @@ import { DEFAULT_APP_SETTINGS, type AppSettings } from "../model/app-settings.ts
 import type { AppBuilder, BuildRequest, BuildResult } from "../model/interfaces/builder.ts";
 import type { TlsCertificateManager, CertificateState } from "../model/interfaces/certificates.ts";
 import type { Edge, EdgeResponse, EdgeRoute } from "../model/interfaces/edge.ts";
+import type { DirTreeRef, FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import type {
   HostPort,
   DesiredInstances,
@@ -20,7 +21,6 @@ import type {
   DeploymentFilesSpec,
 } from "../model/interfaces/region.ts";
 import type { DeployStepExecution, DeployStepStore } from "../model/interfaces/step-recorder.ts";
-import type { DirTreeRef, FileTreeStore } from "../model/interfaces/tree-store.ts";
 import type { TrafficSample } from "../model/traffic-counts.ts";
 import type { AppWorker } from "../model/workers.ts";
 import type { WorkflowDeps } from "../workflows/dependencies.ts";

@@ -3,7 +3,7 @@
 
 import { writeFileSync } from "node:fs";
 
-import { DetachedProcessSocket } from "../processes/lifeline.ts";
+import { DetachedProcessSocket } from "../processes/detached-process-socket.ts";
 
 const args = process.argv.slice(2);
 const note = args.at(-1) ?? "";

@@ -4,7 +4,7 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { ImageResolver, type ImageServiceOptions } from "../images/image-service.ts";
 import { BlobTreeStore } from "../storage/blob-tree-store.ts";
-import { FolderBlobStore } from "../storage/folder-blobs.ts";
+import { FolderBlobStore } from "../storage/folder-blob-store.ts";
 
 /** Opens a real `ImageResolver` on a new store, without registry credentials. */
 export async function openImages(

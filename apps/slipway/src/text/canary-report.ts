@@ -1,9 +1,9 @@
 import { formatDuration } from "@holdfast/sdk";
 import { escapeLine } from "@holdfast/ui/text";
 
-import { failureRatesText, type VersionTraffic } from "../model/canary-evidence.ts";
+import { failureRatesText, type VersionTraffic } from "../model/canary-traffic-stats.ts";
 import type { CanaryStepView, CanaryReport } from "../operations/canary-view.ts";
-import type { AnsiColors } from "./printable.ts";
+import type { AnsiColors } from "./escape-for-terminal.ts";
 
 const VERDICTS = {
   healthy: "healthy",

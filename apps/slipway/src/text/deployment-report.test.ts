@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import type { DeploymentDetail } from "../operations/views.ts";
+import { formatMultiline } from "./cli-messages.ts";
 import { formatDeployDetail, formatEnvFlag } from "./deployment-report.ts";
-import { ansiColors } from "./printable.ts";
-import { formatMultiline } from "./report.ts";
+import { ansiColors } from "./escape-for-terminal.ts";
 
 const NOW = 100_000;
 

@@ -8,17 +8,17 @@ import { workerLabel } from "../model/workers.ts";
 import type { CanaryReport } from "../operations/canary-view.ts";
 import type { DeploymentDetail, DeploymentView } from "../operations/views.ts";
 import { canaryStepLines, canaryDeadlineText } from "./canary-report.ts";
-import { formatSeconds, formatRelative } from "./format-time.ts";
-import { envPlanRows } from "./plan-report.ts";
-import type { AnsiColors } from "./printable.ts";
-import { activeDeploySteps } from "./progress-view.ts";
 import {
   formatCliCommand,
   formatMultiline,
   deploySourceText,
   workerSummaryText,
   type CliInvocationPrefix,
-} from "./report.ts";
+} from "./cli-messages.ts";
+import { activeDeploySteps } from "./deploy-progress-display.ts";
+import { envPlanRows } from "./environment-plan-report.ts";
+import type { AnsiColors } from "./escape-for-terminal.ts";
+import { formatSeconds, formatRelative } from "./format-time.ts";
 import { blockingDeployId, deploymentWaitText } from "./wait-reasons.ts";
 
 const NAME_WIDTH = 15;

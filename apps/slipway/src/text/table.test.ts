@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
-import { ansiColors } from "./printable.ts";
+import { ansiColors } from "./escape-for-terminal.ts";
 import { terminalTable } from "./table.ts";
 
 const ROWS = [["shop", "a-very-long-name-of-a-deployment", "live"]];

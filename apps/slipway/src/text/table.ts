@@ -1,7 +1,7 @@
 import { COLUMN_GAP, textTableLines } from "@holdfast/ui/text";
 
-import type { AnsiColors } from "./printable.ts";
-import type { CliScreen } from "./progress-view.ts";
+import type { CliScreen } from "./deploy-progress-display.ts";
+import type { AnsiColors } from "./escape-for-terminal.ts";
 
 /** The minimum width to which a column is truncated. */
 const NARROWEST = 8;

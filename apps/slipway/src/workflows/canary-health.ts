@@ -5,7 +5,7 @@ import { TerminalError } from "@holdfast/sdk";
 import type { DbReader } from "../database/database.ts";
 import { findDbRow, deploymentQuery } from "../database/queries.ts";
 import type { Canary, CanaryInstanceFault } from "../model/canary.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { isHealthyHttpStatus } from "../model/healthy-status.ts";
 import type { AppInstance } from "../model/interfaces/region.ts";
 import { parseRunPlan, regionFailuresMax } from "../model/run-plan.ts";

@@ -8,7 +8,7 @@
 
 import { CancelledError, TerminalError, type Context } from "@holdfast/sdk";
 
-import { interruptedError } from "../database/activate.ts";
+import { interruptedError } from "../database/activate-deployment.ts";
 import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import type { DbReader } from "../database/database.ts";
 import { dispatchEnvEvent } from "../database/environment-state.ts";
@@ -22,10 +22,10 @@ import {
   type Canary,
 } from "../model/canary.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
+import { isCanaryStillEligible } from "../model/environment-request-order.ts";
 import { reasonToSkipCanary } from "../model/environment-state-machine.ts";
 import type { DeploymentFailure } from "../model/environment-state.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { isCanaryStillEligible } from "../model/request-order.ts";
 import { parseRunPlan } from "../model/run-plan.ts";
 import {
   CANARY_HEALTH_RECHECK_MS,

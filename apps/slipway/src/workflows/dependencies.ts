@@ -6,12 +6,12 @@ import type { BuildCaches, AppBuilder } from "../model/interfaces/builder.ts";
 import type { TlsCertificateManager } from "../model/interfaces/certificates.ts";
 import type { SlipwayClock } from "../model/interfaces/clock.ts";
 import type { Edge } from "../model/interfaces/edge.ts";
+import type { FileTreeStore, SourceUploadLookup } from "../model/interfaces/file-tree-store.ts";
 import type { ImageProvider } from "../model/interfaces/images.ts";
 import type { UploadStore } from "../model/interfaces/object-store.ts";
 import type { Region } from "../model/interfaces/region.ts";
-import type { SecretCipher } from "../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../model/interfaces/secret-cipher.ts";
 import type { DeployStepStore } from "../model/interfaces/step-recorder.ts";
-import type { FileTreeStore, SourceUploadLookup } from "../model/interfaces/tree-store.ts";
 import type { DesiredStatePublisher } from "./desired-state.ts";
 
 export interface WorkflowDeps {

@@ -12,7 +12,7 @@ import type { DeploymentFailure } from "../model/environment-state.ts";
 import { describeDeployFailure, isDeployFailureCode } from "../model/failure-codes.ts";
 import { parseImageName } from "../model/image-name.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import { IMAGE_PLACEHOLDER } from "../model/patch/cluster-patch.ts";
+import { IMAGE_PLACEHOLDER } from "../model/patch/kubernetes-patch.ts";
 import { countPlannedInstances, createRunPlan, type RunPlan } from "../model/run-plan.ts";
 import { parseTokenScope } from "../model/token-scope.ts";
 import type { WorkflowDeps } from "./dependencies.ts";

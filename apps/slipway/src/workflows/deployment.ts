@@ -9,9 +9,10 @@ import type { ActivationRequest } from "../model/environment-state.ts";
 import { withWarningLines } from "../model/image-warnings.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
-import { formatFileCount, type DirTreeRef } from "../model/interfaces/tree-store.ts";
+import { formatFileCount, type DirTreeRef } from "../model/interfaces/file-tree-store.ts";
 import { parseRunPlan } from "../model/run-plan.ts";
 import { parseTokenScope } from "../model/token-scope.ts";
+import { ARTIFACT_RETRY, withArtifactStoreRetry } from "./artifact-store-retry.ts";
 import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import {
   advanceDeploy,
@@ -21,13 +22,12 @@ import {
   toDeploymentFailure,
 } from "./deployment-rows.ts";
 import { decryptVariables } from "./desired-state.ts";
+import { executeActivationRequest, finishEnvRequest } from "./environment-request.ts";
 import { requireLiveVersionFileAccess } from "./file-handover-checks.ts";
 import { preStartImageWarnings } from "./image-warnings.ts";
 import { runPreflightStep, needsRegionPreflight } from "./preflight-check.ts";
-import { executeActivationRequest, finishEnvRequest } from "./request.ts";
 import { resolveImage } from "./resolve-image.ts";
 import { fetchArtifact, unpackArtifact, IMAGE_PULL_RETRY } from "./start-deployment.ts";
-import { ARTIFACT_RETRY, withArtifactStoreRetry } from "./store-retry.ts";
 
 export interface DeployWorkflowInput {
   readonly deployment: string;

@@ -5,14 +5,15 @@ import {
   interruptedError,
   stopIfUnrouted,
   type ActivationResult,
-} from "../database/activate.ts";
+} from "../database/activate-deployment.ts";
 import { environmentTitle, recordAudit } from "../database/audit.ts";
 import { inFlightActivations, dispatchEnvEvent } from "../database/environment-state.ts";
 import { findDbRow, requireRowById, updateEnvRoute, deploymentsOf } from "../database/queries.ts";
 import { rearmWakeOnTraffic, moveDeployStatus } from "../database/status-transition.ts";
 import { MUST_RUN_STATUSES, type DeploymentStatus } from "../model/deployment-status.ts";
+import { earlierActivations } from "../model/environment-request-order.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
-import { earlierActivations } from "../model/request-order.ts";
+import { awaitEdgeTrafficSwitch } from "./await-traffic-switch.ts";
 import { canaryProblem, isCanaryReadyToGoLive } from "./canary-health.ts";
 import { type WorkflowDeps, runDeployStep, noCancelHandler } from "./dependencies.ts";
 import { failDeployment } from "./deployment-rows.ts";
@@ -38,7 +39,6 @@ import {
   type RequestRef,
 } from "./request-precedence.ts";
 import { startDeployment, unpackArtifact, IMAGE_PULL_RETRY } from "./start-deployment.ts";
-import { awaitEdgeTrafficSwitch } from "./switch-completion.ts";
 
 /**
  * How long a version's remaining requests may take while traffic is held for the next version. This can be short, because

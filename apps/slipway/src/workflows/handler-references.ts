@@ -6,7 +6,7 @@
 
 import type { HandlerRef } from "@holdfast/sdk";
 
-import type { ActivationResult } from "../database/activate.ts";
+import type { ActivationResult } from "../database/activate-deployment.ts";
 import type { ActivationRequest } from "../model/environment-state.ts";
 
 export interface RetireDeployInput {

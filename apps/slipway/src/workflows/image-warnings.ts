@@ -4,8 +4,8 @@ import type { DbReader } from "../database/database.ts";
 import { deploymentQuery } from "../database/queries.ts";
 import { projectUrlVariables, readVariableRows } from "../database/variables.ts";
 import { imageCheckFailedWarning, clusterImageWarnings } from "../model/image-warnings.ts";
+import { lostContainerFilesText } from "../model/lost-container-files-text.ts";
 import { parseRunPlan, baseInstanceSpec, type RunPlan } from "../model/run-plan.ts";
-import { lostContainerFilesText } from "../model/unsaved-files-text.ts";
 import type { WorkflowDeps } from "./dependencies.ts";
 import { lostAppFileWarnings } from "./file-handover-checks.ts";
 

@@ -5,7 +5,7 @@ import type { DbReader, DbTransaction } from "../database/database.ts";
 import { dispatchEnvEvent } from "../database/environment-state.ts";
 import { addProjectEvent } from "../database/event-log.ts";
 import { deploymentsWithEnvironment, updateRow, insertRow } from "../database/queries.ts";
-import { projectRevisionDigest, readEnvRevisionDigests } from "../database/revisions.ts";
+import { projectRevisionDigest, readEnvRevisionDigests } from "../database/revision-digests.ts";
 import { moveDeployStatus } from "../database/status-transition.ts";
 import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../model/deployment-status.ts";
 import { type WorkflowDeps, noCancelHandler } from "./dependencies.ts";

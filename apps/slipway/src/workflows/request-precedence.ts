@@ -1,18 +1,18 @@
-/** Makes a request's steps wait for later requests and yield to them. See `model/request-order.ts` for the rules. */
+/** Makes a request's steps wait for later requests and yield to them. See `model/environment-request-order.ts` for the rules. */
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { interruptedError } from "../database/activate.ts";
+import { interruptedError } from "../database/activate-deployment.ts";
 import type { DbReader } from "../database/database.ts";
 import { dispatchEnvEvent, readEnvState } from "../database/environment-state.ts";
 import { rearmWakeOnTraffic } from "../database/status-transition.ts";
+import { requestPrecedence, type RequestPrecedence } from "../model/environment-request-order.ts";
 import type {
   TransitionName,
   TransitionInput,
   TransitionResult,
 } from "../model/environment-state-machine.ts";
 import type { ActivationRequest, EnvironmentState } from "../model/environment-state.ts";
-import { requestPrecedence, type RequestPrecedence } from "../model/request-order.ts";
 import type { WorkflowDeps } from "./dependencies.ts";
 import { toDeploymentFailure, failDeployment } from "./deployment-rows.ts";
 

@@ -1,6 +1,7 @@
 import { TerminalError, type Context, type RetryOptions } from "@holdfast/sdk";
 
 import { findDbRow, requireRowById, deploymentQuery } from "../database/queries.ts";
+import { diffDeployments } from "../model/deployment-diff.ts";
 import type { DeploymentSource } from "../model/deployment-source.ts";
 import { parseStoredImageName } from "../model/image-name.ts";
 import { withWarningLines } from "../model/image-warnings.ts";
@@ -8,10 +9,9 @@ import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { BuildResult } from "../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../model/interfaces/images.ts";
 import { createRunPlan, parseRunPlan, type RunPlan } from "../model/run-plan.ts";
-import { diffDeployments } from "../model/version-diff.ts";
+import { artifactStoreFailure } from "./artifact-store-retry.ts";
 import { type WorkflowDeps, runDeployStep } from "./dependencies.ts";
 import { advanceDeploy, storeAppRunPlan } from "./deployment-rows.ts";
-import { artifactStoreFailure } from "./store-retry.ts";
 
 /** Retries for about 15 minutes. */
 const RETRY = { attempts: 36, initial: "1s", max: "30s" } as const satisfies RetryOptions;

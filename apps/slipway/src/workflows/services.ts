@@ -2,10 +2,10 @@ import type { Servable } from "@holdfast/sdk";
 
 import type { WorkflowDeps } from "./dependencies.ts";
 import { defineDeploymentWorkflow } from "./deployment.ts";
+import { defineEnvRequestWorkflow } from "./environment-request.ts";
 import { defineEnvironmentObject } from "./environment.ts";
 import { defineProjectObject } from "./project.ts";
-import { defineEnvRequestWorkflow } from "./request.ts";
-import { defineRetireDeploymentService } from "./retirement.ts";
+import { defineRetireDeploymentService } from "./retire-deployment.ts";
 
 export interface SlipwayServices {
   readonly deployment: ReturnType<typeof defineDeploymentWorkflow>;

@@ -8,12 +8,12 @@ import { deploymentsWithProject, findDbRow, requireRowById, deploymentQuery } fr
 import { hasRunReleaseCommand, moveDeployStatus } from "../database/status-transition.ts";
 import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import { PRODUCTION } from "../model/environment-names.ts";
-import { errorSummary } from "../model/error-reason.ts";
+import { earlierActivations } from "../model/environment-request-order.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import { isHealthyHttpStatus } from "../model/healthy-status.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { HostPort } from "../model/interfaces/region.ts";
 import { findMissingRegions } from "../model/missing-regions.ts";
-import { earlierActivations } from "../model/request-order.ts";
 import {
   k8sInstanceSpec,
   baseInstanceSpec,
@@ -22,12 +22,13 @@ import {
   type RunPlan,
   regionFailuresMax,
 } from "../model/run-plan.ts";
+import { ARTIFACT_RETRY, artifactStoreFailure, withArtifactStoreRetry } from "./artifact-store-retry.ts";
 import { runDeployStep, type WorkflowDeps } from "./dependencies.ts";
 import { decryptVariables } from "./desired-state.ts";
 import { awaitWorkDirHandover } from "./file-handover-checks.ts";
 import { imageWarningsAfterFirstRun, preStartImageWarnings } from "./image-warnings.ts";
 import { requireRegion, whenAbandonedDeployStopped } from "./regions.ts";
-import { withReleaseLock, type ReleaseCommandRunner } from "./release-lock.ts";
+import { withReleaseLock, type ReleaseCommandRunner } from "./release-command-lock.ts";
 import {
   isPreemptedError,
   requireFirstInLine,
@@ -36,7 +37,6 @@ import {
   runUntilPreempted,
   type RequestRef,
 } from "./request-precedence.ts";
-import { ARTIFACT_RETRY, artifactStoreFailure, withArtifactStoreRetry } from "./store-retry.ts";
 
 const SMOKE_TEST_RETRY: RetryOptions = { attempts: 5, initial: "100ms", max: "1s" };
 /** The maximum number of pull attempts. With backoff, they take about ten minutes. */

@@ -6,8 +6,8 @@ import { until } from "@holdfast/testkit";
 
 import { OneOffCommands } from "../operations/one-off-commands.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
-import { ansiColors } from "../text/printable.ts";
-import { deployReport } from "../text/report.ts";
+import { deployReport } from "../text/cli-messages.ts";
+import { ansiColors } from "../text/escape-for-terminal.ts";
 
 const HOST = "shop.localhost";
 const ADA = { actor: "ada" };

@@ -25,9 +25,9 @@ import {
   defineCommand,
   stringFlag,
 } from "../command.ts";
-import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { programVersion } from "../program-version.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { connectClient } from "../shared/connect-client.ts";

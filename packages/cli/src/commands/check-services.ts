@@ -13,10 +13,10 @@ import {
 import type { ValueCodec } from "@holdfast/sdk";
 
 import { defineCommand, type CliCommand } from "../command.ts";
-import { toServicesLoadError } from "../dev/file-error.ts";
 import { importFileExports, loadServices, ImportedSdkLocator } from "../dev/load-services.ts";
-import { enclosingCatchOrFinally } from "../replay-check/catch-blocks.ts";
+import { toServicesLoadError } from "../dev/services-load-error.ts";
 import type { ReplayCheckerMessage } from "../replay-check/checker-process.ts";
+import { enclosingCatchOrFinally } from "../replay-check/find-enclosing-catch.ts";
 import { parseExportedJournal } from "../replay-check/journal-source.ts";
 import {
   trapRedactedFieldReads,

@@ -4,13 +4,13 @@ import { DEV_MODE_SYMBOL, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
-import { toServicesLoadError } from "../dev/file-error.ts";
 import {
   DEV_DRAIN_MS,
   type DevChildToParentMessage,
   type DevParentToChildMessage,
 } from "../dev/ipc-messages.ts";
 import { importFileExports, loadServices, ImportedSdkLocator } from "../dev/load-services.ts";
+import { toServicesLoadError } from "../dev/services-load-error.ts";
 import { fileChangeStamp } from "../dev/watched-files.ts";
 import { ExitCode } from "../exit-code.ts";
 import { readPort } from "../shared/option-parsers.ts";

@@ -8,13 +8,13 @@ import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
 import { DEV_DIRECTORY, wipeDevDirectory } from "../dev/dev-directory.ts";
 import { DevReporter } from "../dev/dev-reporter.ts";
 import { DevSession } from "../dev/dev-session.ts";
-import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import { shouldUseColor } from "../output/colors.ts";
 import type { CliOutput } from "../output/output.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
+import { createShutdownSignal } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
-import { createShutdownSignal } from "../server/stop-signal.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
 /** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */

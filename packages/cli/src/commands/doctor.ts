@@ -8,9 +8,9 @@ import { isS3Address, restoreBackup } from "@holdfast/server/backup";
 
 import { CliError } from "../cli-error.ts";
 import { defineCommand, type CliCommand } from "../command.ts";
-import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { toBackupError } from "../server/backup-failure.ts";
 import { toStartupError } from "../server/start-failure.ts";
 import { openBackup } from "../shared/open-backup.ts";

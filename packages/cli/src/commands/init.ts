@@ -17,7 +17,7 @@ import { packageInstallCommand, findPackageManager, packageScriptCommand } from 
 import { readPackageJson } from "../init/package-json.ts";
 import { ancestorDirectories } from "../init/project-directory.ts";
 import { planScaffold } from "../init/scaffold-plan.ts";
-import { writeScaffold } from "../init/write-project.ts";
+import { writeScaffold } from "../init/write-scaffold.ts";
 
 export const init: CliCommand = defineCommand({
   description:

@@ -26,9 +26,9 @@ import type { CliOutput } from "../output/output.ts";
 import { tuneGarbageCollector } from "../server/gc-tuning.ts";
 import { createCliLogSink } from "../server/log-sink.ts";
 import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
+import { createShutdownSignal, waitForAbort } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
-import { createShutdownSignal, waitForAbort } from "../server/stop-signal.ts";
-import { cliSpawnCommand } from "../shared/self-command.ts";
+import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 
 export const serve: CliCommand = defineCommand({
   description:

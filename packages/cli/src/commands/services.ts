@@ -23,7 +23,12 @@ import { curlCommand } from "../handler-calls/curl-command.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { CliListColumn, CliOutput } from "../output/output.ts";
 import type { CliCell } from "../output/table.ts";
-import { formatRule, pauseScopeOption, pauseTargetArg, readPauseTarget } from "../shared/limit-rule.ts";
+import {
+  formatRule,
+  pauseScopeOption,
+  pauseTargetArg,
+  readPauseTarget,
+} from "../shared/limit-rule-arguments.ts";
 
 export const list: CliCommand = defineCommand({
   options: connectFlags,

@@ -26,7 +26,7 @@ import {
 import { ExitCode } from "../exit-code.ts";
 import { relativeTime } from "../output/format-time.ts";
 import type { CliListColumn, CliOutput } from "../output/output.ts";
-import { printBlockingChain } from "../shared/blocker-view.ts";
+import { printBlockingChain } from "../shared/blocking-chain-view.ts";
 import { JSON_INPUT_HELP, parseJsonArgument, readJsonArg } from "../shared/json-input.ts";
 import { OBJECT_ADDRESS_HELP, parseObjectAddress } from "../shared/object-address.ts";
 import { readCount } from "../shared/option-parsers.ts";

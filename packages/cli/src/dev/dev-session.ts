@@ -7,7 +7,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import type { AdminClient } from "@holdfast/client";
 
 import { toErrorReport } from "../error-report.ts";
-import { waitForAbort } from "../server/stop-signal.ts";
+import { waitForAbort } from "../server/shutdown-signal.ts";
 import { readLastDevPort, saveDevPort } from "./dev-directory.ts";
 import type { DevReporter } from "./dev-reporter.ts";
 import { DEV_DRAIN_MS } from "./ipc-messages.ts";

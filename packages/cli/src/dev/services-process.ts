@@ -6,7 +6,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
-import { cliSpawnCommand } from "../shared/self-command.ts";
+import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 import type { ServicesLoadError, DevChildToParentMessage, DevParentToChildMessage } from "./ipc-messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */

@@ -3,10 +3,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { type TsconfigSummary, isTypeScriptOlderThan, readTsconfigSummary } from "./compiler-settings.ts";
 import { npmWorkspaceRoot } from "./package-commands.ts";
 import { dependencyNames, existingScripts, readPackageJson, type PackageJson } from "./package-json.ts";
 import { listSources } from "./project-directory.ts";
+import { type TsconfigSummary, isTypeScriptOlderThan, readTsconfigSummary } from "./tsconfig-summary.ts";
 
 /** The keys that a package manager writes when it adds a package in an empty directory. */
 const DEPENDENCIES_ONLY = /^(private|packageManager|(dev)?[dD]ependencies)$/;

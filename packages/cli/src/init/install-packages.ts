@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 
-import type { CliEnv } from "../environment.ts";
+import type { CliEnv } from "../process-environment.ts";
 import type { UserPackage } from "./inspect-project.ts";
 import { packageInstallCommand, type PackageManager } from "./package-commands.ts";
 

@@ -9,8 +9,8 @@ import { pathToFileURL } from "node:url";
 import type TypeScript from "typescript";
 
 import type { ImportResolver } from "./resolver.ts";
-import { assertValidJsSyntax, tsDiagnosticError } from "./source-error.ts";
 import { isTsOrJsxFile, isSdkImport, type SourceFileCache } from "./source-files.ts";
+import { assertValidJsSyntax, tsDiagnosticError } from "./syntax-errors.ts";
 import { getOrCompute, type TsProject, type TsconfigCache } from "./tsconfig-cache.ts";
 import { loadTypeScript } from "./typescript.ts";
 

@@ -7,7 +7,7 @@ import module, { type LoadHookSync, type ModuleHooks, type ResolveHookSync } fro
 import { fileURLToPath, pathToFileURL } from "node:url";
 
 import { TypeScriptCompiler } from "./compiler.ts";
-import { generateCommonJsWrapper, generateJsonModule } from "./module-facades.ts";
+import { generateCommonJsWrapper, generateJsonModule } from "./generated-module-wrappers.ts";
 import { listNodeLoadableImports, listNodeImportGraphSync } from "./native-import-graph.ts";
 import { firstMissingPath, ImportResolver, type ModuleFormat } from "./resolver.ts";
 import { isTsOrJsxFile, isSdkImport, SourceFileCache } from "./source-files.ts";

@@ -4,7 +4,7 @@ import { dirname, join, resolve } from "node:path";
 
 import type TypeScript from "typescript";
 
-import { tsDiagnosticError } from "./source-error.ts";
+import { tsDiagnosticError } from "./syntax-errors.ts";
 import { loadTypeScript } from "./typescript.ts";
 
 /** Called with each file that can affect the compiled output, before the file is read. The file might not exist. */

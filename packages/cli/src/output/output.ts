@@ -11,7 +11,7 @@ import { createInterface } from "node:readline";
 import { toCsv, escapeLine, escapeLines, stringifyExactJson, type QueryResponse } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { CliEnv } from "../environment.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { colorize, noColor, shouldUseColor, type Colorizer } from "./colors.ts";
 import { formatNameValueLines, formatCliTable, type CliCell, type CliColumn } from "./table.ts";
 

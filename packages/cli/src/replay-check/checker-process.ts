@@ -8,9 +8,9 @@ import type { EndpointManifest, JournalExportLine, Verdict } from "@holdfast/pro
 
 import { CliError } from "../cli-error.ts";
 import type { ServicesLoadError } from "../dev/ipc-messages.ts";
-import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
-import { cliSpawnCommand } from "../shared/self-command.ts";
+import type { CliEnv } from "../process-environment.ts";
+import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 
 export type ReplayCheckerMessage =
   | { readonly kind: "ready"; readonly manifest: EndpointManifest }

@@ -3,8 +3,8 @@ import { test } from "node:test";
 
 import type { LogLine } from "@holdfast/server";
 
-import { processCliEnvironment } from "../environment.ts";
 import { CliOutput } from "../output/output.ts";
+import { processCliEnvironment } from "../process-environment.ts";
 import { createCliLogSink } from "./log-sink.ts";
 
 const time = new Date(2030, 0, 1, 14, 5, 9).getTime();

@@ -2,8 +2,8 @@
 import { escapeLine } from "@holdfast/protocol";
 import { logTo, type LogLine } from "@holdfast/server";
 
-import type { CliEnv } from "../environment.ts";
 import type { CliOutput } from "../output/output.ts";
+import type { CliEnv } from "../process-environment.ts";
 
 /** The kinds of log lines that the command already reports in its own way, either on a terminal or as JSON events. */
 const ANNOUNCED = new Set(["started", "stopping", "stopped"]);

@@ -3,7 +3,7 @@ import { connect, type AdminClient } from "@holdfast/client";
 import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
 
 import { type CliOptionSpecs, type OptionValues, stringFlag, listOption } from "../command.ts";
-import type { CliEnv } from "../environment.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { parseKeyValues, readPort } from "../shared/option-parsers.ts";
 
 export const serverOptionSpecs = {

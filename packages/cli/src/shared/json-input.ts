@@ -6,7 +6,7 @@ import { buffer } from "node:stream/consumers";
 import { decodeTextFile, errorMessage, parseExactJson } from "@holdfast/protocol";
 
 import { usageError } from "../cli-error.ts";
-import type { CliEnv } from "../environment.ts";
+import type { CliEnv } from "../process-environment.ts";
 
 export const JSON_INPUT_HELP = "JSON, @FILE to read it from a file, or - for stdin";
 

@@ -12,8 +12,8 @@ import {
 } from "@holdfast/server/backup";
 
 import { CliError, usageError } from "../cli-error.ts";
-import type { CliEnv } from "../environment.ts";
 import { ExitCode } from "../exit-code.ts";
+import type { CliEnv } from "../process-environment.ts";
 
 export type OpenedBackup = { readonly name: string; readonly contents: AsyncIterable<Uint8Array> };
 type Check = typeof requireSameInstallation;

@@ -1,8 +1,8 @@
 /** Loads the services file given as the first argument, the way `dev` and `check` do, and prints a `Loaded` as JSON. */
 import { relative } from "node:path";
 
-import { toServicesLoadError } from "../dev/file-error.ts";
 import { importFileExports, loadServices } from "../dev/load-services.ts";
+import { toServicesLoadError } from "../dev/services-load-error.ts";
 
 const [file = ""] = process.argv.slice(2);
 const watched = new Set<string>();

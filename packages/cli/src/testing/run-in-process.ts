@@ -1,7 +1,7 @@
 /** Runs commands in the test process, in an environment that captures their output. */
 import { Readable } from "node:stream";
 
-import type { CliEnv } from "../environment.ts";
+import type { CliEnv } from "../process-environment.ts";
 import { runHoldfastCli } from "../run-command-line.ts";
 
 export type CapturedOutput = { readonly code: number; readonly stdout: string; readonly stderr: string };

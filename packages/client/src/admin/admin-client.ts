@@ -63,7 +63,7 @@ import {
   type SubscriptionUpdate,
 } from "@holdfast/protocol";
 
-import { encodeQueueParam } from "../call-address.ts";
+import { encodeQueueParam } from "../call-paths-and-headers.ts";
 import { errorFromResponse, HoldfastClientError } from "../errors.ts";
 import { sleep } from "../overload-retry.ts";
 import { PromiseHandle } from "../promise-handle.ts";

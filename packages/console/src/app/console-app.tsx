@@ -28,7 +28,7 @@ import {
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { IncidentsChangeContext } from "../incidents/use-incidents.ts";
 import { ResumeServiceButton } from "../limits/resume-button.tsx";
 import { RemediationDialogProvider } from "../remediation/remediation-buttons.tsx";

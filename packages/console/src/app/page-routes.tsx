@@ -2,11 +2,11 @@
 import type { PageRoute } from "@holdfast/ui";
 
 import { AuditLogPage } from "../audit/audit-page.tsx";
-import { CompareInvocationsPage } from "../compare/compare-page.tsx";
+import { CompareInvocationsPage } from "../compare/compare-invocations-page.tsx";
 import { EventsPage } from "../data/events-page.tsx";
-import { StateListsPage } from "../data/lists-page.tsx";
+import { StateListsPage } from "../data/state-lists-page.tsx";
 import { StreamsPage } from "../data/streams-page.tsx";
-import { PendingPromisesPage } from "../decisions/decisions-page.tsx";
+import { PendingPromisesPage } from "../decisions/pending-promises-page.tsx";
 import { FailuresPage } from "../failures/failures-page.tsx";
 import { HealthPage } from "../health/health-page.tsx";
 import { IncidentPage } from "../incidents/incident-page.tsx";

@@ -18,7 +18,7 @@ import {
 import type { JSX } from "preact";
 
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { stringifyExactJson } from "@holdfast/protocol";
 
-import { parseJsonInput, formatJson } from "./value-text.ts";
+import { parseJsonInput, formatJson } from "./format-value.ts";
 
 it("a value is unchanged after a round trip through an editor", () => {
   for (const text of [

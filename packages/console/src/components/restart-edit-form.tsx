@@ -5,9 +5,9 @@ import { errorText, formValue, Form, formatCount, TextInput, SafeText } from "@h
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { parseJsonInput } from "./format-value.ts";
 import { RerunStepToggle, type RestartChoiceProps } from "./restart-choices.tsx";
 import { ErrorAlert } from "./use-async-action.tsx";
-import { parseJsonInput } from "./value-text.ts";
 
 export type RestartInputOrResultEdit = Pick<BulkRequest, "patch" | "result">;
 

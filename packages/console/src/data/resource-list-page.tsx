@@ -16,7 +16,7 @@ import {
 import type { ComponentChildren, JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

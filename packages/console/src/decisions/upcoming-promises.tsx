@@ -7,10 +7,10 @@ import { errorText, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { InvocationInputView } from "../components/invocation-values.tsx";
+import { InvocationInputView } from "../components/invocation-input-output.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { SettlePromiseForm } from "./decision-form.tsx";
+import { SettlePromiseForm } from "./settle-promise-form.tsx";
 
 type UpcomingProps = { readonly detail: InvocationDetail; readonly onDone: () => void };
 

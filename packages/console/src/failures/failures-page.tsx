@@ -18,8 +18,8 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ConsolePage, loadingPage } from "../components/page.tsx";
-import { sqlLiteral } from "../components/value-text.ts";
+import { sqlLiteral } from "../components/format-value.ts";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import type { ChartMetricsTarget } from "../history/traffic-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

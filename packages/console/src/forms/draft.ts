@@ -1,7 +1,7 @@
 /** Models the input that the user has entered so far, and converts it to a value. */
 import { isSameJson } from "@holdfast/protocol";
 
-import { parseJsonInput } from "../components/value-text.ts";
+import { parseJsonInput } from "../components/format-value.ts";
 import type { FieldSpec, NamedFormField } from "./schema-fields.ts";
 
 export type FormDraft = {

@@ -16,7 +16,7 @@ import {
 import type { JSX } from "preact";
 
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { BarWithLegend, type BarSegment } from "../components/stacked-bar.tsx";
 import { DiskChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";

@@ -11,7 +11,7 @@ import {
 import type { JSX } from "preact";
 
 import { MetricsErrorMessage } from "./metrics-error.tsx";
-import { intervalMeans } from "./traffic.ts";
+import { intervalMeans } from "./traffic-metrics.ts";
 import { useMetrics } from "./use-metrics.ts";
 
 type DiskProps = {

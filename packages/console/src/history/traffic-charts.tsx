@@ -24,7 +24,12 @@ import {
 import type { JSX } from "preact";
 
 import { MetricsErrorMessage } from "./metrics-error.tsx";
-import { intervalMeans, TRAFFIC_SERIES, computeCallRates, type CallTrafficSeries } from "./traffic.ts";
+import {
+  intervalMeans,
+  TRAFFIC_SERIES,
+  computeCallRates,
+  type CallTrafficSeries,
+} from "./traffic-metrics.ts";
 import { releaseMarkers, useMetrics } from "./use-metrics.ts";
 
 /** The whole server, a service or a handler. */

@@ -27,7 +27,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useSession, useHasMinRole } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

@@ -2,7 +2,7 @@
 import { EmptyState, errorText, Section } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { MessageWithLocalTimes } from "./incident-labels.tsx";
 import { IncidentRows } from "./incident-rows.tsx";

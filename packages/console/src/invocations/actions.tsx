@@ -5,7 +5,7 @@ import { ConfirmDialog, errorText, TextInput } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { parseJsonInput, formatJson } from "../components/value-text.ts";
+import { parseJsonInput, formatJson } from "../components/format-value.ts";
 import { useAdminIdentity, useHasMinRole, useSession, withAuditReason } from "../session/session.ts";
 import type { RestartDialogInput } from "./restart-dialog.tsx";
 

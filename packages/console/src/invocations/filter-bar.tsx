@@ -15,8 +15,8 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { waitReasonBadge } from "../components/invocation-badges.ts";
+import { searchFieldProps } from "./list-keyboard-shortcuts.tsx";
 import { validateCallFilter, type CallListFilters } from "./list-query.ts";
-import { searchFieldProps } from "./list-shortcuts.tsx";
 
 /** The label of each chip, as in "Service payments". */
 const LABELS: Readonly<Record<CallFilterName, string>> = {

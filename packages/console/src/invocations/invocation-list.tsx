@@ -29,13 +29,14 @@ import { useEffect, useState } from "preact/hooks";
 import { TimestampLabel, shortenToUniquePrefixes, TargetLabel } from "../components/inline-labels.tsx";
 import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
 import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { TagLink, TopTagValuesList } from "../components/tags.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch, type FetchState } from "../session/use-fetch.ts";
 import { FilterBar } from "./filter-bar.tsx";
+import { ListKeyboardShortcuts } from "./list-keyboard-shortcuts.tsx";
 import {
   toInvocationListApiPath,
   callListCliArgs,
@@ -46,9 +47,8 @@ import {
   type CallListFilters,
   type CallListQuery,
 } from "./list-query.ts";
-import { ListKeyboardShortcuts } from "./list-shortcuts.tsx";
 import { toInvocationListSql } from "./list-sql.ts";
-import { SavedFiltersBar } from "./saved-views.tsx";
+import { SavedFiltersBar } from "./saved-filters-bar.tsx";
 import { BulkSelectionBar, type RowSelection } from "./selection-bar.tsx";
 
 const PATH = ["invocations"];

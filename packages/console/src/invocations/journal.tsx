@@ -23,15 +23,15 @@ import {
 import type { JSX } from "preact";
 import { useState, useLayoutEffect, useRef } from "preact/hooks";
 
-import { FailurePanel } from "../components/failure-text.tsx";
+import { FailurePanel } from "../components/failure-details-view.tsx";
+import { formatJson } from "../components/format-value.ts";
 import { TimestampLabel } from "../components/inline-labels.tsx";
 import { JournalValueView } from "../components/journal-value.tsx";
-import { formatJson } from "../components/value-text.ts";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { journalRows, type JournalViewRow } from "./journal-rows.ts";
-import { StepOutcomeForm } from "./record-outcome.tsx";
 import type { RestartDialogInput } from "./restart-dialog.tsx";
+import { StepOutcomeForm } from "./step-outcome-form.tsx";
 import { useJournalEntries } from "./use-journal-entries.ts";
 
 type JournalProps = {

@@ -1,6 +1,6 @@
 import { parseDuration, parseTagFilter } from "@holdfast/protocol";
 
-import { sqlLiteral } from "../components/value-text.ts";
+import { sqlLiteral } from "../components/format-value.ts";
 import type { CallListQuery } from "./list-query.ts";
 
 type Condition = (value: string) => string | undefined;

@@ -30,13 +30,13 @@ import {
 import type { JSX } from "preact";
 import { useLayoutEffect, useState } from "preact/hooks";
 
+import { parseJsonInput } from "../components/format-value.ts";
 import {
   RestartQuestions,
   RerunStepToggle,
   type RestartChoiceProps,
 } from "../components/restart-choices.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
-import { parseJsonInput } from "../components/value-text.ts";
 import { useSession, withAuditReason } from "../session/session.ts";
 
 export type RestartDialogInput = {

@@ -14,7 +14,7 @@ import {
   bulkJobRequesterName,
 } from "../components/bulk-job-labels.ts";
 import { InvocationLink, BulkRejectionList, TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { BarWithLegend } from "../components/stacked-bar.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

@@ -13,7 +13,7 @@ import {
   bulkJobRequesterName,
 } from "../components/bulk-job-labels.ts";
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { StackedBar } from "../components/stacked-bar.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

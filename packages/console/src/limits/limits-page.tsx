@@ -6,7 +6,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { waitReasonBadge } from "../components/invocation-badges.ts";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

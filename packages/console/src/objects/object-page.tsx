@@ -19,13 +19,13 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
+import { sqlLiteral } from "../components/format-value.ts";
 import { InvocationLink, TimestampLabel } from "../components/inline-labels.tsx";
-import { type CliAndApiEquivalentSpec, ConsolePage, loadingPage } from "../components/page.tsx";
-import { sqlLiteral } from "../components/value-text.ts";
+import { type CliAndApiEquivalentSpec, ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { QueueChart } from "../history/queue-disk-charts.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
-import { BlockingChainView } from "./blockers.tsx";
+import { BlockingChainView } from "./blocking-chain-view.tsx";
 import { ObjectStatePanel, type ObjectIdentityProps } from "./object-state.tsx";
 
 const EVERY_MS = 2_000;

@@ -4,8 +4,8 @@ import { errorText, DetailList, formatCount } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { DISPLAYED_VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/format-value.ts";
 import { StoredValueView } from "../components/stored-value.tsx";
-import { DISPLAYED_VALUE_LENGTH_MAX, toValuePreview, formatJson } from "../components/value-text.ts";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { StateEntryEditor } from "./state-entry-editor.tsx";

@@ -22,7 +22,7 @@ import { useEffect, useState } from "preact/hooks";
 import { ScopeLabel } from "../components/inline-labels.tsx";
 import { waitReasonBadge } from "../components/invocation-badges.ts";
 import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

@@ -7,9 +7,9 @@ import { formValue, Form, TextInput, useConfirmation, SafeText } from "@holdfast
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { parseJsonInput, toValuePreview, formatJson } from "../components/format-value.ts";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
-import { parseJsonInput, toValuePreview, formatJson } from "../components/value-text.ts";
 
 type Change = { readonly entries?: Readonly<Record<string, unknown>>; readonly remove?: readonly string[] };
 

@@ -14,7 +14,7 @@ import {
 import type { JSX } from "preact";
 
 import { waitReasonBadge } from "../components/invocation-badges.ts";
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { ChartZoomRangeBar, CallTrafficCharts } from "../history/traffic-charts.tsx";
 import { MessageWithLocalTimes } from "../incidents/incident-labels.tsx";

@@ -28,7 +28,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { BULK_RESTART_ACTION_SPEC } from "../components/bulk-actions.ts";
-import { IncompatibleGroupList } from "../components/replay-check-groups.tsx";
+import { IncompatibleGroupList } from "../components/incompatible-group-list.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useBulkAction } from "../components/use-bulk-action.tsx";
 import { ResumeServiceButton } from "../limits/resume-button.tsx";

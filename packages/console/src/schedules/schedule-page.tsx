@@ -5,7 +5,7 @@ import { DetailList, hrefTo, SafeText, formatCount, type DetailRow } from "@hold
 import type { JSX } from "preact";
 
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleActions } from "./schedule-actions.tsx";

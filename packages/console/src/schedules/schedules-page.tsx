@@ -18,7 +18,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import { ScheduleForm } from "./schedule-form.tsx";

@@ -9,11 +9,11 @@ import { errorText, formValue, Form, hrefTo, StatusIcon, TextInput, useConfirmat
 import type { JSX } from "preact";
 import { useId, useState } from "preact/hooks";
 
-import { FailurePanel } from "../components/failure-text.tsx";
+import { FailurePanel } from "../components/failure-details-view.tsx";
 import { invocationBadge, waitOrFailureText } from "../components/invocation-badges.ts";
 import { StoredValueView } from "../components/stored-value.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
-import { requireSafeNumbers, useSchemaForm } from "../forms/value-form.tsx";
+import { requireSafeNumbers, useSchemaForm } from "../forms/use-schema-form.tsx";
 import { useHasMinRole, useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 

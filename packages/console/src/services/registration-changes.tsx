@@ -9,7 +9,7 @@ import {
 import { SafeText, StatusIcon } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { IncompatibleGroupList, ScheduleCompatibilityList } from "../components/replay-check-groups.tsx";
+import { IncompatibleGroupList, ScheduleCompatibilityList } from "../components/incompatible-group-list.tsx";
 import { ScheduleWarnings } from "../schedules/schedule-status.tsx";
 import type { RegistrationPreview } from "./registration-preview.ts";
 

@@ -29,10 +29,10 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
-import { ConsolePage, loadingPage } from "../components/page.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { MetricsErrorMessage } from "../history/metrics-error.tsx";
 import { ChartZoomRangeBar, CallTrafficCharts, type ChartMetricsTarget } from "../history/traffic-charts.tsx";
-import { intervalMeans } from "../history/traffic.ts";
+import { intervalMeans } from "../history/traffic-metrics.ts";
 import { releaseMarkers, useMetrics } from "../history/use-metrics.ts";
 import { IncidentRows } from "../incidents/incident-rows.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";

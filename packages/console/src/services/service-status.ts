@@ -3,7 +3,7 @@ import type { ServiceInfo } from "@holdfast/client";
 import type { Incident } from "@holdfast/protocol";
 import { seriesTotal, type BadgeState } from "@holdfast/ui";
 
-import { TRAFFIC_SERIES, computeCallRates } from "../history/traffic.ts";
+import { TRAFFIC_SERIES, computeCallRates } from "../history/traffic-metrics.ts";
 import { useMetrics } from "../history/use-metrics.ts";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";

@@ -22,7 +22,7 @@ import type { JSX } from "preact";
 
 import { ColumnHeader, TableCell, TableHeaderRow } from "../components/list-table.tsx";
 import { MetricsErrorMessage } from "../history/metrics-error.tsx";
-import { TRAFFIC_SERIES, computeCallRates, type CallTrafficSeries } from "../history/traffic.ts";
+import { TRAFFIC_SERIES, computeCallRates, type CallTrafficSeries } from "../history/traffic-metrics.ts";
 import { useMetrics } from "../history/use-metrics.ts";
 import { SERVICE_BADGES, useServiceStatuses } from "./service-status.ts";
 

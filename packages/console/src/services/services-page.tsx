@@ -17,9 +17,9 @@ import {
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import { IncompatibleGroupList } from "../components/incompatible-group-list.tsx";
 import { TimestampLabel } from "../components/inline-labels.tsx";
-import { ConsolePage, loadingPage } from "../components/page.tsx";
-import { IncompatibleGroupList } from "../components/replay-check-groups.tsx";
+import { ConsolePage, loadingPage } from "../components/page-layout.tsx";
 import { ErrorAlert, useAsyncAction } from "../components/use-async-action.tsx";
 import { useIncidents } from "../incidents/use-incidents.ts";
 import { useSession } from "../session/session.ts";

@@ -8,13 +8,13 @@ import { errorText, navigate } from "@holdfast/ui";
 import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 
-import { ConsolePage } from "../components/page.tsx";
+import { ConsolePage } from "../components/page-layout.tsx";
 import { ErrorAlert } from "../components/use-async-action.tsx";
 import { useSession } from "../session/session.ts";
 import { useFetch } from "../session/use-fetch.ts";
 import type { AutocompleteSchema } from "./autocomplete.ts";
 import { ResultTable } from "./result-table.tsx";
-import { SqlEditor } from "./sql-field.tsx";
+import { SqlEditor } from "./sql-editor.tsx";
 
 const PATH = ["sql"];
 const FIRST = QUERY_EXAMPLES[0]?.sql ?? "";

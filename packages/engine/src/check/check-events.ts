@@ -9,7 +9,7 @@ import {
 import { eventIdKey, eventRowKey, pendingEventKey, splitTopicKey } from "../tables/event-tables.ts";
 import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { RowTimerCountChecker } from "./check-slice-timers.ts";
+import type { RowTimerCountChecker } from "./check-continuation-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
 

@@ -1,11 +1,11 @@
 /** Checks streams and lists: their pages, writers, references and timers. */
 import type { Invocation, ObjectRow } from "../rows.ts";
-import { remoteOwnerOfStream } from "../rules/streams/remote-streams.ts";
+import { remoteOwnerOfStream } from "../rules/streams/cross-partition-streams.ts";
 import type { ListRow, Sequence, StreamRow } from "../stream-list-rows.ts";
 import { listRowKey, streamOrListPageKey } from "../tables/stream-list-tables.ts";
 import { scanPrefix } from "../tables/table.ts";
 import type { Tables } from "../tables/tables.ts";
-import type { RowTimerCountChecker } from "./check-slice-timers.ts";
+import type { RowTimerCountChecker } from "./check-continuation-timers.ts";
 
 type Report = (subject: string, problem: string | undefined) => void;
 

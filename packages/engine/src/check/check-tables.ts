@@ -28,8 +28,8 @@ import {
   splitObjectRowKey,
   toObjectRowKey,
 } from "../tables/tables.ts";
+import { RowTimerCountChecker } from "./check-continuation-timers.ts";
 import { checkEventTables } from "./check-events.ts";
-import { RowTimerCountChecker } from "./check-slice-timers.ts";
 import { StreamAndListChecker } from "./check-streams-and-lists.ts";
 
 // Recounts the running and waiting invocations of each bucket from the invocation rows, to verify the bucket rows.

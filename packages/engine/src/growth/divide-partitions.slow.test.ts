@@ -15,7 +15,7 @@ import {
   type PartitionLayout,
 } from "../partition-placement.ts";
 import { isContinuationTimer } from "../rules/core/work-budget.ts";
-import { pendingPermitRecounts } from "../rules/dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../rules/dispatch/partition-permit-exchange.ts";
 import { StateMachine } from "../state-machine.ts";
 import { splitObjectRowKey, Tables, timerDueAt } from "../tables/tables.ts";
 import { rowsUnder } from "../testing/dump-tables.ts";

@@ -26,7 +26,7 @@ import { isWaitingForCallees } from "../rules/calls/callee-wait-state.ts";
 import { setExtras } from "../rules/core/apply-context.ts";
 import { callGroupKey } from "../rules/dispatch/call-groups.ts";
 import { resolveQueueOptions } from "../rules/limits/limit-rules.ts";
-import { streamRoutingKey } from "../rules/streams/remote-streams.ts";
+import { streamRoutingKey } from "../rules/streams/cross-partition-streams.ts";
 import {
   CANCEL_ON_LINK_PREFIX,
   getCancelOnLink,

@@ -18,10 +18,10 @@ import type { ChangeLimitRulesRecord, LimitRuleChange } from "../log-record.ts";
 import type { Invocation, LimitRule, LimitRulesRow } from "../rows.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import { moveSlotToNewBucket } from "../rules/dispatch/bucket-sweeps.ts";
 import { dropQueueClaim, startQueuedCalls } from "../rules/dispatch/fair-scheduling.ts";
+import { moveSlotToNewBucket } from "../rules/dispatch/limit-bucket-sweeps.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
-import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
+import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { scheduleBucketDrain, requestBucketSweep } from "../rules/limits/deferred-queue-work.ts";
 import { setHandlerBucket } from "../rules/limits/limit-buckets.ts";
 import {

@@ -5,8 +5,8 @@ import type { ApplyOutcome } from "../effect.ts";
 import type { ChangeScheduleRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
-import { hasOccurrenceRun, unstartedOccurrences } from "../rules/schedules/covered-occurrences.ts";
-import { deleteSchedule } from "../rules/schedules/schedule-profile.ts";
+import { hasOccurrenceRun, unstartedOccurrences } from "../rules/schedules/occurrence-run-periods.ts";
+import { deleteSchedule } from "../rules/schedules/schedule-backfill-signature.ts";
 import {
   setScheduleTimer,
   changeScheduleSettings,

@@ -17,7 +17,7 @@ import type { ApplyContext, Rejection } from "../rules/core/apply-context.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
 import { broadcastEvent, rejectEventIfOutboxFull } from "../rules/events/event-broadcast.ts";
 import { storeEvent } from "../rules/events/event-topics.ts";
-import { countMissedEvent, eventRecipientName } from "../rules/events/lost-subscriptions.ts";
+import { countMissedEvent, eventRecipientName } from "../rules/events/events-without-subscribers.ts";
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { wakeEventWaiters } from "../rules/journal/event-waits.ts";
 import { startCancelOnEventSweep } from "../rules/lifecycle/cancel-on-event.ts";

@@ -2,7 +2,7 @@
 import type { EngineStartedRecord } from "../log-record.ts";
 import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { reconstructReleases } from "../rules/deployments/releases.ts";
-import { syncPermitRules } from "../rules/dispatch/permit-reports.ts";
+import { syncPermitRules } from "../rules/dispatch/partition-permit-exchange.ts";
 import { backfillPromiseExpiries } from "../rules/journal/unclaimed-promises.ts";
 import { syncDeclaredSchedules } from "../rules/schedules/declared-schedules.ts";
 import { isBehaviorOn } from "../versions.ts";

@@ -14,6 +14,7 @@ import {
   previewCancel,
   previewKill,
 } from "./cancel-kill.ts";
+import { previewManualStepOutcome, storeManualStepOutcome } from "./manual-step-outcome.ts";
 import { previewMove } from "./move-invocation.ts";
 import {
   completeStepManually,
@@ -26,7 +27,6 @@ import {
 import { previewPurge, purgeInvocation } from "./remove-invocations.ts";
 import { previewReschedule, rescheduleInvocation } from "./reschedule.ts";
 import { dryRunRestartRecord, applyRestartRecord } from "./restart.ts";
-import { previewManualStepOutcome, storeManualStepOutcome } from "./store-step-outcome.ts";
 
 type Rule<Body> = {
   preview(tables: Tables, record: Body): ApplyOutcome;

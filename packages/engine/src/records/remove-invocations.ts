@@ -7,7 +7,7 @@ import { type ApplyContext, setExtras } from "../rules/core/apply-context.ts";
 import { rejectNoSuchCall, rejectRecord } from "../rules/core/rejections.ts";
 import { recordTimePlus } from "../rules/core/timers.ts";
 import { removeCompletedInvocation } from "../rules/lifecycle/completion.ts";
-import { currentRestartOrSelf } from "../rules/restarts/restart-identity.ts";
+import { currentRestartOrSelf } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { FORWARDING_CALL_RETENTION_MS } from "../settings.ts";
 import type { Tables } from "../tables/tables.ts";
 

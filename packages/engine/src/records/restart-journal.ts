@@ -28,7 +28,7 @@ import type { RestartRecord } from "../log-record.ts";
 import type { JournalEntry } from "../rows.ts";
 import type { PausableWork } from "../rules/core/pausable-work.ts";
 import { rejectRecord } from "../rules/core/rejections.ts";
-import type { RestartPendingCommand } from "./restart-waits.ts";
+import type { RestartPendingCommand } from "./restart-pending-commands.ts";
 
 type ResultCommand = RunCommand | CallCommand | GetPromiseCommand | AttachInvocationCommand;
 

@@ -20,12 +20,12 @@ import { rejectRecord } from "../rules/core/rejections.ts";
 import { workBudgetPerRecord } from "../rules/core/work-budget.ts";
 import { startAttempt } from "../rules/dispatch/next-attempt.ts";
 import { completeCommand, addToJournal, forceAddEntry } from "../rules/journal/journal.ts";
-import { latestRestartId } from "../rules/restarts/restart-identity.ts";
+import { latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { toObjectRowKey, type Tables } from "../tables/tables.ts";
 import { waitForCallee } from "./attempt-messages/call.ts";
-import { joinCrossPartitionCallee } from "./attempt-messages/remote-call.ts";
+import { joinCrossPartitionCallee } from "./attempt-messages/cross-partition-call.ts";
+import { reopenWaitForRestart } from "./restart-pending-commands.ts";
 import { isUserSignal, markJournalCopied } from "./restart-signals.ts";
-import { reopenWaitForRestart } from "./restart-waits.ts";
 import {
   copyJournalEntries,
   createRestartedCall,

@@ -10,7 +10,7 @@ import { must } from "../assert.ts";
 import type { ApplyOutcome } from "../effect.ts";
 import type { RestartRecord } from "../log-record.ts";
 import type { Invocation, JournalEntry } from "../rows.ts";
-import { isDetachedInvocation } from "../rules/calls/call-ownership.ts";
+import { isDetachedInvocation } from "../rules/calls/call-cancellation-modes.ts";
 import { setExtras, type ApplyContext } from "../rules/core/apply-context.ts";
 import { recordInvocationEvent } from "../rules/core/invocation-events.ts";
 import { runToCompletion, ROW_READ_COST, type PausableWork } from "../rules/core/pausable-work.ts";
@@ -27,17 +27,17 @@ import { countCancelSignal, isCancelSignal } from "../rules/journal/cancel-signa
 import { latestWorkflowRun } from "../rules/journal/durable-promises.ts";
 import { callEventsStartPosition } from "../rules/journal/event-waits.ts";
 import { addToJournal, markSignalInRow } from "../rules/journal/journal.ts";
-import { rejectIfRepliesPending } from "../rules/journal/late-replies.ts";
+import { rejectIfRepliesPending } from "../rules/journal/late-partition-replies.ts";
 import { startOrScheduleCall } from "../rules/lifecycle/admission.ts";
 import { watchCancelEvents } from "../rules/lifecycle/cancel-on-event.ts";
 import { newInvocation } from "../rules/lifecycle/new-invocation.ts";
-import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-identity.ts";
+import { isAbortedRestart, latestRestartId } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { unmarkOutdatedRestart } from "../rules/restarts/unhandled-failures.ts";
 import { retainListForJournal } from "../rules/streams/state-lists.ts";
 import type { Tables } from "../tables/tables.ts";
 import { isRestartFromBeginning, buildRestartJournal, type RestartJournal } from "./restart-journal.ts";
+import { canRestartReopenWait, reopenWaitForRestart } from "./restart-pending-commands.ts";
 import { markJournalCopied, inheritSignals } from "./restart-signals.ts";
-import { canRestartReopenWait, reopenWaitForRestart } from "./restart-waits.ts";
 
 export function applyRestartRecord(context: ApplyContext, record: RestartRecord): ApplyOutcome {
   const known = context.tables.invocations.get(record.id);

@@ -6,7 +6,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { rejectEventIfOutboxFull } from "../rules/events/event-broadcast.ts";
 import { deleteEvent, editEvent } from "../rules/events/event-topics.ts";
-import { eventRecipientName, uncountMissedEvent } from "../rules/events/lost-subscriptions.ts";
+import { eventRecipientName, uncountMissedEvent } from "../rules/events/events-without-subscribers.ts";
 import { queueSubscriberStarts, removeFromEventBatch } from "../rules/lifecycle/start-subscribers.ts";
 import { sendToPartition } from "../rules/partitions/partition-outbox.ts";
 import { EXPIRED_EVENT_PREFIX, splitTopicKey } from "../tables/event-tables.ts";

@@ -7,7 +7,7 @@ import type { ApplyContext } from "../rules/core/apply-context.ts";
 import { rejectCompleted, rejectNoSuchCall, rejectRecord, NO_OP_RESULT } from "../rules/core/rejections.ts";
 import { journalLimits, mayJournalBeFull } from "../rules/journal/journal-limits.ts";
 import { appendNotification, markSignalInRow } from "../rules/journal/journal.ts";
-import { currentRestartOrSelf } from "../rules/restarts/restart-identity.ts";
+import { currentRestartOrSelf } from "../rules/restarts/restart-keys-and-lineage.ts";
 import { cancelInvocation } from "./cancel-kill.ts";
 
 export type SignalAddress = {

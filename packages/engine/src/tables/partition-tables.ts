@@ -1,6 +1,7 @@
 /** Stores a partition's placement and its outboxes in the `meta` table. An engine with one partition has none of these rows. */
 import { must } from "../assert.ts";
 import { jsonCodec } from "../codec/versioned-row-codec.ts";
+import type { PermitLedgerRow, PartitionPermitsRow } from "../partition-limit-permit-rows.ts";
 import {
   COORDINATOR_ID,
   partitionOfId,
@@ -8,7 +9,6 @@ import {
   type OwnPartition,
 } from "../partition-placement.ts";
 import type { PartitionLinkRow, PartitionPlacementRow } from "../partition-rows.ts";
-import type { PermitLedgerRow, PartitionPermitsRow } from "../permit-rows.ts";
 import { type CheckpointedTable, metaTable, type StoreReader, type Table } from "./table.ts";
 
 const PLACEMENT_KEY = "partitions/placement";

@@ -63,6 +63,7 @@ import {
   type HandlerTagPaths,
 } from "./configuration-indexes.ts";
 import { DeadlockTables } from "./deadlock-tables.ts";
+import { DeferredTaskTable } from "./deferred-task-table.ts";
 import { EventTables } from "./event-tables.ts";
 import { resolveHandlerSettings } from "./handler-settings.ts";
 import { JOURNAL_CHUNK_ENTRIES_MAX, createInvocationRowTable } from "./invocation-table.ts";
@@ -72,7 +73,6 @@ import { RestartTables } from "./restart-tables.ts";
 import { ScheduleTables } from "./schedule-tables.ts";
 import { StreamAndListTables } from "./stream-list-tables.ts";
 import { type CheckpointedTable, metaTable, type StoreReader, simpleRowTable, Table } from "./table.ts";
-import { DeferredTaskTable } from "./task-table.ts";
 
 /** The newest revision of a service, which serves new invocations. */
 export type ServiceEntry = {

@@ -17,7 +17,7 @@ import {
   type PartitionLayout,
 } from "../partition-placement.ts";
 import type { Invocation } from "../rows.ts";
-import { pendingPermitRecounts } from "../rules/dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../rules/dispatch/partition-permit-exchange.ts";
 import type { Attempt } from "./attempt.ts";
 import { parseAddress, type Address } from "./manifest-builders.ts";
 import { World, type InvokeOptions, type RegisterOptions, type WorldOptions } from "./test-world.ts";

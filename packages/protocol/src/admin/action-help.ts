@@ -1,6 +1,6 @@
-/** The help for the actions in `invocation-actions.ts`. It is a separate table so that the console does not include it. */
+/** The help for the actions in `invocation-action-table.ts`. It is a separate table so that the console does not include it. */
 
-import type { InvocationAction } from "./invocation-actions.ts";
+import type { InvocationAction } from "./invocation-action-table.ts";
 
 type ActionHelp = {
   /** One line, for the command list and the documentation. */

@@ -2,7 +2,7 @@
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { Identity } from "../roles.ts";
-import type { InvocationAction, InvocationActionRequest } from "./invocation-actions.ts";
+import type { InvocationAction, InvocationActionRequest } from "./invocation-action-table.ts";
 import type { JournalEntryInfo } from "./invocations.ts";
 
 export type InvocationActionResponse = {

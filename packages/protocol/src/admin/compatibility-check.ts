@@ -2,7 +2,7 @@
 
 import type { InvocationFilter } from "../invocation-filter.ts";
 import type { EndpointManifest } from "../manifest.ts";
-import { activeSchedules } from "../renames.ts";
+import { activeSchedules } from "../renamed-handlers.ts";
 import type { ReplayBaseline } from "../replay-check-baseline.ts";
 import type { ReplayFinding, ReplayCheckSubject, Verdict } from "../replay-check-verdict.ts";
 import type { EventWaitQuery } from "../replay-look-ahead-data.ts";

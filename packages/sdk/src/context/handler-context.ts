@@ -34,7 +34,6 @@ import type {
   StepContext,
   LogFields,
 } from "../context.ts";
-import type { RuntimeHandler } from "../definition/definition.ts";
 import { remainingWaitMs } from "../definition/durations.ts";
 import { requireBoolean } from "../definition/execution-options.ts";
 import {
@@ -44,19 +43,20 @@ import {
   STEP_OPTION_KEYS,
   STREAM_OPTION_KEYS,
 } from "../definition/option-names.ts";
+import type { RuntimeHandler } from "../definition/runtime-definition.ts";
 import { UsageError } from "../errors.ts";
 import { sessionForCleanup } from "../replay/cleanup-session.ts";
 import { warnOfUnprotectedCleanup } from "../replay/development-warnings.ts";
+import type { DurableOp, ResultDecoder } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
-import type { DurableOp, ResultDecoder } from "../replay/operations.ts";
 import { logUnknownCtxOption, warnOfSharedIdempotencyKey } from "../replay/option-warnings.ts";
-import type { ParsedStepOptions } from "../replay/run-step.ts";
 import { readVoidResult, optionalScopeField } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
-import { streamItemEncoder, toStreamTarget } from "../replay/stream-address.ts";
+import type { ParsedStepOptions } from "../replay/step-runner.ts";
+import { streamItemEncoder, toStreamTarget } from "../replay/stream-write-target.ts";
 import { type StandardSchema, requireSchema } from "../standard-schema.ts";
 import type { EmitOptions, StreamOptions, StreamWriter, WaitForOptions } from "../stream-types.ts";
-import { splitCallArgs, requireFlowControl } from "./call-address.ts";
+import { splitCallArgs, requireFlowControl } from "./call-arguments.ts";
 import { triggeringEvents } from "./event-input.ts";
 import { emitHandlerEvent, EventWaitDispatcher } from "./events.ts";
 import { keepLegacyDurations } from "./legacy-durations.ts";
@@ -64,7 +64,6 @@ import { DurableNamedPromise } from "./named-promise.ts";
 import { raceDurableOperations } from "./race.ts";
 import { SeededRandom, randomValueName } from "./random.ts";
 import { ResultValidators } from "./result-validators.ts";
-import { CodeVersionMarkers } from "./since.ts";
 import { HandlerStateAccessor } from "./state.ts";
 import { readRawInput } from "./stored-input.ts";
 import { WaitsWithTimeout } from "./timed-waits.ts";
@@ -78,6 +77,7 @@ import {
   toStoredString,
   parseStepOptions,
 } from "./validate-arguments.ts";
+import { CodeVersionMarkers } from "./version-markers.ts";
 
 let requireSession: (context: HandlerContext | undefined, what: string) => HandlerSession;
 

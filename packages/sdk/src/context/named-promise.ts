@@ -9,9 +9,9 @@ import {
 
 import type { NamedPromise, Peek, Settled, Wait } from "../context.ts";
 import { isTerminalError, TerminalError } from "../errors.ts";
+import { neverSettles, type DurableOp } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, failureToError, toFailure } from "../replay/error-conversion.ts";
-import { neverSettles, type DurableOp } from "../replay/operations.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { PromiseValidators } from "./result-validators.ts";

@@ -13,10 +13,10 @@ import {
   suppressUnhandledRejection,
   derivedPromiseOrigin,
 } from "../replay/derived-promise.ts";
-import { DurablePromise, type DurableOp } from "../replay/operations.ts";
+import { DurablePromise, type DurableOp } from "../replay/durable-operations.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
-import type { StepRunner } from "../replay/run-step.ts";
 import type { HandlerSession } from "../replay/session.ts";
+import type { StepRunner } from "../replay/step-runner.ts";
 import { DurableNamedPromise } from "./named-promise.ts";
 
 interface Contestant {

@@ -7,13 +7,13 @@ import {
   type Result,
 } from "@holdfast/protocol";
 
-import { promiseSchemasFingerprint } from "../definition/definition.ts";
+import { promiseSchemasFingerprint } from "../definition/runtime-definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
 import { toServerSchema } from "../definition/server-validation-schema.ts";
 import { PauseError, TerminalError } from "../errors.ts";
+import type { ResultDecoder } from "../replay/durable-operations.ts";
 import type { ValuePlace } from "../replay/environment.ts";
 import { AttemptOver, markCodeIncompatible } from "../replay/error-conversion.ts";
-import type { ResultDecoder } from "../replay/operations.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import {

@@ -2,8 +2,8 @@
 import { MessageType } from "@holdfast/protocol";
 
 import type { OpenState } from "../context.ts";
+import { neverSettles } from "../replay/durable-operations.ts";
 import { AttemptOver } from "../replay/error-conversion.ts";
-import { neverSettles } from "../replay/operations.ts";
 import { readVoidResult } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import type { List } from "../stream-types.ts";

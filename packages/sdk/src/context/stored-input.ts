@@ -9,7 +9,7 @@ import {
   WEBHOOK_VERIFIED_HEADER,
 } from "@holdfast/protocol";
 
-import type { RuntimeHandler } from "../definition/definition.ts";
+import type { RuntimeHandler } from "../definition/runtime-definition.ts";
 import { UnencryptedValueError } from "../errors.ts";
 import { callInputLocation } from "../replay/session-codec.ts";
 import type { HandlerSession } from "../replay/session.ts";

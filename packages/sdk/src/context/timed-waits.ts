@@ -6,7 +6,7 @@ import { toEpochMs, remainingWaitMs, roundUpMs } from "../definition/durations.t
 import { isTerminalError, safeString } from "../errors.ts";
 import type { StackCutoffFn } from "../replay/command-tracker.ts";
 import { linkDerivedPromise } from "../replay/derived-promise.ts";
-import type { DurableOp } from "../replay/operations.ts";
+import type { DurableOp } from "../replay/durable-operations.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { keepLegacyDurations } from "./legacy-durations.ts";
 

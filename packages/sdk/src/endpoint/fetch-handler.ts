@@ -26,7 +26,7 @@ import {
   warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import {
   defaultSessionEnvironment,
   SESSION_OPTION_KEYS,

@@ -46,8 +46,8 @@ import {
   pauseOnSchemaMismatch,
   toSchemaMismatch,
 } from "../context/validate-stored-value.ts";
-import { withFormerNames, type RuntimeHandler, type ServiceSpec } from "../definition/definition.ts";
 import type { FailedInvocation } from "../definition/failure-options.ts";
+import { withFormerNames, type RuntimeHandler, type ServiceSpec } from "../definition/runtime-definition.ts";
 import { schemaTraits } from "../definition/schema-traits.ts";
 import { requireTagEntries, type TagsFunction } from "../definition/tag-paths.ts";
 import type { Verifier } from "../definition/webhook-options.ts";

@@ -9,7 +9,7 @@ import {
   type StartMessage,
 } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import {
   defaultSessionEnvironment,
   SESSION_OPTION_KEYS,

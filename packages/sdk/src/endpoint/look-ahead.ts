@@ -12,10 +12,10 @@ import {
   type LookAheadFailure,
 } from "@holdfast/protocol";
 
-import type { DurableOp } from "../replay/operations.ts";
+import type { DurableOp } from "../replay/durable-operations.ts";
+import type { LookAheadEngine } from "./look-ahead-engine.ts";
 import type { ReplayCheckSession } from "./replay-check-session.ts";
 import { formatJournalCommand } from "./replay-findings.ts";
-import type { LookAheadEngine } from "./simulated-engine.ts";
 
 /** Allows for the delay between issuing a sleep command and recording it. */
 const TOLERANCE_MS = 2_000;

@@ -1,8 +1,8 @@
 import { type EndpointManifest, type Interceptor, NEGOTIATED_MANIFEST_FIELDS } from "@holdfast/protocol";
 
-import { serviceManifest, type ServiceSpec } from "../definition/definition.ts";
 import { checkFailureHandlers } from "../definition/failure-options.ts";
 import { manifestsWithFormerNames } from "../definition/former-names.ts";
+import { serviceManifest, type ServiceSpec } from "../definition/runtime-definition.ts";
 
 /** The SDK name and version reported in manifests. A test checks that the version matches package.json. */
 export const SDK_NAME = "holdfast-sdk-typescript/0.1.0";

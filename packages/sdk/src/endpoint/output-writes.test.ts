@@ -4,7 +4,7 @@ import { setImmediate as nextTick } from "node:timers/promises";
 
 import { FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
 import { INPUT, startMessage } from "../testing/messages.ts";

@@ -3,7 +3,7 @@ import { it } from "node:test";
 
 import { encodeValue, FrameDecoder, FrameWriter, MessageType } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { service } from "../services/service.ts";
 import { HandlerRegistry } from "./handler-table.ts";

@@ -10,7 +10,7 @@ import type {
   DurableOp,
   DurableOpKind,
   ResultDecoder,
-} from "../replay/operations.ts";
+} from "../replay/durable-operations.ts";
 import { HandlerSession } from "../replay/session.ts";
 
 export interface UnrecordedCommand {

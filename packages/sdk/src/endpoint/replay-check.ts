@@ -34,6 +34,7 @@ import { callInputLocation } from "../replay/session-codec.ts";
 import type { RunnableHandler } from "../replay/session.ts";
 import { OrphanedExecutions } from "../replay/step-executions.ts";
 import { schemaIssuesText, validateWithSchema, type StandardSchema } from "../standard-schema.ts";
+import { LookAheadEngine } from "./look-ahead-engine.ts";
 import { LookAheadRun, awaitedSignalIds } from "./look-ahead.ts";
 import {
   replayFailureOfThrown,
@@ -57,7 +58,6 @@ import {
   unconfirmedWaitFinding,
   undecodableReplayFinding,
 } from "./replay-findings.ts";
-import { LookAheadEngine } from "./simulated-engine.ts";
 
 /** How long a handler may wait for something that does not come from `ctx`, in milliseconds. */
 const TIMEOUT_MS = 2_000;

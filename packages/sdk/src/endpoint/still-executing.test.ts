@@ -10,7 +10,7 @@ import {
   MessageType,
 } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import { defaultSessionEnvironment } from "../replay/environment.ts";
 import { StepExecution, OrphanedExecutions } from "../replay/step-executions.ts";
 import { service } from "../services/service.ts";

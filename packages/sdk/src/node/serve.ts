@@ -32,8 +32,8 @@ import {
   warnOfUnknownOptions,
 } from "@holdfast/protocol";
 
-import { toRuntimeDefinitions } from "../definition/definition.ts";
 import { toMilliseconds } from "../definition/durations.ts";
+import { toRuntimeDefinitions } from "../definition/runtime-definition.ts";
 import { HandlerRegistry } from "../endpoint/handler-table.ts";
 import { endpointManifest, oldServerRejection } from "../endpoint/manifest.ts";
 import { SdkNativeConnection } from "../endpoint/native-connection.ts";

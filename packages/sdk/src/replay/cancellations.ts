@@ -29,6 +29,7 @@ import {
 import { CancelledError, type TerminalError } from "../errors.ts";
 import { runAsAbortListener, safeAbortController, watchAbortSignalUse } from "./abort-listeners.ts";
 import type { CommandTracker } from "./command-tracker.ts";
+import type { DurableOp } from "./durable-operations.ts";
 import {
   toFailure,
   handlerAttemptError,
@@ -37,7 +38,6 @@ import {
 } from "./error-conversion.ts";
 import { DeliverOnceCancellation } from "./once-cancellation.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
-import type { DurableOp } from "./operations.ts";
 import type { PendingSteps } from "./pending-steps.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import { undoStepNames, type UndoableStep } from "./undo.ts";

@@ -16,10 +16,10 @@ import {
   type StepRole,
 } from "@holdfast/protocol";
 
-import type { CtxCallPositions } from "./call-positions.ts";
 import type { Environment } from "./environment.ts";
 import { InheritedCommandMatcher } from "./inherited-commands.ts";
 import { isSameCommand, journalMismatchError, type JournalMismatch } from "./journal-mismatch.ts";
+import type { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
 export type IssuedCommand = Exclude<Command, InputCommand>;
 

@@ -1,8 +1,8 @@
 /** Warns in `holdfast dev` and in the test engine about code that can lose a signal, an event or a cancellation. */
 import { isFirstWarning } from "@holdfast/protocol";
 
+import { describeOperation, type DurableOp } from "./durable-operations.ts";
 import { logWarning, type LogContext } from "./error-conversion.ts";
-import { describeOperation, type DurableOp } from "./operations.ts";
 
 export function warnOfLostRaceWait(attempt: LogContext, step: string, wait: DurableOp | undefined): void {
   if (wait === undefined) return;

@@ -19,6 +19,7 @@ import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import { cancelledOutcome, cancellationToFailure, type AttemptCancellationState } from "./cancellations.ts";
 import type { CommandTracker, IssuedCommand } from "./command-tracker.ts";
 import { warnOfSwallowedCancellation } from "./development-warnings.ts";
+import { describeOperation, DurableOp, type DurableOpKind } from "./durable-operations.ts";
 import {
   toFailure,
   handlerAttemptError,
@@ -29,10 +30,9 @@ import {
   type LogContext,
 } from "./error-conversion.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
-import { describeOperation, DurableOp, type DurableOpKind } from "./operations.ts";
 import type { PendingSteps } from "./pending-steps.ts";
-import type { StepRunner } from "./run-step.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
+import type { StepRunner } from "./step-runner.ts";
 import type { StrictCancellation } from "./strict-cancellation.ts";
 import { undoAllSteps, type UndoStepRunner, type UndoableStep } from "./undo.ts";
 

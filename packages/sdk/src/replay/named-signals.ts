@@ -1,7 +1,7 @@
 import type { Result, SignalNotification } from "@holdfast/protocol";
 
 import { UsageError } from "../errors.ts";
-import { describeOperation, type AwaitedNotification, type DurableOp } from "./operations.ts";
+import { describeOperation, type AwaitedNotification, type DurableOp } from "./durable-operations.ts";
 
 /** `position` is that of `Operation`. */
 type Message = { readonly name: string; readonly result: Result; readonly position: number };

@@ -5,8 +5,8 @@ import {
   type SignalNotification,
 } from "@holdfast/protocol";
 
+import type { DurableOp, SettledOperationCounter } from "./durable-operations.ts";
 import { NamedSignalDispatcher } from "./named-signals.ts";
-import type { DurableOp, SettledOperationCounter } from "./operations.ts";
 
 type EarlyResult = readonly [result: NotificationResult, position: number];
 

@@ -13,17 +13,17 @@ import { STREAM_OPTION_KEYS } from "../definition/option-names.ts";
 import type { TerminalError } from "../errors.ts";
 import type { StreamOptions, StreamWriter } from "../stream-types.ts";
 import type { AbandonedStep } from "./abandoned-steps.ts";
+import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import { logError, type LogContext } from "./error-conversion.ts";
 import { PriorExecutionTracker } from "./interrupted-attempts.ts";
-import type { DurableOp } from "./operations.ts";
 import { logUnknownCtxOption } from "./option-warnings.ts";
-import type { StepRunner } from "./run-step.ts";
 import type { ValidationNoteTracker } from "./schema-notes.ts";
 import { isSameStream, SentStreamItems, type StreamBatch } from "./sent-stream-items.ts";
 import type { SessionSerde } from "./session-codec.ts";
 import { FencingTokenSource, type StepStreamOutput } from "./step-executions.ts";
-import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-address.ts";
+import type { StepRunner } from "./step-runner.ts";
+import { streamItemEncoder, toStreamTarget, type StreamWriteTarget } from "./stream-write-target.ts";
 
 /** The steps of an attempt that have no recorded result, and their shared state. */
 export class PendingSteps {

@@ -1,5 +1,5 @@
 /** Keeps the stream items of an execution in shared buffers, because an object for each item would cause long garbage collections. */
-import type { StreamWriteTarget } from "./stream-address.ts";
+import type { StreamWriteTarget } from "./stream-write-target.ts";
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** A new chunk reserves at most this many bytes for later items. */

@@ -8,9 +8,9 @@ import {
 } from "@holdfast/protocol";
 
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
+import type { ResultDecoder } from "./durable-operations.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
 import { AttemptOver, failureToError } from "./error-conversion.ts";
-import type { ResultDecoder } from "./operations.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never

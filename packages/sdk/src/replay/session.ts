@@ -44,8 +44,7 @@ import { retryErrorDelayMs } from "../definition/retry-policy.ts";
 import { CancelledError, NestedOperationError, toSafelyReadableError, TimeoutError } from "../errors.ts";
 import { safeAbortController } from "./abort-listeners.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
-import { AttemptEndConditions } from "./attempt-end-triggers.ts";
-import { CtxCallPositions } from "./call-positions.ts";
+import { AttemptEndConditions } from "./attempt-end-conditions.ts";
 import { AttemptCancellationState } from "./cancellations.ts";
 import { runInCleanupScope } from "./cleanup-session.ts";
 import {
@@ -56,6 +55,14 @@ import {
   type IssuedCommand,
 } from "./command-tracker.ts";
 import { warnOfLostRaceWait } from "./development-warnings.ts";
+import {
+  describeOperation,
+  DurableOp,
+  type AwaitedNotification,
+  type DurablePromise,
+  type DurableOpKind,
+  type ResultDecoder,
+} from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import {
   handlerAttemptError,
@@ -82,22 +89,15 @@ import {
 import { queueMicrotask } from "./microtask-drain.ts";
 import type { NamedSignalDispatcher } from "./named-signals.ts";
 import { DurableOperationTable } from "./operation-table.ts";
-import {
-  describeOperation,
-  DurableOp,
-  type AwaitedNotification,
-  type DurablePromise,
-  type DurableOpKind,
-  type ResultDecoder,
-} from "./operations.ts";
 import { PendingSteps } from "./pending-steps.ts";
-import { StepRunner, type ParsedStepOptions } from "./run-step.ts";
 import { isSchemaSignal, ValidationNoteTracker } from "./schema-notes.ts";
 import { SessionSerde } from "./session-codec.ts";
 import { stepExecutionGroupKey } from "./step-executions.ts";
+import { StepRunner, type ParsedStepOptions } from "./step-runner.ts";
 import { StrictCancellation } from "./strict-cancellation.ts";
 import { decideSdkAttemptEnd, type SuspendDecision } from "./suspension.ts";
 import type { UndoStepRunner } from "./undo.ts";
+import { CtxCallPositions } from "./unjournaled-call-tracker.ts";
 
 export interface RunnableHandler extends SdkFinalizerOptions {
   /** The current "service/handler", if the program is served under a former name. */

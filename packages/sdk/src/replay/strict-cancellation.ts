@@ -7,10 +7,10 @@
  * no cleanup running, and the commands that follow record that decision.
  */
 import type { CancelledError } from "../errors.ts";
+import { neverSettles, type DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
 import { errorString } from "./error-conversion.ts";
 import type { DurableOperationTable } from "./operation-table.ts";
-import { neverSettles, type DurableOp } from "./operations.ts";
 
 /** After this many errors, the handler yields to the event loop. */
 const THROWS_PER_SLICE = 1_000;

@@ -4,9 +4,9 @@
  */
 import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
+import type { DurableOp } from "./durable-operations.ts";
 import type { Environment } from "./environment.ts";
-import type { DurableOp } from "./operations.ts";
-import type { StepRunner } from "./run-step.ts";
+import type { StepRunner } from "./step-runner.ts";
 
 export interface AttemptWaitState {
   readonly environment: Environment;

@@ -1,6 +1,9 @@
 import { warnOfUnknownOptions, type Servable } from "@holdfast/protocol";
 
 import type { Context, ObjectContext, SharedContext, ObjectState, ReadonlyStateApi } from "../context.ts";
+import type { ExecutionOptions } from "../definition/execution-options.ts";
+import type { AnyHandler, AnySharedHandler, HandlerFunction, References } from "../definition/handler.ts";
+import { SERVICE_OPTION_KEYS } from "../definition/option-names.ts";
 import {
   checkServiceOrHandlerName,
   toRuntimeHandler,
@@ -8,10 +11,7 @@ import {
   readHandlerMap,
   toHandlerRef,
   type ServiceSpec,
-} from "../definition/definition.ts";
-import type { ExecutionOptions } from "../definition/execution-options.ts";
-import type { AnyHandler, AnySharedHandler, HandlerFunction, References } from "../definition/handler.ts";
-import { SERVICE_OPTION_KEYS } from "../definition/option-names.ts";
+} from "../definition/runtime-definition.ts";
 import type { SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";
 

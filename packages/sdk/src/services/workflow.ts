@@ -1,14 +1,6 @@
 import type { Servable, WorkflowRef } from "@holdfast/protocol";
 
 import type { ObjectState, ReadonlyStateApi, WorkflowContext, WorkflowSharedContext } from "../context.ts";
-import {
-  checkServiceOrHandlerName,
-  toRuntimeHandler,
-  DEFINITION_SYMBOL,
-  readHandlerMap,
-  toHandlerRef,
-  type ServiceSpec,
-} from "../definition/definition.ts";
 import { withoutUndefined } from "../definition/execution-options.ts";
 import type {
   AnyHandler,
@@ -17,6 +9,14 @@ import type {
   HandlerInputArgs,
   References,
 } from "../definition/handler.ts";
+import {
+  checkServiceOrHandlerName,
+  toRuntimeHandler,
+  DEFINITION_SYMBOL,
+  readHandlerMap,
+  toHandlerRef,
+  type ServiceSpec,
+} from "../definition/runtime-definition.ts";
 import { requireSchema, type SchemaRecord } from "../standard-schema.ts";
 import { toServable } from "./servable.ts";
 

@@ -7,8 +7,8 @@
  * statement.
  */
 import { UsageError } from "../errors.ts";
+import { DurablePromise } from "../replay/durable-operations.ts";
 import { errorString } from "../replay/error-conversion.ts";
-import { DurablePromise } from "../replay/operations.ts";
 import { nextMacrotask } from "./event-loop.ts";
 
 export type StatementOutcome = { readonly value: unknown } | { readonly error: unknown };

@@ -20,11 +20,11 @@ import { STEP_OPTION_KEYS } from "../definition/option-names.ts";
 import { stepRetryPolicy } from "../definition/retry-policy.ts";
 import type { CheckDurable } from "../durable-value.ts";
 import { describeArg, UsageError } from "../errors.ts";
-import { DurablePromise } from "../replay/operations.ts";
+import { DurablePromise } from "../replay/durable-operations.ts";
 import { logUnknownCtxOption } from "../replay/option-warnings.ts";
 import type { HandlerSession } from "../replay/session.ts";
 import { MULTI_STEP_UNDO_KEY, type UndoStepRunner, type StepUndo } from "../replay/undo.ts";
-import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-records.ts";
+import { CommitDedupRow, type TxCommitState, type TransactionDedupOptions } from "./commit-deduplication.ts";
 import { ignoreDeleteError, requireValidTicket, CommitTicketTable } from "./commit-ticket-table.ts";
 import {
   ISOLATION_LEVELS,

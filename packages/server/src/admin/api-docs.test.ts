@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { it } from "node:test";
 
-import { adminRoutes } from "./admin.ts";
+import { adminRoutes } from "./admin-api.ts";
 import { CALL_FILTER_NAMES } from "./operations/invocations/invocation-search.ts";
 
 const document = readFileSync(new URL("../../../../docs/reference/admin-api.md", import.meta.url), "utf8");

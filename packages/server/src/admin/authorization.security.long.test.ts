@@ -10,7 +10,7 @@ import { z } from "zod";
 
 import { QueryHarness } from "../sql/testing/query-harness.ts";
 import { sqlViews } from "../sql/views/views.ts";
-import { adminRoutes } from "./admin.ts";
+import { adminRoutes } from "./admin-api.ts";
 import { readAdminTokens } from "./operations/access/operator-auth.ts";
 import { restateRoutes } from "./restate/routes.ts";
 import { declarationOf } from "./testing/admin-operations.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { after, before, beforeEach, describe, it } from "node:test";
 
 import { parseResponses, exchangeRaw } from "../base/http/testing/raw-http.ts";
-import { adminRoutes } from "./admin.ts";
+import { adminRoutes } from "./admin-api.ts";
 import { AdminHarness } from "./testing/admin-harness.ts";
 
 let harness: AdminHarness;

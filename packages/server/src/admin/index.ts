@@ -1,6 +1,6 @@
 // The names that other parts of the server import from `admin`.
 
-export { createAdminApi, STREAMED_RESPONSE_PATHS } from "./admin.ts";
+export { createAdminApi, STREAMED_RESPONSE_PATHS } from "./admin-api.ts";
 export type { OperatorLogEntry } from "./operations/access/operator-action-log.ts";
 export { adminAuthenticator, readAdminTokens } from "./operations/access/operator-auth.ts";
 export { actOnInvocationById, wasMoveRejected } from "./operations/actions/move-verdicts.ts";
@@ -28,9 +28,13 @@ export {
   TERMINAL_ERROR_MARGIN,
 } from "./operations/history/failure-rate.ts";
 export { type HandlerHealth, mayBeUnhealthy, totalOutcomes } from "./operations/history/handler-health.ts";
-export { type RatedRelease, serviceReleases, type ServiceReleases } from "./operations/history/releases.ts";
+export {
+  type RatedRelease,
+  serviceReleases,
+  type ServiceReleases,
+} from "./operations/history/release-health.ts";
 export { FINE_TIER_STEP_MS } from "./operations/history/time-series-store.ts";
-export { metricMean } from "./operations/history/trends.ts";
+export { metricMean } from "./operations/history/metric-trends.ts";
 export type { TimelineEvent } from "./operations/incidents/incident-timeline.ts";
 export { parseCallAction } from "./operations/invocations/action-request.ts";
 export { lockBlockerChain } from "./operations/invocations/blocking-chain.ts";
@@ -57,7 +61,7 @@ export {
   CODE_REPLACEMENT_WARNING,
 } from "./operations/versions/unserved-invocations.ts";
 export { replayCheckUnstartedCall } from "./operations/versions/unstarted-calls.ts";
-export { InvocationUpgrader } from "./operations/versions/version-watch.ts";
+export { InvocationUpgrader } from "./operations/versions/invocation-upgrader.ts";
 export type { AdminSettings, ClusterAdmin } from "./routes/admin-settings.ts";
 export { inProcessAdminFetch } from "./routes/in-process-fetch.ts";
 export { isConsoleRequest, sendConsolePage } from "./routes/server/console-page.ts";

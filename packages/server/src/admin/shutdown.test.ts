@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { HttpServer } from "../base/http/http-server.ts";
 import { createTestEngine } from "../hosts/embedded/test-engine.ts";
 import { listenOptions } from "../ingress/testing/ingress-harness.ts";
-import { createAdminApi } from "./admin.ts";
+import { createAdminApi } from "./admin-api.ts";
 import { adminSettings } from "./testing/admin-harness.ts";
 
 test("a request that finds the store closed is reported as an internal error, except during shutdown", async (t) => {

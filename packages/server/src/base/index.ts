@@ -6,7 +6,7 @@ export {
   BodyTaskDispatcher,
   catchErrors,
   type MaybePromise,
-} from "./bodies/body-processor.ts";
+} from "./bodies/body-task-dispatcher.ts";
 export {
   validationCost,
   inputDigestOptions,
@@ -45,7 +45,7 @@ export {
   isLoopbackAddress,
   isOriginAllowed,
   rejectCsrfPost,
-} from "./http/access-rules.ts";
+} from "./http/host-origin-rules.ts";
 export {
   type BufferedResponse,
   type PeerForwardingInfo,
@@ -153,7 +153,7 @@ export { WebhookRejections } from "./metrics/webhook-rejections.ts";
 export { EXIT_SOFTWARE_ERROR, keepProcessAlive } from "./process-lifecycle.ts";
 export { serialQueue } from "./serial-queue.ts";
 export type { ServerProblem } from "./server-problem.ts";
-export { shape, type ShapeCheck, DocumentCodec } from "./stored-document.ts";
+export { shape, type ShapeCheck, DocumentCodec } from "./document-codec.ts";
 export { tryDecodeUtf8, exceededJsonLimit, jsonLimitReason } from "./strict-json.ts";
 export {
   DETAIL_TEXT_MAX,

@@ -39,6 +39,6 @@ export {
   PeerServer,
 } from "./peer-link.ts";
 export { probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
-export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./replica.ts";
+export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./store-replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
 export { createStandby } from "./standby.ts";

@@ -4,9 +4,9 @@ import type { Invocation, Tables } from "@holdfast/engine";
 import { HoldfastError, IngressHeader } from "@holdfast/protocol";
 
 import { type HttpResponse, sendError, sendJson } from "../base/index.ts";
-import { isPublicHandler } from "./addressing.ts";
+import { isPublicHandler } from "./call-target.ts";
 import { errorSender, idempotencyExpiryHeader, type IngressContext } from "./call.ts";
-import type { CallLookup } from "./lookup-targets.ts";
+import type { CallLookup } from "./invocation-lookup.ts";
 import { toPublicFailure, respondResult } from "./outcome-response.ts";
 import { outputContentTypeOf, type OutputContentType } from "./restate-content-types.ts";
 

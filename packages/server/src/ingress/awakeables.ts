@@ -24,7 +24,11 @@ import {
   sendJson,
 } from "../base/index.ts";
 import { rejectionToError } from "./outcome-response.ts";
-import { parsePromiseResultBody, type PromiseRouteDeps, type PromiseSettleAction } from "./promises.ts";
+import {
+  parsePromiseResultBody,
+  type PromiseRouteDeps,
+  type PromiseSettleAction,
+} from "./workflow-promises.ts";
 
 /** The content type of a body that only the handler's codec can read. */
 const BYTES = "application/octet-stream";

@@ -31,7 +31,7 @@ import {
   toIso,
 } from "../base/index.ts";
 import { type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
-import { requirePublicHandler, type ResolvedCall } from "./addressing.ts";
+import { requirePublicHandler, type ResolvedCall } from "./call-target.ts";
 import { bodyLimit, type IngressSettings } from "./ingress-settings.ts";
 import {
   toInvokeRecord,
@@ -42,6 +42,7 @@ import {
 } from "./invoke-record.ts";
 import { rejectionToError, respondResult } from "./outcome-response.ts";
 import { proxyToPartition } from "./partition-routing.ts";
+import { saveShortRetention } from "./past-retention-periods.ts";
 import {
   checkInputContentType,
   outputContentTypeOf,
@@ -55,7 +56,6 @@ import {
   type ForwardRetryInfo,
 } from "./retried-requests.ts";
 import { readFlowKeys } from "./scopes.ts";
-import { saveShortRetention } from "./short-retention.ts";
 import type { StreamReaders } from "./stream-readers.ts";
 import type { WaitingRequestLimiter } from "./waiting-requests.ts";
 import { admitWebhook, countAcceptedWebhook, countRejectedWebhook } from "./webhook-admission.ts";

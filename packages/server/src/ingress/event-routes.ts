@@ -8,6 +8,7 @@ import { awaitCancelOnDelivery, confirmSubscribers, sendEvent, proposeEvents } f
 import { errorSender, type IngressContext, requireBackendCaller } from "./call.ts";
 import { bodyLimit } from "./ingress-settings.ts";
 import { proxyToOwner } from "./partition-routing.ts";
+import { saveShortRetention } from "./past-retention-periods.ts";
 import { parseQueryString } from "./query-parameters.ts";
 import {
   eventRetention,
@@ -15,7 +16,6 @@ import {
   detectForwardRetry,
   sendUnknownOutcome,
 } from "./retried-requests.ts";
-import { saveShortRetention } from "./short-retention.ts";
 
 /** The content type of a payload that only the handlers' codec can read. */
 const BYTES = "application/octet-stream";

@@ -1,6 +1,6 @@
 // The names that other parts of the server import from `ingress`.
 
-export { requireHandler, requireService, isPublicHandler, requireValidKey } from "./addressing.ts";
+export { requireHandler, requireService, isPublicHandler, requireValidKey } from "./call-target.ts";
 export { AdmissionControl } from "./admission-control.ts";
 export { type Authenticate, clientIpResolver, createAuthenticator } from "./auth/authenticator.ts";
 export { fetchJson, JwksCache } from "./auth/jwks-cache.ts";
@@ -18,7 +18,7 @@ export {
   parseKafkaClusters,
   readKafkaClusters,
 } from "./kafka/configured-clusters.ts";
-export { type AuditDocBuilder, KafkaIngress } from "./kafka/kafka.ts";
+export { type AuditDocBuilder, KafkaIngress } from "./kafka/kafka-ingress.ts";
 export {
   KAFKA_CLUSTER_STORE,
   kafkaSinkUri,
@@ -27,7 +27,7 @@ export {
   SUBSCRIPTION_DOCUMENTS,
 } from "./kafka/stored-documents.ts";
 export { requireKafkaClient } from "./kafka/topic-client.ts";
-export { workflowNotFound } from "./lookup-targets.ts";
+export { workflowNotFound } from "./invocation-lookup.ts";
 export { sendAsOperator, type AdminSendInput } from "./operator-send.ts";
 export { OUTBOX_DEFAULTS } from "./outbox/outbox-connection.ts";
 export { checkOutboxConfig, Outbox } from "./outbox/outbox.ts";
@@ -40,7 +40,7 @@ export {
   requireRunHandler,
   workflowPromiseSchema,
   handleSettlePromise,
-} from "./promises.ts";
+} from "./workflow-promises.ts";
 export { validateScope } from "./scopes.ts";
 export { STREAM_READERS_MAX, StreamReaders } from "./stream-readers.ts";
 export {

@@ -18,7 +18,7 @@ import {
   systemClock,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import { resolveCallPath } from "./addressing.ts";
+import { resolveCallPath } from "./call-target.ts";
 import { handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { handleRestatePath, requireMethod } from "./restate-routes.ts";

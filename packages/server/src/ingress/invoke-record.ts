@@ -11,7 +11,7 @@ import {
 
 import { type PreparedCallInput, EPOCH_MS_MAX } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import { requireValidKey } from "./addressing.ts";
+import { requireValidKey } from "./call-target.ts";
 import { requireScopeAndLimitKey } from "./scopes.ts";
 
 export type InvokeRecord = Extract<RecordBody, { readonly kind: "invoke" }>;

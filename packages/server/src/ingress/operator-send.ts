@@ -8,7 +8,7 @@ import type { DocumentChange, InvocationSource, ApplyOutcome } from "@holdfast/e
 import { parseQueueOptions, type FlowControl, type SendResponse } from "@holdfast/protocol";
 
 import { assignCallPartition, type EngineAccess } from "../runtime/index.ts";
-import { requireHandler, requireService } from "./addressing.ts";
+import { requireHandler, requireService } from "./call-target.ts";
 import { prepareCall, invokeRejectionError, toSendResponse } from "./call.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { toInvokeRecord, requireIngressCallable, validateCall, type InvokeRecord } from "./invoke-record.ts";

@@ -11,7 +11,7 @@ import {
   sendError,
 } from "../base/index.ts";
 import type { EngineAccess } from "../runtime/index.ts";
-import type { ResolvedCall } from "./addressing.ts";
+import type { ResolvedCall } from "./call-target.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import { firstRequestAt, mayPartitionHaveChanged } from "./retried-requests.ts";
 

@@ -14,9 +14,9 @@ import {
   REQUEST_JSON_VALUES_MAX,
   sendJson,
 } from "../base/index.ts";
-import { resolveRestatePath, visibleServiceNames } from "./addressing.ts";
 import { handleAttach, respondOutput, sendInvocationStatus } from "./attach.ts";
 import { handleCompleteAwakeable, validateAwakeableId } from "./awakeables.ts";
+import { resolveRestatePath, visibleServiceNames } from "./call-target.ts";
 import { errorSender, handleCall, hidesPrivate, type IngressContext } from "./call.ts";
 import { handleEventRoutes } from "./event-routes.ts";
 import { bodyLimit } from "./ingress-settings.ts";
@@ -26,15 +26,9 @@ import {
   parseInvocationLookup,
   workflowLookupTarget,
   type CallLookup,
-} from "./lookup-targets.ts";
+} from "./invocation-lookup.ts";
 import { forwardByInvocationId, forwardByObjectKey } from "./partition-routing.ts";
-import {
-  handlePeekPromise,
-  requireWorkflowPromise,
-  handleSettlePromise,
-  type PromiseRouteDeps,
-  type PromiseSettleAction,
-} from "./promises.ts";
+import { saveShortRetention } from "./past-retention-periods.ts";
 import {
   mayHaveExpiredPromise,
   detectForwardRetry,
@@ -42,8 +36,14 @@ import {
   workflowRetention,
 } from "./retried-requests.ts";
 import { requireScopeAndLimitKey } from "./scopes.ts";
-import { saveShortRetention } from "./short-retention.ts";
 import { handleStreamRoutes } from "./stream-routes.ts";
+import {
+  handlePeekPromise,
+  requireWorkflowPromise,
+  handleSettlePromise,
+  type PromiseRouteDeps,
+  type PromiseSettleAction,
+} from "./workflow-promises.ts";
 
 type Exchange = {
   readonly context: IngressContext;

@@ -18,8 +18,8 @@ import { HoldfastError, IngressHeader, MINUTE, type StreamRef } from "@holdfast/
 import { type PeerForwardingInfo, type HttpRequest, type HttpResponse, sendError } from "../base/index.ts";
 import { type EngineAccess, purgedUpToTime } from "../runtime/index.ts";
 import type { InvokeRecord } from "./invoke-record.ts";
-import { requireRunHandler, type PromiseRef } from "./promises.ts";
-import { mayBePastRetention, type RetentionSetting } from "./short-retention.ts";
+import { mayBePastRetention, type RetentionSetting } from "./past-retention-periods.ts";
+import { requireRunHandler, type PromiseRef } from "./workflow-promises.ts";
 
 /** Added to the age of a request. It covers the time in transit and in queues, and the clock difference between leaders. */
 const MARGIN_MS = MINUTE;

@@ -12,7 +12,7 @@ import {
   splitAbsoluteTarget,
 } from "../base/index.ts";
 import { type EngineAccess, WEBHOOK_VERIFY_WAIT_MS } from "../runtime/index.ts";
-import type { ResolvedCall } from "./addressing.ts";
+import type { ResolvedCall } from "./call-target.ts";
 import type { IngressSettings } from "./ingress-settings.ts";
 import {
   webhookVerifyLimits,

@@ -31,7 +31,7 @@ import {
   WEBHOOK_VERIFY_TIMEOUT_MS,
   type WebhookVerifyLimits,
 } from "../runtime/index.ts";
-import { isPublicHandler, type ResolvedCall } from "./addressing.ts";
+import { isPublicHandler, type ResolvedCall } from "./call-target.ts";
 import type { InvokeRecord, ValidCall } from "./invoke-record.ts";
 
 // Finds a delivery under the other names of a renamed handler, because a provider can send it to each of their URLs.

@@ -8,7 +8,7 @@ import type { ApplyOutcome } from "@holdfast/engine";
 import { DAY, HoldfastError, MINUTE, SECOND, truncateText } from "@holdfast/protocol";
 
 import { assignCallPartition, readDocument, type EngineAccess, rejectIfPaused } from "../runtime/index.ts";
-import { requireHandler, requireService, requirePublicHandler, type ResolvedCall } from "./addressing.ts";
+import { requireHandler, requireService, requirePublicHandler, type ResolvedCall } from "./call-target.ts";
 import { prepareCall } from "./call.ts";
 import { toInvokeRecord, validateCall } from "./invoke-record.ts";
 import { rejectionToError } from "./outcome-response.ts";

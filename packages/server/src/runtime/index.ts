@@ -35,7 +35,7 @@ export {
 export { defaultEngineLimits, type EngineLimits, type EngineOptions } from "./engine/engine-options.ts";
 export { Engine, rejectedRecordError } from "./engine/engine.ts";
 export { removeEventMarkers } from "./engine/expired-events.ts";
-export { attemptFailureInfo, failureInfo } from "./engine/failure-view.ts";
+export { attemptFailureInfo, failureInfo } from "./engine/failure-info.ts";
 export { invocationReleaseName, targetText } from "./engine/invocation-names.ts";
 export {
   ANY_RULE_VERSION,
@@ -98,7 +98,7 @@ export { identityKeyPath, loadIdentityKey } from "./invoker/identity-key.ts";
 export { createInProcessEndpoints, embeddedLogOptions } from "./invoker/in-process-endpoints.ts";
 export { LEGACY_INCOMPATIBLE_MESSAGE, type WasCodeReplaced } from "./invoker/incompatible-code.ts";
 export { checkManifest } from "./invoker/manifest-check.ts";
-export { cidrMatcher } from "./invoker/network-rules.ts";
+export { cidrMatcher } from "./invoker/egress-rules.ts";
 export type { ReplayChecker } from "./invoker/replay-checker.ts";
 export { RESTATE_CLUSTER_NAME } from "./invoker/restate/http-exchange.ts";
 export {
@@ -119,7 +119,7 @@ export {
   LOG_MARK_META_KEY,
 } from "./processor/checkpointer.ts";
 export { CompletionWaiters } from "./processor/completion-waiters.ts";
-export { purgedUpToTime } from "./processor/early-removals.ts";
+export { purgedUpToTime } from "./processor/early-removal-watermark.ts";
 export { InvocationIdSecret } from "./processor/id-secret.ts";
 export type {
   PartitionLinkState,
@@ -149,7 +149,7 @@ export {
   shortStringField,
 } from "./schedules/schedule-validation.ts";
 export { scheduleTimingHash, periodCoveredByRun, SchedulePlan } from "./schedules/schedule-plan.ts";
-export { dueOccurrence } from "./schedules/ticks.ts";
+export { dueOccurrence } from "./schedules/due-occurrences.ts";
 export { OtlpGrpcSender } from "./tracing/grpc-sender.ts";
 export { OtlpHttpSender } from "./tracing/http-sender.ts";
 export type { SpanSink } from "./tracing/invocation-tracer.ts";

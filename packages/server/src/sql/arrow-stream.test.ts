@@ -8,8 +8,8 @@ import { tableFromIPC } from "@uwdata/flechette";
 import fc from "fast-check";
 
 import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
-import type { SqlCell } from "./cell.ts";
 import type { ResultColumn, SqlResultType } from "./result-column.ts";
+import type { SqlCell } from "./sqlite-cell.ts";
 
 const UINT64 = 2n ** 64n;
 

@@ -6,8 +6,8 @@
 
 import * as arrow from "@uwdata/flechette";
 
-import { type SqlCell, sqliteCellText, parseSqlDuration } from "./cell.ts";
 import type { ResultColumn, SqlResultType } from "./result-column.ts";
+import { type SqlCell, sqliteCellText, parseSqlDuration } from "./sqlite-cell.ts";
 
 type Rows = ReadonlyArray<readonly SqlCell[]>;
 type Encoding = { readonly type: arrow.DataType; readonly value: (cell: Exclude<SqlCell, null>) => unknown };

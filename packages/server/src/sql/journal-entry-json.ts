@@ -23,8 +23,8 @@ import {
   type OneWayCallCommand,
 } from "@holdfast/protocol";
 
-import { truncatedJson } from "./cell.ts";
 import type { DecodedEntry, LazyJournal } from "./journal-reader.ts";
+import { truncatedJson } from "./sqlite-cell.ts";
 
 export type EntryJsonFormat = "whole" | "lite";
 type Fields = Readonly<Record<string, unknown>>;

@@ -1,7 +1,7 @@
 /** Writes a result as JSON: one object per row for Restate's clients, and one array per row for Holdfast's clients. */
 
-import { type SqlCell, sqliteCellText } from "./cell.ts";
 import type { ResultColumn, SqlResultType } from "./result-column.ts";
+import { type SqlCell, sqliteCellText } from "./sqlite-cell.ts";
 
 type Rows = ReadonlyArray<readonly SqlCell[]>;
 

@@ -2,10 +2,10 @@
 
 import { deserialize, serialize } from "node:v8";
 
-import type { SqlCell } from "./cell.ts";
 import { planPushdown } from "./query-pushdown.ts";
 import { QueryRefusal, type MultiPartitionSql, type QueryTask } from "./query-task.ts";
 import type { SqlSnapshot } from "./snapshot.ts";
+import type { SqlCell } from "./sqlite-cell.ts";
 import { sqlRuntimeError } from "./statement-failure.ts";
 import { partitionedViews } from "./views/views.ts";
 

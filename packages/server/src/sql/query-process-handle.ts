@@ -7,7 +7,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import module from "node:module";
 import { dirname } from "node:path";
 
-import type { SqlProcessSpawnSpec } from "./query-program.ts";
+import type { SqlProcessSpawnSpec } from "./query-spawn-command.ts";
 import { QueryRefusal, type QueryProcessReply, type QueryTask } from "./query-task.ts";
 
 /**

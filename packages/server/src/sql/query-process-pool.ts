@@ -6,7 +6,7 @@
 import { HoldfastError } from "@holdfast/protocol";
 
 import { QueryProcess, type SqlResultChunks } from "./query-process-handle.ts";
-import { sqlProcessCommand, type SqlProcessSpawnSpec } from "./query-program.ts";
+import { sqlProcessCommand, type SqlProcessSpawnSpec } from "./query-spawn-command.ts";
 import { QueryRefusal, type MultiPartitionSql, type QueryLimits, type QueryTask } from "./query-task.ts";
 
 /** How long an idle process is kept. Starting a process takes about 100 ms. */

@@ -6,7 +6,7 @@ import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { QueryProcess } from "./query-process-handle.ts";
-import { sqlProcessCommand } from "./query-program.ts";
+import { sqlProcessCommand } from "./query-spawn-command.ts";
 
 const limits = { timeMs: 60_000, rowsMax: 10, resultBytesMax: 1_000, memoryBytesMax: 2 ** 30 };
 const LOWEST_PRIORITY = 19;

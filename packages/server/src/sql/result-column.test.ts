@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { encodeArrowBatch } from "./arrow-stream.ts";
-import { toSqlDuration, type SqlCell } from "./cell.ts";
 import { inferSqlResultColumns, type SqlResultType } from "./result-column.ts";
+import { toSqlDuration, type SqlCell } from "./sqlite-cell.ts";
 
 const cases: ReadonlyArray<[column: string, cell: SqlCell, type: SqlResultType]> = [
   ["created_at", "2026-02-28T23:59:59.999Z", "instant"],

@@ -4,7 +4,7 @@
  * inferred from the values.
  */
 
-import type { SqlCell, ColumnType } from "./cell.ts";
+import type { SqlCell, ColumnType } from "./sqlite-cell.ts";
 import { sqlViews } from "./views/views.ts";
 
 /** The type of a result column. "whole" is a 64-bit integer. */

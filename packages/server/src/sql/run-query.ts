@@ -4,12 +4,12 @@ import type { StatementSync } from "node:sqlite";
 
 import { encodeArrowBatch, arrowEndMarker, encodeArrowSchema } from "./arrow-stream.ts";
 import { booleanResultColumns } from "./boolean-columns.ts";
-import type { SqlCell } from "./cell.ts";
 import { rowsAsJsonArrays, rowsAsJsonObjects } from "./json-response.ts";
 import { exportQueryRowChunks, loadPeerRowsIntoSqlSnapshot } from "./partition-row-transfer.ts";
 import { type QueryLimitName, type QueryLimits, QueryRefusal, type QueryTask } from "./query-task.ts";
 import { inferSqlResultColumns, type ResultColumn } from "./result-column.ts";
 import { SqlSnapshot } from "./snapshot.ts";
+import type { SqlCell } from "./sqlite-cell.ts";
 import { sqlRuntimeError } from "./statement-failure.ts";
 import { sqlFiltersOnColumn, sqlStringLiterals, toSqliteSelect, requireSqlParameters } from "./statement.ts";
 import { unmarkSqlColumnName } from "./time-comparisons.ts";

@@ -13,10 +13,10 @@ import { decodeInvocation, Tables, type Invocation } from "@holdfast/engine";
 import { StoreRowReader } from "@holdfast/storage/internals";
 
 import { decodeCallerId } from "./caller-id-column.ts";
-import { toSqlCell, type SqlCell } from "./cell.ts";
 import { SqlJournalCache, type LazyJournal } from "./journal-reader.ts";
 import { QueryAuthorizer } from "./query-authorizer.ts";
 import { defineSqlFunctions } from "./sql-functions.ts";
+import { toSqlCell, type SqlCell } from "./sqlite-cell.ts";
 import { SQL_LENGTH_MAX } from "./statement.ts";
 import { defineTimeFunctions } from "./time-comparisons.ts";
 import {

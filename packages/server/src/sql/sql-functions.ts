@@ -4,8 +4,8 @@ import type { AggregateOptions, DatabaseSync, SQLOutputValue } from "node:sqlite
 
 import { parseDuration } from "@holdfast/protocol";
 
-import { toSqlTime } from "./cell.ts";
 import { invalidQuery, type QueryRefusal } from "./query-task.ts";
+import { toSqlTime } from "./sqlite-cell.ts";
 
 const SQLITE_FUNCTIONS = `
   abs changes char coalesce concat concat_ws format glob hex if ifnull iif instr length like likely likelihood lower ltrim max

@@ -4,7 +4,7 @@ import { randomBytes } from "node:crypto";
 import type { DatabaseSync } from "node:sqlite";
 
 import { CALLER_ID_SQL } from "./caller-id-column.ts";
-import type { ColumnType } from "./cell.ts";
+import type { ColumnType } from "./sqlite-cell.ts";
 import type { ViewRowSource, SqlView } from "./view.ts";
 import { sqlViews } from "./views/views.ts";
 

@@ -3,8 +3,8 @@
 import type { Invocation, Tables } from "@holdfast/engine";
 
 import { truncateForDetail } from "../base/truncation.ts";
-import type { ColumnType, SqlCellInput } from "./cell.ts";
 import type { LazyJournal } from "./journal-reader.ts";
+import type { ColumnType, SqlCellInput } from "./sqlite-cell.ts";
 
 /** The engine's rows as of one commit. View columns are computed from them. */
 export interface SnapshotRows {

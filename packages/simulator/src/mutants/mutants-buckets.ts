@@ -68,7 +68,7 @@ export const bucketMutants: readonly Mutant[] = [
     name: "sweep-ends-after-one-slice",
     breaks: "A rule change reaches only the queues that fit into its first slice.",
     theme: "slices",
-    file: "packages/engine/src/rules/dispatch/bucket-sweeps.ts",
+    file: "packages/engine/src/rules/dispatch/limit-bucket-sweeps.ts",
     find: 'scheduleWorkSlice(context, "limit-sweep", top);',
     replace: "row.sweep = undefined;",
   },

@@ -5,7 +5,7 @@ import type { Mutant } from "./mutant.ts";
 const DUE = "packages/engine/src/records/schedules-due.ts";
 const RULES = "packages/engine/src/rules/schedules/schedules.ts";
 const DECLARED = "packages/engine/src/rules/schedules/declared-schedules.ts";
-const TICKS = "packages/server/src/runtime/schedules/ticks.ts";
+const TICKS = "packages/server/src/runtime/schedules/due-occurrences.ts";
 const PLAN = "packages/server/src/runtime/schedules/schedule-plan.ts";
 const CHANGE = "packages/engine/src/records/change-schedule.ts";
 

@@ -24,7 +24,7 @@ export const stateMachineMutants: readonly Mutant[] = [
   {
     name: "sleep-ends-early",
     breaks: "A sleep ends half a second early.",
-    file: `${COMMANDS}steps.ts`,
+    file: `${COMMANDS}run-sleep-output.ts`,
     find: "setTimer(context, command.wakeUpAt,",
     replace: "setTimer(context, command.wakeUpAt - 500,",
   },

@@ -32,7 +32,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "shared-callee-cancelled",
     breaks: "The failure of one caller cancels a callee for which another caller is waiting.",
-    file: `${ENGINE}rules/calls/call-ownership.ts`,
+    file: `${ENGINE}rules/calls/call-cancellation-modes.ts`,
     find: "isOther(waiter) && ",
     replace: "false && ",
     theme: "callees",
@@ -40,7 +40,7 @@ export const TREE_MUTANTS: readonly Mutant[] = [
   {
     name: "cleanup-call-cancelled",
     breaks: "A cancellation interrupts the callee of a cleanup call.",
-    file: `${ENGINE}rules/calls/call-ownership.ts`,
+    file: `${ENGINE}rules/calls/call-cancellation-modes.ts`,
     find: "command.isCleanup === true ?",
     replace: "false ?",
     theme: "callees",

@@ -19,7 +19,7 @@ import {
   type LayoutFileData,
 } from "../partition-layout.ts";
 import { packBackup, backupEntryName, type BackupFile, type PackedBackup } from "./archive.ts";
-import { dataDirectoryFingerprint } from "./directory-owner.ts";
+import { dataDirectoryFingerprint } from "./directory-fingerprint.ts";
 
 const CHUNK_BYTES = 256 * 1024;
 

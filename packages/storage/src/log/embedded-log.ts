@@ -15,12 +15,12 @@ import {
   type PartitionLog,
   checkAppendPosition,
 } from "./log.ts";
-import { queueMicrotask } from "./microtask.ts";
 import { NodeDisk } from "./node-disk.ts";
 import type { LogOpenReport } from "./open-log-directory.ts";
 import type { DurableTailFile } from "./recover.ts";
 import { SEGMENT_BYTES_DEFAULT, SEGMENT_BYTES_MIN } from "./segment.ts";
-import { InlineLogWriter, ThreadLogWriter, type DeferFn, type LogWriterLink } from "./writer-link.ts";
+import { queueMicrotask } from "./unmocked-microtask.ts";
+import { InlineLogWriter, ThreadLogWriter, type DeferFn, type LogWriterLink } from "./writer-channel.ts";
 import { deserializeWriterError, type LogWriterReply } from "./writer-request-handler.ts";
 
 /** The maximum payload bytes in one request. A larger batch is sent in a request of its own. */

@@ -12,7 +12,7 @@ import { crc32 } from "node:zlib";
 import { NONCE_BYTES } from "./frame.ts";
 import { LogWriter } from "./log-writer.ts";
 import { NodeDisk } from "./node-disk.ts";
-import type { LogWorkerReply, LogWorkerOptions } from "./writer-link.ts";
+import type { LogWorkerReply, LogWorkerOptions } from "./writer-channel.ts";
 import { LogWriterMailboxReceiver } from "./writer-mailbox.ts";
 import {
   serializeWriterError,

@@ -9,7 +9,7 @@ import {
   type PartitionLog,
   checkAppendPosition,
 } from "./log.ts";
-import { queueMicrotask } from "./microtask.ts";
+import { queueMicrotask } from "./unmocked-microtask.ts";
 
 /** The "disk" of a memory log. Reopening a log on it recovers the durable batches in a later epoch, as after a crash. */
 export class MemoryLogData {

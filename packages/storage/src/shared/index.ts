@@ -6,8 +6,8 @@ export type {
   LogPutOutcome,
   SharedFiles,
   StoredLogEntry,
-} from "./entry-store.ts";
-export { FileIncompleteError } from "./entry-store.ts";
+} from "./shared-log-store.ts";
+export { FileIncompleteError } from "./shared-log-store.ts";
 export { decodeLogEntry, ZERO_HASH_BYTES } from "./entry-codec.ts";
 export {
   newPartitionMarkerId,

@@ -1,6 +1,6 @@
 import { logContract } from "../log/log.contract.ts";
 import { EntryMemory, MemoryEntryStore } from "../testing/memory-entry-store.ts";
-import { leading, testEntryStore } from "./entry-store.contract.ts";
+import { leading, testEntryStore } from "./shared-log-store.contract.ts";
 
 testEntryStore("the system in memory", () => {
   const memory = new EntryMemory();

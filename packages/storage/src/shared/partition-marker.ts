@@ -8,7 +8,7 @@ import { randomBytes } from "node:crypto";
 import type { PartitionLayout } from "@holdfast/engine";
 
 import { decodeLogEntry, encodeSharedLogEntry, ZERO_ENTRY_HASH } from "./entry-codec.ts";
-import type { SharedLogStore } from "./entry-store.ts";
+import type { SharedLogStore } from "./shared-log-store.ts";
 
 /** No program supports this edition, so servers from before partitions reject the log. */
 const EDITION = 0xffff;

@@ -40,7 +40,7 @@ import {
   type LogEntryHash,
   type DecodedEntry,
 } from "./entry-codec.ts";
-import type { SharedLogStore, StoredLogEntry } from "./entry-store.ts";
+import type { SharedLogStore, StoredLogEntry } from "./shared-log-store.ts";
 import { readVerifiedEntries } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */

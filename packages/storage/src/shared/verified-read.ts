@@ -1,5 +1,5 @@
 import { sharedLogError, decodeLogEntry, type LogEntryHash, type DecodedEntry } from "./entry-codec.ts";
-import type { SharedLogStore, StoredLogEntry } from "./entry-store.ts";
+import type { SharedLogStore, StoredLogEntry } from "./shared-log-store.ts";
 
 /** The maximum number of reads from other replicas for an entry that is damaged or missing in one replica. */
 const ELSEWHERE_MAX = 10;

@@ -1,6 +1,6 @@
 import { journalChunkKey, decodeInvocation, mayHaveFailed } from "@holdfast/engine";
 
-import { queueMicrotask } from "../log/microtask.ts";
+import { queueMicrotask } from "../log/unmocked-microtask.ts";
 import {
   storeCommitBlocker,
   type CheckpointStore,

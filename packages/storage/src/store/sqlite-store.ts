@@ -29,7 +29,7 @@ import {
   type TagCountQuery,
 } from "./checkpoint-store.ts";
 import { StoreInvocationReader } from "./invocation-search.ts";
-import { MissingRowVerifier } from "./key-verifier.ts";
+import { MissingRowVerifier } from "./missing-row-verifier.ts";
 import { ScrubSchedule } from "./scrub-schedule.ts";
 import { SearchThread } from "./search-thread.ts";
 import { openStoreForReading } from "./store-connection.ts";

@@ -7,11 +7,11 @@ import type { StoreReader } from "@holdfast/engine";
 import { KEY_VALUE_TABLES, type KeyValueTable } from "./checkpoint-store.ts";
 import { decompressBlob, readStoreSearchColumns, SELECT_INVOCATIONS } from "./invocation-rows.ts";
 import { parseJournalChunkKey, journalChunkKeySql } from "./journal-chunk-key.ts";
-import { scanKeysInUtf16Order } from "./key-range.ts";
 import { journalChunkChecksum, invocationChecksum, rowChecksum } from "./row-checksum.ts";
 import { storeCorruptError } from "./store-damage.ts";
 import { statementCache } from "./store-file.ts";
 import { readStoreRowKey, keyAsBlobSql, type SqlRow } from "./stored-key.ts";
+import { scanKeysInUtf16Order } from "./utf16-key-scan.ts";
 
 export class StoreRowReader implements StoreReader {
   readonly #path: string;

@@ -7,7 +7,7 @@ import {
   type CheckpointBlock,
 } from "@holdfast/engine/packed-writes";
 
-import { concatWithoutBlocking } from "../sliced-copy.ts";
+import { concatWithoutBlocking } from "../nonblocking-concat.ts";
 import { startWorker } from "../start-worker.ts";
 import { StoreCorruptError } from "./checkpoint-store.ts";
 import type { StoreWorkerReply, StoreWorkerRequest, StoreWorkerOptions } from "./store-worker.ts";

@@ -9,7 +9,7 @@ import type {
   LogPutOutcome,
   SharedFiles,
   StoredLogEntry,
-} from "../shared/entry-store.ts";
+} from "../shared/shared-log-store.ts";
 
 /** The maximum number of entries in one response. */
 const READ_MAX = 64;

@@ -3,8 +3,8 @@ import { escapeLine } from "@holdfast/protocol";
 import type { JSX, RefObject } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
+import { SafeText } from "../components/escaped-text.tsx";
 import { Icon } from "../components/icon.tsx";
-import { SafeText } from "../components/user-text.tsx";
 import { formatTimeRange } from "../text/format-time.ts";
 import { ChartCanvas, PLOT_INSET } from "./canvas.tsx";
 import { formatChartValue, type ChartMarker, type ChartSpec } from "./chart-spec.ts";

@@ -4,8 +4,8 @@ import { useEffect, useState } from "preact/hooks";
 
 import { hrefTo, type UiRoute } from "../browser/route.ts";
 import { ThemeButton } from "../browser/theme.tsx";
+import { SafeText } from "../components/escaped-text.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
-import { SafeText } from "../components/user-text.tsx";
 import { Navigation, type NavigationEntry } from "./navigation.tsx";
 import { SearchBox, type SearchBoxSource } from "./search-box.tsx";
 

@@ -3,9 +3,9 @@ import type { ComponentChildren, JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 
 import { CopyableCommand } from "../components/copy-button.tsx";
+import { LabelLink } from "../components/escaped-text.tsx";
 import { Icon } from "../components/icon.tsx";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
-import { LabelLink } from "../components/user-text.tsx";
 
 export type Breadcrumb = { readonly name: string; readonly href: string };
 

@@ -3,10 +3,10 @@ import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 
 import { hrefTo } from "../browser/route.ts";
+import { SafeText } from "../components/escaped-text.tsx";
 import { Icon, type IconName } from "../components/icon.tsx";
 import { isImeComposing } from "../components/input-events.ts";
 import { Badge, type BadgeState } from "../components/status-badge.tsx";
-import { SafeText } from "../components/user-text.tsx";
 import { errorText } from "../text/error-text.ts";
 import type { NavigationEntry } from "./navigation.tsx";
 

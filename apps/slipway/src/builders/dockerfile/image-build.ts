@@ -28,7 +28,7 @@ import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { base64Login } from "../../model/registry-credentials.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
-import { readFileData } from "../../storage/folder-blobs.ts";
+import { readFileData } from "../../storage/folder-blob-store.ts";
 import { BUILD_DIR_VARIABLE, cacheDirName } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
 import { readImageSettings } from "../image-settings.ts";

@@ -8,7 +8,7 @@ import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { copyShell } from "../../testing/shell-files.ts";
 import type { BuildLimits } from "../build-limits.ts";
-import { DiskBuildCaches } from "../folder-caches.ts";
+import { DiskBuildCaches } from "../disk-build-caches.ts";
 import { LocalBuilder } from "../local-builder.ts";
 
 /** The first lines of a test Dockerfile. They create a stage that contains sh, cat and sleep. */

@@ -8,7 +8,7 @@ import { Argument, type Command } from "commander";
 import { DatabaseError, dbRejectedError } from "../../database/database-error.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { asRecord } from "../../model/as-record.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { BackupError } from "../../platform/backup-error.ts";
 import type { BackupBucket } from "../../platform/backup/backup-bucket.ts";
 import { BACKUP_MANIFEST, readBackup, type BackupManifest } from "../../platform/backup/backup-file.ts";
@@ -334,7 +334,7 @@ async function move(context: SlipwayCli, to: "mysql" | "sqlite"): Promise<void> 
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
     );
   const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
-  const { moveRowsToOtherDb } = await import("../../platform/database/move-rows.ts");
+  const { moveRowsToOtherDb } = await import("../../platform/database/move-between-databases.ts");
   const rows = await moveRowsToOtherDb(config, to).catch((error: unknown) => {
     if (!(error instanceof DataLockedError)) throw error;
     throw dbRejectedError(

@@ -4,7 +4,7 @@ import type { Command } from "commander";
 import type { WithEnvPlan } from "../../model/environment-plan.ts";
 import type { CanaryActionReply } from "../../operations/canaries.ts";
 import type { CanaryAction } from "../../operations/canary-view.ts";
-import { envPlanLines } from "../../text/plan-report.ts";
+import { envPlanLines } from "../../text/environment-plan-report.ts";
 import type { CliActionWrapper } from "../command-context.ts";
 
 export const SKIP_CANARY_OPTION = [

@@ -57,7 +57,7 @@ async function begin(
     key: randomUUID(),
   };
   if (image !== undefined) {
-    const { readFolderSettings } = await import("../../builders/source.ts");
+    const { readFolderSettings } = await import("../../builders/app-source.ts");
     const settings = await readFolderSettings(directory, (text) =>
       context.caller.printError(`Warning: ${text}`),
     );

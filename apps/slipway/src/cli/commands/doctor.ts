@@ -7,11 +7,11 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { tryListenOnPort } from "../../network/listen.ts";
-import type { DoctorFinding } from "../../platform/check-connectors.ts";
+import type { DoctorFinding } from "../../platform/check-external-services.ts";
 import { readSlipwayConfig, type Config, type SettingFlags } from "../../platform/config.ts";
 import { isProcessAlive, readSlipwayProcessInfo, type SlipwayProcessInfo } from "../../platform/data-lock.ts";
 import { locateDatabase } from "../../platform/database/database-location.ts";
@@ -77,7 +77,7 @@ async function runChecks(context: SlipwayCli): Promise<readonly DoctorFinding[]>
   const run = readSlipwayProcessInfo(dataDirectory);
   const isRunning = run !== undefined && isProcessAlive(run.pid);
   const { isEdgeRunning } = await import("../../platform/detached-processes.ts");
-  const { checkExternalServices } = await import("../../platform/check-connectors.ts");
+  const { checkExternalServices } = await import("../../platform/check-external-services.ts");
   const edge = {
     subject: "visitors",
     isFine: true,

@@ -8,7 +8,7 @@ import { UsageError } from "../../platform/config.ts";
 import { formatRelative } from "../../text/format-time.ts";
 import { terminalTable } from "../../text/table.ts";
 import type { SlipwayCli, CliActionWrapper } from "../command-context.ts";
-import { findCliTarget } from "../target.ts";
+import { findCliTarget } from "../resolve-target.ts";
 
 const SELECTORS = ["build", "region", "process"];
 const UNKNOWN_TIME = "-".padEnd(new Date(0).toISOString().length);

@@ -5,7 +5,7 @@ import type { Command } from "commander";
 import { UsageError } from "../../platform/config.ts";
 import { SlipwayError } from "../../web/api/client.ts";
 import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
-import { resolveCliEnvironment } from "../target.ts";
+import { resolveCliEnvironment } from "../resolve-target.ts";
 
 /** The maximum input chunk size. Encoded as Base64, a chunk fits in one request body. */
 const INPUT_BYTES = 512 * 1024;

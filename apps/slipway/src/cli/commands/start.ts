@@ -17,8 +17,8 @@ import { DataLockedError, lockDataDir, readSlipwayProcessInfo } from "../../plat
 import { quotePathArgument, stopSlipwayHint } from "../../text/shell-hints.ts";
 import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import { explicitServerUrl } from "../connection.ts";
-import { runningAppsNotice } from "../failure.ts";
-import type { SlipwayStartOptions } from "../foreground.ts";
+import type { SlipwayStartOptions } from "../foreground-server.ts";
+import { runningAppsNotice } from "../print-failure.ts";
 
 interface StartOptions extends SettingFlags {
   readonly once?: boolean;
@@ -98,7 +98,7 @@ async function start(
   const { caller } = context;
   const config = readSlipwayConfig(options, caller.environment, caller.folder);
   if (options.rehearse === true)
-    return (await import("../rehearsal-report.ts")).reportStartupDryRun(context, config);
+    return (await import("../startup-dry-run-report.ts")).reportStartupDryRun(context, config);
   if (config.applications === "images" && deploy !== "nothing")
     throw new UsageError(
       `--applications images does not allow deploying a directory. Run: ${caller.program} serve`,
@@ -110,7 +110,7 @@ async function start(
   const command = { deploy, once, keepApps, program: caller.program };
   try {
     // Load the server lazily. Most commands only call a running Slipway.
-    const { SlipwayForegroundRunner } = await import("../foreground.ts");
+    const { SlipwayForegroundRunner } = await import("../foreground-server.ts");
     return (await SlipwayForegroundRunner.run(config, command, caller.terminal)) === 0
       ? CliExitCode.ok
       : CliExitCode.failed;

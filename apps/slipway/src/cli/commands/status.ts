@@ -10,13 +10,13 @@ import type { DeploymentView, EnvironmentView, ProjectView } from "../../operati
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import { canaryProgressText } from "../../text/canary-report.ts";
 import { certificateProblemLines } from "../../text/certificate-report.ts";
+import { deploySourceText } from "../../text/cli-messages.ts";
 import { formatDeployDetail, formatLiveDeploymentState } from "../../text/deployment-report.ts";
 import { formatRelative } from "../../text/format-time.ts";
-import { deploySourceText } from "../../text/report.ts";
 import { terminalTable } from "../../text/table.ts";
 import { waitingStatusSuffix } from "../../text/wait-reasons.ts";
 import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
-import { environmentUrl, findCliTarget, resolveCliEnvironment } from "../target.ts";
+import { environmentUrl, findCliTarget, resolveCliEnvironment } from "../resolve-target.ts";
 
 type ListOptions = { readonly env?: string; readonly limit: string };
 

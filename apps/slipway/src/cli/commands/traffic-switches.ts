@@ -1,13 +1,13 @@
 import { escapeLine } from "@holdfast/ui/text";
 import type { Command } from "commander";
 
-import type { ActivationResult } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate-deployment.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import type { WithEnvPlan } from "../../model/environment-plan.ts";
-import type { EnvRequestView } from "../../operations/request-views.ts";
+import type { EnvRequestView } from "../../operations/environment-request-views.ts";
 import { UsageError } from "../../platform/config.ts";
 import { formatEnvFlag } from "../../text/deployment-report.ts";
-import { envPlanLines } from "../../text/plan-report.ts";
+import { envPlanLines } from "../../text/environment-plan-report.ts";
 import { envRequestText } from "../../text/wait-reasons.ts";
 import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import {
@@ -16,7 +16,7 @@ import {
   printBlockingDeployment,
   runAndReadEnvPlan,
   type EnvOrDeployArg,
-} from "../target.ts";
+} from "../resolve-target.ts";
 import { printWatchHint, watchDeployment } from "../watch-deployment.ts";
 import { SKIP_CANARY_OPTION } from "./canary.ts";
 

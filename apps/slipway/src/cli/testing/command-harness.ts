@@ -3,7 +3,7 @@ import { PassThrough } from "node:stream";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { ansiColors } from "../../text/printable.ts";
+import { ansiColors } from "../../text/escape-for-terminal.ts";
 import { ApiHarness } from "../../web/api/testing/api-harness.ts";
 import type { CliProcess } from "../command-context.ts";
 import { runSlipwayCli } from "../program.ts";

@@ -15,7 +15,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { dbRejectedError, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
 import {

@@ -3,7 +3,7 @@ import type { ImageSearchPath } from "../entrypoint-wrappers.ts";
 import type { ImageUser } from "../image-user.ts";
 import type { ProjectScope } from "../token-scope.ts";
 import type { AppWorker } from "../workers.ts";
-import type { DirTreeRef } from "./tree-store.ts";
+import type { DirTreeRef } from "./file-tree-store.ts";
 
 export interface BuildRequest {
   readonly deployment: string;

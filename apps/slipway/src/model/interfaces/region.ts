@@ -1,7 +1,7 @@
 import type { Writable } from "node:stream";
 
 import type { PortGuess } from "../image-ports.ts";
-import type { K8sPatch } from "../patch/cluster-patch.ts";
+import type { K8sPatch } from "../patch/kubernetes-patch.ts";
 import type { K8sServiceLinks } from "../service-discovery.ts";
 import type { ImageConfig } from "./builder.ts";
 import type { RegionEdgeReplicas } from "./edge.ts";

@@ -1,6 +1,12 @@
 /** Decides which process each document of a patch is for. */
 
-import { objectAtPath, k8sPatchError, omit, type JsonRecord, type K8sPatch } from "../patch/cluster-patch.ts";
+import {
+  objectAtPath,
+  k8sPatchError,
+  omit,
+  type JsonRecord,
+  type K8sPatch,
+} from "../patch/kubernetes-patch.ts";
 import {
   findAppContainer,
   imageBaseName,
@@ -8,7 +14,7 @@ import {
   renameAppContainer,
   type K8sPatchFindings,
 } from "../patch/manifest-to-patch.ts";
-import { k8sPatchHints, type ParsedPatchDoc, type ParsedK8sPatch } from "../patch/read-patch.ts";
+import { k8sPatchHints, type ParsedPatchDoc, type ParsedK8sPatch } from "../patch/parse-kubernetes-patch.ts";
 
 /**
  * Returns the documents, each with its name replaced by the name of the process that it applies to.

@@ -11,10 +11,10 @@ import {
   K8S_PROBE_FIELDS,
   type JsonRecord,
   type K8sPatch,
-} from "../patch/cluster-patch.ts";
+} from "../patch/kubernetes-patch.ts";
 import { isFullK8sManifest, mapObjects, type K8sPatchFindings } from "../patch/manifest-to-patch.ts";
+import type { ParsedPatchDoc } from "../patch/parse-kubernetes-patch.ts";
 import { AUXILIARY_PORT_NAME, isPort, PortCandidates, TRAFFIC_PORT_NAMES } from "../patch/port-ranking.ts";
-import type { ParsedPatchDoc } from "../patch/read-patch.ts";
 import { selectorMatchesPatch } from "./assign-processes.ts";
 
 /** These patterns match a port's name or `appProtocol`. A name may have a suffix, as in "https-api". */

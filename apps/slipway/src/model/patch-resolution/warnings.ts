@@ -12,9 +12,9 @@ import {
   WEB_ONLY_K8S_FIELDS,
   type JsonRecord,
   type K8sPatch,
-} from "../patch/cluster-patch.ts";
+} from "../patch/kubernetes-patch.ts";
 import { imageBaseName, isFullK8sManifest } from "../patch/manifest-to-patch.ts";
-import { formatKindAndName, type ParsedPatchDoc } from "../patch/read-patch.ts";
+import { formatKindAndName, type ParsedPatchDoc } from "../patch/parse-kubernetes-patch.ts";
 import { workerReadinessFields } from "../patch/worker-readiness.ts";
 
 const SKIPPED_ADVICE: ReadonlyMap<unknown, string> = new Map([

@@ -1,7 +1,7 @@
 /** Finds the namespace objects that a patch refers to. Each needs a grant from the cluster's administrator. */
 
 import { isRecordLike } from "../as-record.ts";
-import { objectAtPath, objectsInArray } from "./cluster-patch.ts";
+import { objectAtPath, objectsInArray } from "./kubernetes-patch.ts";
 import { mapObjects } from "./manifest-to-patch.ts";
 
 /** Replaces the name of an optional object that does not exist. Slipway never creates an object with this name. */

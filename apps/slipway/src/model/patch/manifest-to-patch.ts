@@ -10,7 +10,7 @@ import {
   type JsonRecord,
   objectsInArray,
   omit,
-} from "./cluster-patch.ts";
+} from "./kubernetes-patch.ts";
 
 // Handles pod annotations that refer to the application's container by its original name.
 

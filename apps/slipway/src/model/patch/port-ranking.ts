@@ -1,7 +1,7 @@
 /** Ranks the ports in a patch and an image by how likely they are to serve the application's HTTP traffic. */
 
 import { NON_HTTP_PORTS, COMMON_HTTP_PORTS } from "../image-ports.ts";
-import { objectAtPath, objectsInArray, K8S_PROBE_FIELDS, type JsonRecord } from "./cluster-patch.ts";
+import { objectAtPath, objectsInArray, K8S_PROBE_FIELDS, type JsonRecord } from "./kubernetes-patch.ts";
 
 export const TRAFFIC_PORT_NAMES: readonly unknown[] = ["http", "web"];
 export const AUXILIARY_PORT_NAME = /metric|prom|admin|manage|debug|health|jmx/;

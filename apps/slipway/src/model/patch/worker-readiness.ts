@@ -1,4 +1,4 @@
-import { selectPatches, objectAtPath, objectsInArray, type K8sPatch } from "./cluster-patch.ts";
+import { selectPatches, objectAtPath, objectsInArray, type K8sPatch } from "./kubernetes-patch.ts";
 
 /** Returns the names of the patch fields that define a worker's readiness. Workers do not inherit the web process's probes. */
 export function workerReadinessFields(

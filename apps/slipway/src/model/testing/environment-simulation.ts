@@ -6,6 +6,7 @@
 import { rollbackTargetOrder, type TrafficSwitchRecord } from "../activation.ts";
 import { DEPLOYING_STATUSES } from "../deployment-status.ts";
 import { pendingLiveDeployment, environmentPlan, type EnvironmentPlan } from "../environment-plan.ts";
+import { isCanaryStillEligible, newDeployRequest, requestPrecedence } from "../environment-request-order.ts";
 import {
   applyEvent,
   reasonToSkipCanary,
@@ -24,7 +25,6 @@ import {
   type EnvironmentState,
   type EnvRequest,
 } from "../environment-state.ts";
-import { isCanaryStillEligible, newDeployRequest, requestPrecedence } from "../request-order.ts";
 
 /** The actions whose result does not depend on how long anything takes. */
 export const UNTIMED_ACTIONS = [

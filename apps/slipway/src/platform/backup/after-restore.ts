@@ -4,7 +4,7 @@ import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
-import { stopIfUnrouted } from "../../database/activate.ts";
+import { stopIfUnrouted } from "../../database/activate-deployment.ts";
 import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
 import { updateRow } from "../../database/queries.ts";

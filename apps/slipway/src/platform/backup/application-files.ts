@@ -10,8 +10,8 @@ import { basename, dirname, join } from "node:path";
 
 import { findOwnedProcesses } from "../../processes/orphans.ts";
 import { listDir } from "../../runtimes/files/created-files.ts";
+import { DeploymentDir } from "../../runtimes/files/deployment-folder.ts";
 import { pathsCreatedByApp, PersistentFiles, lastModifiedMs } from "../../runtimes/files/persistent-files.ts";
-import { DeploymentDir } from "../../runtimes/files/version-folder.ts";
 import { toByteString, BackupSnapshot } from "./snapshot.ts";
 
 /** The replacement character, which appears in a decoded name that is not valid UTF-8. */

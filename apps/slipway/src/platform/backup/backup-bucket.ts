@@ -6,7 +6,7 @@
 import type { S3Bucket } from "@holdfast/server";
 
 import type { BucketConfig, EnvVars } from "../config.ts";
-import { createBucketClient } from "../open-store.ts";
+import { createBucketClient } from "../open-artifact-stores.ts";
 import type { SlipwayBackup } from "./make-backup.ts";
 
 const NAME = /^slipway-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z-([0-9a-f]{16})(-omits-files)?\.tar$/;

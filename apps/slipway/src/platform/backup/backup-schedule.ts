@@ -9,7 +9,7 @@
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import { loadS3KeyPrefixes } from "../../storage/bucket-prefixes.ts";
 import type { BackupConfig, EnvVars } from "../config.ts";

@@ -20,7 +20,7 @@ import { parseRunPlan } from "../../model/run-plan.ts";
 import type { AppDirManager } from "../../runtimes/files/app-folders.ts";
 import { listDir } from "../../runtimes/files/created-files.ts";
 import { hasUsedBucket } from "../../storage/bucket-prefixes.ts";
-import { FolderBlobStore } from "../../storage/folder-blobs.ts";
+import { FolderBlobStore } from "../../storage/folder-blob-store.ts";
 import { USTAR_BLOCK_BYTES, tarPaddedSize } from "../../storage/tar-header.ts";
 import { SLIPWAY_DB } from "../database/database-location.ts";
 import { snapshotPersistentFiles } from "./application-files.ts";

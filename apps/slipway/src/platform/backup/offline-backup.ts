@@ -10,7 +10,7 @@ import type { Config } from "../config.ts";
 import { lockDataDir } from "../data-lock.ts";
 import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
 import { openSlipwayDb } from "../database/open-database.ts";
-import { openBlobStore } from "../open-store.ts";
+import { openBlobStore } from "../open-artifact-stores.ts";
 import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
 import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 

@@ -6,7 +6,7 @@ import type { Holdfast } from "@holdfast/server";
 
 import { recordAudit } from "../../database/audit.ts";
 import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
 import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";

@@ -13,7 +13,7 @@ import { BackupVersionError, restoreBackup, StoreFormatError } from "@holdfast/s
 
 import { sqlMigrations } from "../../database/migrations.ts";
 import { DS_STORE } from "../../storage/ds-store.ts";
-import { syncDirectory } from "../../storage/folder-blobs.ts";
+import { syncDirectory } from "../../storage/folder-blob-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { FILE_CHUNK_BYTES } from "../../storage/tar-writer.ts";
 import { BackupError, RESTORED_MARKER, RESTORING_MARKER } from "../backup-error.ts";

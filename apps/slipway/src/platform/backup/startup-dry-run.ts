@@ -10,7 +10,7 @@ import { DirectoryLockedError, loadConfig, rehearse, type Rehearsal } from "@hol
 import { sqlMigrations } from "../../database/migrations.ts";
 import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { checkSecretsKeyFile } from "../../secrets/key-file.ts";
 import { BackupError, rejectPartialRestore } from "../backup-error.ts";
 import type { Config } from "../config.ts";

@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
 
 import type { BackupStatus } from "../../model/backup-status.ts";
-import { writeAtomic } from "../../runtimes/files/version-folder.ts";
+import { writeAtomic } from "../../runtimes/files/deployment-folder.ts";
 
 /** The directory with the status and the installation's ID. Backups do not include it. */
 export const BACKUP_STATUS_DIR = "backup-schedule";

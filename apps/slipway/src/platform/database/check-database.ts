@@ -2,7 +2,7 @@ import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { readDatabaseOwnerRow } from "../../database/mysql/ownership.ts";
 import { toDatabaseError } from "../../database/mysql/server-errors.ts";
 import { MysqlSession } from "../../database/mysql/session.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { peekDbOwnerIdentity, readDbOwner, requireDbMatchesDataDir } from "./database-location.ts";
 import { requireMatchingDbKind } from "./open-database.ts";

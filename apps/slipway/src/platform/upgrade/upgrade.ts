@@ -11,13 +11,13 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { inspectApp, locateAppSource } from "../../builders/app-source.ts";
 import { BuildCacheIndex } from "../../builders/build-cache.ts";
-import { inspectApp, locateAppSource } from "../../builders/source.ts";
 import { deploymentQuery } from "../../database/queries.ts";
 import { DEFAULT_APP_SETTINGS } from "../../model/app-settings.ts";
-import { toDnsLabel } from "../../model/host-label.ts";
+import { toDnsLabel } from "../../model/dns-label.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
-import type { DirTreeRef } from "../../model/interfaces/tree-store.ts";
+import type { DirTreeRef } from "../../model/interfaces/file-tree-store.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
 import { extractLegacySlipwayState, type LegacySlipwayState, type LegacyDeployment } from "./legacy-state.ts";
 import { readLegacySteps } from "./legacy-step-log.ts";

@@ -8,7 +8,7 @@ import type { DeploymentStatus } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { DeployFailureCode } from "../../model/failure-codes.ts";
 import type { BuildResult } from "../../model/interfaces/builder.ts";
-import type { DirTreeRef } from "../../model/interfaces/tree-store.ts";
+import type { DirTreeRef } from "../../model/interfaces/file-tree-store.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
 import { newId } from "../../operations/deploy-destinations.ts";
 import type {

@@ -8,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type Acme from "acme-client";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { ACME_DNS_HINT } from "./certificate-state.ts";
 import { OrderError } from "./order-failures.ts";
 

@@ -2,7 +2,7 @@ import { X509Certificate, createPrivateKey, type KeyObject } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
-import { messageWithoutCauses } from "../../model/error-reason.ts";
+import { messageWithoutCauses } from "../../model/error-messages.ts";
 import type { Certificate } from "../edge-listener.ts";
 
 /** Larger files cannot be certificates or keys. */

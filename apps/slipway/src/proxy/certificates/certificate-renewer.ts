@@ -3,7 +3,7 @@ import { mkdirSync, readFileSync, statSync, utimesSync } from "node:fs";
 import { isIP } from "node:net";
 import { join } from "node:path";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { TlsCertificateManager, CertificateState } from "../../model/interfaces/certificates.ts";
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import { replaceFileSync } from "../../secrets/private-files.ts";

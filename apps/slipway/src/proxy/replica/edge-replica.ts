@@ -6,9 +6,9 @@ import type { EdgeResponse, Edge } from "../../model/interfaces/edge.ts";
 import type { TrafficSample } from "../../model/traffic-counts.ts";
 import { tryListenOnPort } from "../../network/listen.ts";
 import type { ProxyEnv } from "../../network/proxy-choice.ts";
-import { K8sConfigLoader } from "../../runtimes/kubernetes/cluster-access.ts";
 import { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
 import type { K8sClusterSettings } from "../../runtimes/kubernetes/cluster-settings.ts";
+import { K8sConfigLoader } from "../../runtimes/kubernetes/connection-config.ts";
 import {
   edgeReplicasInformer,
   edgePodAdminPort,
@@ -22,7 +22,7 @@ import {
 import type { EdgeRoutesDocument } from "../../runtimes/kubernetes/edge/routes-document.ts";
 import type { K8sObject } from "../../runtimes/kubernetes/resource-kinds.ts";
 import type { EdgeListenConfig } from "../edge-listener.ts";
-import { EdgeProxyServer } from "../public-server.ts";
+import { EdgeProxyServer } from "../edge-proxy-server.ts";
 import { RoutePublisher } from "../route-publisher.ts";
 import { createEdgeAdminServer, type EdgeAdminBackend } from "./admin-server.ts";
 import { RoutingWatcher } from "./routing-watcher.ts";

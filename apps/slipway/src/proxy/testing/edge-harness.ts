@@ -8,7 +8,7 @@ import { freePort } from "@holdfast/testkit";
 import type { AppInstance } from "../../model/interfaces/region.ts";
 import { addTrafficCounts, emptyTrafficCounts } from "../../model/traffic-counts.ts";
 import type { EdgeListenConfig } from "../edge-listener.ts";
-import { EdgeProxyServer } from "../public-server.ts";
+import { EdgeProxyServer } from "../edge-proxy-server.ts";
 import { RoutePublisher } from "../route-publisher.ts";
 import type { UpstreamSource } from "../routing-snapshot.ts";
 

@@ -9,7 +9,7 @@
 import { Socket } from "node:net";
 
 import { onJsonLine } from "../../processes/json-lines.ts";
-import { ContainerRun } from "../container-engine/container-program.ts";
+import { ContainerRun } from "../container-engine/container-run.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
 
 export const CONTAINER_COMMAND_HELPER_PATH = import.meta.filename;

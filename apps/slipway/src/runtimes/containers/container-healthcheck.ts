@@ -5,7 +5,7 @@ import { join } from "node:path";
 import type { ImageHealthcheck } from "../../model/interfaces/builder.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
 import { findOwnedProcesses } from "../../processes/orphans.ts";
-import { EngineGone, demuxOutput, type DockerApiClient } from "../container-engine/container-engine.ts";
+import { EngineGone, demuxOutput, type DockerApiClient } from "../container-engine/docker-api-client.ts";
 
 /**
  * A marker file in an instance's directory that records that the current container has passed its health check. A new

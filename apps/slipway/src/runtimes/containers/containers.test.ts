@@ -9,9 +9,9 @@ import { describe, it } from "node:test";
 
 import { needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
-import { DockerApiClient } from "../container-engine/container-engine.ts";
-import { ContainerRun } from "../container-engine/container-program.ts";
-import { listEphemeralContainerFiles } from "../container-engine/unsaved-files.ts";
+import { ContainerRun } from "../container-engine/container-run.ts";
+import { DockerApiClient } from "../container-engine/docker-api-client.ts";
+import { listEphemeralContainerFiles } from "../container-engine/ephemeral-files.ts";
 import { skippedHealthcheckReason } from "./container-healthcheck.ts";
 import { ContainerManager } from "./containers.ts";
 

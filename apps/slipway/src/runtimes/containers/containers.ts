@@ -14,15 +14,19 @@ import type { DeploymentImageSpec, InstanceSpec } from "../../model/interfaces/r
 import { SIGTERM } from "../../model/stop-signal.ts";
 import { PROCESS_OWNER_ENV_VAR } from "../../processes/orphans.ts";
 import { readIfExists } from "../../secrets/private-files.ts";
-import { DockerApiClient, EngineGone, ignoreDocker404 } from "../container-engine/container-engine.ts";
 import type { ContainerSpec } from "../container-engine/container-spec.ts";
-import { EPHEMERAL_FILE_LIST_NAME, listEphemeralContainerFiles } from "../container-engine/unsaved-files.ts";
+import { DockerApiClient, EngineGone, ignoreDocker404 } from "../container-engine/docker-api-client.ts";
+import {
+  EPHEMERAL_FILE_LIST_NAME,
+  listEphemeralContainerFiles,
+} from "../container-engine/ephemeral-files.ts";
+import { DeploymentDir } from "../files/deployment-folder.ts";
 import { PersistentFiles } from "../files/persistent-files.ts";
-import { DeploymentDir } from "../files/version-folder.ts";
 import { SupervisedProcess } from "../supervisor/supervised-process.ts";
 import { CONTAINER_COMMAND_HELPER_PATH } from "./command-holder.ts";
 import { ContainerHealthcheck, skippedHealthcheckReason, HEALTHY_FILE } from "./container-healthcheck.ts";
 import { PulledImageFs } from "./image-contents.ts";
+import { ImagePuller, type PulledImage } from "./image-puller.ts";
 import {
   ONE_OFF_CONTAINER_LABEL,
   containerLabels,
@@ -30,7 +34,6 @@ import {
   findContainers,
   removeOrphanContainers,
 } from "./orphan-containers.ts";
-import { ImagePuller, type PulledImage } from "./pulled-images.ts";
 import { CONTAINER_DATA_DIR, VolumeLayout } from "./volume-layout.ts";
 import { mountVolumes, type VolumeMountOptions } from "./volume-mounts.ts";
 import { hiddenImageFilesWarnings } from "./volume-seeds.ts";

@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import type { PasswdFiles } from "../../model/image-user.ts";
 import { readTarContent, streamTarEntries } from "../../storage/tar-entries.ts";
 import { tarBlockPadding } from "../../storage/tar-header.ts";
-import { type DockerApiClient, ignoreDocker404, PODMAN_API } from "../container-engine/container-engine.ts";
+import { type DockerApiClient, ignoreDocker404, PODMAN_API } from "../container-engine/docker-api-client.ts";
 import { isNonSymlinkDir } from "./volume-layout.ts";
 
 const ACCOUNT_BYTES_MAX = 1024 * 1024;

@@ -3,7 +3,7 @@
  * only if its supervisor was killed or the engine was down.
  */
 
-import type { DockerApiClient } from "../container-engine/container-engine.ts";
+import type { DockerApiClient } from "../container-engine/docker-api-client.ts";
 
 /** A file in the data directory that stores the container engine's socket path, for commands that run without settings. */
 export const DOCKER_SOCKET_PATH_FILE = "container-engine";

@@ -7,8 +7,8 @@
 
 import { readFile, writeFile } from "node:fs/promises";
 
-import { errorSummary } from "../../model/error-reason.ts";
-import { formatPathList } from "../../model/unsaved-files-text.ts";
+import { errorSummary } from "../../model/error-messages.ts";
+import { formatPathList } from "../../model/lost-container-files-text.ts";
 import { listDir } from "../files/created-files.ts";
 import type { PulledImageFs } from "./image-contents.ts";
 import { isSubpath, volumeMetadataPaths, type VolumeLayout } from "./volume-layout.ts";

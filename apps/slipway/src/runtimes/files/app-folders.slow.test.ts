@@ -15,7 +15,7 @@ import { describe, it, type TestContext } from "node:test";
 
 import { needsLinux, needsPosix, temporaryDirectory } from "@holdfast/testkit";
 
-import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../../model/interfaces/file-tree-store.ts";
 import { AppDirManager } from "./app-folders.ts";
 
 type Files = Readonly<Record<string, string>>;

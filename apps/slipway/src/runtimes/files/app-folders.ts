@@ -3,13 +3,13 @@ import { existsSync } from "node:fs";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import type { FileTreeStore } from "../../model/interfaces/file-tree-store.ts";
 import type { InstanceSpec, DeploymentFilesSpec } from "../../model/interfaces/region.ts";
-import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
 import { renameWithRetry } from "../../storage/rename-with-retry.ts";
 import { findDirMergeConflicts } from "./combine-files.ts";
 import { listDir, findFileChanges, readFileFingerprints, movePath, hasAnyFile } from "./created-files.ts";
+import { DeploymentDir } from "./deployment-folder.ts";
 import { findRuntimeFileChanges, pathsCreatedByApp, PersistentFiles } from "./persistent-files.ts";
-import { DeploymentDir } from "./version-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 /**

@@ -6,7 +6,7 @@ import { describe, it, type TestContext } from "node:test";
 
 import { temporaryDirectory } from "@holdfast/testkit";
 
-import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
+import type { FileTreeStore } from "../../model/interfaces/file-tree-store.ts";
 import { AppDirManager } from "./app-folders.ts";
 import { moveWithoutReplacing } from "./combine-files.ts";
 

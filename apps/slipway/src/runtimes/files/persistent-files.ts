@@ -33,7 +33,7 @@ import {
   hasAnyFile,
   type AppWrittenFiles,
 } from "./created-files.ts";
-import { writeAtomic, type PendingFileMove, type DeploymentDir } from "./version-folder.ts";
+import { writeAtomic, type PendingFileMove, type DeploymentDir } from "./deployment-folder.ts";
 
 const PRIVATE = { recursive: true, mode: 0o700 };
 const DELETE = { recursive: true, force: true };

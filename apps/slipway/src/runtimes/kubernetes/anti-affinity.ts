@@ -1,6 +1,6 @@
 /** Handles anti-affinity rules that are meant for replicas but also match the pods of other versions and of commands. */
 
-import { objectAtPath, objectsInArray, omit } from "../../model/patch/cluster-patch.ts";
+import { objectAtPath, objectsInArray, omit } from "../../model/patch/kubernetes-patch.ts";
 import { includesAny, matchesSelector } from "./label-selector.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import {

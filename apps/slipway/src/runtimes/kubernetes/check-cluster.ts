@@ -1,7 +1,7 @@
-import { errorSummary } from "../../model/error-reason.ts";
-import { K8sConfigLoader } from "./cluster-access.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { K8sApiClient } from "./cluster-api.ts";
 import type { K8sClusterSettings } from "./cluster-settings.ts";
+import { K8sConfigLoader } from "./connection-config.ts";
 import { edgePodAdminPath, isPodReady, edgePodSelector } from "./edge/admin-protocol.ts";
 import { routesConfigMapName } from "./edge/routes-document.ts";
 import { REFERENCEABLE_K8S_KINDS, MANAGED_K8S_RESOURCES, k8sApiPath } from "./resource-kinds.ts";

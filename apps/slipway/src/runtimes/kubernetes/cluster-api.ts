@@ -5,7 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { WebSocket, type ClientOptions } from "ws";
 
 import { outboundRequest, withOutboundAgent } from "../../network/outbound-request.ts";
-import type { K8sConfigLoader } from "./cluster-access.ts";
+import type { K8sConfigLoader } from "./connection-config.ts";
 import { FIELD_MANAGER, type K8sObject } from "./resource-kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */

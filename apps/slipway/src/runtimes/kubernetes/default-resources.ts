@@ -1,7 +1,7 @@
 /** Resource requests for applications that specify none. Without requests, a pod is the first to be evicted or starved. */
 
 import type { InstanceSpec, ResourceRequests } from "../../model/interfaces/region.ts";
-import { objectAtPath, objectsInArray } from "../../model/patch/cluster-patch.ts";
+import { objectAtPath, objectsInArray } from "../../model/patch/kubernetes-patch.ts";
 import type { K8sObjectList } from "./cluster-api.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import type { PodTemplate } from "./pod-patch.ts";

@@ -7,12 +7,12 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSlipwayJson } from "../../model/app-settings.ts";
-import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/kubernetes-patch.ts";
 import { k8sPatchRefs } from "../../model/patch/kubernetes-references.ts";
-import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
+import { toStoredK8sPatch } from "../../model/patch/parse-kubernetes-patch.ts";
 import { createRunPlan } from "../../model/run-plan.ts";
 import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
-import { grantListCoversEnvironment } from "./grants.ts";
+import { grantListCoversEnvironment } from "./object-access-grants.ts";
 
 const SITE = { region: "eu", identity: "secret", graceMs: 30_000 };
 const PULL = { reference: "registry.example/shop@sha256:" + "0".repeat(64) };

@@ -3,11 +3,11 @@
 import { createHmac } from "node:crypto";
 
 import { containerCommand } from "../../model/container-command.ts";
-import { toDnsLabel } from "../../model/host-label.ts";
+import { toDnsLabel } from "../../model/dns-label.ts";
 import { parseStoredImageName } from "../../model/image-name.ts";
 import type { ImagePullSpec } from "../../model/interfaces/images.ts";
 import type { InstanceSpec } from "../../model/interfaces/region.ts";
-import { APP_PORT_NAME, selectPatches, type K8sPatch } from "../../model/patch/cluster-patch.ts";
+import { APP_PORT_NAME, selectPatches, type K8sPatch } from "../../model/patch/kubernetes-patch.ts";
 import { encodePullSecretLogin } from "../../model/registry-credentials.ts";
 import { usesServiceDiscovery, withK8sServiceUrls } from "../../model/service-discovery.ts";
 import { withDefaultRequests } from "./default-resources.ts";

@@ -6,10 +6,10 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { PullSpecProvider } from "../../model/interfaces/images.ts";
 import type { PreflightPrograms, PreflightResult } from "../../model/interfaces/region.ts";
-import { omit } from "../../model/patch/cluster-patch.ts";
+import { omit } from "../../model/patch/kubernetes-patch.ts";
 import { ANTI_AFFINITY_WARNING, hasVersionAntiAffinity } from "./anti-affinity.ts";
 import { ApiError, isK8sApiError } from "./cluster-api.ts";
 import {
@@ -19,10 +19,10 @@ import {
   type K8sRegionConfig,
   type DesiredK8sObject,
 } from "./desired-objects.ts";
-import { checkPatchRefGrants } from "./grants.ts";
 import { matchesSelector } from "./label-selector.ts";
 import { missingFieldPaths } from "./manual-changes.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { checkPatchRefGrants } from "./object-access-grants.ts";
 import { checkPatchOverriddenSettings } from "./overridden-settings.ts";
 import { MANAGED_K8S_RESOURCES, K8S_LABELS, type K8sObject } from "./resource-kinds.ts";
 

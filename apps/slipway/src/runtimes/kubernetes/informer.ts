@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { ApiError, isK8sApiError, readResponseLines, type K8sApiClient } from "./cluster-api.ts";
 import type { K8sObject } from "./resource-kinds.ts";
 

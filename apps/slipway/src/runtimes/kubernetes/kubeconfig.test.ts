@@ -4,8 +4,8 @@ import { describe, it } from "node:test";
 
 import { needsPosix } from "@holdfast/testkit";
 
-import { K8sConfigLoader } from "./cluster-access.ts";
 import { K8sApiClient } from "./cluster-api.ts";
+import { K8sConfigLoader } from "./connection-config.ts";
 import { selectKubeContext } from "./kubeconfig.ts";
 import { KUBECONFIG_CASES, prepareCase } from "./testing/kubeconfig-cases.ts";
 

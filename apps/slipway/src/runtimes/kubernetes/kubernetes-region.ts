@@ -23,9 +23,9 @@ import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { readLogTail } from "../local/log-reader.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
 import { PodCapacityPlanner } from "./capacity.ts";
-import { K8sConfigLoader } from "./cluster-access.ts";
 import { K8sApiClient } from "./cluster-api.ts";
 import type { K8sClusterSettings } from "./cluster-settings.ts";
+import { K8sConfigLoader } from "./connection-config.ts";
 import { defaultK8sRequests } from "./default-resources.ts";
 import {
   k8sOwnerLabelValue,
@@ -36,7 +36,6 @@ import {
 } from "./desired-objects.ts";
 import { k8sDryRun } from "./dry-run.ts";
 import { ReplicatedEdge } from "./edge/replicated-edge.ts";
-import { k8sJobFailure } from "./interruptions.ts";
 import { hasPodEnded, K8sNamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, probeFailures } from "./pod-events.ts";
 import {
@@ -46,10 +45,11 @@ import {
   PodHealthTracker,
   podToAppInstance,
 } from "./pod-instances.ts";
+import { k8sJobFailure } from "./pod-interruptions.ts";
 import { PodLogCollector } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
 import { K8sReconciler } from "./reconciler.ts";
-import { K8sReleaseCommandJobs } from "./release-jobs.ts";
+import { K8sReleaseCommandJobs } from "./release-command-jobs.ts";
 import {
   k8sAnnotation,
   appContainerStatus,

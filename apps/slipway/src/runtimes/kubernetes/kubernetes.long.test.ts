@@ -9,7 +9,7 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import { buildKubeconfig } from "../../../test-servers/kubernetes-cluster.ts";
 import { nodeMissing } from "../../../test-servers/kubernetes-node.ts";
 import { enterNetns } from "../../../test-servers/network-namespace.ts";
-import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
+import { toStoredK8sPatch } from "../../model/patch/parse-kubernetes-patch.ts";
 import { registryMissing } from "../../testing/docker-registry.ts";
 import { openTestImages } from "../containers/testing/test-images.ts";
 import { regionContract } from "../local/region.contract.ts";

@@ -1,4 +1,4 @@
-import { objectAtPath, objectsInArray } from "../../model/patch/cluster-patch.ts";
+import { objectAtPath, objectsInArray } from "../../model/patch/kubernetes-patch.ts";
 import type { JsonRecord } from "./resource-kinds.ts";
 
 /** Returns whether the selector matches the labels. A missing selector matches nothing, and an empty one matches everything. */

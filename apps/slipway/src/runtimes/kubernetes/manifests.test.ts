@@ -9,10 +9,10 @@ import { readImageSettings } from "../../builders/image-settings.ts";
 import { parseSlipwayJson } from "../../model/app-settings.ts";
 import { clusterImageWarnings } from "../../model/image-warnings.ts";
 import { k8sPatchSchema } from "../../model/patch/allowed-fields.ts";
-import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/kubernetes-patch.ts";
 import { k8sInstanceSpec, createRunPlan, baseInstanceSpec } from "../../model/run-plan.ts";
 import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
-import { checkPatchRefGrants } from "./grants.ts";
+import { checkPatchRefGrants } from "./object-access-grants.ts";
 import { checkPatchOverriddenSettings } from "./overridden-settings.ts";
 import { TEAM_MANIFESTS } from "./testing/team-manifests.ts";
 

@@ -1,7 +1,7 @@
 /** Describes manual changes to Slipway's objects. The messages name fields but never include their values. */
 
 import { isRecordLike } from "../../model/as-record.ts";
-import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/kubernetes-patch.ts";
 import type { DesiredK8sObject } from "./desired-objects.ts";
 import { type K8sObject, FIELD_MANAGER, k8sAnnotation, type JsonRecord } from "./resource-kinds.ts";
 

@@ -3,7 +3,7 @@
 import { isDeepStrictEqual } from "node:util";
 
 import { isRecordLike } from "../../model/as-record.ts";
-import { objectAtPath } from "../../model/patch/cluster-patch.ts";
+import { objectAtPath } from "../../model/patch/kubernetes-patch.ts";
 import type { JsonRecord } from "./resource-kinds.ts";
 
 export type PatchMerger = (base: unknown, patch: unknown, field?: string) => unknown;

@@ -10,7 +10,7 @@ import {
   objectAtPath,
   objectsInArray,
   type JsonRecord,
-} from "../../model/patch/cluster-patch.ts";
+} from "../../model/patch/kubernetes-patch.ts";
 import { k8sPatchRefs, type K8sObjectReference } from "../../model/patch/kubernetes-references.ts";
 import type { K8sPatchFindings } from "../../model/patch/manifest-to-patch.ts";
 import { portsUsedByProbes } from "../../model/patch/port-ranking.ts";

@@ -13,7 +13,7 @@ import {
   WEB_ONLY_K8S_FIELDS,
   omit,
   type K8sPatch,
-} from "../../model/patch/cluster-patch.ts";
+} from "../../model/patch/kubernetes-patch.ts";
 import { mapObjects } from "../../model/patch/manifest-to-patch.ts";
 import { dropSelfAntiAffinity } from "./anti-affinity.ts";
 import { legacyMergePatch, mergeK8sPatch, type PatchMerger } from "./merge-patch.ts";

@@ -1,4 +1,4 @@
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { PullSpecProvider, ImagePullSpec } from "../../model/interfaces/images.ts";
 import { maskMissingK8sRefs, type K8sObjectReference } from "../../model/patch/kubernetes-references.ts";
 import { replicaCount, type WorkloadScale } from "./capacity.ts";
@@ -9,9 +9,9 @@ import {
   type K8sRegionConfig,
   type DesiredK8sObject,
 } from "./desired-objects.ts";
-import { checkPatchRefGrants } from "./grants.ts";
 import { findManualK8sChanges } from "./manual-changes.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { checkPatchRefGrants } from "./object-access-grants.ts";
 import {
   MANAGED_K8S_KINDS,
   k8sAnnotation,

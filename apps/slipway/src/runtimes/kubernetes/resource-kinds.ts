@@ -1,8 +1,8 @@
 /** The kinds of objects that Slipway manages in a namespace, and the fields that it reads from them. */
 
-import { APP_CONTAINER_NAME, type JsonRecord } from "../../model/patch/cluster-patch.ts";
+import { APP_CONTAINER_NAME, type JsonRecord } from "../../model/patch/kubernetes-patch.ts";
 
-export { APP_CONTAINER_NAME as CONTAINER, type JsonRecord } from "../../model/patch/cluster-patch.ts";
+export { APP_CONTAINER_NAME as CONTAINER, type JsonRecord } from "../../model/patch/kubernetes-patch.ts";
 
 /** The API version and resource name of each kind, as used in URL paths. Objects are applied in this order. */
 export const MANAGED_K8S_RESOURCES = {

@@ -6,10 +6,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { WebSocket } from "ws";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { CommandOutputChunk, RunningOneOffCommand } from "../../model/interfaces/region.ts";
-import { podExitedBeforeInterrupt, podInterruption } from "./interruptions.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import { podExitedBeforeInterrupt, podInterruption } from "./pod-interruptions.ts";
 import { CONTAINER, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
 import { podExitReason } from "./start-blockers.ts";
 

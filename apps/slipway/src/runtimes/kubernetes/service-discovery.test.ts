@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
-import { toStoredK8sPatch } from "../../model/patch/read-patch.ts";
+import { toStoredK8sPatch } from "../../model/patch/parse-kubernetes-patch.ts";
 import { toK8sServiceName } from "../../model/service-discovery.ts";
 import { buildK8sManifests, toK8sWorkload } from "./desired-objects.ts";
 

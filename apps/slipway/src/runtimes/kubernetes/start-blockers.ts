@@ -3,8 +3,8 @@
 import type { DeployFailureCode } from "../../model/failure-codes.ts";
 import type { InstanceExit } from "../../model/interfaces/region.ts";
 import { INIT_CONTAINER_ADVICE } from "../../model/patch-resolution/warnings.ts";
-import { objectsInArray } from "../../model/patch/cluster-patch.ts";
-import { fileCapabilityAdvice } from "../local/file-capabilities.ts";
+import { objectsInArray } from "../../model/patch/kubernetes-patch.ts";
+import { fileCapabilityAdvice } from "../local/exec-denied-advice.ts";
 import { pendingStartupProbe } from "./probes.ts";
 import { k8sCondition, appContainerStatus, type K8sObject, type ContainerExit } from "./resource-kinds.ts";
 

@@ -7,7 +7,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 
 import type { PodCountsAndReservations } from "./capacity.ts";
-import type { ReleaseCommandJobRecord } from "./release-jobs.ts";
+import type { ReleaseCommandJobRecord } from "./release-command-jobs.ts";
 import type { K8sObject } from "./resource-kinds.ts";
 
 /** The optional fields are absent in files written by older versions of Slipway. */

@@ -1,5 +1,5 @@
 import { portGuessText } from "../../model/image-ports.ts";
-import { K8S_PATCH_FILE } from "../../model/patch/cluster-patch.ts";
+import { K8S_PATCH_FILE } from "../../model/patch/kubernetes-patch.ts";
 import { antiAffinityAdvice } from "./anti-affinity.ts";
 import { appPort, type K8sWorkload } from "./desired-objects.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";

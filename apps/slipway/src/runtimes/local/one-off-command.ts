@@ -19,7 +19,7 @@ import {
   requireContainerEngine,
   type AppProcessOptions,
   startAppProcess,
-} from "./start-program.ts";
+} from "./start-app-process.ts";
 
 /** Shells report a program that was killed by a signal as this number plus the signal number. */
 const SIGNALLED = 128;

@@ -1,10 +1,10 @@
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
-import type { FileTreeStore } from "../../model/interfaces/tree-store.ts";
-import { DETACHED_LINGER_MS } from "../../processes/lifeline.ts";
+import type { FileTreeStore } from "../../model/interfaces/file-tree-store.ts";
+import { DETACHED_LINGER_MS } from "../../processes/detached-process-socket.ts";
 import type { ContainerManager } from "../containers/containers.ts";
 import { AppDirManager } from "../files/app-folders.ts";
 import type { HealthTimings } from "./health-watch.ts";
-import { LocalRegion, StoppingProcesses } from "./process-region.ts";
+import { LocalRegion, StoppingProcesses } from "./local-region.ts";
 import { InstanceRestartQueue } from "./restart-queue.ts";
 
 /** The default grace period for stopping an instance, in milliseconds. */

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { existsSync } from "node:fs";
 
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import type {
   HostPort,
@@ -12,13 +12,13 @@ import type {
   InstanceFailure,
 } from "../../model/interfaces/region.ts";
 import { releasePort, reserveFreePort, reservePort } from "../../network/free-port.ts";
-import { EngineGone } from "../container-engine/container-engine.ts";
+import { EngineGone } from "../container-engine/docker-api-client.ts";
 import { SupervisedProcess, type ProgramExit, readProcessExit } from "../supervisor/supervised-process.ts";
-import { fileCapabilityAdvice } from "./file-capabilities.ts";
+import { fileCapabilityAdvice } from "./exec-denied-advice.ts";
 import { watchHealth, type HealthWatchTarget, type HealthTimings } from "./health-watch.ts";
 import { readLogTail } from "./log-reader.ts";
 import { type InstanceRestartQueue, whenAborted } from "./restart-queue.ts";
-import { startAppProcess, type AppProcessOptions } from "./start-program.ts";
+import { startAppProcess, type AppProcessOptions } from "./start-app-process.ts";
 
 const BACKOFF_MS = 200;
 const BACKOFF_MS_MAX = 10_000;

@@ -2,8 +2,8 @@ import { closeSync, existsSync, openSync, readFileSync, rmSync } from "node:fs";
 import type { Socket } from "node:net";
 import { join } from "node:path";
 
+import { reconnectDetachedProcess, startDetachedProcess } from "../../processes/detached-process-socket.ts";
 import { onJsonLine, sendJsonLine } from "../../processes/json-lines.ts";
-import { reconnectDetachedProcess, startDetachedProcess } from "../../processes/lifeline.ts";
 import { killOrphans, PROCESS_OWNER_ENV_VAR } from "../../processes/orphans.ts";
 import { signalProcessGroup } from "../../processes/process-group.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";

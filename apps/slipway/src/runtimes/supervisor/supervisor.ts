@@ -1,4 +1,4 @@
-// The parent process of an application instance. The supervisor and its instance outlive Slipway (`processes/lifeline.ts`). The
+// The parent process of an application instance. The supervisor and its instance outlive Slipway (`processes/detached-process-socket.ts`). The
 // supervisor writes the instance's log, records its exit, and restarts it while Slipway is not running.
 //
 //   node supervisor.ts SOCKET LINGER_MS FILE [container]
@@ -10,8 +10,8 @@ import { rmSync, writeFileSync } from "node:fs";
 import type { Socket } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 
+import { DetachedProcessSocket } from "../../processes/detached-process-socket.ts";
 import { onJsonLine, sendJsonLine } from "../../processes/json-lines.ts";
-import { DetachedProcessSocket } from "../../processes/lifeline.ts";
 import { ProcessGroup } from "../../processes/process-group.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";
 import type {
@@ -45,11 +45,10 @@ let graceMs = 0;
 let isEnding = false;
 
 /** Loaded on demand, to save memory in supervisors of plain processes. */
-let containers: typeof import("../container-engine/container-program.ts") | undefined = undefined;
+let containers: typeof import("../container-engine/container-run.ts") | undefined = undefined;
 
 if (process.argv[1] === SUPERVISOR_PATH) {
-  if (process.argv.at(-1) === "container")
-    containers = await import("../container-engine/container-program.ts");
+  if (process.argv.at(-1) === "container") containers = await import("../container-engine/container-run.ts");
   lifeline = await DetachedProcessSocket.open({
     words: process.argv.slice(2),
     onHolder: hold,

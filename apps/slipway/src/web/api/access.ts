@@ -1,6 +1,6 @@
 import type { ServerResponse } from "node:http";
 
-import type { SecretCipher } from "../../model/interfaces/secrets.ts";
+import type { SecretCipher } from "../../model/interfaces/secret-cipher.ts";
 import { includesRole, type TokenRole, type ProjectScope } from "../../model/token-scope.ts";
 import type { AccessTokenOperations, TokenView } from "../../operations/tokens.ts";
 import { ApiError } from "./problem-details.ts";

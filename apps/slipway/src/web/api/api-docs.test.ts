@@ -5,8 +5,8 @@ import { assertGenerated } from "@holdfast/testkit";
 import { DEPLOY_FAILURES } from "../../model/failure-codes.ts";
 import type { AccessControl } from "./access.ts";
 import { allSlipwayApiRoutes } from "./api-server.ts";
-import { ROUTE_SCOPE_CHECKS } from "./route-scope.ts";
 import type { ApiBackend } from "./route.ts";
+import { ROUTE_SCOPE_CHECKS } from "./token-scope-checks.ts";
 
 it("docs/slipway/api.md lists the routes and the failure codes", () => {
   const routes = allSlipwayApiRoutes({} as ApiBackend, {} as AccessControl).map(

@@ -14,11 +14,11 @@ import { oneOffCommandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
 import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts";
 import { readRouteInput } from "./read-input.ts";
-import { requireHostExec, enforceTokenScope } from "./route-scope.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
 import { projectEventRoutes, openApiRoute, slipwayServerRoutes, monitoringRoutes } from "./server-routes.ts";
-import { domainRoutes, variableRoutes, tokenRoutes } from "./settings-routes.ts";
+import { requireHostExec, enforceTokenScope } from "./token-scope-checks.ts";
 import { uploadRoutes } from "./upload-routes.ts";
+import { domainRoutes, variableRoutes, tokenRoutes } from "./variable-and-domain-routes.ts";
 
 /** The request timeout. It must allow for uploading a source or an image layer. */
 const REQUEST_MS = 3_600_000;

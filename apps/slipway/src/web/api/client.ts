@@ -1,6 +1,6 @@
 /** A client for Slipway's API, for programs and web pages. It uses only `fetch`. */
 
-import type { ActivationResult } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate-deployment.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithEnvPlan } from "../../model/environment-plan.ts";
 import type { ExternalImage } from "../../model/interfaces/images.ts";
@@ -14,11 +14,11 @@ import type { IfRevision } from "../../operations/dependencies.ts";
 import type { DomainPrecondition, DomainView } from "../../operations/domains.ts";
 import type { EnvRollbackRequest } from "../../operations/environments.ts";
 import type { ProjectEvent } from "../../operations/events.ts";
+import type { SlipwayHostView } from "../../operations/host-view.ts";
 import type { AppLogPage, AppLogTextPage } from "../../operations/logs.ts";
-import type { SlipwayHostView } from "../../operations/machine-view.ts";
+import type { UploadGrant } from "../../operations/source-uploads.ts";
 import type { NewToken, TokenView } from "../../operations/tokens.ts";
 import type { TrafficOverview, TrafficView } from "../../operations/traffic.ts";
-import type { UploadGrant } from "../../operations/upload-requests.ts";
 import type { EnvVarChangeResult, EnvVarPrecondition, EnvVarView } from "../../operations/variables.ts";
 import type {
   TrafficSwitchView,
@@ -27,7 +27,7 @@ import type {
   ProjectView,
   DeploymentFilter,
 } from "../../operations/views.ts";
-import { followSseStream, parseSseStream, type FollowSseOptions } from "./follow-stream.ts";
+import { followSseStream, parseSseStream, type FollowSseOptions } from "./follow-sse-stream.ts";
 import type { OneOffRunEvent } from "./one-off-command-routes.ts";
 import type { ProblemDetails } from "./problem-details.ts";
 

@@ -10,7 +10,6 @@ import { unknownDeploymentError } from "../../operations/dependencies.ts";
 import type { StartedDeployment, CreateDeployInput } from "../../operations/deployments.ts";
 import type { DeploymentDetail } from "../../operations/views.ts";
 import { ApiError } from "./problem-details.ts";
-import { requireHostExec, requireUnscopedToken } from "./route-scope.ts";
 import {
   countSchema,
   revisionRouteOptions,
@@ -23,6 +22,7 @@ import {
   type ApiRequest,
   type ApiRoute,
 } from "./route.ts";
+import { requireHostExec, requireUnscopedToken } from "./token-scope-checks.ts";
 
 /** Parses a comma-separated list of statuses. */
 const statusesSchema = z.string().transform((text, context) => {

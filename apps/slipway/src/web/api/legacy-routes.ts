@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import type { ActivationResult } from "../../database/activate.ts";
+import type { ActivationResult } from "../../database/activate-deployment.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { describeDeployFailure } from "../../model/failure-codes.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
@@ -10,8 +10,8 @@ import type { DeploymentView, EnvironmentView, ProjectView } from "../../operati
 import type { ApiCaller } from "./access.ts";
 import { ApiError } from "./problem-details.ts";
 import { validateApiInput, readRouteJsonBody } from "./read-input.ts";
-import { requireHostExec } from "./route-scope.ts";
 import type { ApiBackend } from "./route.ts";
+import { requireHostExec } from "./token-scope-checks.ts";
 
 const deployBody = z.object({ directory: z.string().optional() });
 const rollBackBody = z.object({ app: z.string().optional() });

@@ -1,6 +1,6 @@
 /** The Prometheus metrics. Labels hold only regions and fixed values, so the number of series does not grow with use. */
 
-import type { SlipwayHostView } from "../../operations/machine-view.ts";
+import type { SlipwayHostView } from "../../operations/host-view.ts";
 import type { SlipwayRowCounts } from "../../operations/resource-counts.ts";
 import type { TrafficStats } from "../../operations/traffic.ts";
 

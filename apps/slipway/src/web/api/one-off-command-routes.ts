@@ -2,8 +2,8 @@ import { z } from "zod";
 
 import type { StartedCommand, CommandExit } from "../../operations/one-off-commands.ts";
 import { sseResponse } from "./event-stream.ts";
-import { requireHostExec } from "./route-scope.ts";
 import { type ApiBackend, type ApiRoute, ENV_API_PATH, resolveEnvId, apiRoute } from "./route.ts";
+import { requireHostExec } from "./token-scope-checks.ts";
 
 /** The maximum command size. Linux limits the shell's command argument to 128 kB, and quoting can expand one byte to four. */
 const COMMAND_BYTES_MAX = 30_000;

@@ -5,7 +5,7 @@ import type { TokenRole } from "../../model/token-scope.ts";
 import type { SlipwayOperations } from "../../operations/operations.ts";
 import type { Platform } from "../../platform/platform.ts";
 import type { ApiCaller } from "./access.ts";
-import type { RouteScopeCheck } from "./route-scope.ts";
+import type { RouteScopeCheck } from "./token-scope-checks.ts";
 
 type NoFields = Readonly<Record<never, never>>;
 

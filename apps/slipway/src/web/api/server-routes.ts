@@ -3,8 +3,8 @@ import { z } from "zod";
 import type { ProjectScope } from "../../model/token-scope.ts";
 import { sseResponse, type SseResponseEvent } from "./event-stream.ts";
 import { metricsText } from "./metrics.ts";
-import { ROUTE_SCOPE_CHECKS } from "./route-scope.ts";
 import { countSchema, pageLimitSchema, apiRoute, type ApiBackend, type ApiRoute } from "./route.ts";
+import { ROUTE_SCOPE_CHECKS } from "./token-scope-checks.ts";
 
 const PROBLEM = {
   description: "The request was rejected or failed.",

@@ -1,8 +1,8 @@
 import { z } from "zod";
 
 import { ApiError } from "./problem-details.ts";
-import { requireHostExec } from "./route-scope.ts";
 import { type ApiBackend, type ApiRoute, apiRoute } from "./route.ts";
+import { requireHostExec } from "./token-scope-checks.ts";
 
 const newUpload = z.strictObject({
   bytes: z.int().min(1).describe("The size of the source archive in bytes."),

@@ -1,8 +1,8 @@
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 
-import { errorSummary } from "../../model/error-reason.ts";
-import { toDnsLabel } from "../../model/host-label.ts";
+import { toDnsLabel } from "../../model/dns-label.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { outOfScopeMessage, type ProjectScope } from "../../model/token-scope.ts";
 import { PackError } from "../../sources/git-repositories.ts";
 import { NoGitError } from "../../sources/run-git.ts";

@@ -1,7 +1,7 @@
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { PRODUCTION } from "../../model/environment-names.ts";
 import type { WithEnvPlan } from "../../model/environment-plan.ts";
-import { errorSummary } from "../../model/error-reason.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { BUILD_LOG_ID } from "../../model/log-sources.ts";
 import { MAIN_BRANCH, type DeployedBranch, type GitPushDeployment } from "../../operations/branches.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
@@ -11,10 +11,10 @@ import { followDeployment, abortableDelay } from "../../operations/follow-deploy
 import type { DeploymentLogReader } from "../../operations/logs.ts";
 import type { DeploymentDetail, DeploymentView, SlipwayViewReader } from "../../operations/views.ts";
 import { GIT_NULL_OBJECT_ID, type RefUpdate, type GitRepositories } from "../../sources/git-repositories.ts";
-import { deployImpactLines } from "../../text/plan-report.ts";
-import { escapeForTerminal, ansiColors } from "../../text/printable.ts";
-import { CliProgress } from "../../text/progress-view.ts";
-import { deploymentTitle, deployReport } from "../../text/report.ts";
+import { deploymentTitle, deployReport } from "../../text/cli-messages.ts";
+import { CliProgress } from "../../text/deploy-progress-display.ts";
+import { deployImpactLines } from "../../text/environment-plan-report.ts";
+import { escapeForTerminal, ansiColors } from "../../text/escape-for-terminal.ts";
 import type { ReceivedGitPush, GitPushHandler } from "./git-server.ts";
 import { GIT_HAVE_REF, type GitRef } from "./push-protocol.ts";
 

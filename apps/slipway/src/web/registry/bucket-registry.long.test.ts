@@ -5,8 +5,8 @@ import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../../test-servers/s3-server.ts";
 import { sha256Digest } from "../../images/manifests.ts";
-import { BucketBlobStore } from "../../storage/bucket-blobs.ts";
-import { FolderBlobStore } from "../../storage/folder-blobs.ts";
+import { BucketBlobStore } from "../../storage/bucket-blob-store.ts";
+import { FolderBlobStore } from "../../storage/folder-blob-store.ts";
 import { BucketHarness } from "../../testing/bucket-harness.ts";
 import { openImages } from "../../testing/image-harness.ts";
 import { makeImage, pushImage } from "../../testing/synthetic-images.ts";

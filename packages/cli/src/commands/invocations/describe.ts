@@ -28,7 +28,7 @@ import { formatTimeWithRelative, relativeTime, formatRetentionEnd } from "../../
 import type { CliOutput } from "../../output/output.ts";
 import { formatValuePreview } from "../../output/print-value.ts";
 import type { CliCell } from "../../output/table.ts";
-import { printBlockingChain, showSlotHolders } from "../../shared/blocker-view.ts";
+import { printBlockingChain, showSlotHolders } from "../../shared/blocking-chain-view.ts";
 import { printOnceOrWatch, watchOption } from "../../shared/watch.ts";
 
 const ENTRIES_AT_END = 30;

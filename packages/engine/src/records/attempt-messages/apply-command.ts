@@ -4,11 +4,13 @@ import { isInheritedAsApplied, MessageType, type ProtocolMessage } from "@holdfa
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { applyAttachCommand, applyGetOutputCommand } from "./attach.ts";
 import { applyCall, applySend, takePreassignedId } from "./call.ts";
+import { applyCancelCallsCommand } from "./cancel-calls.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
 import { applyEmitCommand, applyAwaitEvent } from "./event.ts";
 import { applyAppendList, applyReadList } from "./list.ts";
 import { applyCompletePromiseCommand, applyGetPromise, applyPeekPromiseCommand } from "./promise.ts";
 import { applyReschedule } from "./reschedule.ts";
+import { applyRun, applySleep, applyOutputCommand } from "./run-sleep-output.ts";
 import { applyCompleteAwakeableCommand, applySendSignal } from "./signal.ts";
 import {
   clearAllState,
@@ -18,8 +20,6 @@ import {
   applyGetEagerStateCommand,
   applySetState,
 } from "./state.ts";
-import { applyRun, applySleep, applyOutputCommand } from "./steps.ts";
-import { applyCancelCallsCommand } from "./stop-calls.ts";
 import { applyWriteStream } from "./stream.ts";
 
 /**

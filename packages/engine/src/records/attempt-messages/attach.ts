@@ -16,8 +16,8 @@ import { latestWorkflowRun } from "../../rules/journal/durable-promises.ts";
 import { findDeadlock } from "../../rules/lifecycle/deadlock.ts";
 import { takePreassignedId } from "./call.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
-import { sendPartitionRequest } from "./remote-call.ts";
-import { addOpenOperation, rejectReusedOpId } from "./steps.ts";
+import { sendPartitionRequest } from "./cross-partition-call.ts";
+import { addOpenOperation, rejectReusedOpId } from "./run-sleep-output.ts";
 
 const NOT_FOUND: Failure = failureOfCode(404, "invocation-not-found", "not found");
 

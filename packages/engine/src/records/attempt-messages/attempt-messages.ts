@@ -27,7 +27,7 @@ import {
 import type { ApplyOutcome } from "../../effect.ts";
 import type { AttemptMessagesRecord, SessionMessage } from "../../log-record.ts";
 import type { AwaitedIds, Invocation, JournalEntry } from "../../rows.ts";
-import { pendingCancel } from "../../rules/calls/pending-stops.ts";
+import { pendingCancel } from "../../rules/calls/pending-cancels-and-kills.ts";
 import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts";
 import { rejectStaleAttempt } from "../../rules/core/rejections.ts";
 import { storeComputedTags } from "../../rules/core/tags.ts";

@@ -15,16 +15,16 @@ import { hashJson } from "../../json-hash.ts";
 import { colocateId } from "../../partition-placement.ts";
 import type { RemoteInvoke } from "../../partition-rows.ts";
 import type { InheritedCall, Invocation } from "../../rows.ts";
-import { findCallConflict, restartAncestors } from "../../rules/calls/call-conflicts.ts";
-import { getCallCancelMode, setCallOwnershipMode } from "../../rules/calls/call-ownership.ts";
+import { getCallCancelMode, setCallOwnershipMode } from "../../rules/calls/call-cancellation-modes.ts";
 import { calleeQueueOptions, setCallDeadline } from "../../rules/calls/deadlines.ts";
+import { findCallConflict, restartAncestors } from "../../rules/calls/duplicate-call-conflicts.ts";
 import { addCallWaiter } from "../../rules/calls/waiters.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
 import { cachedInputDigest, setInputDigest } from "../../rules/core/input-digest.ts";
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { keyTooLongText } from "../../rules/core/versioned-error-texts.ts";
 import { rejectSplitCallGroup } from "../../rules/dispatch/call-partitioning.ts";
-import { withCancelOnKey } from "../../rules/events/cancel-on-keys.ts";
+import { withCancelOnKey } from "../../rules/events/cancel-on-filters.ts";
 import { wasIssuedBeforeCancel } from "../../rules/journal/cancel-signal.ts";
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { cancelOpenCall, cancelCallTree } from "../../rules/lifecycle/cancel-tree.ts";
@@ -39,12 +39,12 @@ import {
   type SubmitInvocationResult,
 } from "../../rules/lifecycle/submit.ts";
 import { rejectFullOutbox } from "../../rules/partitions/partition-outbox.ts";
-import { findInheritedCall } from "../../rules/restarts/restart-identity.ts";
+import { findInheritedCall } from "../../rules/restarts/restart-keys-and-lineage.ts";
 import { CALL_KEY_LENGTH_MAX } from "../../settings.ts";
+import { rejectDuringCalleeWait } from "./cancel-calls.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
-import { inheritedExtras, joinCrossPartitionCallee, sendPartitionRequest } from "./remote-call.ts";
-import { addOpenOperation, rejectReusedOpId, rejectReusedCompletionIds } from "./steps.ts";
-import { rejectDuringCalleeWait } from "./stop-calls.ts";
+import { inheritedExtras, joinCrossPartitionCallee, sendPartitionRequest } from "./cross-partition-call.ts";
+import { addOpenOperation, rejectReusedOpId, rejectReusedCompletionIds } from "./run-sleep-output.ts";
 
 const CALLEE_REMOVED: Failure = failureOfCode(
   404,

@@ -9,15 +9,15 @@ import {
 import type { EventRecipient, EventTopicId } from "../../event-rows.ts";
 import { COORDINATOR_ID } from "../../partition-placement.ts";
 import type { Rejection } from "../../rules/core/apply-context.ts";
-import { inheritableCancelOn } from "../../rules/events/cancel-on-keys.ts";
+import { inheritableCancelOn } from "../../rules/events/cancel-on-filters.ts";
 import { handlersCancelledBy } from "../../rules/events/event-topics.ts";
 import { waitForNextEvent } from "../../rules/journal/event-waits.ts";
-import { advanceCancelClock } from "../../rules/partitions/cancel-clock.ts";
+import { advanceCancelClock } from "../../rules/partitions/cancel-event-vector-clock.ts";
 import { sendToPartition } from "../../rules/partitions/partition-outbox.ts";
 import { acceptEvent, planEventDelivery } from "../emit-event.ts";
 import { takePreassignedId } from "./call.ts";
 import { type CommandContext, appendCommandToJournal } from "./command-context.ts";
-import { rejectReusedOpId } from "./steps.ts";
+import { rejectReusedOpId } from "./run-sleep-output.ts";
 
 /** The proposer provides the recipients as JSON, in the place of an invocation id. */
 export function applyEmitCommand(attempt: CommandContext, command: EmitEventCommand): Rejection | undefined {

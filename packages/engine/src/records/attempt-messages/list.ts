@@ -22,8 +22,8 @@ import type { ListRow } from "../../stream-list-rows.ts";
 import { listRowKey, pageIndexOfOffset } from "../../tables/stream-list-tables.ts";
 import { toObjectRowKey } from "../../tables/tables.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
+import { rejectReusedOpId } from "./run-sleep-output.ts";
 import { rejectStatelessRead, requireStateWriter } from "./state.ts";
-import { rejectReusedOpId } from "./steps.ts";
 
 export function applyAppendList(attempt: CommandContext, command: AppendListCommand): Rejection | undefined {
   const { context, row } = attempt;

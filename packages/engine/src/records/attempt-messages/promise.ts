@@ -21,7 +21,7 @@ import {
 import { completeCommand } from "../../rules/journal/journal.ts";
 import { removeReplaceableRun } from "../../rules/lifecycle/submit.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
-import { addOpenOperation, rejectReusedOpId } from "./steps.ts";
+import { addOpenOperation, rejectReusedOpId } from "./run-sleep-output.ts";
 
 function rejectOutsideWorkflow(attempt: CommandContext): Rejection | undefined {
   const { context, row } = attempt;

@@ -5,8 +5,8 @@ import type { ApplyContext, Rejection } from "../../rules/core/apply-context.ts"
 import { failureOfCode } from "../../rules/core/rejections.ts";
 import { rescheduleInvocation } from "../reschedule.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
-import { sendPartitionRequest } from "./remote-call.ts";
-import { rejectReusedOpId } from "./steps.ts";
+import { sendPartitionRequest } from "./cross-partition-call.ts";
+import { rejectReusedOpId } from "./run-sleep-output.ts";
 
 export function applyReschedule(attempt: CommandContext, command: RescheduleCommand): Rejection | undefined {
   const { context, row } = attempt;

@@ -14,7 +14,7 @@ import { clearLists } from "../../rules/streams/state-lists.ts";
 import { compareCodeUnits } from "../../tables/key-order.ts";
 import { toObjectRowKey } from "../../tables/tables.ts";
 import { type CommandContext, completeCommandNow, appendCommandToJournal } from "./command-context.ts";
-import { rejectReusedOpId } from "./steps.ts";
+import { rejectReusedOpId } from "./run-sleep-output.ts";
 
 export function rejectStatelessRead(row: Invocation): Rejection | undefined {
   if (row.target.kind !== "plain") return undefined;

@@ -11,7 +11,7 @@ import { taskRows } from "../../testing/dump-tables.ts";
 import { object, RESTATE, service, workflow } from "../../testing/manifest-builders.ts";
 import { World, type WorldOptions } from "../../testing/test-world.ts";
 import { isCancelSignal } from "../journal/cancel-signal.ts";
-import { CALL_ANCESTORS_MAX } from "./pending-stops.ts";
+import { CALL_ANCESTORS_MAX } from "./pending-cancels-and-kills.ts";
 
 const SERVICES = [service("job", ["run"]), object("lock", ["take"]), workflow("flow", [])];
 const STOPS = ["cancel", "kill"] as const;

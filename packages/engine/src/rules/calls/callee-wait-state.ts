@@ -1,4 +1,4 @@
-/** Maintains the counter and the timer of a failed invocation that is waiting for its callees. See `callee-wait.ts`. */
+/** Maintains the counter and the timer of a failed invocation that is waiting for its callees. See `wait-for-callees-on-failure.ts`. */
 import { must } from "../../assert.ts";
 import type { WaitForCalleesState, Invocation } from "../../rows.ts";
 import { setCallStatus, setExtras, type ApplyContext } from "../core/apply-context.ts";

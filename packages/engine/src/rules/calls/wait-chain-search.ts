@@ -10,7 +10,7 @@ import { DEADLOCK_SEARCH_MAX } from "../../settings.ts";
 import { inboxKey, toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { usesRestateSdk } from "../deployments/restate-compatibility.ts";
-import { isWaiterStillOpen } from "./call-ownership.ts";
+import { isWaiterStillOpen } from "./call-cancellation-modes.ts";
 import { awaitedInvocations, activeCallWaiters } from "./waiters.ts";
 
 /** The number of units that a search can use in each direction without charging the record's budget. */

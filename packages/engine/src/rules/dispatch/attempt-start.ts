@@ -11,7 +11,7 @@ import { deriveRandomSeed } from "../../hash.ts";
 import type { Invocation, JournalEntry } from "../../rows.ts";
 import { toObjectRowKey, type Tables } from "../../tables/tables.ts";
 import { setDeadline } from "../calls/deadlines.ts";
-import { deferAttemptIfStopPending } from "../calls/pending-stops.ts";
+import { deferAttemptIfStopPending } from "../calls/pending-cancels-and-kills.ts";
 import { setCallStatus, type ApplyContext } from "../core/apply-context.ts";
 import { addTagsToStartMessage } from "../core/tags.ts";
 import { clearQueueExpiryTimer } from "../core/timers.ts";
@@ -19,7 +19,7 @@ import { countBreakerAttempt } from "../deployments/circuit-breaker.ts";
 import { selectRestateVersion } from "../deployments/restate-compatibility.ts";
 import { replacedCodeStartFields } from "../deployments/schema-stamp.ts";
 import { stateSeenByHandler } from "../restarts/inherited-state.ts";
-import { addStepKeysToStartMessage } from "../restarts/restart-identity.ts";
+import { addStepKeysToStartMessage } from "../restarts/restart-keys-and-lineage.ts";
 import { withLostAttempts } from "./interrupted-attempts.ts";
 
 /** Starts an attempt of an invocation that already holds its lock and its slots. */

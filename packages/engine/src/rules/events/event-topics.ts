@@ -23,8 +23,8 @@ import {
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { setTimer, recordTimePlus } from "../core/timers.ts";
-import { advanceCancelClock } from "../partitions/cancel-clock.ts";
-import { uncountMissedEvent } from "./lost-subscriptions.ts";
+import { advanceCancelClock } from "../partitions/cancel-event-vector-clock.ts";
+import { uncountMissedEvent } from "./events-without-subscribers.ts";
 
 /** How long the removal of an event is postponed while its topic has undelivered waiters, in milliseconds. */
 const POSTPONED_MS = 1_000;

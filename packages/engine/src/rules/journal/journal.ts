@@ -26,7 +26,7 @@ export function addToJournal(row: Invocation, entry: JournalEntry): void {
   forceAddEntry(row, entry);
 }
 
-/** Like `addToJournal`, but also accepts a completed invocation. See `late-replies.ts`. */
+/** Like `addToJournal`, but also accepts a completed invocation. See `late-partition-replies.ts`. */
 export function forceAddEntry(row: Invocation, entry: JournalEntry): void {
   row.tail.push(entry);
   row.journalLength += 1;

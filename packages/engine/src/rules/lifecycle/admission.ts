@@ -14,7 +14,7 @@ import { droppedCallText, expiredCallText } from "../core/versioned-error-texts.
 import { isInBacklog } from "../dispatch/backlog.ts";
 import { dropEmptyCallGroup, editCallGroup, callGroupKey } from "../dispatch/call-groups.ts";
 import { startOrQueueForLock } from "../dispatch/object-locks.ts";
-import { isPendingCancelOnSweep } from "../events/cancel-on-keys.ts";
+import { isPendingCancelOnSweep } from "../events/cancel-on-filters.ts";
 import { findPauseRules } from "../limits/limit-buckets.ts";
 import { needsLimitPermits } from "../limits/partition-permits.ts";
 import { applyCancelEvents } from "./cancel-on-event.ts";

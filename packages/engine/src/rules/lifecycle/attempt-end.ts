@@ -19,7 +19,7 @@ import { startAttempt } from "../dispatch/next-attempt.ts";
 import { deliverDeferredCancel } from "../journal/cancel-signal.ts";
 import { hasAwaitedNotification, hasJournalGrown } from "../journal/journal.ts";
 import { closeStepOutput } from "../streams/streams.ts";
-import { failAfterCallees } from "./callee-wait.ts";
+import { failAfterCallees } from "./wait-for-callees-on-failure.ts";
 
 /** The error codes of attempts that were interrupted by an engine crash or by a planned restart. */
 export const ENGINE_CRASHED = "engine-crashed";

@@ -8,7 +8,7 @@ import { growInMemory } from "../../testing/grow-in-memory.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
 import { World } from "../../testing/test-world.ts";
-import { vectorClockCoversEvent } from "../partitions/cancel-clock.ts";
+import { vectorClockCoversEvent } from "../partitions/cancel-event-vector-clock.ts";
 
 function stateOf({ status, attempt, cancelledInAttempt }): string {
   if (status === "completed" && attempt === 0) return "never ran";

@@ -1,6 +1,6 @@
 /**
  * Applies `cancelOn` events. A *sweep* visits the invocations of the event's topic in slices. Until it reaches an invocation,
- * that invocation has a pending stop (see `pending-stops.ts`).
+ * that invocation has a pending stop (see `pending-cancels-and-kills.ts`).
  */
 import { must } from "../../assert.ts";
 import type { CancelOnFilter } from "../../cancel-on-key.ts";
@@ -21,7 +21,7 @@ import {
   cancellingEvent,
   cancelOnEventNames,
   cancelOnCutoffNow,
-} from "../events/cancel-on-keys.ts";
+} from "../events/cancel-on-filters.ts";
 import { cancelCallTree } from "./cancel-tree.ts";
 
 /**

@@ -8,7 +8,7 @@ import {
   calleeEscapesCancel,
   markOpenCallCancelled,
   propagateCancel,
-} from "../calls/call-ownership.ts";
+} from "../calls/call-cancellation-modes.ts";
 import { listCallees, treeFitsBudget } from "../calls/call-tree.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { deferTasks, pushTasks, type TaskStack } from "../core/deferred-tasks.ts";

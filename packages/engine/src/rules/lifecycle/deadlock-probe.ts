@@ -7,7 +7,7 @@ import type { Task } from "../../deferred-task-rows.ts";
 import type { DeadlockProbeMessage } from "../../partition-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { pendingCallCompletionIds } from "../calls/call-ownership.ts";
+import { pendingCallCompletionIds } from "../calls/call-cancellation-modes.ts";
 import { needsLock, blockerIds } from "../calls/wait-chain-search.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { rejectFullOutbox, sendToPartition } from "../partitions/partition-outbox.ts";

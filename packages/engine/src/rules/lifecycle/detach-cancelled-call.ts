@@ -2,7 +2,7 @@
 import { CANCEL_REASON_KEY, type CancelReason, type Result } from "@holdfast/protocol";
 
 import type { Task } from "../../deferred-task-rows.ts";
-import { isWaiterStillOpen } from "../calls/call-ownership.ts";
+import { isWaiterStillOpen } from "../calls/call-cancellation-modes.ts";
 import { runWaiterRemoval } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { deliverResult } from "../journal/result-delivery.ts";

@@ -4,7 +4,11 @@ import { ABORT_REASON_KILLED } from "@holdfast/protocol";
 import type { Task } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
 import { listCallees, treeFitsBudget, visitCallTree } from "../calls/call-tree.ts";
-import { CALL_ANCESTORS_MAX, killPropagationTasks, pendingCancel } from "../calls/pending-stops.ts";
+import {
+  CALL_ANCESTORS_MAX,
+  killPropagationTasks,
+  pendingCancel,
+} from "../calls/pending-cancels-and-kills.ts";
 import {
   journaledCallees,
   isCreatedByCall,

@@ -18,7 +18,7 @@ import { editObject } from "../dispatch/object-locks.ts";
 import { withSeenEventPosition } from "../events/event-broadcast.ts";
 import { addToJournal } from "../journal/journal.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { deriveRandomSeedId } from "../restarts/restart-identity.ts";
+import { deriveRandomSeedId } from "../restarts/restart-keys-and-lineage.ts";
 
 export type NewInvocation = {
   readonly id: string;

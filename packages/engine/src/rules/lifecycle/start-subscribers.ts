@@ -18,7 +18,7 @@ import { eventBatchKey, pendingEventKey } from "../../tables/event-tables.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer, setTimer, recordTimePlus } from "../core/timers.ts";
 import { scheduleWorkSlice, spendWorkBudget, chargeCopyCost } from "../core/work-budget.ts";
-import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-keys.ts";
+import { cancelOnFilterFor, cancellingEvent, cancelOnEventNames } from "../events/cancel-on-filters.ts";
 import { reportEventBackpressure } from "../events/event-broadcast.ts";
 import { handlersCancelledBy } from "../events/event-topics.ts";
 import { forwardSubmission } from "./new-invocation.ts";

@@ -3,15 +3,15 @@ import { findLimitKeyViolation, pickFlowControl, type FlowControl } from "@holdf
 
 import type { Invocation, HandlerTarget } from "../../rows.ts";
 import { toObjectRowKey, type ObjectRef, type Tables } from "../../tables/tables.ts";
-import { pendingStopTask, pendingCancel } from "../calls/pending-stops.ts";
+import { pendingStopTask, pendingCancel } from "../calls/pending-cancels-and-kills.ts";
 import { setExtras, type ApplyContext, type Rejection } from "../core/apply-context.ts";
 import { inboxFullText, invalidFlowControlText } from "../core/versioned-error-texts.ts";
-import { isPendingCancelOnSweep } from "../events/cancel-on-keys.ts";
+import { isPendingCancelOnSweep } from "../events/cancel-on-filters.ts";
 import { latestWorkflowRun } from "../journal/durable-promises.ts";
 import { hasWorkflowStarted } from "../journal/unclaimed-promises.ts";
 import { resolveQueueOptions } from "../limits/limit-rules.ts";
 import { isFailureReplaceable } from "../restarts/failure-retention.ts";
-import { latestRestartId } from "../restarts/restart-identity.ts";
+import { latestRestartId } from "../restarts/restart-keys-and-lineage.ts";
 import { startOrScheduleCall } from "./admission.ts";
 import { applyCancelEvents, watchCancelEvents } from "./cancel-on-event.ts";
 import { cancelCallTree, taskCancelReason } from "./cancel-tree.ts";

@@ -3,7 +3,7 @@
  *
  * - A bucket is *draining* if its queues may hold more invocations that can start. New invocations join the queue, which
  *   keeps its order. Between slices, only one invocation starts for each that joins, so the work per tick stays bounded.
- * - A *sweep* visits a bucket and its descendants in key order, and applies the current rules to them (`bucket-sweeps.ts`).
+ * - A *sweep* visits a bucket and its descendants in key order, and applies the current rules to them (`limit-bucket-sweeps.ts`).
  *
  * Invariant: a draining bucket has exactly one "limits" timer, and a bucket with a sweep has exactly one "limit-sweep" timer.
  */

@@ -10,7 +10,7 @@ import { growInMemory } from "../../testing/grow-in-memory.ts";
 import { object } from "../../testing/manifest-builders.ts";
 import { MemoryRows } from "../../testing/memory-rows.ts";
 import { Partitions } from "../../testing/partitions.ts";
-import { pendingPermitRecounts } from "../dispatch/permit-reports.ts";
+import { pendingPermitRecounts } from "../dispatch/partition-permit-exchange.ts";
 import { isSlotDeadlocked } from "../lifecycle/deadlock.ts";
 import { estimateQueueWait } from "./queue-wait-estimate.ts";
 

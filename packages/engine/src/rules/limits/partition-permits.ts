@@ -1,12 +1,12 @@
 /**
  * With several partitions, an invocation needs a *permit* from the coordinator to pass the limits of its handler and its
- * service. One permit covers a slot and a start in both buckets. This file tracks a partition's permits, `permit-reports.ts`
- * exchanges them, and `permit-ledger.ts` grants them. With one partition, no bucket needs permits.
+ * service. One permit covers a slot and a start in both buckets. This file tracks a partition's permits, `partition-permit-exchange.ts`
+ * exchanges them, and `coordinator-permit-ledger.ts` grants them. With one partition, no bucket needs permits.
  *
  * Invariant: between grants, the sum of a bucket's slots and unused permits never increases. The same holds for the sum of
  * its reserved starts and unused permits under a rate limit. An old report is therefore still an upper bound.
  */
-import type { BucketPermits } from "../../permit-rows.ts";
+import type { BucketPermits } from "../../partition-limit-permit-rows.ts";
 import type { LimitRule } from "../../rows.ts";
 import type { Tables } from "../../tables/tables.ts";
 import {

@@ -8,7 +8,7 @@ import { PARTITION_OUTBOX_BYTES_MAX, PARTITION_OUTBOX_MESSAGES_MAX } from "../..
 import { partitionOutboxKey } from "../../tables/partition-tables.ts";
 import type { Tables } from "../../tables/tables.ts";
 import type { ApplyContext, Rejection } from "../core/apply-context.ts";
-import { takeUnsentCancelClock } from "./cancel-clock.ts";
+import { takeUnsentCancelClock } from "./cancel-event-vector-clock.ts";
 
 export function sendToPartition(context: ApplyContext, to: number, message: PartitionMessage): void {
   const clock = takeUnsentCancelClock(context.tables, to);

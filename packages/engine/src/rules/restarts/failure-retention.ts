@@ -9,7 +9,7 @@ import type { HandlerSettings, Invocation } from "../../rows.ts";
 import { FAILURE_RETENTION_MS } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
 import { invocationCancelReason, hasFailedPermanently } from "../core/termination-reason.ts";
-import { currentRestartOrSelf } from "./restart-identity.ts";
+import { currentRestartOrSelf } from "./restart-keys-and-lineage.ts";
 
 /** Returns how long the journal of an invocation that has just completed is kept, if its row is kept that long. */
 export function journalRetention(

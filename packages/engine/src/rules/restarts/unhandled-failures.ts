@@ -5,7 +5,7 @@
 import type { Invocation } from "../../rows.ts";
 import { setExtras, type ApplyContext } from "../core/apply-context.ts";
 import { hasFailedPermanently } from "../core/termination-reason.ts";
-import { latestRestartId } from "./restart-identity.ts";
+import { latestRestartId } from "./restart-keys-and-lineage.ts";
 
 /** Call when the invocation has its result. `hasCaller` is true if a handler's call receives that result. */
 export function markUnhandledFailure({ tables }: ApplyContext, row: Invocation, hasCaller: boolean): void {

@@ -7,8 +7,8 @@ import { activeSchedules, FORMER_NAMES_MAX } from "@holdfast/protocol";
 import type { ScheduleRow } from "../../schedule-rows.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { clearTimer } from "../core/timers.ts";
-import { coveredSchedulePeriods } from "./covered-occurrences.ts";
-import { beginScheduleAbsence, deleteSchedule, endScheduleAbsence } from "./schedule-profile.ts";
+import { coveredSchedulePeriods } from "./occurrence-run-periods.ts";
+import { beginScheduleAbsence, deleteSchedule, endScheduleAbsence } from "./schedule-backfill-signature.ts";
 import {
   changeScheduleSettings,
   dropWaitingScheduleRuns,

@@ -23,7 +23,7 @@ import type { ApplyContext } from "../core/apply-context.ts";
 import { wasTerminated } from "../core/termination-reason.ts";
 import { clearTimer, setTimer } from "../core/timers.ts";
 import { sendToPartition } from "../partitions/partition-outbox.ts";
-import { markOccurrenceAsRun } from "./covered-occurrences.ts";
+import { markOccurrenceAsRun } from "./occurrence-run-periods.ts";
 
 const MESSAGE_LENGTH_MAX = 200;
 /**

@@ -31,7 +31,7 @@ import {
   forwardStreamWrite,
   remoteOwnerOfStream,
   findStreamRef,
-} from "./remote-streams.ts";
+} from "./cross-partition-streams.ts";
 import { discardStreamPages } from "./state-lists.ts";
 
 const NO_BYTES = new Uint8Array(0);

@@ -10,7 +10,7 @@ import { Validator as SchemaValidator, type Schema } from "@cfworker/json-schema
 import { Validator as DocumentValidator } from "@seriousme/openapi-schema-validator";
 
 import type { HarnessResponse } from "../../ingress/testing/ingress-harness.ts";
-import { adminRoutes } from "../admin.ts";
+import { adminRoutes } from "../admin-api.ts";
 import { AdminHarness } from "../testing/admin-harness.ts";
 import { restateRoutes } from "./routes.ts";
 

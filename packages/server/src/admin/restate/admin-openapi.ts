@@ -2,7 +2,7 @@
 
 import { toOpenApiPath } from "../../base/index.ts";
 import { ARROW_STREAM_TYPE } from "../../sql/index.ts";
-import { RESTATE_ACTIONS } from "./invocation-changes.ts";
+import { RESTATE_ACTIONS } from "./invocation-actions.ts";
 import {
   ERROR_REF,
   openApiJsonBody,

@@ -25,7 +25,7 @@ import {
   invocationById,
   type RestateInvocationAction,
   RESTATE_ACTIONS,
-} from "./invocation-changes.ts";
+} from "./invocation-actions.ts";
 import {
   readRestateBody,
   type RestateRequest,

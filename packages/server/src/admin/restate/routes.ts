@@ -26,7 +26,7 @@ import {
   removeRestateDeployment,
   updateRestateDeployment,
 } from "./deployments.ts";
-import type { RestateInvocationAction } from "./invocation-changes.ts";
+import type { RestateInvocationAction } from "./invocation-actions.ts";
 import { restateBulkRoute, restateDeleteInvocationRoute, restatePatchCallRoute } from "./invocations.ts";
 import { deleteRestateLimitRules, upsertRestateLimitRules } from "./limit-rules.ts";
 import {

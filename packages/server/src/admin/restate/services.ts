@@ -13,7 +13,7 @@ import {
 } from "../../ingress/index.ts";
 import { toRestateHandler, toRestateService } from "../operations/restate-views/service-view.ts";
 import { pathParam, queryParam } from "../routes/request-context.ts";
-import { entriesAfterStateEdits, requireStateful } from "../routes/state/state.ts";
+import { entriesAfterStateEdits, requireStateful } from "../routes/state/object-state.ts";
 import {
   type RestateResponse,
   type RestateRequest,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 
 import { startEngine } from "../../ingress/testing/ingress-harness.ts";
-import { createAdminApi } from "../admin.ts";
+import { createAdminApi } from "../admin-api.ts";
 import { adminSettings } from "../testing/admin-harness.ts";
 import { inProcessAdminFetch } from "./in-process-fetch.ts";
 

@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 
 import { servePartitions } from "../../hosts/standalone/testing/partitions.ts";
 import { PING_RPC } from "../../runtime/engine/partition-calls.ts";
-import { adminRoutes } from "../admin.ts";
+import { adminRoutes } from "../admin-api.ts";
 import { READ_BLOCKER_RPC } from "../operations/invocations/blocking-chain.ts";
 import { restateRoutes } from "../restate/routes.ts";
 import { declarationOf } from "../testing/admin-operations.ts";

@@ -25,7 +25,7 @@ import { auditToLogEntry } from "../operations/access/operator-action-log.ts";
 import type { OperatorInfo } from "../operations/access/operator-auth.ts";
 import type { AuditActionFields, AuditLog } from "../operations/audit/audit-log.ts";
 import type { BulkJobManager } from "../operations/bulk/bulk-actions.ts";
-import type { DeploymentPatcher } from "../operations/deployments/deployment-changes.ts";
+import type { DeploymentPatcher } from "../operations/deployments/deployment-updater.ts";
 import type { RollbackExecutor } from "../operations/rollback/rollback-executor.ts";
 import type { AdminSettings } from "./admin-settings.ts";
 

@@ -6,7 +6,7 @@ import { encodeMessage, MessageType } from "@holdfast/protocol";
 
 import { HttpServer } from "../../base/http/http-server.ts";
 import { ReceiveBudget } from "../../base/http/receive-budget.ts";
-import { KafkaIngress } from "../../ingress/kafka/kafka.ts";
+import { KafkaIngress } from "../../ingress/kafka/kafka-ingress.ts";
 import {
   listenOptions,
   send,
@@ -15,7 +15,7 @@ import {
   type HarnessRequest,
 } from "../../ingress/testing/ingress-harness.ts";
 import type { FakeEngine } from "../../runtime/engine/testing/fake-engine.ts";
-import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../admin.ts";
+import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../admin-api.ts";
 import type { AdminSettings } from "../routes/admin-settings.ts";
 
 export const adminSettings: AdminSettings = {

@@ -1,6 +1,6 @@
 /** Lets tests in other packages visit every admin route. */
 import type { Router } from "../../base/http/router.ts";
-import { adminRoutes } from "../admin.ts";
+import { adminRoutes } from "../admin-api.ts";
 
 /** Each operation is a method and a path pattern, such as "GET /invocations/{id}". */
 export const ADMIN_OPERATIONS: readonly string[] = adminRoutes.operations;

@@ -6,7 +6,7 @@ import type { Servable } from "@holdfast/sdk";
 import { HttpServer } from "../../base/http/http-server.ts";
 import { createTestEngine, type TestEngine } from "../../hosts/embedded/test-engine.ts";
 import { listenOptions } from "../../ingress/testing/ingress-harness.ts";
-import { createAdminApi } from "../admin.ts";
+import { createAdminApi } from "../admin-api.ts";
 import { adminSettings } from "./admin-harness.ts";
 
 /** Pass an engine to serve one that was restarted. */

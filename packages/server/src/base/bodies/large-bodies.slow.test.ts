@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 import { AdminHarness } from "../../admin/testing/admin-harness.ts";
 import { assertProblem, IngressHarness } from "../../ingress/testing/ingress-harness.ts";
 import { ReceiveBudget } from "../http/receive-budget.ts";
-import { BodyTaskDispatcher } from "./body-processor.ts";
+import { BodyTaskDispatcher } from "./body-task-dispatcher.ts";
 import { BodyTaskThread } from "./body-thread.ts";
 import { REQUEST_JSON_VALUES_MAX } from "./json-inspection.ts";
 

@@ -9,8 +9,8 @@ import { SharedLog } from "@holdfast/storage/shared";
 import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
 import { LOG_MARK_META_KEY } from "../../runtime/processor/checkpointer.ts";
 import { checkpointLogId, verifyCheckpoint } from "../checkpoint-storage.ts";
-import { openStoreReplica } from "../replica.ts";
 import { SharedCheckpoints } from "../shared-checkpoints.ts";
+import { openStoreReplica } from "../store-replica.ts";
 
 export class Installation {
   readonly database = new EntryMemory();

@@ -5,7 +5,7 @@ import { configError, ServerLog } from "../../base/index.ts";
 import type { KafkaIngress, Outbox, WebhookQueue } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
-import { HttpListeners } from "../standalone/listeners.ts";
+import { HttpListeners } from "../standalone/http-listeners.ts";
 import { requireSafeNode } from "../standalone/node-version.ts";
 import { serveAdminApi, type ServeEngineDeps } from "../standalone/serve-engine.ts";
 import { rejectOpenAdminApi } from "../standalone/server.ts";

@@ -7,7 +7,7 @@ import { MessageType } from "@holdfast/protocol";
 import { handler, object, service } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { createAdminApi } from "../../admin/admin.ts";
+import { createAdminApi } from "../../admin/admin-api.ts";
 import { adminSettings } from "../../admin/testing/admin-harness.ts";
 import { HttpServer } from "../../base/http/http-server.ts";
 import { listenOptions, send } from "../../ingress/testing/ingress-harness.ts";

@@ -40,9 +40,9 @@ import {
   type SettingOverrides,
   warnOfMissingUnits,
 } from "../../runtime/index.ts";
+import { AlwaysReplayTestMode } from "./always-replay-test-mode.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
-import { AlwaysReplayTestMode } from "./replay-always.ts";
-import { TestStallWarning } from "./stall-warning.ts";
+import { TestStallWarning } from "./test-stall-warning.ts";
 
 /** 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
 const DEFAULT_START = 1_893_456_000_000;

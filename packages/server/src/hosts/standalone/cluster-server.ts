@@ -82,10 +82,11 @@ import { CompletionWaiters, Engine } from "../../runtime/index.ts";
 import { ClusterPartitionHost } from "./cluster-partition.ts";
 import { isDiskNearlyFull } from "./disk-watch.ts";
 import { handleEngineFailure, engineOptions } from "./engine-options.ts";
+import { HttpListeners } from "./http-listeners.ts";
 import { logServerStarted, roleChangeLogger } from "./lifecycle-logging.ts";
-import { HttpListeners } from "./listeners.ts";
 import { openMemberDirectory, type MemberDataDirectory } from "./member-data-directory.ts";
 import { drainWithOtherPartitions } from "./partition-host.ts";
+import { collectPartitionMetrics, serveProcessMetrics } from "./partition-process-metrics.ts";
 import {
   shutDownServer,
   type ClusterPart,
@@ -102,7 +103,6 @@ import {
   openLogWithRetries,
   partitionedLogError,
 } from "./shared-log-setup.ts";
-import { collectPartitionMetrics, serveProcessMetrics } from "./sibling-metrics.ts";
 import { type ListenerTls, loadTls } from "./tls-settings.ts";
 import { createSpanExporter } from "./tracing-settings.ts";
 

@@ -11,7 +11,7 @@ import {
   routePeerRequests,
 } from "../../cluster/index.ts";
 import type { Engine } from "../../runtime/index.ts";
-import type { HttpListeners } from "./listeners.ts";
+import type { HttpListeners } from "./http-listeners.ts";
 import type { ApiHttpHandlers } from "./serve-engine.ts";
 
 export type PartitionHostHooks = {

@@ -8,7 +8,7 @@ import { temporaryDirectory, until } from "@holdfast/testkit";
 
 import { defaultCallLimits } from "../../ingress/ingress-settings.ts";
 import { consumerConfig } from "../../ingress/kafka/properties.ts";
-import { KafkaDispatcher } from "../../ingress/kafka/record-delivery.ts";
+import { KafkaDispatcher } from "../../ingress/kafka/record-dispatcher.ts";
 import { subscriptionRemovalChanges } from "../../ingress/kafka/stored-documents.ts";
 import { listDocuments } from "../../runtime/engine/documents.ts";
 import { servePartitions } from "./testing/partitions.ts";

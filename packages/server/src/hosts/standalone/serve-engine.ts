@@ -55,8 +55,8 @@ import {
 import { QueryPool } from "../../sql/index.ts";
 import { trustedPrincipalMatcher } from "./authentication-settings.ts";
 import { listLimitSettings, type Config, type LoadedConfig, settingEntries } from "./config.ts";
+import type { HttpListeners } from "./http-listeners.ts";
 import { logAdminAction } from "./lifecycle-logging.ts";
-import type { HttpListeners } from "./listeners.ts";
 import { serverWideConfig } from "./partition-config.ts";
 import { linkMetrics } from "./partition-link-health.ts";
 import { watchServerProblems } from "./problem-watch.ts";

@@ -26,8 +26,8 @@ import { createAuthentication } from "./authentication-settings.ts";
 import { startInCluster } from "./cluster-server.ts";
 import type { Config, LoadedConfig } from "./config.ts";
 import { engineOptions } from "./engine-options.ts";
+import { HttpListeners } from "./http-listeners.ts";
 import { logServerStarted } from "./lifecycle-logging.ts";
-import { HttpListeners } from "./listeners.ts";
 import { requireSafeNode } from "./node-version.ts";
 import { drainWithOtherPartitions, servePartitionPeers } from "./partition-host.ts";
 import {

@@ -7,7 +7,7 @@ import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/da
 
 import { systemClock } from "../../base/index.ts";
 import { type ClusterNode, PartitionPeers } from "../../cluster/index.ts";
-import type { HttpListeners } from "../standalone/listeners.ts";
+import type { HttpListeners } from "../standalone/http-listeners.ts";
 import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
 import { startServer } from "../standalone/server.ts";

@@ -6,8 +6,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
 import type { FetchedKafkaPartition } from "./fetch-response.ts";
+import { skipOffsetGap, type KafkaReaderDeps } from "./offsets.ts";
 import type { KafkaStalls } from "./partition-stalls.ts";
-import { skipOffsetGap, type KafkaReaderDeps } from "./positions.ts";
 import type { KafkaRecord } from "./record-to-call.ts";
 import { describeKafkaError, isOffsetOutOfRange } from "./topic-client.ts";
 

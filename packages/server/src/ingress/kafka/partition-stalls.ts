@@ -1,7 +1,7 @@
 /** Tracks the partitions of a subscription that are not being read. It outlives sessions, so that it knows since when. */
 
 import type { EngineAccess } from "../../runtime/index.ts";
-import type { SubscriptionStall } from "./record-delivery.ts";
+import type { SubscriptionStall } from "./record-dispatcher.ts";
 
 export class KafkaStalls {
   readonly #engine: EngineAccess;

@@ -7,7 +7,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import type { PreparedCallInput } from "../../base/index.ts";
 import type { EngineAccess } from "../../runtime/index.ts";
-import { requireHandler, requireService, requireValidKey, type ResolvedCall } from "../addressing.ts";
+import { requireHandler, requireService, requireValidKey, type ResolvedCall } from "../call-target.ts";
 import { prepareCall } from "../call.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { toInvokeRecord, validateCall, type InvokeRecord } from "../invoke-record.ts";

@@ -12,7 +12,7 @@ import {
 
 import { type MetricSample, toSample, type ServerProblem, toIso } from "../../base/index.ts";
 import { redactKafkaProperties, kafkaConfigWarnings } from "./properties.ts";
-import type { SubscriptionStall } from "./record-delivery.ts";
+import type { SubscriptionStall } from "./record-dispatcher.ts";
 import {
   KAFKA_LAST_FAILURE_KEY,
   kafkaProgressDocs,

@@ -12,10 +12,10 @@ import { HoldfastError, type KafkaProperties } from "@holdfast/protocol";
 import { buildOffsetCommits, readKafkaCommitMetadata } from "./commit-metadata.ts";
 import { ConsumerGroupWatch } from "./consumer-group-watch.ts";
 import { KafkaFetchLoop } from "./fetch-loop.ts";
+import { loadKafkaOffsets, type KafkaReaderDeps } from "./offsets.ts";
 import { KafkaStalls } from "./partition-stalls.ts";
-import { loadKafkaOffsets, type KafkaReaderDeps } from "./positions.ts";
 import { consumerConfig, type ConsumerConfig } from "./properties.ts";
-import { KafkaDispatcher, type KafkaDispatcherDeps, type SubscriptionStall } from "./record-delivery.ts";
+import { KafkaDispatcher, type KafkaDispatcherDeps, type SubscriptionStall } from "./record-dispatcher.ts";
 import { kafkaSinkHandler } from "./record-to-call.ts";
 import { storedOffsets, type KafkaTopicOffsets } from "./stored-documents.ts";
 import {

@@ -8,7 +8,7 @@ import { HoldfastError } from "@holdfast/protocol";
 import { event, handler, service, workflow } from "@holdfast/sdk";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { BodyTaskDispatcher } from "../../base/bodies/body-processor.ts";
+import { BodyTaskDispatcher } from "../../base/bodies/body-task-dispatcher.ts";
 import { systemClock } from "../../base/clock.ts";
 import { createTestEngine } from "../../hosts/embedded/test-engine.ts";
 import { listDocuments, readDocument } from "../../runtime/engine/documents.ts";

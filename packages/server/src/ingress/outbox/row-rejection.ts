@@ -10,7 +10,7 @@ import { isCallKeyReusable, latestWorkflowRun, type Invocation, type Tables } fr
 import { HoldfastError, type ErrorCode } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../runtime/index.ts";
-import { requireHandler, requireService } from "../addressing.ts";
+import { requireHandler, requireService } from "../call-target.ts";
 
 /** The columns that determine which invocation a row corresponds to. */
 export type OutboxTarget = {

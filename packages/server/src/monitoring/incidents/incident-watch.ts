@@ -17,8 +17,8 @@ import {
 import type { TimelineEvent } from "../../admin/index.ts";
 import { type Clock, type MetricSample, toSample, toIso, serialQueue } from "../../base/index.ts";
 import type { Engine } from "../../runtime/index.ts";
+import type { Alerts } from "../alerts/alert-dispatcher.ts";
 import type { Alert } from "../alerts/alert.ts";
-import type { Alerts } from "../alerts/alerts.ts";
 import {
   IncidentDetectors,
   type DetectorDeps,

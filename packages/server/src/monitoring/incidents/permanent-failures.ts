@@ -35,8 +35,8 @@ import {
   type Finding,
   type HandlerName,
 } from "./finding.ts";
-import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./history-baselines.ts";
 import { affectedTags, tenantPhrase, type IncidentCall, type InvocationScan } from "./invocation-scan.ts";
+import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./metric-baselines.ts";
 import {
   findFailureOnset,
   releaseAsAlertCause,

@@ -5,8 +5,8 @@ import { DAY, formatDuration, formatIncidentTime } from "@holdfast/protocol";
 import { serverProblemKey } from "../../admin/index.ts";
 import type { ServerProblem } from "../../base/index.ts";
 import { consoleHref, type Finding, formatHandler, shortenText } from "./finding.ts";
-import type { MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
+import type { MetricBaselines } from "./metric-baselines.ts";
 import { suggestPage } from "./suggested-actions.ts";
 
 /** The problem codes that are skipped here, because `unserved-calls.ts` reports them together with the affected calls. */

@@ -5,8 +5,8 @@ import { HOUR, MINUTE, formatDuration } from "@holdfast/protocol";
 
 import { metricMean, stepMetricName } from "../../admin/index.ts";
 import { formatHandler, consoleHref, shortenText, type Finding, type HandlerName } from "./finding.ts";
-import { findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { ScannedCall, InvocationScan } from "./invocation-scan.ts";
+import { findSeries, type MetricBaselines } from "./metric-baselines.ts";
 import { suggestCancel, inspectCallLink } from "./suggested-actions.ts";
 
 /**

@@ -5,8 +5,8 @@ import { countNoun, DAY, formatDuration, HOUR, MINUTE, type MetricPoint } from "
 import { FINE_TIER_STEP_MS, metricMean } from "../../admin/index.ts";
 import { type DurationSeries, OVERFLOW_LABEL } from "../../base/index.ts";
 import { formatHandler, consoleHref, shortenText, type Finding } from "./finding.ts";
-import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
+import { RECENT_BASELINE_MS, findSeries, type MetricBaselines } from "./metric-baselines.ts";
 import { callListLink } from "./suggested-actions.ts";
 
 /**

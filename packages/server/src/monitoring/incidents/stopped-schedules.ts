@@ -20,8 +20,8 @@ import {
   type HandlerName,
   type MissedRuns,
 } from "./finding.ts";
-import { findSeries, type MetricBaselines } from "./history-baselines.ts";
 import type { InvocationScan } from "./invocation-scan.ts";
+import { findSeries, type MetricBaselines } from "./metric-baselines.ts";
 import {
   missedRunsFinding,
   missedRunsIncidentKey,

@@ -7,7 +7,7 @@ import { documentRowKey, type DocumentChange } from "@holdfast/engine";
 import { HoldfastError, ADMIN_API_ROLES, type AuditEntry } from "@holdfast/protocol";
 
 import { toIso } from "../../base/clock.ts";
-import { shape, type ShapeCheck, DocumentCodec } from "../../base/stored-document.ts";
+import { shape, type ShapeCheck, DocumentCodec } from "../../base/document-codec.ts";
 
 const PREFIX = "audit/";
 export const AUDIT_KEY_PREFIX: string = documentRowKey(PREFIX);

@@ -6,9 +6,9 @@ import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
 import type { Clock } from "../../base/index.ts";
 import type { DiscoveryOptions } from "../invoker/discovery.ts";
+import type { EgressSettings } from "../invoker/egress-rules.ts";
 import type { AttemptFailureSink, AttemptFailureLogOptions } from "../invoker/failure-log.ts";
 import type { WasCodeReplaced } from "../invoker/incompatible-code.ts";
-import type { EgressSettings } from "../invoker/network-rules.ts";
 import type { RunIfLeader, DeploymentLink } from "../invoker/transport.ts";
 import type { CheckpointThresholds } from "../processor/checkpointer.ts";
 import type { CompletionWaiters } from "../processor/completion-waiters.ts";

@@ -37,6 +37,7 @@ import {
   discoveryPath,
   type DiscoveryOptions,
 } from "../invoker/discovery.ts";
+import { invokerNetworkRules } from "../invoker/egress-rules.ts";
 import { EndpointResolver } from "../invoker/endpoint-address.ts";
 import { AttemptFailureLog } from "../invoker/failure-log.ts";
 import { FetchTransport } from "../invoker/fetch-transport.ts";
@@ -44,7 +45,6 @@ import { InProcessTransport } from "../invoker/in-process-transport.ts";
 import { Invoker } from "../invoker/invoker.ts";
 import { dialOverHttp } from "../invoker/native-dial.ts";
 import { NativeTransport } from "../invoker/native-transport.ts";
-import { invokerNetworkRules } from "../invoker/network-rules.ts";
 import { ReplayChecker } from "../invoker/replay-checker.ts";
 import { hostHeaderFor, RequestSigner } from "../invoker/request-signer.ts";
 import type { BufferedEndpointResponse } from "../invoker/restate/buffered-request.ts";
@@ -59,10 +59,9 @@ import type { PartitionLinks } from "../processor/partition-links.ts";
 import { PartitionProcessor, type RecoveryStats } from "../processor/processor.ts";
 import type { RetentionSweeper } from "../processor/retention.ts";
 import type { StreamListener } from "../processor/stream-watchers.ts";
+import { dueTimerRecords } from "../schedules/due-occurrences.ts";
 import { scheduleLintError } from "../schedules/schedule-lint.ts";
-import { dueTimerRecords } from "../schedules/ticks.ts";
 import { InvocationTracer } from "../tracing/invocation-tracer.ts";
-import { ReplayCheckCache } from "./checked-release.ts";
 import { FirstAttemptReplayGate } from "./compatibility-gate.ts";
 import type { DeployedCode, EngineAccess, EngineHealth, RpcChannel } from "./engine-access.ts";
 import {
@@ -86,6 +85,7 @@ import { createRetentionSweeper, localDiskSpace, dataUsageMetrics } from "./engi
 import { readEngineSettings, type EngineSettings } from "./engine-settings.ts";
 import { ExpiredEventMarkerSweep } from "./expired-events.ts";
 import { KeylessEventWarning, warnOfMissingEventKey, warnOfMissingCancelKey } from "./missing-key-warning.ts";
+import { ReplayCheckCache } from "./replay-check-cache.ts";
 import { TimeSlicer } from "./time-slicer.ts";
 
 /**

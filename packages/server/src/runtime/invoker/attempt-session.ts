@@ -27,7 +27,7 @@ import type { AttemptOutcomeLabel, HandlerMeter } from "../../base/index.ts";
 import { isEmitEventMessage, mustWaitForEmits, type EventBarrier } from "../processor/event-barrier.ts";
 import type { AttemptSpan } from "../tracing/invocation-tracer.ts";
 import type { AttemptCapacity } from "./early-suspension.ts";
-import type { InputHashingListener } from "./hashing-listener.ts";
+import type { InputHashingListener } from "./input-hashing-listener.ts";
 import type { SdkSession } from "./transport.ts";
 import type { EncodedSdkMessage } from "./truncate-failure.ts";
 

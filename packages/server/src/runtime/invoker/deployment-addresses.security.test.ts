@@ -14,10 +14,10 @@ import "@holdfast/testkit/loopback-only";
 
 import { systemClock } from "../../base/clock.ts";
 import { discoverManifest } from "./discovery.ts";
+import { invokerNetworkRules, type EgressSettings } from "./egress-rules.ts";
 import { EndpointResolver, type ResolveHost } from "./endpoint-address.ts";
 import { dialOverHttp } from "./native-dial.ts";
 import { NativeTransport } from "./native-transport.ts";
-import { invokerNetworkRules, type EgressSettings } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 
 const EVERYWHERE: EgressSettings = { allowed: [], denied: [] };

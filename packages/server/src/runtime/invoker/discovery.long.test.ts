@@ -9,8 +9,8 @@ import { freePort } from "@holdfast/testkit";
 
 import { listen } from "../../base/http/testing/loopback.ts";
 import { checkManifest, discoverManifest as discoverAt, parseEndpointManifest } from "./discovery.ts";
+import { invokerNetworkRules } from "./egress-rules.ts";
 import { EndpointResolver } from "./endpoint-address.ts";
-import { invokerNetworkRules } from "./network-rules.ts";
 import { scriptedManifest } from "./testing/scripted-endpoint.ts";
 import { anyAddress } from "./testing/session-harness.ts";
 

@@ -25,8 +25,8 @@ import { INCOMPLETE_RESPONSE_CODE, incompatibleError, unreachableError } from ".
 import { discoverOverHttp1, type DiscoveryRequest, type DiscoveryResponse } from "./discovery-request.ts";
 import type { EndpointResolver } from "./endpoint-address.ts";
 import { checkManifest } from "./manifest-check.ts";
-import { discoverLambda, discoverOverHttp2 } from "./restate/discovery-exchange.ts";
 import { RESTATE_ENDPOINT_HEADERS } from "./restate/http-exchange.ts";
+import { discoverLambda, discoverOverHttp2 } from "./restate/http2-lambda-discovery.ts";
 import { RESTATE_PROTOCOL_DEFAULT } from "./restate/protocol-versions.ts";
 import {
   isRestateManifestMediaType,

@@ -8,7 +8,7 @@ import { isIP, type LookupFunction } from "node:net";
 
 import { HoldfastError } from "@holdfast/protocol";
 
-import type { EgressRules } from "./network-rules.ts";
+import type { EgressRules } from "./egress-rules.ts";
 
 export type ResolveHost = (
   name: string,

@@ -17,8 +17,8 @@ import type { EndpointResolver } from "./endpoint-address.ts";
 import { FetchSession } from "./fetch-session.ts";
 import type { DeploymentSigner } from "./native-dial.ts";
 import { hostHeaderFor } from "./request-signer.ts";
-import { createHttpTransport } from "./restate/fenced-transport.ts";
 import type { HttpExchangeHead, HttpTransport } from "./restate/http-exchange.ts";
+import { createHttpTransport } from "./restate/leader-fenced-transport.ts";
 import {
   boundedStartMessage,
   toSessionLoss,

@@ -42,6 +42,16 @@ import { eventRecipients } from "../processor/event-recipients.ts";
 import type { InvocationIdGenerator } from "../processor/invocation-ids.ts";
 import type { EffectRunner } from "../processor/processor.ts";
 import type { InvocationTracer } from "../tracing/invocation-tracer.ts";
+import { attemptOutcome, AttemptSession, type RetryableFailure } from "./attempt-session.ts";
+import { AttemptWatchdog, CONTENDED_SLOT_SUSPEND_MS } from "./attempt-watchdog.ts";
+import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
+import { AttemptCapacity } from "./early-suspension.ts";
+import { messageToEngineTime } from "./engine-time.ts";
+import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
+import { verdictToError, delayRetryIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
+import { InputHashingListener } from "./input-hashing-listener.ts";
+import { JournalMemoryBudget } from "./journal-memory-budget.ts";
+import { ObjectKeyCooldowns } from "./key-cooldowns.ts";
 import {
   isOnlyWaiting,
   LOST_SESSION_DELAY_MS,
@@ -50,17 +60,7 @@ import {
   attemptLossFromSession,
   attemptLossFromTimeout,
   type AttemptLoss,
-} from "./attempt-loss.ts";
-import { attemptOutcome, AttemptSession, type RetryableFailure } from "./attempt-session.ts";
-import { AttemptWatchdog, CONTENDED_SLOT_SUSPEND_MS } from "./attempt-watchdog.ts";
-import { DelayedAttempts, type DelayedAttempt } from "./delayed-attempts.ts";
-import { AttemptCapacity } from "./early-suspension.ts";
-import { messageToEngineTime } from "./engine-time.ts";
-import { type AttemptFailureSink, logAttemptFailure, logHandlerFailure } from "./failure-log.ts";
-import { InputHashingListener } from "./hashing-listener.ts";
-import { verdictToError, delayRetryIfIncompatible, type WasCodeReplaced } from "./incompatible-code.ts";
-import { JournalMemoryBudget } from "./journal-budget.ts";
-import { ObjectKeyCooldowns } from "./key-cooldowns.ts";
+} from "./lost-attempts.ts";
 import { SessionOpener } from "./session-opener.ts";
 import { FairTickQueue } from "./tick-queue.ts";
 import type { TransportDown, SdkSession, SessionListener, DeploymentLink } from "./transport.ts";

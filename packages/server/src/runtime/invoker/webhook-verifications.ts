@@ -19,7 +19,7 @@ import {
 
 import { systemClock, WebhookRejections } from "../../base/index.ts";
 import type { InvocationIdInputs } from "../processor/invocation-ids.ts";
-import { isPermanentLoss } from "./attempt-loss.ts";
+import { isPermanentLoss } from "./lost-attempts.ts";
 import { UNTRACED, type TransportDown, type SessionListener, type DeploymentLink } from "./transport.ts";
 
 export type UnverifiedWebhook = {

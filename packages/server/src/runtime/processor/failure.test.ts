@@ -11,7 +11,7 @@ import {
   type StoreCorruptError,
 } from "@holdfast/storage";
 
-import { ProposalBackpressure } from "./held-proposals.ts";
+import { ProposalBackpressure } from "./proposal-backpressure.ts";
 import { PartitionHarness, START_TIME, waitTicks } from "./testing/partition-harness.ts";
 
 const verdicts: ReadonlyArray<[name: string, verdict: AppendOutcome | Error, reason: RegExp]> = [

@@ -24,7 +24,7 @@ import {
 
 import type { Clock } from "../../base/index.ts";
 import { EventBarrier } from "./event-barrier.ts";
-import { EventTimeoutBarrier } from "./event-timeouts.ts";
+import { EventTimeoutBarrier } from "./event-timeout-barrier.ts";
 import { FlushQueue } from "./flush-queue.ts";
 
 /** The limits of one batch, and therefore of one record. A batch has at least one message, whatever its size. */

@@ -29,10 +29,10 @@ import { Checkpointer, type CheckpointThresholds } from "./checkpointer.ts";
 import { CompletionWaiters, type CompletionListener } from "./completion-waiters.ts";
 import type { EngineCrashPolicy } from "./crash-suspects.ts";
 import { DiskReserve, type LocalDiskSpace } from "./disk-reserve.ts";
-import { withEarlyRemovalWatermark } from "./early-removals.ts";
+import { withEarlyRemovalWatermark } from "./early-removal-watermark.ts";
 import { EngineClock } from "./engine-clock.ts";
-import { ProposalBackpressure } from "./held-proposals.ts";
-import { restartInterruptedAttempts, findInterruptedInvocations } from "./running-invocations.ts";
+import { restartInterruptedAttempts, findInterruptedInvocations } from "./interrupted-invocations.ts";
+import { ProposalBackpressure } from "./proposal-backpressure.ts";
 import { StreamWatchers } from "./stream-watchers.ts";
 import { TimerService } from "./timer-service.ts";
 

@@ -4,7 +4,7 @@ import { SqliteStore } from "@holdfast/storage/internals";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { QueryProcess } from "../query-process-handle.ts";
-import { sqlProcessCommand } from "../query-program.ts";
+import { sqlProcessCommand } from "../query-spawn-command.ts";
 
 const [dir = new TemporaryDirectory().path] = process.argv.slice(2);
 const store = await SqliteStore.open({ dir });

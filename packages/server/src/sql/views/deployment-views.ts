@@ -3,7 +3,7 @@
 import { IN_PROCESS_SCHEME, type DeploymentRow, type ServiceEntry } from "@holdfast/engine";
 import type { ServiceKind } from "@holdfast/protocol";
 
-import { toSqlTime } from "../cell.ts";
+import { toSqlTime } from "../sqlite-cell.ts";
 import { column, defineView, sqlColumn, requireRow } from "../view.ts";
 
 const TYPES: Readonly<Record<ServiceKind, string>> = {

@@ -11,6 +11,7 @@ import {
 import type { HandlerKind } from "@holdfast/protocol";
 
 import { waitReason } from "../../runtime/engine/wait-reasons.ts";
+import { journalEntryKind } from "../journal-entry-json.ts";
 import {
   sqlTruncateExpr,
   toSqlDuration,
@@ -18,8 +19,7 @@ import {
   isoTimeSql,
   type ColumnType,
   type SqlCellInput,
-} from "../cell.ts";
-import { journalEntryKind } from "../journal-entry-json.ts";
+} from "../sqlite-cell.ts";
 import { type SnapshotRows, sqlColumn, type ViewColumn, type ViewDefinition } from "../view.ts";
 import { restateDocErrorCode, formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumnFromId } from "./partition-key.ts";

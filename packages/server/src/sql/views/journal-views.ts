@@ -3,9 +3,9 @@
 import type { Invocation, CallHistoryEvent } from "@holdfast/engine";
 import { isCommandType, MessageType } from "@holdfast/protocol";
 
-import { toSqlTime, truncatedJson } from "../cell.ts";
 import { journalEntryJson, journalEntryKind } from "../journal-entry-json.ts";
 import type { DecodedEntry, LazyJournal } from "../journal-reader.ts";
+import { toSqlTime, truncatedJson } from "../sqlite-cell.ts";
 import { column, defineView, sqlColumn } from "../view.ts";
 import { restateDocErrorCode, eventHttpStatus } from "./failure-columns.ts";
 import { partitionKeyColumnFromId } from "./partition-key.ts";

@@ -3,7 +3,7 @@
 import { SCOPES_BUCKET, bucketName, findBucketRule, type BucketRow, type LimitRule } from "@holdfast/engine";
 import { toRuleOptions, formatLimitRule } from "@holdfast/protocol";
 
-import { toSqlTime } from "../cell.ts";
+import { toSqlTime } from "../sqlite-cell.ts";
 import { column, defineView, requireRow, sqlColumn } from "../view.ts";
 
 type Bucket = {

@@ -7,7 +7,7 @@
 
 import type { Invocation } from "@holdfast/engine";
 
-import { toSqlTime, isoTimeSql } from "../cell.ts";
+import { toSqlTime, isoTimeSql } from "../sqlite-cell.ts";
 import { column, defineView, sqlColumn, type ViewColumn } from "../view.ts";
 import { INVOCATION_ROW_LOOKUP, type InvocationViewRow } from "./invocation-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";

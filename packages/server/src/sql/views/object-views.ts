@@ -3,7 +3,7 @@
 import { splitObjectRowKey, type ObjectRef, type ObjectRow, type PromiseRow } from "@holdfast/engine";
 
 import { truncateForDetail } from "../../base/truncation.ts";
-import { sqlTruncateExpr } from "../cell.ts";
+import { sqlTruncateExpr } from "../sqlite-cell.ts";
 import { column, defineView, requireRow, type SnapshotRows, sqlColumn, type ViewColumn } from "../view.ts";
 import { formatFailure } from "./failure-columns.ts";
 import { partitionKeyColumn } from "./partition-key.ts";

@@ -1,6 +1,6 @@
 /** Empty vqueue views for Restate's tools, which query them. Holdfast has no vqueues. */
 
-import type { ColumnType } from "../cell.ts";
+import type { ColumnType } from "../sqlite-cell.ts";
 import { defineView, type SqlView } from "../view.ts";
 
 type Columns = Readonly<Record<string, ColumnType>>;

@@ -9,7 +9,7 @@ import { until } from "@holdfast/testkit";
 
 import { runSlipwayCli } from "../../../cli/program.ts";
 import { fetchPage, type TestData } from "../../../testing/slipway-process.ts";
-import { ansiColors } from "../../../text/printable.ts";
+import { ansiColors } from "../../../text/escape-for-terminal.ts";
 
 /**
  * `/add` records a request in three places: a database in DATA_DIR, a database next to the program, and a file next to the

@@ -4,7 +4,7 @@
  */
 
 import type { DrainOptions, EdgeResponse, HostTraffic } from "../../../model/interfaces/edge.ts";
-import { objectsInArray } from "../../../model/patch/cluster-patch.ts";
+import { objectsInArray } from "../../../model/patch/kubernetes-patch.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { K8sApiClient } from "../cluster-api.ts";
 import { K8sInformer } from "../informer.ts";

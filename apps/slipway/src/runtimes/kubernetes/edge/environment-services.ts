@@ -5,8 +5,8 @@
 
 import { hash } from "node:crypto";
 
-import { errorSummary } from "../../../model/error-reason.ts";
-import { objectAtPath, objectsInArray } from "../../../model/patch/cluster-patch.ts";
+import { errorSummary } from "../../../model/error-messages.ts";
+import { objectAtPath, objectsInArray } from "../../../model/patch/kubernetes-patch.ts";
 import { K8S_SERVICE_PORT } from "../../../model/service-discovery.ts";
 import { isK8sApiError } from "../cluster-api.ts";
 import { K8sInformer } from "../informer.ts";

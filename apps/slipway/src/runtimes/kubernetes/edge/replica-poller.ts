@@ -1,6 +1,6 @@
 import { randomUUID } from "node:crypto";
 
-import { errorSummary } from "../../../model/error-reason.ts";
+import { errorSummary } from "../../../model/error-messages.ts";
 import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import type { K8sApiRequest } from "../cluster-api.ts";
 import type { K8sInformer } from "../informer.ts";

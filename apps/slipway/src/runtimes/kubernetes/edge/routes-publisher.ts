@@ -1,4 +1,4 @@
-import { errorSummary } from "../../../model/error-reason.ts";
+import { errorSummary } from "../../../model/error-messages.ts";
 import { ignoreK8sNotFound } from "../cluster-api.ts";
 import type { K8sInformer } from "../informer.ts";
 import type { K8sNamespaceCache } from "../namespace-cache.ts";

@@ -5,9 +5,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import type { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
 import { isInNetns } from "../../../../test-servers/network-namespace.ts";
-import { objectsInArray } from "../../../model/patch/cluster-patch.ts";
-import { K8sConfigLoader } from "../cluster-access.ts";
+import { objectsInArray } from "../../../model/patch/kubernetes-patch.ts";
 import { K8sApiClient, isK8sApiError } from "../cluster-api.ts";
+import { K8sConfigLoader } from "../connection-config.ts";
 import { K8sInformer } from "../informer.ts";
 import { labelValue, k8sApiPath, type K8sObject } from "../resource-kinds.ts";
 

@@ -11,8 +11,8 @@ import { slipwaySystemClock } from "../../../platform/system-clock.ts";
 import { findOwnedProcesses } from "../../../processes/orphans.ts";
 import { BlobTreeStore } from "../../../storage/blob-tree-store.ts";
 import { killProcesses } from "../../../testing/kill-processes.ts";
+import type { LocalRegion } from "../local-region.ts";
 import { openLocalRegions, type LocalRegionsOptions } from "../open-regions.ts";
-import type { LocalRegion } from "../process-region.ts";
 
 enableCompileCache(); // Supervisors inherit the cache, as they do in production.
 

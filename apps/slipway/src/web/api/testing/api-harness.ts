@@ -4,8 +4,8 @@ import { join } from "node:path";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { TrafficHistory } from "../../../database/traffic-history.ts";
+import { readSlipwayHostView } from "../../../operations/host-view.ts";
 import { DeploymentLogReader } from "../../../operations/logs.ts";
-import { readSlipwayHostView } from "../../../operations/machine-view.ts";
 import { SlipwayOperations } from "../../../operations/operations.ts";
 import { TrafficStats } from "../../../operations/traffic.ts";
 import { slipwaySystemClock } from "../../../platform/system-clock.ts";

@@ -1,5 +1,5 @@
 /** Describes what an action does to the work in flight in its environment. */
-import type { EnvRequestView } from "../../../operations/request-views.ts";
+import type { EnvRequestView } from "../../../operations/environment-request-views.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import { envRequestText } from "../../../text/wait-reasons.ts";
 

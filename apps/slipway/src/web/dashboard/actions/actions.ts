@@ -1,12 +1,12 @@
 /** The actions that several pages offer, each with the check that determines its outcome after a lost response. */
 import { navigate } from "@holdfast/ui";
 
-import type { ActivationResult } from "../../../database/activate.ts";
+import type { ActivationResult } from "../../../database/activate-deployment.ts";
 import type { DeploymentView, EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
 import { OvertakenError } from "../session/action-tracker.ts";
 import type { DashboardActionOptions, UiActionRunner, EnvironmentKey } from "../session/session.ts";
-import type { ConfirmableEnvAction } from "./guarded-dialog.tsx";
+import type { ConfirmableEnvAction } from "./confirm-action-dialog.tsx";
 
 export const LIFTING_HOLD_PROGRESS_TEXT = "Lifting the hold";
 

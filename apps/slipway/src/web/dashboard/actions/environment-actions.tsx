@@ -19,8 +19,8 @@ import {
   requireEnvironmentStopped,
   restartLiveVersionAction,
 } from "./actions.ts";
-import { useConfirmableEnvAction } from "./guarded-dialog.tsx";
-import { TrafficSwitchDialog } from "./switch-dialog.tsx";
+import { useConfirmableEnvAction } from "./confirm-action-dialog.tsx";
+import { TrafficSwitchDialog } from "./traffic-switch-dialog.tsx";
 
 export function EnvActionButtons({ project, environment }: EnvironmentViewProps): JSX.Element | null {
   const { name, live, liveNumber = 0, awaited, latest } = environment;

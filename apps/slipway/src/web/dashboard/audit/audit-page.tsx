@@ -3,7 +3,7 @@ import { EmptyState, errorText, hrefTo, SafeText, formatTime, type UiRoute } fro
 import type { JSX } from "preact";
 
 import { DashboardPage } from "../components/page.tsx";
-import { DateTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel } from "../components/time-labels.tsx";
 import { useQuery } from "../session/session.ts";
 import { formatAuditDetail, formatAuditAction } from "./audit-text.ts";
 

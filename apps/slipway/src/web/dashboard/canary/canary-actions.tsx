@@ -6,7 +6,7 @@ import type { CanaryAction, CanaryReport } from "../../../operations/canary-view
 import type { IfRevision } from "../../../operations/dependencies.ts";
 import type { EnvironmentView } from "../../../operations/views.ts";
 import type { SlipwayClient } from "../../api/client.ts";
-import { EnvActionConfirmDialog } from "../actions/guarded-dialog.tsx";
+import { EnvActionConfirmDialog } from "../actions/confirm-action-dialog.tsx";
 import { isActionPending } from "../components/action-status.tsx";
 import { OvertakenError, type LostActionOutcome } from "../session/action-tracker.ts";
 import { useHasSlipwayRole, useEnvironmentAction, type UiActionRunner } from "../session/session.ts";

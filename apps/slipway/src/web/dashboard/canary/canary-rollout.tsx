@@ -14,7 +14,7 @@ import {
 } from "@holdfast/ui";
 import type { JSX } from "preact";
 
-import { failureRatesText, type VersionTraffic } from "../../../model/canary-evidence.ts";
+import { failureRatesText, type VersionTraffic } from "../../../model/canary-traffic-stats.ts";
 import type { CanaryVerdict } from "../../../model/canary-verdict.ts";
 import type { CanaryByRegion } from "../../../model/canary.ts";
 import type { CanaryStepView, CanaryReport } from "../../../operations/canary-view.ts";

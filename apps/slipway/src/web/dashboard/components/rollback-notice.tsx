@@ -3,7 +3,7 @@ import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
 import { useTrafficSwitchHistory } from "../session/session.ts";
-import { DateTimeLabel } from "./times.tsx";
+import { DateTimeLabel } from "./time-labels.tsx";
 
 type RollbackNoticeProps = { readonly deployment: DeploymentView; readonly class: string };
 

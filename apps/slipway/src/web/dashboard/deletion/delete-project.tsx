@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import type { ProjectView } from "../../../operations/views.ts";
 import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
 import { HostList } from "../components/hosts.tsx";
-import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/time-labels.tsx";
 import { RequireRole, useUiAction, useQuery } from "../session/session.ts";
 
 export function DeleteProjectPanel({

@@ -13,9 +13,9 @@ import {
   requireEnvironmentStopped,
   restartLiveVersionAction,
 } from "../actions/actions.ts";
+import { useConfirmableEnvAction, type ConfirmableEnvAction } from "../actions/confirm-action-dialog.tsx";
 import { EnvironmentActionStatus } from "../actions/environment-actions.tsx";
-import { useConfirmableEnvAction, type ConfirmableEnvAction } from "../actions/guarded-dialog.tsx";
-import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
+import { TrafficSwitchDialog } from "../actions/traffic-switch-dialog.tsx";
 import { ActionStatusLine, isActionPending } from "../components/action-status.tsx";
 import {
   useUiAction,

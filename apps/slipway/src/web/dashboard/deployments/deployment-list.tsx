@@ -3,6 +3,7 @@ import { Badge, hrefTo, SafeText } from "@holdfast/ui";
 import type { JSX } from "preact";
 
 import type { DeploymentView } from "../../../operations/views.ts";
+import { DeploySourceLabel } from "../components/deploy-source-label.tsx";
 import {
   DEPLOYMENT_HELD_TEXT,
   isDeploymentHeld,
@@ -11,8 +12,7 @@ import {
 } from "../components/deployment-badge.ts";
 import { DeploymentNumberLabel } from "../components/environment-label.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { DeploySourceLabel } from "../components/source-text.tsx";
-import { DateTimeLabel, ElapsedTime } from "../components/times.tsx";
+import { DateTimeLabel, ElapsedTime } from "../components/time-labels.tsx";
 
 type DeploymentListProps = {
   readonly deployments: readonly DeploymentView[];

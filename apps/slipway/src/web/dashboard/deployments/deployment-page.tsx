@@ -16,9 +16,9 @@ import { escapeLines } from "@holdfast/ui/text";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
+import type { DeploymentDifference } from "../../../model/deployment-diff.ts";
 import type { InstanceStatus } from "../../../model/interfaces/region.ts";
 import { ALL_LOGS_SOURCE, BUILD_LOG_ID } from "../../../model/log-sources.ts";
-import type { DeploymentDifference } from "../../../model/version-diff.ts";
 import { workerLabel } from "../../../model/workers.ts";
 import type { DeploymentDetail, DeploymentView } from "../../../operations/views.ts";
 import {
@@ -27,6 +27,7 @@ import {
   deploymentImageWaitText,
 } from "../../../text/wait-reasons.ts";
 import { CanaryPanel } from "../canary/canary-rollout.tsx";
+import { deployedGitCommit, DeploySourceLabel } from "../components/deploy-source-label.tsx";
 import {
   DEPLOYMENT_HELD_TEXT,
   isDeploymentHeld,
@@ -39,8 +40,7 @@ import { HostLink } from "../components/hosts.tsx";
 import { DashboardPage } from "../components/page.tsx";
 import { RestartCountLabel } from "../components/restart-count.tsx";
 import { RollbackNotice } from "../components/rollback-notice.tsx";
-import { deployedGitCommit, DeploySourceLabel } from "../components/source-text.tsx";
-import { DateTimeLabel, RelativeTimeLabel, ElapsedTime } from "../components/times.tsx";
+import { DateTimeLabel, RelativeTimeLabel, ElapsedTime } from "../components/time-labels.tsx";
 import { DeletionNoticeByName } from "../deletion/delete-project.tsx";
 import { parseLogViewerQuery, setLogQuery, LogViewer } from "../logs/log-view.tsx";
 import { RequireRole, useDeployment, useEnvironment } from "../session/session.ts";

@@ -13,7 +13,7 @@ import type { JSX } from "preact";
 
 import type { DeploymentDetail, DeployStepView } from "../../../operations/views.ts";
 import { isDeploying } from "../components/deployment-badge.ts";
-import { ElapsedTime, DateTimeLabel, useNow } from "../components/times.tsx";
+import { ElapsedTime, DateTimeLabel, useNow } from "../components/time-labels.tsx";
 
 const NAMES: Readonly<Record<string, string>> = {
   upload: "Upload",

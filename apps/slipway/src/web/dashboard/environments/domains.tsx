@@ -17,7 +17,7 @@ import type { DomainView } from "../../../operations/domains.ts";
 import type { EnvRef } from "../../api/client.ts";
 import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { HostLink } from "../components/hosts.tsx";
-import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/time-labels.tsx";
 import {
   RequireRole,
   useQuery,

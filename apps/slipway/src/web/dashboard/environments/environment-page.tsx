@@ -16,7 +16,7 @@ import { useEffect, useState } from "preact/hooks";
 import { PRODUCTION } from "../../../model/environment-names.ts";
 import { ALL_LOGS_SOURCE } from "../../../model/log-sources.ts";
 import type { EnvironmentView, ProjectView } from "../../../operations/views.ts";
-import { envPlanRows } from "../../../text/plan-report.ts";
+import { envPlanRows } from "../../../text/environment-plan-report.ts";
 import { EnvActionButtons, EnvironmentActionStatus } from "../actions/environment-actions.tsx";
 import { EnvironmentCanaryPanel } from "../canary/canary-rollout.tsx";
 import { DELETED_ENV_BADGE, environmentBadge } from "../components/environment-badge.ts";
@@ -41,7 +41,7 @@ import {
   RollbackHoldNotice,
   FailedSwitchList,
   PendingSwitchList,
-} from "./switch-notices.tsx";
+} from "./traffic-switch-notices.tsx";
 import { EnvVarSettingsPanel } from "./variables.tsx";
 
 /** The name of each tab, by the last segment of its path. */

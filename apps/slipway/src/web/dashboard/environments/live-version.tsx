@@ -3,10 +3,10 @@ import { EmptyState, errorText, Icon, hrefTo, SafeText, Section, Badge, type Bad
 import type { JSX } from "preact";
 
 import type { EnvironmentView, DeploymentDetail, RegionInstance } from "../../../operations/views.ts";
+import { deployedGitCommit, DeploySourceLabel } from "../components/deploy-source-label.tsx";
 import { HostLink } from "../components/hosts.tsx";
 import { RestartCountLabel } from "../components/restart-count.tsx";
-import { deployedGitCommit, DeploySourceLabel } from "../components/source-text.tsx";
-import { DateTimeLabel, RelativeTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel, RelativeTimeLabel } from "../components/time-labels.tsx";
 import { useDeployment } from "../session/session.ts";
 
 export function LiveVersionPanel({ environment }: { readonly environment: EnvironmentView }): JSX.Element {

@@ -4,7 +4,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 
 import type { DeploymentView } from "../../../operations/views.ts";
-import { TrafficSwitchDialog } from "../actions/switch-dialog.tsx";
+import { TrafficSwitchDialog } from "../actions/traffic-switch-dialog.tsx";
 import { isActionPending } from "../components/action-status.tsx";
 import { DeploymentList } from "../deployments/deployment-list.tsx";
 import {

@@ -6,7 +6,7 @@ import { useState } from "preact/hooks";
 import { ALL_PREVIEWS_ENV_NAME } from "../../../model/environment-names.ts";
 import type { NewEnvVar, EnvVarView } from "../../../operations/variables.ts";
 import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
-import { DateTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel } from "../components/time-labels.tsx";
 import { RequireRole, useQuery, useUiAction, type EnvironmentKey } from "../session/session.ts";
 import { VariableForm } from "./variable-form.tsx";
 

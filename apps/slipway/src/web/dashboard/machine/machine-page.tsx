@@ -2,7 +2,7 @@
 import { Badge, errorText, SafeText, Section, formatCount, type BadgeState } from "@holdfast/ui";
 import type { ComponentChildren, JSX } from "preact";
 
-import type { SlipwayHostView } from "../../../operations/machine-view.ts";
+import type { SlipwayHostView } from "../../../operations/host-view.ts";
 import { DashboardPage } from "../components/page.tsx";
 import { useQuery } from "../session/session.ts";
 

@@ -16,7 +16,7 @@ import { TOKEN_ROLES, type TokenRole } from "../../../model/token-scope.ts";
 import type { NewToken, TokenView } from "../../../operations/tokens.ts";
 import { ActionStatusLine, isActionPending, submitAndClear } from "../components/action-status.tsx";
 import { DashboardPage } from "../components/page.tsx";
-import { DateTimeLabel } from "../components/times.tsx";
+import { DateTimeLabel } from "../components/time-labels.tsx";
 import { useQuery, useUiAction } from "../session/session.ts";
 
 const ALLOWS: Readonly<Record<TokenRole, string>> = {

@@ -20,7 +20,12 @@ import {
 } from "../../../runtime/index.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
 import { mergePages } from "../pagination/merge-pages.ts";
-import { linkedAuditFilter, findAuditLinks, sweepAuditLinks, type CallAuditLinks } from "./audit-links.ts";
+import {
+  linkedAuditFilter,
+  findAuditLinks,
+  sweepAuditLinks,
+  type CallAuditLinks,
+} from "./invocation-audit-links.ts";
 
 /** The fields of an entry that describe the action and its target. */
 export type AuditActionFields = Pick<

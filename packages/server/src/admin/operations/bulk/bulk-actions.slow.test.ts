@@ -18,7 +18,7 @@ import fc from "fast-check";
 import { calleesHistory } from "../../../../../engine/src/testing/callees-history.ts";
 import type { HistoryTheme } from "../../../../../engine/src/testing/history-theme.ts";
 import { playHistory } from "../../../../../engine/src/testing/random-history.ts";
-import { shape, DocumentCodec } from "../../../base/stored-document.ts";
+import { shape, DocumentCodec } from "../../../base/document-codec.ts";
 import { readDocument } from "../../../runtime/engine/documents.ts";
 import { FakeEngine, manifestOf } from "../../../runtime/engine/testing/fake-engine.ts";
 import { resolveMoveDeployment } from "../actions/move-to-deployment.ts";
@@ -181,7 +181,7 @@ for (const request of SAMPLES) {
     for (const history of sampleHistories(theme))
       if ((await crashDuring(history, order, 0.6)).length > 1) return;
     assert.fail(
-      "it changed nothing: see to `sample` and `appliesTo` in protocol/src/admin/invocation-actions.ts",
+      "it changed nothing: see to `sample` and `appliesTo` in protocol/src/admin/invocation-action-table.ts",
     );
   });
 }

@@ -44,7 +44,7 @@ import {
   stepsNamedInRestart,
   rejectUnmatchedStepNames,
   type BulkSliceOptions,
-} from "./bulk-steps.ts";
+} from "./bulk-slice.ts";
 import { loadCallGraph } from "./call-graph.ts";
 import { PartitionedBulkJob } from "./partitioned-job.ts";
 

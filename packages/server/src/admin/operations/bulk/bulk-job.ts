@@ -6,7 +6,7 @@
  * - The plan: the ordered list of invocations to act on. It is written before the first change, because repeating the
  *   search after changes have been made would give different results.
  * - The cursor: the current position in the plan. It is written after each slice. After a crash, the audit links show
- *   which later steps were performed. See `bulk-steps.ts`.
+ *   which later steps were performed. See `bulk-slice.ts`.
  */
 
 import type { DocumentChange, Tables } from "@holdfast/engine";

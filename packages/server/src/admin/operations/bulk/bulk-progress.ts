@@ -10,7 +10,7 @@ import {
 
 import { LIST_TEXT_LENGTH_MAX, truncateForList } from "../../../base/index.ts";
 import type { BulkJob, BulkJobProgress } from "./bulk-job.ts";
-import type { BulkItemResult } from "./bulk-steps.ts";
+import type { BulkItemResult } from "./bulk-slice.ts";
 
 export const BULK_RESULTS_MAX = 100;
 

@@ -9,7 +9,7 @@ import { RESTATE_BULK_ACTION_RPC } from "../../restate/invocations.ts";
 import { partitionedAdmin } from "../../testing/partitioned-admin.ts";
 import { serveCalleeRestarts } from "../restart/perform-restart.ts";
 import { RESTART_CALLEE_RPC } from "../restart/remote-callees.ts";
-import { RUN_BULK_SLICE_RPC } from "./bulk-steps.ts";
+import { RUN_BULK_SLICE_RPC } from "./bulk-slice.ts";
 
 const box = object("box", {
   wait: async (ctx, next: string | null) => {

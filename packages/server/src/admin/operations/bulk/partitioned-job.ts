@@ -1,4 +1,4 @@
-/** Runs a bulk action in partition 0, for the invocations of all partitions. See `bulk-steps.ts` for their side. */
+/** Runs a bulk action in partition 0, for the invocations of all partitions. See `bulk-slice.ts` for their side. */
 
 import { HoldfastError } from "@holdfast/protocol";
 
@@ -23,7 +23,7 @@ import {
   RUN_BULK_SLICE_RPC,
   runBulkSlice,
   type BulkSliceOptions,
-} from "./bulk-steps.ts";
+} from "./bulk-slice.ts";
 
 const PREVIEWS = 200;
 const RETRY_MS = 500;

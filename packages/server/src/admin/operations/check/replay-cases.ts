@@ -48,7 +48,7 @@ import {
 
 import type { EngineAccess, ReplayChecker } from "../../../runtime/index.ts";
 import type { ParsedFilter } from "../invocations/invocation-search.ts";
-import { eachOpenEventBatch } from "../triggers/inventory.ts";
+import { eachOpenEventBatch } from "../triggers/list-triggers.ts";
 
 /** A placeholder for the id of a schedule's next run. */
 const NEXT_RUN_ID = formatInvocationId(new Uint8Array(RAW_INVOCATION_ID_BYTES));

@@ -11,7 +11,7 @@ import { type EndpointManifest, HoldfastError, type ServiceManifest } from "@hol
 
 import { requireService, rejectionToError } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { serviceReleases, type ReleaseDataSource, type ServiceReleases } from "../history/releases.ts";
+import { serviceReleases, type ReleaseDataSource, type ServiceReleases } from "../history/release-health.ts";
 
 const ID_PREFIX = /^dp_1[0-9A-Za-z]{0,22}$/;
 

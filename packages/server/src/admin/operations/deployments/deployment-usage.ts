@@ -5,7 +5,7 @@ import { countNoun, HoldfastError } from "@holdfast/protocol";
 import type { InvocationCount } from "@holdfast/storage";
 
 import { type EngineAccess, type PartitionJob, tryPartitionJob } from "../../../runtime/index.ts";
-import type { ReleaseDataSource } from "../history/releases.ts";
+import type { ReleaseDataSource } from "../history/release-health.ts";
 import { formerNameConflictReason } from "../triggers/rename-warnings.ts";
 import { allDeployments } from "./deployment-lookup.ts";
 

@@ -26,13 +26,13 @@ import {
 import { invalidRequest, isConnectionHeader, toIso } from "../../../base/index.ts";
 import { rejectionToError } from "../../../ingress/index.ts";
 import { lintDeclaredSchedules, type EngineAccess } from "../../../runtime/index.ts";
-import { serviceReleases, type ReleaseDataSource } from "../history/releases.ts";
+import { serviceReleases, type ReleaseDataSource } from "../history/release-health.ts";
 import { compareTriggers } from "../triggers/compare.ts";
 import { handlerRenames, limitRuleRenameWarnings } from "../triggers/rename-warnings.ts";
-import { removedHandlerWarnings } from "./calls-without-handler.ts";
-import { DeploymentPatcher } from "./deployment-changes.ts";
 import { autoUpgradeHandlers, releaseActivationError } from "./deployment-lookup.ts";
+import { DeploymentPatcher } from "./deployment-updater.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "./deployment-usage.ts";
+import { removedHandlerWarnings } from "./removed-handler-warnings.ts";
 
 export type RegisterInput = {
   readonly additionalHeaders?: ReadonlyMap<string, string> | undefined;

@@ -4,7 +4,7 @@ import type { Tables } from "@holdfast/engine";
 import type { HandlerManifest, ServiceManifest } from "@holdfast/protocol";
 
 import { isPublicHandler } from "../../../ingress/index.ts";
-import type { RatedRelease } from "./releases.ts";
+import type { RatedRelease } from "./release-health.ts";
 
 type Handler = { readonly service: string; readonly handler: string };
 

@@ -29,22 +29,22 @@ import {
   DocumentCodec,
 } from "../../../base/index.ts";
 import { readDocument, type Engine, serveRemoteJob } from "../../../runtime/index.ts";
-import type { SeriesName } from "./history-interval.ts";
-import {
-  SERIES_NAME_LENGTH_MAX,
-  historySeriesFilter,
-  toApiSeries,
-  type MetricsQuery,
-} from "./history-query.ts";
 import {
   TIME_SERIES_JOB,
   localTimeSeries,
   readMergedMetrics,
   METRICS_HISTORY_STATUS_JOB,
-} from "./merged-history.ts";
-import { nameOfRelease } from "./releases.ts";
-import { LIVE_METRICS_TIER, intervalStart } from "./resolution-tiers.ts";
-import type { MetricSeriesSelector } from "./series-reader.ts";
+} from "./merge-partition-metrics.ts";
+import type { SeriesName } from "./metrics-interval.ts";
+import {
+  SERIES_NAME_LENGTH_MAX,
+  historySeriesFilter,
+  toApiSeries,
+  type MetricsQuery,
+} from "./metrics-query.ts";
+import { LIVE_METRICS_TIER, intervalStart } from "./metrics-resolution-tiers.ts";
+import { nameOfRelease } from "./release-health.ts";
+import type { MetricSeriesSelector } from "./time-series-reader.ts";
 import { FINE_TIER_STEP_MS, TimeSeriesStore } from "./time-series-store.ts";
 
 // The time of the last stored backlog sample, from which the next process resumes sampling. The document exists only while

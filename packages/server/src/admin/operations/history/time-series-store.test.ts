@@ -5,9 +5,9 @@ import { object, service, TerminalError } from "@holdfast/sdk";
 
 import { createTestEngine } from "../../../hosts/embedded/test-engine.ts";
 import { longestInboxes } from "../search/object-search.ts";
+import { forecastMetricZeroTime, findSlowdownRelease } from "./metric-trends.ts";
 import { MetricsHistory } from "./metrics-history.ts";
 import { TimeSeriesStore } from "./time-series-store.ts";
-import { forecastMetricZeroTime, findSlowdownRelease } from "./trends.ts";
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
 

@@ -17,7 +17,7 @@ import {
   EMPTY_HISTOGRAM,
   type SeriesName,
   type StoredMetricsInterval,
-} from "./history-interval.ts";
+} from "./metrics-interval.ts";
 import {
   chooseTimeGrid,
   COARSE_METRICS_TIER,
@@ -27,8 +27,8 @@ import {
   type MetricsTimeRange,
   type MetricsTier,
   type MetricsTimeGrid,
-} from "./resolution-tiers.ts";
-import { TimeSeriesReader, type MetricSeriesSelector, type QueriedSeries } from "./series-reader.ts";
+} from "./metrics-resolution-tiers.ts";
+import { TimeSeriesReader, type MetricSeriesSelector, type QueriedSeries } from "./time-series-reader.ts";
 
 // The intervals of the live tier. They exist only in memory.
 

@@ -18,7 +18,7 @@ import { toIso } from "../../../base/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { AuditLog } from "../audit/audit-log.ts";
 import { BulkJobManager } from "../bulk/bulk-actions.ts";
-import { nameOfRelease } from "../history/releases.ts";
+import { nameOfRelease } from "../history/release-health.ts";
 
 /** The last release before an incident is listed if it is at most this much older. */
 const RELEASE_BEFORE_MS = DAY;

@@ -32,13 +32,13 @@ import {
   stepLabel,
   type Step,
 } from "../journal/journal-step.ts";
-import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
 import {
   inheritCallResult,
   collectInheritedCommands,
   inheritStepKeys,
   type RestartCutoff,
-} from "./kept-results.ts";
+} from "./collect-inherited.ts";
+import { createRestartCommandMatcher, type RestartCommandMatcher } from "./command-matching.ts";
 import { signalsToDrop } from "./restart-point.ts";
 import { planRestartState, planStateInheritance, type RestartStatePlan } from "./state-plan.ts";
 import {

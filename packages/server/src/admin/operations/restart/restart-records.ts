@@ -38,9 +38,9 @@ import { filterCooperatively, findCooperatively } from "../journal/cooperative-w
 import { stepHasSideEffect, hasStepSucceeded, stepLabel, type Step } from "../journal/journal-step.ts";
 import { planRestartInheritance, NOTHING_INHERITED, inheritUnknownSteps } from "./inherited-results.ts";
 import type { RestartInputEdit } from "./input-edit.ts";
+import type { RestartStateUsage } from "./journaled-state-accesses.ts";
 import type { RestartAnswers } from "./operator-choices.ts";
 import { restartPlanWarnings } from "./plan-warnings.ts";
-import type { RestartStateUsage } from "./recorded-state.ts";
 import { firstStepContainingId, idsChangedByRestart, planRestartPoint } from "./restart-point.ts";
 import { restartStateToValidate, planRestartState } from "./state-plan.ts";
 import {

@@ -18,8 +18,8 @@ import {
 } from "../journal/command-history.ts";
 import { BYTES_PER_WORK_UNIT } from "../journal/cooperative-work.ts";
 import { stepLabel } from "../journal/journal-step.ts";
+import { changedStateKeys } from "./journaled-state-accesses.ts";
 import { restartChoicesForCallees, type RestartAnswers } from "./operator-choices.ts";
-import { changedStateKeys } from "./recorded-state.ts";
 import {
   type RestartSpec,
   planRestartFromFailure,

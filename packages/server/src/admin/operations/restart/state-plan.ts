@@ -12,13 +12,13 @@ import { encodeBase64, commandIdentity, MessageType, type InheritedCommand } fro
 import { truncateForList } from "../../../base/index.ts";
 import { UnsafeRestart, type JournalAnalysis } from "../journal/command-history.ts";
 import { isStateRead, isStateWrite, type Step } from "../journal/journal-step.ts";
-import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
 import {
   readDiffersFromFinalState,
   stateKeyOf,
   journaledState,
   type RestartStateUsage,
-} from "./recorded-state.ts";
+} from "./journaled-state-accesses.ts";
+import type { RestartAnswers, RestartQuestionCommand } from "./operator-choices.ts";
 import { inheritsResults, mayDependOnState, type RestartPlanContext } from "./step-decisions.ts";
 
 /** The state machine filters the earlier values at each write, so their number must be small. */

@@ -10,7 +10,7 @@ import {
   type BreakingChange,
 } from "../history/breaking-changes.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
-import { serviceReleases, type ReleaseDataSource } from "../history/releases.ts";
+import { serviceReleases, type ReleaseDataSource } from "../history/release-health.ts";
 import { releaseReplacedAt, type ServiceRollback } from "./service-rollbacks.ts";
 
 const CHANGE_TEXTS: Readonly<Record<BreakingChange, string>> = {

@@ -3,12 +3,12 @@
 import { countNoun, type EndpointManifest, OPEN_STATUSES, type ServiceManifest } from "@holdfast/protocol";
 
 import type { EngineAccess } from "../../../runtime/index.ts";
-import { removedHandlerWarnings } from "../deployments/calls-without-handler.ts";
+import { removedHandlerWarnings } from "../deployments/removed-handler-warnings.ts";
 import { totalOutcomes } from "../history/handler-health.ts";
-import type { RatedRelease, ReleaseDataSource } from "../history/releases.ts";
+import type { RatedRelease, ReleaseDataSource } from "../history/release-health.ts";
 import { countAllByField } from "../invocations/invocation-counts.ts";
 import { sumBy } from "../pagination/merge-pages.ts";
-import { storedTriggers } from "../triggers/inventory.ts";
+import { storedTriggers } from "../triggers/list-triggers.ts";
 import { rollbackRisks } from "./rollback-risks.ts";
 import { rolledBackRelease, type ServiceRollback } from "./service-rollbacks.ts";
 

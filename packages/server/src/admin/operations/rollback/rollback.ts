@@ -6,15 +6,15 @@ import { HANDLER_RULE_PREFIX, HoldfastError, type EndpointManifest, type RollBac
 import { toIso } from "../../../base/index.ts";
 import { type EngineAccess, type PartitionJob, broadcastJob } from "../../../runtime/index.ts";
 import type { OperatorInfo } from "../access/operator-auth.ts";
-import { DeploymentPatcher } from "../deployments/deployment-changes.ts";
 import {
   requireDeployment,
   expandDeploymentId,
   requireServiceReleases,
   releaseActivationError,
 } from "../deployments/deployment-lookup.ts";
+import { DeploymentPatcher } from "../deployments/deployment-updater.ts";
 import { loadDeploymentUsage } from "../deployments/deployment-usage.ts";
-import type { ServiceReleases } from "../history/releases.ts";
+import type { ServiceReleases } from "../history/release-health.ts";
 import { countInvocations } from "../invocations/invocation-counts.ts";
 import { activePauseRules } from "../limits/limit-rule-usage.ts";
 import { sumBy } from "../pagination/merge-pages.ts";

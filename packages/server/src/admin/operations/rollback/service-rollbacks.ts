@@ -8,7 +8,7 @@ import {
   type RatedRelease,
   type ReleaseDataSource,
   type ServiceReleases,
-} from "../history/releases.ts";
+} from "../history/release-health.ts";
 
 export type ServiceRollback = {
   readonly history: ServiceReleases;

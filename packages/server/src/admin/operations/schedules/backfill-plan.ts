@@ -23,7 +23,7 @@ import {
   isoTimestampField,
   isIsoDate,
 } from "../../../runtime/index.ts";
-import type { DuplicateSchedulePeriod } from "./overlapping-schedules.ts";
+import type { DuplicateSchedulePeriod } from "./duplicate-schedules.ts";
 
 /** An instant or, for a date without a time, the wall-clock time at which that day starts. */
 type Bound = { readonly time: number; readonly isDate: boolean };

@@ -61,7 +61,7 @@ import {
 import { whenDurable } from "../journal/cooperative-work.ts";
 import { checkLargeNumbers } from "../values/large-numbers.ts";
 import { BACKFILL_FIELD_PARSERS, planBackfill } from "./backfill-plan.ts";
-import { findScheduleOverlaps, duplicateScheduleWarnings } from "./overlapping-schedules.ts";
+import { findScheduleOverlaps, duplicateScheduleWarnings } from "./duplicate-schedules.ts";
 
 const NEXT_MAX = 10;
 export const SCHEDULE_PAGE_DEFAULT = 100;

@@ -19,7 +19,7 @@ import {
   isTriggerServed,
   storedTriggers,
   type ServiceRouting,
-} from "./inventory.ts";
+} from "./list-triggers.ts";
 
 /** The maximum number of changes in a response. Changes with a warning come first. */
 const CHANGES_MAX = 1_000;

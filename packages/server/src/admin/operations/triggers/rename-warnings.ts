@@ -11,7 +11,7 @@ import {
 
 import type { EngineAccess } from "../../../runtime/index.ts";
 import { compareTriggers } from "./compare.ts";
-import { handlerLabel } from "./inventory.ts";
+import { handlerLabel } from "./list-triggers.ts";
 
 /** Both names have the form "service/handler". */
 type Rename = readonly [from: string, to: string];

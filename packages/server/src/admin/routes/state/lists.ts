@@ -29,7 +29,7 @@ import {
   readQuery,
 } from "../request-context.ts";
 import { keyToCursor, keyRangeAfterCursor, scanRows, type KeyScanRange } from "../row-scan.ts";
-import { editObjectState, requireObjectName, versionParam } from "./state.ts";
+import { editObjectState, requireObjectName, versionParam } from "./object-state.ts";
 
 type Filter = { readonly prefix: string; readonly scope: string | undefined };
 

@@ -1,7 +1,7 @@
 /** Simulates seven days of shop activity, ending with several open incidents. */
 import assert from "node:assert/strict";
 
-import { Alerts } from "../../../monitoring/alerts/alerts.ts";
+import { Alerts } from "../../../monitoring/alerts/alert-dispatcher.ts";
 import { IncidentWatch } from "../../../monitoring/incidents/incident-watch.ts";
 import { billingOf, remindersOf, searchOf, shopOf, type World } from "./company.ts";
 import type { Past } from "./past.ts";

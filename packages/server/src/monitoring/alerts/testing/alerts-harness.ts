@@ -7,8 +7,8 @@ import { HoldfastError } from "@holdfast/protocol";
 import { until } from "@holdfast/testkit";
 
 import { VirtualClock } from "../../../base/virtual-clock.ts";
+import { Alerts } from "../alert-dispatcher.ts";
 import type { Alert } from "../alert.ts";
-import { Alerts } from "../alerts.ts";
 import { readAlertReceivers, type AlertReceiver } from "../receivers.ts";
 
 export function alertOf(

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { hash } from "node:crypto";
 import type { TestContext } from "node:test";
 
-import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../../../admin/admin.ts";
+import { createAdminApi, STREAMED_RESPONSE_PATHS } from "../../../admin/admin-api.ts";
 import { readAdminTokens } from "../../../admin/operations/access/operator-auth.ts";
 import { adminSettings } from "../../../admin/testing/admin-harness.ts";
 import { HttpServer } from "../../../base/http/http-server.ts";

@@ -8,7 +8,7 @@ import { until } from "@holdfast/testkit";
 
 import { Past } from "../../../admin/testing/shop-week/past.ts";
 import type { ServerProblem } from "../../../base/server-problem.ts";
-import { Alerts } from "../../alerts/alerts.ts";
+import { Alerts } from "../../alerts/alert-dispatcher.ts";
 import { readAlertReceivers } from "../../alerts/receivers.ts";
 import { IncidentWatch } from "../incident-watch.ts";
 

@@ -26,7 +26,7 @@ import {
 } from "@holdfast/protocol";
 import { MemoryStore, storeRowReader, type CheckpointStore } from "@holdfast/storage";
 
-import { BodyTaskDispatcher } from "../../../base/bodies/body-processor.ts";
+import { BodyTaskDispatcher } from "../../../base/bodies/body-task-dispatcher.ts";
 import { HandlerMeters } from "../../../base/metrics/handler-meters.ts";
 import type { MetricSample } from "../../../base/metrics/metric-families.ts";
 import { ReplayChecker } from "../../invoker/replay-checker.ts";

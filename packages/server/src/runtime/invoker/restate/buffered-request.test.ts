@@ -6,8 +6,8 @@ import { describe, it } from "node:test";
 import { freePort } from "@holdfast/testkit";
 
 import { systemClock } from "../../../base/clock.ts";
+import { invokerNetworkRules } from "../egress-rules.ts";
 import { EndpointResolver } from "../endpoint-address.ts";
-import { invokerNetworkRules } from "../network-rules.ts";
 import { requestBuffered } from "./buffered-request.ts";
 import type { HttpExchangeHead } from "./http-exchange.ts";
 import { requestOverTransport, RestateTransport } from "./restate-transport.ts";

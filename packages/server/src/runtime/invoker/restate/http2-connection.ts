@@ -5,10 +5,10 @@ import { connect as connectTcp, isIP, type Socket } from "node:net";
 import { connect as connectTls } from "node:tls";
 
 import type { EndpointResolver } from "../endpoint-address.ts";
-import { leaderFencedSocket } from "./fenced-socket.ts";
 import { connectionErrorText } from "./http-exchange.ts";
 import type { HttpTransportOptions } from "./http1-transport.ts";
 import type { Http2Exchange } from "./http2-exchange.ts";
+import { leaderFencedSocket } from "./leader-fenced-socket.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 const PING_INTERVAL_MS = 40_000;

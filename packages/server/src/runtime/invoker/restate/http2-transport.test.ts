@@ -8,8 +8,8 @@ import { afterEach, describe, it } from "node:test";
 import { freePort, until } from "@holdfast/testkit";
 
 import { listen } from "../../../base/http/testing/loopback.ts";
+import { invokerNetworkRules } from "../egress-rules.ts";
 import { EndpointResolver } from "../endpoint-address.ts";
-import { invokerNetworkRules } from "../network-rules.ts";
 import { anyAddress } from "../testing/session-harness.ts";
 import { TcpProxy } from "../testing/tcp-proxy.ts";
 import { Http2Transport } from "./http2-transport.ts";

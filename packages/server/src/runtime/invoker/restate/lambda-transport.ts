@@ -7,7 +7,6 @@ import type { IncomingHttpHeaders } from "node:http";
 
 import { errorMessage } from "@holdfast/protocol";
 
-import { createHttpTransport } from "./fenced-transport.ts";
 import {
   connectionErrorText,
   type HttpExchangeEvents,
@@ -22,6 +21,7 @@ import {
   unwrapLambdaResponse,
   wrapLambdaRequest,
 } from "./lambda-envelope.ts";
+import { createHttpTransport } from "./leader-fenced-transport.ts";
 
 export type LambdaTransportOptions = HttpTransportOptions & {
   /** The headers of the outer POST, including `host`. They are for the gateway in front of the function. */

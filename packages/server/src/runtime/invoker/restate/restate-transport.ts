@@ -18,10 +18,10 @@ import {
   failedSession,
 } from "../transport.ts";
 import { requestBuffered, NoAnswer, type BufferedEndpointResponse } from "./buffered-request.ts";
-import { createHttpTransport } from "./fenced-transport.ts";
 import { RESTATE_ENDPOINT_HEADERS, type HttpExchangeHead, type HttpTransport } from "./http-exchange.ts";
 import type { RestateRequestSigner } from "./identity-signer.ts";
 import { LambdaTransport } from "./lambda-transport.ts";
+import { createHttpTransport } from "./leader-fenced-transport.ts";
 import { whyRestateCannotReplay } from "./outgoing-journal.ts";
 import { restateProtocolMediaType } from "./protocol-versions.ts";
 import { RestateSession } from "./restate-session.ts";

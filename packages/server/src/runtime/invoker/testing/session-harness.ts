@@ -23,9 +23,9 @@ import type { EngineLimits } from "../../engine/engine-options.ts";
 import { Engine } from "../../engine/engine.ts";
 import { registration, StagedLog, waitTicks } from "../../processor/testing/partition-harness.ts";
 import type { SpanSink } from "../../tracing/invocation-tracer.ts";
+import { invokerNetworkRules } from "../egress-rules.ts";
 import { EndpointResolver } from "../endpoint-address.ts";
 import { createInProcessEndpoints } from "../in-process-endpoints.ts";
-import { invokerNetworkRules } from "../network-rules.ts";
 import { RequestSigner } from "../request-signer.ts";
 
 /** Returns the default address rules, with no allowed or denied networks configured. */

@@ -1,0 +1,164 @@
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { basename, join, posix, relative, resolve } from "node:path";
+
+import { TerminalError } from "@holdfast/sdk";
+
+import { appConfigError, readAppPackageJson } from "../app-files/package-json.ts";
+import { isFile, readAppTextFile } from "../app-files/text-files.ts";
+import {
+  type BuildSettings,
+  duplicateKeyWarnings,
+  parseSlipwayJson,
+  SLIPWAY_JSON,
+} from "../model/app-settings.ts";
+import type { ExcludeFilter } from "../model/interfaces/file-tree-store.ts";
+import { planBuild } from "./build-plan.ts";
+import { DockerfileUploadIncludes } from "./dockerfile/include-ignored-files.ts";
+import { IgnoreRules, SLIPWAY_IGNORE_FILE } from "./ignore-rules.ts";
+import { ENV_EXAMPLE_FILES } from "./unset-variables.ts";
+import { findAppWorkspaceRoot } from "./workspace.ts";
+
+/** Files and directories that are not part of an application's source, at any depth. */
+const NOT_SOURCE = new Set(".git .hg .svn .DS_Store .slipway .holdfast node_modules __pycache__".split(" "));
+/** Every Python virtual environment contains this file, regardless of its directory name. */
+const PYTHON_ENVIRONMENT = "pyvenv.cfg";
+const ENV_IS_LEFT_OUT = `.env is not uploaded, because .gitignore lists it. To upload it, add "!.env" to .slipwayignore.`;
+
+/** The files to upload in order to deploy the application in a directory. */
+export interface AppUploadSelection {
+  /** The application's own name, without the npm scope. */
+  readonly name: string;
+  /** The directory to upload: the application's own, or the root of the workspace that it belongs to. */
+  readonly root: string;
+  /** The application's directory relative to `root`. Undefined if it is the root. */
+  readonly folder: string | undefined;
+  readonly leaveOut: ExcludeFilter;
+  /**
+   * Notices, as full sentences, about behavior that may surprise the user. Read them only after the source archive has been
+   * created.
+   */
+  readonly notices: readonly string[];
+}
+
+export interface InspectAppOptions {
+  /** True if the directory holds the files of a commit, so `.gitignore` and the parent directories do not apply. */
+  readonly isCommit?: boolean;
+  /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
+  readonly buildsImages?: boolean | undefined;
+}
+
+/**
+ * Inspects an application before upload. `ownData` is Slipway's data directory, which may be inside the application's
+ * directory.
+ *
+ * @throws TerminalError with the cause if the application definitely cannot be deployed.
+ */
+export function inspectApp(
+  directory: string,
+  ownData: string,
+  options: InspectAppOptions = {},
+): AppUploadSelection {
+  const { isCommit = false, buildsImages = true } = options;
+  requireDirectory(directory);
+  if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
+
+  const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
+  const dockerfile = findDockerfile(directory, build);
+  if (dockerfile === undefined) requireBuildableApp(directory);
+  const name = build.name ?? readAppPackageJson(directory)?.name ?? basename(resolve(directory));
+  const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateAppSource(directory);
+  const ownRules = new IgnoreRules(root, [], [SLIPWAY_IGNORE_FILE]);
+  const rules = isCommit ? ownRules : new IgnoreRules(root);
+  // The build reads the example files to warn about unset variables. Upload them even if `.gitignore` contains `.env*`,
+  // because that pattern is rarely intended to match them.
+  const examples = ENV_EXAMPLE_FILES.map((example) => posix.join(folder ?? "", example));
+  const own = relative(root, ownData).replaceAll("\\", "/");
+  const upload =
+    dockerfile === undefined || !buildsImages
+      ? undefined
+      : new DockerfileUploadIncludes(root, posix.join(folder ?? "", dockerfile));
+  // Traverse a generated directory if the Dockerfile may need a file in it. The directory's other contents are still
+  // omitted.
+  const generated = new Set<string>();
+  const leaveOut: ExcludeFilter = (path, isFolder) => {
+    if (path === own) return true;
+    const isGenerated =
+      NOT_SOURCE.has(posix.basename(path)) ||
+      generated.has(posix.dirname(path)) ||
+      (isFolder && existsSync(join(root, path, PYTHON_ENVIRONMENT)));
+    if (isGenerated && isFolder) generated.add(path);
+    const isOmitted = isGenerated || (examples.includes(path) ? ownRules : rules).ignores(path, isFolder);
+    return (
+      isOmitted && (ownRules.ignores(path, isFolder) || upload?.needs(path, isFolder, !isGenerated) !== true)
+    );
+  };
+  return {
+    name: name.replace(/^@[^/]*\//, ""),
+    root,
+    folder,
+    leaveOut,
+    get notices() {
+      const env = posix.join(folder ?? "", ".env");
+      const isLeftOut =
+        existsSync(join(root, env)) && rules.ignores(env, false) && !ownRules.ignores(env, false);
+      return [...(isLeftOut ? [ENV_IS_LEFT_OUT] : []), ...rules.warnings, ...(upload?.notices ?? [])];
+    },
+  };
+}
+
+/** @throws TerminalError unless the application can be built without a Dockerfile. */
+export function requireBuildableApp(directory: string): void {
+  const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
+  planBuild({ root: directory, folder: "", settings: build });
+}
+
+/**
+ * Returns a directory's settings, as `readImageSettings` does. The server receives only the parsed settings, so the caller
+ * must display the warnings.
+ */
+export async function readFolderSettings(
+  directory: string,
+  onWarning: (warning: string) => void,
+): Promise<Readonly<Record<string, unknown>>> {
+  requireDirectory(directory);
+  const { readImageSettings } = await import("./image-settings.ts");
+  const settings = readImageSettings(directory);
+  for (const warning of duplicateKeyWarnings(readAppTextFile(join(directory, SLIPWAY_JSON))))
+    onWarning(warning);
+  return settings;
+}
+
+function requireDirectory(directory: string): void {
+  const status = statSync(directory, { throwIfNoEntry: false });
+  if (status === undefined) throw notFound(`The directory ${directory} does not exist.`);
+  if (!status.isDirectory())
+    throw notFound(`${directory} is a file. Specify the directory that contains it.`);
+}
+
+/** Returns the source root (the workspace root or the application's own directory) and the application's path within it. */
+export function locateAppSource(directory: string): Pick<AppUploadSelection, "root" | "folder"> {
+  const root = findAppWorkspaceRoot(resolve(directory));
+  const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
+  return { root, folder: folder === "" ? undefined : folder };
+}
+
+function notFound(message: string): TerminalError {
+  return new TerminalError(message, { code: "source_not_found", status: 400 });
+}
+
+const DOCKERFILE_NAMES = ["Dockerfile", "Containerfile"];
+
+/**
+ * Returns the Dockerfile to build the application from when containers are enabled. Returns undefined if there is none or
+ * slipway.json disables it.
+ *
+ * @throws TerminalError "build_detect_failed" if the file named in slipway.json is missing.
+ */
+export function findDockerfile(directory: string, { dockerfile }: BuildSettings): string | undefined {
+  if (dockerfile === false) return undefined;
+  const isThere = (name: string): boolean => isFile(join(directory, name));
+  if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? DOCKERFILE_NAMES.find(isThere);
+  throw appConfigError(
+    `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
+  );
+}

@@ -1,0 +1,70 @@
+/**
+ * Checks that the configured bucket, registry, container engine and clusters respond and accept Slipway's credentials.
+ * Changes nothing.
+ */
+
+import { RegistryLogins } from "../images/registry-logins.ts";
+import { RegistrySession } from "../images/registry-session.ts";
+import { errorSummary } from "../model/error-messages.ts";
+import { DockerApiClient } from "../runtimes/container-engine/docker-api-client.ts";
+import type { Config } from "./config.ts";
+import { createBucketClient } from "./open-artifact-stores.ts";
+
+const IDLE_MS = 10_000;
+/** The name used in probe requests. It need not exist. */
+const NAME = "doctor";
+
+export interface DoctorFinding {
+  readonly subject: string;
+  readonly isFine: boolean;
+  /** Set if the command lacks the settings for this check. A skipped check does not affect the exit code. */
+  readonly isSkipped?: true;
+  readonly text: string;
+}
+
+export function checkExternalServices(config: Config): Promise<readonly DoctorFinding[]> {
+  const { store, registry, containers, environment } = config;
+  const findings = [
+    store &&
+      runCheck("store", async () => {
+        const { bucket, prefix } = createBucketClient(store, environment);
+        await bucket.list(`${prefix}${NAME}/`);
+        return `${store.address} is readable`;
+      }),
+    registry === undefined ? undefined : runCheck("registry", () => checkRegistry(registry, config)),
+    containers &&
+      runCheck("containers", async () => {
+        const engine = new DockerApiClient(containers.socket);
+        const response = await engine.call<{ Version: string }>("GET", "/version", { idleMs: IDLE_MS });
+        return `${containers.socket} is reachable, version ${response.Version}`;
+      }),
+    ...config.kubernetes.map((cluster) =>
+      runCheck(`region ${cluster.name}`, async () => {
+        const { checkCluster } = await import("../runtimes/kubernetes/check-cluster.ts");
+        return checkCluster(cluster, environment);
+      }),
+    ),
+  ];
+  return Promise.all(findings.filter((finding) => finding !== undefined));
+}
+
+async function checkRegistry(name: string, { registryAuth, environment }: Config): Promise<string> {
+  const [registry = "", ...path] = name.split("/");
+  const session = new RegistrySession({
+    registry,
+    repository: [...path, NAME].join("/"),
+    actions: "pull",
+    logins: new RegistryLogins(registryAuth, environment),
+    signal: new AbortController().signal,
+    idleMs: IDLE_MS,
+  });
+  await session.ask("manifests/latest");
+  return `${name} is readable`;
+}
+
+function runCheck(subject: string, query: () => Promise<string>): Promise<DoctorFinding> {
+  return query().then(
+    (text) => ({ subject, isFine: true, text }),
+    (error: unknown) => ({ subject, isFine: false, text: errorSummary(error).replaceAll("\n", " ") }),
+  );
+}

@@ -1,0 +1,158 @@
+import { rm, stat } from "node:fs/promises";
+
+import { S3Error, type S3Bucket } from "@holdfast/server";
+
+import {
+  StoreUnavailableError,
+  type BlobInfo,
+  type BlobRange,
+  type BlobStore,
+} from "../model/interfaces/blobs.ts";
+import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";
+import { validateBlobPrefix, validateBlobKey, verifyBlobStream } from "./blob-checks.ts";
+import { readFileData } from "./folder-blob-store.ts";
+import { requireUploadSize, writeUpload } from "./folder-upload-store.ts";
+
+/**
+ * Stores blobs in a bucket. Blobs written to `folder` before the bucket was configured stay there until they are deleted,
+ * and are read locally.
+ */
+export class BucketBlobStore implements BlobStore {
+  readonly #location: BucketLocation;
+  readonly #prefixes: readonly string[];
+  readonly #folder: BlobStore;
+
+  constructor(location: BucketLocation, folder: BlobStore) {
+    this.#location = location;
+    this.#prefixes = [location.own, ...location.inherited];
+    this.#folder = folder;
+  }
+
+  async put(key: string, content: AsyncIterable<Uint8Array>, info: BlobInfo): Promise<void> {
+    await this.#write(key, verifyBlobStream(content, info), info.bytes);
+  }
+
+  async moveIn(key: string, file: string): Promise<void> {
+    await this.#write(key, readFileData(file), (await stat(file)).size);
+    await rm(file);
+  }
+
+  async #write(key: string, content: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
+    const { bucket, own } = this.#location;
+    await bucket.put(own + validateBlobKey(key), content, bytes).catch(throwStoreDown);
+  }
+
+  async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
+    const near = await this.#folder.get(validateBlobKey(key), range);
+    if (near !== undefined) return near;
+    for (const prefix of this.#prefixes) {
+      try {
+        return readContent(await this.#location.bucket.get(prefix + key, range));
+      } catch (error) {
+        if (!(error instanceof S3Error) || error.code !== "NoSuchKey") throwStoreDown(error);
+      }
+    }
+    return undefined;
+  }
+
+  async sizeOf(key: string): Promise<number | undefined> {
+    let bytes = await this.#folder.sizeOf(validateBlobKey(key));
+    for (const prefix of this.#prefixes)
+      bytes ??= await this.#location.bucket.sizeOf(prefix + key).catch(throwStoreDown);
+    return bytes;
+  }
+
+  async list(folder: string): Promise<readonly string[]> {
+    const keys = new Set(await this.#folder.list(validateBlobPrefix(folder)));
+    for (const prefix of this.#prefixes) {
+      const found = await this.#location.bucket.list(prefix + folder).catch(throwStoreDown);
+      // Some stores also list folder entries.
+      for (const key of found) if (!key.endsWith("/")) keys.add(key.slice(prefix.length));
+    }
+    return [...keys].toSorted();
+  }
+
+  async delete(key: string): Promise<void> {
+    const { bucket, own } = this.#location;
+    await this.#folder.delete(validateBlobKey(key));
+    await bucket.remove(own + key).catch(throwStoreDown);
+  }
+}
+
+async function* readContent(content: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    yield* content;
+  } catch (error) {
+    throwStoreDown(error);
+  }
+}
+
+/** The part of a bucket that belongs to one Slipway installation. */
+export interface BucketLocation {
+  readonly bucket: S3Bucket;
+  /** The key prefix, with a trailing slash. Slipway writes and deletes only under this prefix. */
+  readonly own: string;
+  /**
+   * The key prefixes of the data directories from which this data directory was copied. Slipway only reads under these
+   * prefixes.
+   */
+  readonly inherited: readonly string[];
+}
+
+/**
+ * Rethrows a bucket error as `StoreUnavailableError`. Every such error is treated as temporary, even a missing bucket or
+ * expired credentials, because an operator can fix it while Slipway waits.
+ */
+export function throwStoreDown(error: unknown): never {
+  if (error instanceof Error && error.name === "AbortError")
+    throw new StoreUnavailableError("Slipway is shutting down.");
+  if (!(error instanceof S3Error)) throw error;
+  // Only the error of a request has a code or a cause, and its message starts with the endpoint.
+  const isOfRequest = error.code !== undefined || error.cause !== undefined;
+  const subject = isOfRequest ? "The store" : "The store is unavailable.";
+  throw new StoreUnavailableError(`${subject} ${error.message.replace(/\.\)$/, ")")}.`);
+}
+
+/**
+ * Stores the uploads that clients send to a bucket through presigned URLs. `folder` holds the uploads whose URLs were issued
+ * before the bucket was configured.
+ *
+ * The signature covers the size. It cannot cover the digest, because every client would then have to send an extra header.
+ */
+export class BucketUploadStore implements UploadStore {
+  readonly #location: BucketLocation;
+  readonly #folder: UploadStore;
+  readonly #now: () => number;
+
+  constructor(location: BucketLocation, folder: UploadStore, now: () => number) {
+    this.#location = location;
+    this.#folder = folder;
+    this.#now = now;
+  }
+
+  async addressFor(key: string, { bytes, expiresAt }: UploadUrlOptions): Promise<string> {
+    requireUploadSize(bytes);
+    const seconds = Math.max(0, Math.floor((expiresAt - this.#now()) / 1_000));
+    return this.#location.bucket.presignPut(this.#objectKey(key), bytes, seconds).catch(throwStoreDown);
+  }
+
+  async has(key: string): Promise<boolean> {
+    if (await this.#folder.has(key)) return true;
+    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwStoreDown)) !== undefined;
+  }
+
+  async fetch(key: string, file: string): Promise<BlobInfo> {
+    if (await this.#folder.has(key)) return this.#folder.fetch(key, file);
+    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwStoreDown);
+    return writeUpload(file, content).catch(throwStoreDown);
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.#folder.delete(key);
+    await this.#location.bucket.remove(this.#objectKey(key)).catch(throwStoreDown);
+  }
+
+  #objectKey(key: string): string {
+    return `${this.#location.own}uploads/${key}`;
+  }
+}

@@ -1,0 +1,283 @@
+/**
+ * The parts of a bulk action that run in the partitions of its invocations. Partition 0 stores the job and its plan.
+ *
+ * Each change is stored with a link to the job's audit entry. A step whose link exists is not performed again, so partition 0
+ * can repeat a slice after a crash or a lost response. The text of a link is the step's `skipped`, if any.
+ */
+
+import { type Invocation, type Tables, latestRestartId } from "@holdfast/engine";
+import {
+  HoldfastError,
+  readRestartQuestions,
+  type AuditEntry,
+  type RestartPlan,
+  type RestartQuestion,
+} from "@holdfast/protocol";
+import { compareByListOrder } from "@holdfast/storage";
+
+import { truncateForList } from "../../../base/index.ts";
+import type { EngineAccess, Rpc } from "../../../runtime/index.ts";
+import { runCallAction, previewInvocationAction } from "../actions/invocation-actions.ts";
+import { noopMoveTargetId, moveAlsoResumes } from "../actions/move-to-deployment.ts";
+import { addMoveVerdicts } from "../actions/move-verdicts.ts";
+import { auditLinkDocument, readInvocationAuditLink } from "../audit/invocation-audit-links.ts";
+import type { ActionRequest, ReplayVerdicts } from "../invocations/action-request.ts";
+import { matchingCalls, type InvocationMatch, type ParsedFilter } from "../invocations/invocation-search.ts";
+import {
+  previewRestart,
+  performRestart,
+  previewRestartLeniently,
+  type RestartOptions,
+} from "../restart/perform-restart.ts";
+import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
+import { currentExclusionReason } from "./bulk-plan.ts";
+
+/** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
+export function isPartitionOutage({ code }: HoldfastError): boolean {
+  return SHUTDOWN_ERROR_CODES.has(code) || code === "partition-unavailable";
+}
+
+export type BulkCallMatch = { readonly id: string; readonly status: string; readonly createdAt: number };
+
+type MatchQuery = { readonly filter: ParsedFilter; readonly limit: number };
+
+export const FIND_BULK_MATCHES_RPC: Rpc<MatchQuery, readonly BulkCallMatch[]> = {
+  name: "admin.bulk-matches",
+  run: findBulkMatches,
+};
+
+/** In the partition that stores the job, the search updates `progress`, and ends early if the job is stopped. */
+export async function findBulkMatches(
+  engine: EngineAccess,
+  { filter, limit }: MatchQuery,
+  progress: { matched: number; readonly stopped?: string } = { matched: 0 },
+): Promise<readonly BulkCallMatch[]> {
+  const found: InvocationMatch[] = [];
+  for await (const matches of matchingCalls(engine, filter)) {
+    for (const match of matches) found.push(match);
+    progress.matched = Math.max(progress.matched, Math.min(found.length, limit));
+    if (progress.stopped !== undefined) break;
+  }
+  const newest = found.toSorted((a, b) => compareByListOrder("newest", a, b)).slice(0, limit);
+  return newest.map(({ id, columns: { status, createdAt } }) => ({ id, status, createdAt }));
+}
+
+export type BulkItemResult = {
+  readonly error?: Pick<HoldfastError, "code" | "message"> & {
+    readonly questions?: readonly RestartQuestion[];
+  };
+  /** The reason why the action leaves the invocation out. */
+  readonly skipped?: string | undefined;
+  /** For a preview. See `isResumeObsolete`. */
+  readonly hasGoneOn?: boolean;
+  readonly reason?: string | undefined;
+  readonly plan?: RestartPlan | undefined;
+  /** For a preview, the names in `keep` and `rerun` that apply to the invocation. */
+  readonly matchedSteps?: ReadonlyArray<string | number>;
+  readonly newInvocationId?: string | undefined;
+  /** True if the restart has not passed the check of its state, which happens when it gets its lock. */
+  readonly isWaitingForLock?: boolean;
+  readonly skippedCallees?: number | undefined;
+};
+
+/** Without `entry`, the steps are only previewed. */
+export type BulkSlice = {
+  readonly ids: readonly string[];
+  readonly request: ActionRequest;
+  readonly entry?: AuditEntry;
+  /** Absent in previews, and in slices from older servers. */
+  readonly repeat?: boolean;
+};
+
+/** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
+const performing = new WeakMap<object, Map<string, Promise<unknown>>>();
+
+export const RUN_BULK_SLICE_RPC: Rpc<BulkSlice, ReadonlyMap<string, BulkItemResult>> = {
+  name: "admin.bulk-steps",
+  run(engine, steps) {
+    const job = steps.entry?.id;
+    if (job === undefined) return runBulkSlice(engine, steps);
+    const slices = performing.get(engine.tables) ?? new Map<string, Promise<unknown>>();
+    performing.set(engine.tables, slices);
+    const slice = Promise.allSettled([slices.get(job)]).then(() => runBulkSlice(engine, steps));
+    slices.set(job, slice);
+    return slice.finally(() => slices.get(job) === slice && slices.delete(job));
+  },
+};
+
+/** What only the partition that stores the job can provide. */
+export type BulkSliceOptions = {
+  /** The results of the job's earlier replay checks. */
+  readonly verdicts?: ReplayVerdicts;
+  readonly checkMoves?: typeof addMoveVerdicts | undefined;
+  readonly isStopped?: () => boolean;
+};
+
+/** Returns the results in the order of the slice. No step is still running when it returns or throws. */
+export async function runBulkSlice(
+  engine: EngineAccess,
+  { ids, request: input, entry, repeat = true }: BulkSlice,
+  { verdicts = new Map(), checkMoves = addMoveVerdicts, isStopped }: BulkSliceOptions = {},
+): Promise<ReadonlyMap<string, BulkItemResult>> {
+  if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
+  const request = input.action === "move" ? { ...input, verdicts } : input;
+  const rules = { repeat, keepsSends: typeof request.fromCommand === "string" };
+  const whyExcluded = (id: string): Promise<string | undefined> => currentExclusionReason(engine, id, rules);
+  const errors: unknown[] = [];
+  const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {
+    const before = entry === undefined ? { hasGoneOn: isResumeObsolete(engine, request, id) } : {};
+    try {
+      const result = await (entry === undefined
+        ? previewStep(engine, id, request)
+        : perform(engine, id, request, entry, { whyExcluded, onProposed }));
+      return [id, { ...before, ...result }];
+    } catch (error) {
+      // A restart also needs the partitions of its callees.
+      if (error instanceof HoldfastError && !isPartitionOutage(error)) {
+        const { code, message } = error;
+        return [id, { ...before, error: { code, message, questions: readRestartQuestions(error) } }];
+      }
+      errors.push(error);
+      return [id, {}];
+    }
+  };
+  const steps: Array<ReturnType<typeof run>> = [];
+  if (entry !== undefined && request.action !== "restart") steps.push(...ids.map((id) => run(id)));
+  else
+    for (const id of ids) {
+      await engine.pause(request.action === "restart" ? "urgent" : undefined);
+      if (errors.length > 0 || (entry !== undefined && isStopped?.() === true)) break;
+      // Planning a restart can take several ticks. The next one waits until it is proposed, but not until it is durable.
+      await new Promise<void>((resolve) => void steps.push(run(id, resolve).finally(resolve)));
+    }
+  const results = new Map(await Promise.all(steps));
+  if (errors.length > 0) throw errors[0];
+  return results;
+}
+
+/** Throws if the action would be rejected. */
+async function previewStep(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<BulkItemResult> {
+  const row = rowOf(engine, id);
+  const { action } = request;
+  if (action !== "restart") {
+    const { reason } = previewInvocationAction(engine, row, { ...request, action });
+    return { reason, skipped: whySkipped(engine, row, request) };
+  }
+  const own = await withOwnChoices(engine, id, request);
+  const { reason, plan } = await previewRestart(engine, id, own);
+  return { reason, plan, matchedSteps: stepsNamedInRestart(own) };
+}
+
+async function perform(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+  entry: AuditEntry,
+  options: RestartOptions,
+): Promise<BulkItemResult> {
+  const { action } = request;
+  const link = readInvocationAuditLink(engine.tables, entry, id);
+  if (link !== undefined)
+    return action === "restart"
+      ? restartResult(engine, newestRestart(engine.tables, id))
+      : { skipped: link || undefined };
+  if (isResumeObsolete(engine, request, id)) return {};
+  const row = rowOf(engine, id);
+  const skipped = whySkipped(engine, row, request);
+  const documents = [auditLinkDocument(entry, id, skipped)];
+  if (action !== "restart") {
+    if (previewInvocationAction(engine, row, { ...request, action }).outcome !== "unchanged")
+      await runCallAction(engine, row, request, documents);
+    return { skipped };
+  }
+  const own = await withOwnChoices(engine, id, request);
+  const { outcome, newInvocationId, reason, skippedCallees } = await performRestart(engine, id, own, {
+    ...options,
+    documents,
+  });
+  return outcome === "done"
+    ? { ...restartResult(engine, newInvocationId), skippedCallees }
+    : { skipped: newInvocationId === undefined ? reason : `it was already restarted as ${newInvocationId}` };
+}
+
+function restartResult({ tables }: EngineAccess, newInvocationId: string | undefined): BulkItemResult {
+  if (newInvocationId === undefined) return {};
+  const row = tables.invocations.get(newInvocationId);
+  const state = row?.inherited?.state;
+  // A restart can get its lock and fail before the response is read.
+  const isWaitingForLock =
+    row?.extras?.isOutdated === true || (state?.rereads === false && state.changed?.length !== 0);
+  return { newInvocationId, isWaitingForLock };
+}
+
+/** Returns true if a resume has nothing left to do, because the invocation completed on its own after the search found it. */
+function isResumeObsolete({ tables }: EngineAccess, { action }: ActionRequest, id: string): boolean {
+  if (action !== "resume") return false;
+  const row = tables.invocations.get(id);
+  return row === undefined || row.status === "completed";
+}
+
+/** Returns the reason if the invocation is already on the target of a move. */
+function whySkipped(
+  engine: EngineAccess,
+  row: Readonly<Invocation>,
+  request: ActionRequest,
+): string | undefined {
+  const deployment = noopMoveTargetId(engine, row, request);
+  if (deployment === undefined) return undefined;
+  return `already on ${deployment}${moveAlsoResumes(row, request) ? "; the move only resumes it" : ""}`;
+}
+
+function rowOf({ tables }: EngineAccess, id: string): Readonly<Invocation> {
+  const row = tables.invocations.get(id);
+  // The invocation has completed since the search, and was not retained.
+  if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
+  return row;
+}
+
+export function stepsNamedInRestart({
+  keep = [],
+  rerun = [],
+  repeatSteps = [],
+}: ActionRequest): ReadonlyArray<string | number> {
+  return [...keep, ...rerun, ...repeatSteps];
+}
+
+/** Removes the names that match nothing in this invocation or its callees. Throws if the restart would be rejected. */
+async function withOwnChoices(
+  engine: EngineAccess,
+  id: string,
+  request: ActionRequest,
+): Promise<ActionRequest> {
+  if (stepsNamedInRestart(request).length === 0) return request;
+  const { unused } = await previewRestartLeniently(engine, id, { ...request, dryRun: false });
+  const { keep = [], rerun = [], repeatSteps = [] } = request;
+  const isUsed = (step: string | number): boolean => !unused.has(step);
+  return {
+    ...request,
+    keep: keep.filter(isUsed),
+    rerun: rerun.filter(isUsed),
+    repeatSteps: repeatSteps.filter(isUsed),
+  };
+}
+
+/** Throws if there is an unmatched name, because a misspelled name would leave its step to the default or to `others`. */
+export function rejectUnmatchedStepNames([name]: ReadonlySet<string | number>): void {
+  if (name === undefined) return;
+  throw new HoldfastError(
+    "restart-point-invalid",
+    {},
+    {
+      message: `Nothing was restarted, because a choice names ${truncateForList(JSON.stringify(name))}, but no invocation that is ready to restart has such a step or question. To repeat a successful step, use --repeat-step`,
+    },
+  );
+}
+
+export function newestRestart(tables: Tables, id: string): string | undefined {
+  const row = tables.invocations.get(id);
+  return row === undefined ? undefined : latestRestartId(row);
+}
