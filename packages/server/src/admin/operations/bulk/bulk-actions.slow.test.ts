@@ -28,6 +28,8 @@ import type { ParsedFilter } from "../invocations/invocation-search.ts";
 import { performRestart } from "../restart/perform-restart.ts";
 import { BulkJobManager, type BulkJobDeps } from "./bulk-actions.ts";
 import type { BulkJobSpec } from "./bulk-job.ts";
+import { READ_SENDS_RPC } from "./call-graph.ts";
+import { PartitionedBulkJob } from "./partitioned-job.ts";
 
 /** Creates an engine that has applied these records. */
 async function engineAfter(records: readonly LogRecord[]): Promise<FakeEngine> {
@@ -307,6 +309,45 @@ test("a bulk restart skips a callee whose caller a concurrent job restarts", asy
     jobs.map(({ done }) => done),
     [1, 0],
   );
+});
+
+test("a queued restart job finishes durably when it is stopped, while an earlier job is stalled", async (t) => {
+  const engine = await shop();
+  const find = t.mock.method(PartitionedBulkJob.prototype, "find", () => new Promise(() => {}));
+  const actions = bulkActions(engine);
+  const operator = { role: "operator" } as const;
+  const request = parseCallAction("restart", {});
+  const order = { request, filter: { createdAfter: 0 }, dryRun: false, limit: 10, repeat: false, operator };
+  await actions.start(order);
+  // Together with the stalled job, these exceed the limit on running jobs.
+  for (let count = 0; count < 4; count++)
+    assert.equal((await actions.stop((await actions.start(order)).id, operator)).finished, true);
+  assert.equal(find.mock.callCount(), 1);
+  const { id } = actions.list()[0];
+  assert.equal(bulkActions(await engineAfter(engine.log)).get(id).finished, true);
+  // A crash can lose the last record, which marks the stopped job as finished.
+  const recovered = bulkActions(await engineAfter(engine.log.slice(0, -1))).get(id);
+  assert.equal(recovered.finished, false);
+  while (!recovered.finished) await nextTurn();
+});
+
+test("the steps of a bulk restart read the sends of a restarted sender once", async (t) => {
+  const engine = await shop();
+  const [sender] = await ordered(engine);
+  const call = { service: "payments", handler: "charge", key: "", parameter: EMPTY, headers: [] };
+  // The sends fill more than one slice.
+  for (let count = 0; count < 60; count++)
+    engine.send(sender, 1, [
+      { type: MessageType.OneWayCall, ...call, invokeAt: 0, invocationIdCompletionId: 3 + count },
+    ]);
+  const sends = await READ_SENDS_RPC.run(engine, { ids: [sender] });
+  const ids = [...(sends.get(sender) ?? [])];
+  for (const id of [...ids, sender]) fail(engine, id);
+  await performRestart(engine, sender, parseCallAction("restart", {}), {});
+  const read = t.mock.method(READ_SENDS_RPC, "run");
+  const request = parseCallAction("restart", { fromCommand: "failed" });
+  const { done } = await finished(engine, { request, filter: { ids } });
+  assert.deepEqual([done, read.mock.callCount()], [60, 2], "one read for the plan, and one for all steps");
 });
 
 test("with repeat, a bulk restart does not depend on the time of an earlier restart", async (t) => {

@@ -72,6 +72,7 @@ export class BulkJobManager {
    * changed nor removed.
    */
   readonly #unreadable = new Map<string, HoldfastError>();
+  readonly #queued = new Set<BulkJob>();
   #lastRestart: Promise<void> = Promise.resolve();
 
   /** Resumes the jobs that an earlier process did not finish. */
@@ -192,16 +193,20 @@ export class BulkJobManager {
     const entry = this.#deps.audit.entryOf(operator, text);
     await this.#store([bulkJobDocument(job), auditEntryWrite(entry)]);
     this.#deps.onAction(auditToLogEntry(entry));
+    await this.#run(job);
     return job.progress;
   }
 
-  /** Restart jobs run one at a time, because a job does not know what another job is about to restart. */
+  /** Restart jobs run one at a time, because none knows what another is about to restart. Stopped jobs restart nothing. */
   #schedule(job: BulkJob): void {
-    if (job.order.dryRun || job.order.request.action !== "restart") void this.#run(job);
+    const { dryRun, request } = job.order;
+    this.#queued.add(job);
+    if (dryRun || request.action !== "restart" || job.progress.stopped !== undefined) void this.#run(job);
     else this.#lastRestart = this.#lastRestart.then(() => this.#run(job));
   }
 
   async #run(job: BulkJob): Promise<void> {
+    if (!this.#queued.delete(job)) return;
     const { progress, order } = job;
     const executor = new PartitionedBulkJob(this.#engine, job, this.#deps.checkMoves);
     let steps: BulkTargets = { alone: [], through: [] };
@@ -248,6 +253,7 @@ export class BulkJobManager {
     progress.leftOutCount = 0;
     const leftovers = partialBulkPlanDeletions(tables, progress.id);
     if (leftovers.length > 0) await this.#store(leftovers);
+    if (progress.stopped !== undefined) return { alone: [], through: [] };
     const found = await executor.find();
     const reasons = new Map<string, number>();
     const tally = order.dryRun ? new RestartStepTally() : undefined;

@@ -67,29 +67,23 @@ export async function planBulkAction(
 
 // -- restarting ------------------------------------------------------------------------------------------------------
 
-type ExclusionOptions = Pick<BulkPlanOptions, "repeat" | "includeCancelled" | "keepsSends">;
+type ExclusionOptions = Pick<BulkPlanOptions, "repeat" | "includeCancelled" | "keepsSends" | "cache">;
 
 /** Applies the plan's exclusion rule to one of its steps again, because other restarts may have been applied since. */
 export async function currentExclusionReason(
   engine: EngineAccess,
   id: string,
-  { repeat, keepsSends }: Omit<ExclusionOptions, "includeCancelled">,
+  rules: Omit<ExclusionOptions, "includeCancelled">,
 ): Promise<string | undefined> {
   const ids = new Set([id]);
-  const check = async (readsSends: boolean): Promise<string | undefined> => {
-    const options = {
-      engine,
-      action: "restart",
-      repeat,
-      includeCancelled: true,
-      keepsSends: readsSends,
-    } as const;
+  const check = async (keepsSends: boolean): Promise<string | undefined> => {
+    const options = { ...rules, engine, action: "restart", includeCancelled: true, keepsSends } as const;
     const graph = await loadCallGraph(ids, options);
     return runYielding(engine, () => exclusionReason(options, graph, ids, id));
   };
   // A send can only remove a reason, so the callers' journals are read only if there is one.
   const reason = await check(false);
-  return reason !== undefined && keepsSends ? check(true) : reason;
+  return reason !== undefined && rules.keepsSends ? check(true) : reason;
 }
 
 function* exclusionReason(

@@ -31,6 +31,7 @@ import {
 } from "../restart/perform-restart.ts";
 import { SHUTDOWN_ERROR_CODES } from "../restart/sliced-restart.ts";
 import { currentExclusionReason } from "./bulk-plan.ts";
+import type { SendsCache } from "./call-graph.ts";
 
 /** Returns true if a partition has stopped or does not respond. Partition 0 then repeats the slice. */
 export function isPartitionOutage({ code }: HoldfastError): boolean {
@@ -91,6 +92,8 @@ export type BulkSlice = {
 
 /** The slice that each partition is performing for each job. A repeated slice waits for it, and then finds its links. */
 const performing = new WeakMap<object, Map<string, Promise<unknown>>>();
+/** The cache of each partition's latest restart job. It outlives a slice, which may have only one step. */
+const sendsCaches = new WeakMap<Tables, SendsCache & { readonly job: string }>();
 
 export const RUN_BULK_SLICE_RPC: Rpc<BulkSlice, ReadonlyMap<string, BulkItemResult>> = {
   name: "admin.bulk-steps",
@@ -121,7 +124,10 @@ export async function runBulkSlice(
 ): Promise<ReadonlyMap<string, BulkItemResult>> {
   if (input.action === "move") await checkMoves(engine, input, ids, verdicts);
   const request = input.action === "move" ? { ...input, verdicts } : input;
-  const rules = { repeat, keepsSends: typeof request.fromCommand === "string" };
+  const keepsSends = typeof request.fromCommand === "string";
+  if (keepsSends && entry !== undefined && sendsCaches.get(engine.tables)?.job !== entry.id)
+    sendsCaches.set(engine.tables, { job: entry.id, sends: new Map(), size: 0 });
+  const rules = { repeat, keepsSends, cache: sendsCaches.get(engine.tables) };
   const whyExcluded = (id: string): Promise<string | undefined> => currentExclusionReason(engine, id, rules);
   const errors: unknown[] = [];
   const run = async (id: string, onProposed?: () => void): Promise<[string, BulkItemResult]> => {

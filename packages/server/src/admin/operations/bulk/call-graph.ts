@@ -33,6 +33,8 @@ export type CallGraphNode = {
   readonly original: { readonly id: string; readonly restart: string | undefined } | undefined;
   /** True if a kill also reaches the invocations that this one has sent, as it does with Restate's SDKs. */
   readonly killsSends: boolean;
+  /** True if the invocation has completed and knows the ids of all its sends. Absent in nodes from older servers. */
+  readonly hasFinalSends?: boolean;
 };
 
 export type BulkCallGraph = {
@@ -48,7 +50,12 @@ export type CallGraphOptions = {
   readonly includeCancelled: boolean;
   /** For "restart": a restarted invocation does not repeat its earlier sends. */
   readonly keepsSends: boolean;
+  readonly cache?: SendsCache | undefined;
 };
+
+/** The final sends of each sender. `size` counts the ids, and the next write empties a cache that exceeds the limit. */
+export type SendsCache = { readonly sends: Map<string, ReadonlySet<string>>; size: number };
+const CACHED_IDS_MAX = 100_000;
 
 type Ids = { readonly ids: readonly string[] };
 
@@ -72,6 +79,7 @@ function nodeOf({ invocations }: Tables, id: string): CallGraphNode | undefined 
     outdatedRestart: outdatedRestartOf(row),
     original: original && { id: original.id, restart: latestRestartId(original) },
     killsSends: row.status !== "completed" && usesRestateSdk(row),
+    hasFinalSends: row.status === "completed" && row.extras?.unconfirmed === undefined,
   };
 }
 
@@ -121,7 +129,7 @@ export const FIND_CANCELLED_CALLEES_RPC: Rpc<{ readonly id: string; readonly fro
 /** Copies the invocations and their upstream callers from their partitions, if the action or `needsNodes` requires them. */
 export async function loadCallGraph(
   ids: ReadonlySet<string>,
-  { engine, action, includeCancelled, keepsSends }: CallGraphOptions,
+  { engine, action, includeCancelled, keepsSends, cache }: CallGraphOptions,
   needsNodes = false,
 ): Promise<BulkCallGraph> {
   const isRestart = action === "restart";
@@ -137,9 +145,15 @@ export async function loadCallGraph(
       if (isRestart && keepsSends && node.firstSource !== undefined) senders.add(node.firstSource);
     }
   });
-  const sent = new Map<string, ReadonlySet<string>>();
-  await inBatches(senders, async (batch) => {
-    for (const [id, sends] of await rpcToOwners(engine, batch, READ_SENDS_RPC, {})) sent.set(id, sends);
+  const sent = new Map([...senders].map((id) => [id, cache?.sends.get(id)]));
+  await inBatches(new Set([...senders].filter((id) => sent.get(id) === undefined)), async (batch) => {
+    for (const [id, sends] of await rpcToOwners(engine, batch, READ_SENDS_RPC, {})) {
+      sent.set(id, sends);
+      if (cache === undefined || nodes.get(id)?.hasFinalSends !== true) continue;
+      if (cache.size > CACHED_IDS_MAX) Object.assign(cache, { sends: new Map(), size: 0 });
+      cache.sends.set(id, sends);
+      cache.size += 1 + sends.size;
+    }
   });
   const reasons = new Map<string, string>();
   for (const id of isRestart && !includeCancelled ? ids : []) {
