@@ -1,4 +1,4 @@
-/** The fixture for the contract tests that every `Builder` must pass for each kind of application. */
+/** The fixture for the contract tests that every `AppBuilder` must pass for each kind of application. */
 
 import assert from "node:assert/strict";
 import { randomInt } from "node:crypto";

@@ -32,7 +32,7 @@ export function findWorkflowProblem(
     return undefined;
   const next = !isPaused && nextRetryAt !== undefined ? { nextTryAt: Date.parse(nextRetryAt) } : {};
   const entry = lastFailure.relatedEntry?.name;
-  // `Uploads.find` also runs outside the workflow, and records its executions as the step "upload".
+  // `SourceUploadLookup.find` also runs outside the workflow, and records its executions as the step "upload".
   const failedStep = entry === FIND_UPLOAD_STEP ? "upload" : entry;
   const last = steps.findLast((step) => step.name === failedStep && step.status !== "begun");
   const outage = last !== undefined && isStoreOutage(last) ? { storeOutage: last.note ?? "" } : {};

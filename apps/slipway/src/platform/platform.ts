@@ -190,7 +190,8 @@ export class Platform extends SlipwayOperations {
   }
 
   /**
-   * Records and starts a deployment of the application in a local directory. `Deployments.resume` uploads the source.
+   * Records and starts a deployment of the application in a local directory.
+   * `DeploymentOperations.resume` uploads the source.
    *
    * @throws TerminalError with the reason if the directory has nothing to deploy.
    */

@@ -157,7 +157,7 @@ export interface DetachedProcessSpec {
 }
 
 /**
- * Starts a program that opens a `Lifeline`, and connects to it as a holder. Resolves with the connection. Closing the
+ * Starts a program that opens a `DetachedProcessSocket`, and connects to it as a holder. Resolves with the connection. Closing the
  * connection releases the program.
  *
  * @throws Error if the program exits before the connection is established.

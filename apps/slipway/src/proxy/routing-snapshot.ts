@@ -13,7 +13,7 @@ export interface DeploymentUpstreams {
   readonly targets: readonly Upstream[];
   /** Instances that have stopped responding. Absent in snapshots from older versions of Slipway. */
   readonly unresponsive?: readonly HostPort[];
-  /** See `Instance.isStalled`. */
+  /** See `AppInstance.isStalled`. */
   readonly stalled?: readonly HostPort[];
   /**
    * The regions in which no instance has had a health check result yet. After a restart of Slipway or of an edge replica, this

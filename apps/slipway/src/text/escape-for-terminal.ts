@@ -8,7 +8,7 @@ import { escapeLines } from "@holdfast/ui/text";
  */
 const OWN_ESCAPE = `<${crypto.getRandomValues(new BigUint64Array(2)).join("-")}>`;
 
-/** Returns a control sequence that `printable` lets through. `parameters` is the part after "ESC [", such as "1m". */
+/** Returns a control sequence that `escapeForTerminal` lets through. `parameters` is the part after "ESC [", such as "1m". */
 export function trustedAnsiSequence(parameters: string): string {
   return `${OWN_ESCAPE}[${parameters}`;
 }
@@ -23,7 +23,7 @@ export function escapeForTerminal(text: string): string {
 
 /**
  * Applies terminal colors, or leaves text unchanged if the output does not support colors. Styled text must pass through
- * `printable`.
+ * `escapeForTerminal`.
  */
 export interface AnsiColors {
   readonly bold: (text: string) => string;

@@ -1,4 +1,4 @@
-/** Adapts an engine to the `Standby` interface that a cluster member controls. */
+/** Adapts an engine to the `StandbyEngine` interface that a cluster member controls. */
 
 import type { Engine } from "../runtime/index.ts";
 import type { StandbyEngine } from "./member.ts";

@@ -53,7 +53,7 @@ export interface PodInstance {
   /** The start of the current uninterrupted period of serving, in epoch milliseconds. */
   servingSince: number | undefined;
   hasServed: boolean;
-  /** See `Instance`. */
+  /** See `AppInstance`. */
   isUnresponsive: boolean;
   isStalled: boolean;
   /** The reason the last health check failed, if it did. */

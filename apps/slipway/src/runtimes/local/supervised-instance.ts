@@ -41,7 +41,7 @@ export interface AppInstanceOptions extends AppProcessOptions {
   readonly clock: SlipwayClock;
   readonly restartQueue: InstanceRestartQueue;
   readonly times: HealthTimings;
-  /** Called whenever the instance's `Instance` view changes. */
+  /** Called whenever the instance's `AppInstance` view changes. */
   readonly onChange: () => void;
 }
 

@@ -111,7 +111,7 @@ it("reports the first call that differs, and any package that read the clock", a
   assert.equal(await outcome((ctx: Context) => ctx.run("same", () => 1).finally(id)), 1);
   await assert.rejects(
     outcome((ctx: Context) => ctx.run(id(), () => {})),
-    /\nIt reads a random value outside of a step: Math\.random\(\) in a package at replay-always\.process\.test\.ts:\d+\./,
+    /\nIt reads a random value outside of a step: Math\.random\(\) in a package at always-replay-test-mode\.process\.test\.ts:\d+\./,
   );
 });
 

@@ -56,7 +56,7 @@ export type DialEndpoint = (target: DialTarget, listener: DialListener) => () =>
 export type DeploymentSigner = { readonly signer: RequestSigner; readonly deployment: string };
 
 /**
- * Returns a `Dial` that checks the address on every connection, because a name can resolve to another address after
+ * Returns a `DialEndpoint` that checks the address on every connection, because a name can resolve to another address after
  * registration. If `identity` is given, the upgrade request is signed.
  */
 export function dialOverHttp(addresses: EndpointResolver, identity?: DeploymentSigner): DialEndpoint {

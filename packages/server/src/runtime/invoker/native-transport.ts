@@ -38,7 +38,7 @@ const UNNAMED = "";
 export type NativeTransportOptions = RemoteTransportOptions & {
   /** The number of sessions after which a connection is replaced. */
   readonly sessionNumberMax?: number;
-  /** See `NativeConnectionOptions`. */
+  /** See `NativeClientConnectionOptions`. */
   readonly creditBytes?: number;
   readonly dial: DialEndpoint;
 };

@@ -92,7 +92,7 @@ export function canCronRuleFire(rule: CronRule): boolean {
   return rule.pattern.starYear || nextCronWallTime(rule, 0) !== NEVER_FIRES;
 }
 
-/** Returns the first matching wall-clock time after `wall`, or `NEVER`. */
+/** Returns the first matching wall-clock time after `wall`, or `NEVER_FIRES`. */
 export function nextCronWallTime({ pattern, beforeLast }: CronRule, wall: number): number {
   if (beforeLast === undefined) return nextOfPattern(pattern, wall);
   for (let [round, from] = [0, wall]; round < SEARCH_ROUNDS_MAX; round++) {

@@ -1,5 +1,5 @@
 /**
- * A brute-force reference implementation of a schedule's occurrences that shares no code with `Calendar`. It parses no
+ * A brute-force reference implementation of a schedule's occurrences that shares no code with `Timetable`. It parses no
  * expressions, because each generated form comes with a function that defines its meaning. It computes no UTC offsets.
  * Instead, it steps through two years in 15-minute increments and reads the wall clock.
  */
@@ -256,7 +256,7 @@ function slowTimes(expression: Expression, zone: string): number[] {
 }
 
 /**
- * Asserts that `Calendar` agrees with the reference on all occurrences in the two-year period, and on searches that start at
+ * Asserts that `Timetable` agrees with the reference on all occurrences in the two-year period, and on searches that start at
  * each of `moments`. A moment is a fraction of the period, between 0 and 1.
  */
 export function compareTwoYears(
