@@ -191,7 +191,7 @@ for (const [options, expected] of [
     assert.ok(paused.ok, await paused.text());
     // Lose the first attempt before the owner has responded.
     const { rejected } = servers[1].engine.meters;
-    t.mock.method(rejected, "note", () => peers[ENTRY].watchOf(1).interrupt(), { times: 1 });
+    t.mock.method(rejected, "record", () => peers[ENTRY].watchOf(1).interrupt(), { times: 1 });
     assert.deepEqual([(await post(`keyed/${key}/run`, "never")).error, runs], [expected, []]);
   });
 
