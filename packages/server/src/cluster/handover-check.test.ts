@@ -48,3 +48,14 @@ it("a leader saves its state before and after it waits for a repair", async () =
   );
   assert.deepEqual(times, [0, 15_000]);
 });
+
+it("a leader saves its state unless the check confirms the log", async () => {
+  const countSaves = async (findCheckpoint) => {
+    let count = 0;
+    await riskOf(findCheckpoint, () => void count++);
+    return count;
+  };
+  assert.equal(await countSaves(async () => 2), 0);
+  assert.equal(await countSaves(() => Promise.reject(new Error("status 503"))), 1);
+  assert.equal(await countSaves(() => new Promise(() => {})), 1);
+});

@@ -24,9 +24,9 @@ export async function checkLogBeforeHandover(
 ): Promise<HandoverRisk | undefined> {
   const failure = await failureOf(clock, isUrgent ? URGENT_CHECK_MS : CHECK_MS, check);
   const deadline = clock.elapsed() + REPAIR_MS;
-  // The missing entries can be newer than the local checkpoint. Their work is then only in memory, and a process manager can
-  // kill this server during the wait.
-  if (repair.isIncomplete) await failureOf(clock, SAVE_MS, saveLocally);
+  // Unless the check confirms the log, work that is newer than the local checkpoint may be only in memory. A process manager
+  // can kill this server during the wait, so save it first.
+  if (repair.isIncomplete || failure !== undefined) await failureOf(clock, SAVE_MS, saveLocally);
   while (repair.isIncomplete && clock.elapsed() < deadline)
     await new Promise<void>((resolve) => void clock.after(POLL_MS, resolve));
   if (repair.isIncomplete) {
