@@ -122,3 +122,18 @@ test("a failed check is not repeated before the next check is due", async (t) =>
   for (; now <= 10_000; now += 1_000) await repair.check(now, async () => 0);
   assert.equal(scan.mock.callCount(), 2);
 });
+
+test("a check that hangs ends when another check finds a loss", async (t) => {
+  const { entries, repair, codes } = await prepare();
+  const hanging = Promise.withResolvers();
+  const answers = [hanging.promise, true];
+  t.mock.method(entries, "hasGaps", async () => answers.shift());
+  const periodic = repair.check(9, async () => 0);
+  await repair.checkNow(async () => 0);
+  await periodic;
+  await repair.repair(async () => 7);
+  // The late result describes the log before the repair.
+  hanging.resolve(true);
+  await new Promise(setImmediate);
+  assert.deepEqual(codes(), []);
+});

@@ -47,6 +47,8 @@ export class LogRepair {
   readonly #options: LogRepairOptions;
   /** The agreed values that the log should have. They differ from this server's if another server has replaced lost ones. */
   readonly #stored: Map<string, Uint8Array>;
+  /** Ends the wait for each check that is in progress. */
+  readonly #pendingChecks = new Set<(loss: Loss) => void>();
   #checkAt = 0;
   /** Each check reads one batch of entries, starting at this position. */
   #verifyFrom = 0;
@@ -66,9 +68,13 @@ export class LogRepair {
   /** Checks the log, and updates `isIncomplete`. Rejects if the check fails. */
   async checkNow(findCheckpoint: GetCheckpoint): Promise<void> {
     if (this.isIncomplete) return;
-    const loss = await this.#findLoss(findCheckpoint);
-    // A concurrent check may have found a loss in the meantime.
+    const { promise, resolve, reject } = Promise.withResolvers<Loss | undefined>();
+    this.#pendingChecks.add(resolve);
+    this.#findLoss(findCheckpoint).then(resolve, reject);
+    const loss = await promise.finally(() => this.#pendingChecks.delete(resolve));
     this.#loss ??= loss;
+    // A concurrent check can retry the read of a missing entry for many seconds. The repair must not wait for it.
+    if (loss !== undefined) for (const end of this.#pendingChecks) end(loss);
   }
 
   /** Checks the log if a check is due. `position` is the position up to which the log is durable. Never rejects. */
