@@ -1,0 +1,2 @@
+// Package holdfast runs durable handlers for a Holdfast server.
+package holdfast
