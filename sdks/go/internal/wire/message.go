@@ -4,6 +4,7 @@ package wire
 type Message interface {
 	// MessageType returns the type code of the message's frame.
 	MessageType() Type
+	fields(c *codec)
 }
 
 // Opt is a field whose zero value differs from its absence.

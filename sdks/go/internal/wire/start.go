@@ -41,6 +41,9 @@ type Start struct {
 	MayBeReplaced    bool
 	IsMetered        bool // a rate limit applies, so a step retry needs a new attempt
 
+	// TestTime is the time of a test server in milliseconds since the Unix epoch. It stands still during an attempt.
+	TestTime uint64
+
 	Trace *Trace
 	Tags  *SetTags // the server's current tags, if the handler has tags
 
