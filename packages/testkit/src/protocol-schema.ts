@@ -39,11 +39,16 @@ export function listProtoFields(namespace: protobuf.NamespaceBase = root): strin
   ]);
 }
 
-/** Decodes a body, and adds the names of its fields to `seen`. */
-export function decodeWithProto(type: string, body: Uint8Array, seen = new Set<string>()): ProtoMessage {
+/** Decodes a body, and adds the names of its fields to `seen`. With `isText`, bytes other than raw IDs become UTF-8 text. */
+export function decodeWithProto(
+  type: string,
+  body: Uint8Array,
+  { seen = new Set<string>(), isText = false } = {},
+): ProtoMessage {
   const [fields = {}, meta] = schemasOf(type).map((schema) =>
     mapBytes(schema, schema.toObject(schema.decode(body), { longs: String, enums: String }), {
-      convert: (bytes) => Buffer.from(bytes as Uint8Array).toString("hex"),
+      convert: (bytes, name) =>
+        Buffer.from(bytes as Uint8Array).toString(isText && name !== "rawInvocationId" ? "utf8" : "hex"),
       seen,
     }),
   );
@@ -74,7 +79,7 @@ function schemasOf(type: string): protobuf.Type[] {
 function mapBytes(
   schema: protobuf.Type,
   fields: ProtoFields,
-  options: { readonly convert: (bytes: unknown) => unknown; readonly seen?: Set<string> },
+  options: { readonly convert: (bytes: unknown, name: string) => unknown; readonly seen?: Set<string> },
 ): ProtoFields {
   const entries = Object.entries(fields).map(([name, value]) => {
     const field = schema.fields[name];
@@ -83,7 +88,7 @@ function mapBytes(
     const { resolvedType } = field;
     const map = (item: unknown): unknown => {
       if (resolvedType instanceof protobuf.Type) return mapBytes(resolvedType, item as ProtoFields, options);
-      return field.type === "bytes" ? options.convert(item) : item;
+      return field.type === "bytes" ? options.convert(item, name) : item;
     };
     return [name, field.repeated ? (value as unknown[]).map(map) : map(value)] as const;
   });

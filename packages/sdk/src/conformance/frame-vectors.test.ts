@@ -146,7 +146,7 @@ test("protobufjs reads the vectors with holdfast.proto, and they use every field
   const seen = new Set<string>();
   for (const { name, type, body, fields, meta } of described) {
     assert.deepEqual(
-      decodeWithProto(type, fromHex(body), seen),
+      decodeWithProto(type, fromHex(body), { seen }),
       { type, fields, ...(meta && { meta }) },
       name,
     );
