@@ -1,0 +1,116 @@
+package schema
+
+import (
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"unicode"
+)
+
+// field is a struct field that encoding/json reads and writes.
+type field struct {
+	name     string
+	typ      reflect.Type
+	index    []int // the path through embedded structs
+	tagged   bool  // the name comes from a tag
+	quoted   bool  // the "string" option applies
+	optional bool  // the encoder may omit the field
+}
+
+// fieldsOf returns the JSON fields of a struct, in declaration order.
+func fieldsOf(t reflect.Type) ([]field, error) {
+	all, err := collectFields(t, nil, []reflect.Type{t}, false)
+	if err != nil {
+		return nil, err
+	}
+	// Of the fields with one name, the shallowest wins, and then the tagged one. A tie hides them all.
+	var visible []field
+	for i, f := range all {
+		hidden := false
+		for j, other := range all {
+			if i != j && other.name == f.name {
+				depth := len(other.index) - len(f.index)
+				hidden = hidden || depth < 0 || depth == 0 && (other.tagged || !f.tagged)
+			}
+		}
+		if !hidden {
+			visible = append(visible, f)
+		}
+	}
+	return visible, nil
+}
+
+// collectFields lists every candidate field. enclosing holds t and the structs that embed it.
+func collectFields(t reflect.Type, index []int, enclosing []reflect.Type, optional bool) ([]field, error) {
+	var fields []field
+	for i := range t.NumField() {
+		f := t.Field(i)
+		tag := f.Tag.Get("json")
+		base, isPointer := f.Type, false
+		if base.Name() == "" && base.Kind() == reflect.Pointer {
+			base, isPointer = base.Elem(), true
+		}
+		embedsStruct := f.Anonymous && base.Kind() == reflect.Struct
+		if tag == "-" || !f.IsExported() && !embedsStruct {
+			continue
+		}
+		options := strings.Split(tag, ",")
+		name, options := options[0], options[1:]
+		if strings.ContainsFunc(name, isInvalidInName) {
+			name = ""
+		}
+		path := append(slices.Clip(index), i)
+		if embedsStruct && name == "" {
+			if slices.Contains(enclosing, base) {
+				continue
+			}
+			inner, err := collectFields(base, path, append(slices.Clip(enclosing), base), optional || isPointer)
+			if err != nil {
+				return nil, err
+			}
+			if len(inner) > 0 && isPointer && !f.IsExported() {
+				return nil, errUnexportedPointer(t, base)
+			}
+			fields = append(fields, inner...)
+			continue
+		}
+		if isPointer && !f.IsExported() {
+			return nil, errUnexportedPointer(t, base)
+		}
+		found := field{name: name, typ: f.Type, index: path, tagged: name != ""}
+		if name == "" {
+			found.name = f.Name
+		}
+		found.quoted = slices.Contains(options, "string") && scalarType(base.Kind()) != ""
+		found.optional = optional || slices.Contains(options, "omitzero") ||
+			slices.Contains(options, "omitempty") && f.Type.Kind() != reflect.Struct
+		fields = append(fields, found)
+	}
+	return fields, nil
+}
+
+func errUnexportedPointer(outer, embedded reflect.Type) error {
+	return fmt.Errorf("%s embeds a pointer to the unexported struct %s, which encoding/json cannot decode; embed it by value", outer, embedded)
+}
+
+func isInvalidInName(r rune) bool {
+	return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("!#$%&()*+-./:;<=>?@[]^_{|}~ ", r)
+}
+
+// holdsUnexportedData reports whether a struct has an unexported field that is not blank, empty or tagged "-".
+func holdsUnexportedData(t reflect.Type) bool {
+	for i := range t.NumField() {
+		f := t.Field(i)
+		switch {
+		case f.Name == "_" || f.Tag.Get("json") == "-":
+		case f.Anonymous && f.Type.Kind() == reflect.Struct:
+			if holdsUnexportedData(f.Type) {
+				return true
+			}
+		case !f.IsExported() && f.Type.Size() > 0:
+			return true
+		}
+	}
+	return false
+}

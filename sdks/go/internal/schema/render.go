@@ -1,0 +1,121 @@
+package schema
+
+import (
+	"encoding/json"
+	"slices"
+	"strconv"
+)
+
+// Purpose selects a variant of the JSON Schema.
+type Purpose int
+
+const (
+	// Input documents what a caller may send. Every field is optional, and unknown fields are not allowed.
+	Input Purpose = iota
+	// Validation is Input without "format", which the server would enforce by other rules than Go's.
+	Validation
+	// Output documents what the encoder writes. Fields that it always writes are required. A later release may add fields.
+	Output
+)
+
+// Render returns the JSON Schema (2020-12). Properties are in declaration order, which is the order of the console's forms.
+func (s *Schema) Render(purpose Purpose) json.RawMessage {
+	r := renderer{purpose: purpose}
+	root := r.render(s)
+	var defs object
+	// Rendering a definition can add others.
+	for i := 0; i < len(r.defs); i++ {
+		defs = append(defs, member{defName(i), r.inline(r.defs[i])})
+	}
+	if defs != nil {
+		root = append(root, member{"$defs", defs})
+	}
+	text, _ := root.MarshalJSON() // The renderer uses only values that can be encoded.
+	return text
+}
+
+type renderer struct {
+	purpose Purpose
+	defs    []*Schema
+}
+
+// defName does not use the Go name, so that renaming a type does not change the schema.
+func defName(index int) string { return "type" + strconv.Itoa(index+1) }
+
+func (r *renderer) render(s *Schema) object {
+	if !s.recursive {
+		return r.inline(s)
+	}
+	if !slices.Contains(r.defs, s) {
+		r.defs = append(r.defs, s)
+	}
+	return object{{"$ref", "#/$defs/" + defName(slices.Index(r.defs, s))}}
+}
+
+func (r *renderer) inline(s *Schema) object {
+	switch {
+	case s.ref != nil && s.nullable:
+		return object{{"anyOf", []object{r.render(s.ref), {{"type", "null"}}}}}
+	case s.ref != nil:
+		return r.render(s.ref)
+	case s.jsonType == "":
+		return object{}
+	}
+	out := object{{"type", s.jsonType}}
+	if s.nullable {
+		out[0].value = []string{s.jsonType, "null"}
+	}
+	add := func(condition bool, name string, value any) {
+		if condition {
+			out = append(out, member{name, value})
+		}
+	}
+	add(s.format != "" && r.purpose != Validation, "format", s.format)
+	add(s.base64, "contentEncoding", "base64")
+	add(s.min != nil, "minimum", s.min)
+	add(s.max != nil, "maximum", s.max)
+	add(s.length != nil, "minItems", s.length)
+	add(s.length != nil, "maxItems", s.length)
+	switch {
+	case s.jsonType == "array":
+		add(true, "items", r.render(s.elem))
+	case s.elem != nil:
+		add(true, "additionalProperties", r.render(s.elem))
+	case s.jsonType == "object":
+		properties, required := object{}, []string(nil)
+		for _, p := range s.properties {
+			properties = append(properties, member{p.name, r.render(p.schema)})
+			if !p.optional {
+				required = append(required, p.name)
+			}
+		}
+		add(true, "properties", properties)
+		add(r.purpose == Output && required != nil, "required", required)
+		add(r.purpose != Output, "additionalProperties", false)
+	}
+	return out
+}
+
+// object is a JSON object that keeps the order of its members.
+type object []member
+
+type member struct {
+	name  string
+	value any
+}
+
+func (o object) MarshalJSON() ([]byte, error) {
+	out := []byte{'{'}
+	for i, m := range o {
+		if i > 0 {
+			out = append(out, ',')
+		}
+		name, _ := json.Marshal(m.name)
+		value, err := json.Marshal(m.value)
+		if err != nil {
+			return nil, err
+		}
+		out = append(append(append(out, name...), ':'), value...)
+	}
+	return append(out, '}'), nil
+}

@@ -1,0 +1,210 @@
+// Package schema describes the JSON that encoding/json produces for a Go type. It renders the description as JSON
+// Schema, validates values against it, and rejects types that would not survive encoding and decoding.
+package schema
+
+import (
+	"encoding"
+	"encoding/json"
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// Schema describes the JSON form of a type. The zero Schema allows any value. A recursive type gives a cyclic graph.
+type Schema struct {
+	jsonType   string // "" for any value
+	nullable   bool
+	format     string
+	base64     bool
+	min, max   *int64
+	length     *int    // of a Go array
+	elem       *Schema // of an array, slice or map; nil for a struct
+	properties []property
+	// ref is set instead of jsonType for a pointer to a type that was still being described.
+	ref *Schema
+	// recursive is set if the schema contains itself, and must therefore be rendered under "$defs".
+	recursive bool
+}
+
+type property struct {
+	name     string
+	schema   *Schema
+	optional bool
+}
+
+var (
+	jsonMarshaler   = reflect.TypeFor[json.Marshaler]()
+	jsonUnmarshaler = reflect.TypeFor[json.Unmarshaler]()
+	textMarshaler   = reflect.TypeFor[encoding.TextMarshaler]()
+	textUnmarshaler = reflect.TypeFor[encoding.TextUnmarshaler]()
+)
+
+// For describes t. It returns an error if values of t cannot be encoded and decoded again. It assumes that the
+// outermost value is encoded through a pointer, so that methods with pointer receivers apply.
+func For(t reflect.Type) (*Schema, error) {
+	return builder{}.describe(t, true)
+}
+
+// builder holds the types that are being described.
+type builder map[visit]*Schema
+
+// visit includes addressability, because encoding/json calls pointer methods only on addressable values.
+type visit struct {
+	typ         reflect.Type
+	addressable bool
+}
+
+func (b builder) describe(t reflect.Type, addressable bool) (*Schema, error) {
+	key := visit{t, addressable}
+	if s := b[key]; s != nil {
+		s.recursive = true
+		return &Schema{ref: s}, nil
+	}
+	switch t {
+	case reflect.TypeFor[time.Time]():
+		return &Schema{jsonType: "string", format: "date-time"}, nil
+	case reflect.TypeFor[json.Number]():
+		return &Schema{jsonType: "number"}, nil
+	}
+	pointer := reflect.PointerTo(t)
+	encodesJSON, decodesJSON := pointer.Implements(jsonMarshaler), pointer.Implements(jsonUnmarshaler)
+	encodes := encodesJSON || pointer.Implements(textMarshaler)
+	decodes := decodesJSON || pointer.Implements(textUnmarshaler)
+	if encodes && !addressable && !t.Implements(jsonMarshaler) && (encodesJSON || !t.Implements(textMarshaler)) {
+		return nil, fmt.Errorf("encoding/json does not call the marshal method of *%s for a map value; store a pointer in the map", t)
+	}
+	if encodes && decodes {
+		if encodesJSON || decodesJSON {
+			return &Schema{}, nil
+		}
+		return &Schema{jsonType: "string"}, nil
+	}
+	s := &Schema{}
+	b[key] = s
+	defer delete(b, key)
+	if err := b.fill(s, t, addressable); err != nil {
+		return nil, err
+	}
+	if encodes || decodes {
+		// One direction uses the structure, which was just checked. The other direction can use any JSON.
+		return &Schema{}, nil
+	}
+	return s, nil
+}
+
+func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
+	switch kind := t.Kind(); kind {
+	case reflect.Interface:
+		if t.NumMethod() > 0 {
+			return fmt.Errorf("the interface %s cannot be decoded; use a concrete type", t)
+		}
+	case reflect.Pointer:
+		inner, err := b.describe(t.Elem(), true)
+		if err != nil {
+			return err
+		}
+		if inner.ref == s {
+			return fmt.Errorf("%s points only to itself; use another type", t)
+		}
+		if inner.recursive {
+			inner = &Schema{ref: inner}
+		}
+		recursive := s.recursive
+		*s = *inner
+		s.nullable, s.recursive = true, recursive
+	case reflect.Slice:
+		s.nullable = true
+		if elem := reflect.PointerTo(t.Elem()); t.Elem().Kind() == reflect.Uint8 &&
+			!elem.Implements(jsonMarshaler) && !elem.Implements(textMarshaler) {
+			s.jsonType, s.base64 = "string", true
+			return nil
+		}
+		s.jsonType = "array"
+		s.elem, err = b.describe(t.Elem(), true)
+	case reflect.Array:
+		length := t.Len()
+		s.jsonType, s.length = "array", &length
+		s.elem, err = b.describe(t.Elem(), addressable)
+	case reflect.Map:
+		key := t.Key()
+		if scalar := scalarType(key.Kind()); scalar != "string" && scalar != "integer" &&
+			!(key.Implements(textMarshaler) && reflect.PointerTo(key).Implements(textUnmarshaler)) {
+			return fmt.Errorf("the keys of %s cannot be encoded as JSON; use strings, integers or a type with MarshalText and UnmarshalText", t)
+		}
+		s.jsonType, s.nullable = "object", true
+		s.elem, err = b.describe(t.Elem(), false)
+	case reflect.Struct:
+		return b.fillStruct(s, t, addressable)
+	default:
+		if s.jsonType = scalarType(kind); s.jsonType == "" {
+			return fmt.Errorf(`%s cannot be encoded as JSON; use another type, or tag the field with json:"-"`, t)
+		}
+		if s.jsonType == "integer" {
+			s.min, s.max = integerBounds(t)
+		}
+	}
+	return err
+}
+
+func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
+	fields, err := fieldsOf(t)
+	if err != nil {
+		return err
+	}
+	if len(fields) == 0 && holdsUnexportedData(t) {
+		return fmt.Errorf("%s has no exported fields, so its contents would be lost; export them, or implement json.Marshaler and json.Unmarshaler", t)
+	}
+	s.jsonType = "object"
+	for _, f := range fields {
+		inner, err := b.describe(f.typ, addressable || throughPointer(t, f.index))
+		if err != nil {
+			return fmt.Errorf("field %s: %w", t.FieldByIndex(f.index).Name, err)
+		}
+		if f.quoted && inner.jsonType != "" {
+			inner = &Schema{jsonType: "string", nullable: inner.nullable}
+		}
+		s.properties = append(s.properties, property{f.name, inner, f.optional})
+	}
+	return nil
+}
+
+// throughPointer reports whether a field is promoted through an embedded pointer.
+func throughPointer(t reflect.Type, index []int) bool {
+	for _, i := range index[:len(index)-1] {
+		if t = t.Field(i).Type; t.Kind() == reflect.Pointer {
+			return true
+		}
+	}
+	return false
+}
+
+// scalarType returns the JSON type of a scalar kind, or "".
+func scalarType(kind reflect.Kind) string {
+	switch {
+	case kind == reflect.Bool:
+		return "boolean"
+	case kind == reflect.String:
+		return "string"
+	case kind == reflect.Float32 || kind == reflect.Float64:
+		return "number"
+	case kind >= reflect.Int && kind <= reflect.Uintptr:
+		return "integer"
+	}
+	return ""
+}
+
+// integerBounds omits the bounds of 64-bit integers, because the server validates with doubles. It treats int and uint
+// as 64-bit integers, so that the schema is the same on every platform.
+func integerBounds(t reflect.Type) (lowest, highest *int64) {
+	switch t.Kind() {
+	case reflect.Int8, reflect.Int16, reflect.Int32:
+		low, high := int64(-1)<<(t.Bits()-1), int64(1)<<(t.Bits()-1)-1
+		return &low, &high
+	case reflect.Uint8, reflect.Uint16, reflect.Uint32:
+		high := int64(1)<<t.Bits() - 1
+		return new(int64), &high
+	case reflect.Uint, reflect.Uint64, reflect.Uintptr:
+		return new(int64), nil
+	}
+	return nil, nil
+}

@@ -1,0 +1,104 @@
+package schema
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Mismatch is a part of a value that does not match its schema.
+type Mismatch struct {
+	Path    []string `json:"path"`
+	Message string   `json:"message"`
+}
+
+func (m *Mismatch) Error() string {
+	if len(m.Path) == 0 {
+		return m.Message
+	}
+	return "at /" + strings.Join(m.Path, "/") + ": " + m.Message
+}
+
+func mismatchf(format string, args ...any) *Mismatch {
+	return &Mismatch{Path: []string{}, Message: fmt.Sprintf(format, args...)}
+}
+
+func (m *Mismatch) under(name string) *Mismatch {
+	m.Path = slices.Insert(m.Path, 0, name)
+	return m
+}
+
+// AllowsAnything reports whether every value matches.
+func (s *Schema) AllowsAnything() bool { return s.jsonType == "" && s.ref == nil }
+
+// Validate checks a value that was parsed with UseNumber. It finds what encoding/json would silently accept: unknown
+// fields, names in the wrong case, misplaced nulls and arrays of the wrong length. It leaves the range of numbers to
+// the decoder. Together, the two reject everything that the rendered schema rejects.
+func (s *Schema) Validate(value any) *Mismatch {
+	switch {
+	case s.AllowsAnything() || value == nil && s.nullable:
+		return nil
+	case s.ref != nil:
+		return s.ref.Validate(value)
+	}
+	if actual := typeOf(value); actual != s.jsonType && (actual != "number" || s.jsonType != "integer") {
+		return mismatchf("expected %s, but got %s", s.jsonType, actual)
+	}
+	switch value := value.(type) {
+	case []any:
+		if s.length != nil && len(value) != *s.length {
+			return mismatchf("expected %d items, but got %d", *s.length, len(value))
+		}
+		for i, item := range value {
+			if m := s.elem.Validate(item); m != nil {
+				return m.under(strconv.Itoa(i))
+			}
+		}
+	case map[string]any:
+		// Report the mismatch with the lowest name, so that the error does not depend on the map's order.
+		var first *Mismatch
+		for name, item := range value {
+			if first == nil || name < first.Path[0] {
+				if m := s.validateMember(name, item); m != nil {
+					first = m.under(name)
+				}
+			}
+		}
+		return first
+	}
+	return nil
+}
+
+func (s *Schema) validateMember(name string, value any) *Mismatch {
+	if s.elem != nil {
+		return s.elem.Validate(value)
+	}
+	for _, p := range s.properties {
+		if p.name == name {
+			return p.schema.Validate(value)
+		}
+	}
+	names := make([]string, len(s.properties))
+	for i, p := range s.properties {
+		names[i] = p.name
+	}
+	return mismatchf("unknown field; the fields are %q", names)
+}
+
+func typeOf(value any) string {
+	switch value.(type) {
+	case bool:
+		return "boolean"
+	case string:
+		return "string"
+	case json.Number:
+		return "number"
+	case []any:
+		return "array"
+	case map[string]any:
+		return "object"
+	}
+	return "null"
+}

@@ -1,0 +1,166 @@
+// Package value encodes and decodes the values of handlers, steps, state and promises. It writes plain JSON, and also
+// reads the tagged values that the TypeScript SDK writes.
+package value
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"reflect"
+	"sync"
+
+	"holdfast/internal/schema"
+)
+
+// Void is the absence of a value. It is encoded as zero bytes.
+type Void struct{}
+
+// Codec replaces encoding/json for the types that are assignable to Type.
+type Codec struct {
+	Type      reflect.Type
+	Marshal   func(any) ([]byte, error)
+	Unmarshal func([]byte, any) error
+}
+
+// typeInfo is immutable once it is cached.
+type typeInfo struct {
+	schema *schema.Schema
+	codec  *Codec
+	err    error
+}
+
+var (
+	codecsMu sync.Mutex
+	codecs   []*Codec
+	types    sync.Map // from reflect.Type to *typeInfo
+)
+
+// Register adds a codec. The first codec that matches a type applies.
+func Register(codec Codec) {
+	codecsMu.Lock()
+	defer codecsMu.Unlock()
+	codecs = append(codecs, &codec)
+	types.Clear()
+}
+
+func infoOf(t reflect.Type) *typeInfo {
+	if info, ok := types.Load(t); ok {
+		return info.(*typeInfo)
+	}
+	codecsMu.Lock()
+	defer codecsMu.Unlock()
+	info := &typeInfo{schema: &schema.Schema{}}
+	for _, codec := range codecs {
+		if info.codec == nil && t.Kind() == reflect.Pointer && t.AssignableTo(codec.Type) {
+			info.codec = codec
+		}
+	}
+	if info.codec == nil && t != reflect.TypeFor[Void]() {
+		info.schema, info.err = schema.For(t)
+	}
+	types.Store(t, info)
+	return info
+}
+
+// Schema describes the JSON form of t. It returns an error if values of t cannot be encoded and decoded again.
+func Schema(t reflect.Type) (*schema.Schema, error) {
+	info := infoOf(t)
+	return info.schema, info.err
+}
+
+// Encode returns the JSON of v, or no bytes for Void.
+func Encode(v any) ([]byte, error) {
+	switch v.(type) {
+	case Void:
+		return []byte{}, nil
+	case nil:
+		return []byte("null"), nil
+	}
+	rv := reflect.ValueOf(v)
+	info := infoOf(rv.Type())
+	var data []byte
+	err := info.err
+	switch {
+	case err != nil:
+	case info.codec == nil:
+		// Marshal methods with pointer receivers apply only to addressable values.
+		pointer := reflect.New(rv.Type())
+		pointer.Elem().Set(rv)
+		data, err = marshal(pointer.Interface())
+	case rv.IsNil():
+		data = []byte("null")
+	default:
+		// Compacting also verifies that the codec wrote JSON.
+		if data, err = info.codec.Marshal(v); err == nil {
+			data, err = marshal(json.RawMessage(data))
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	return escapeTags(data)
+}
+
+// Decode reads a stored value. It ignores unknown fields. Missing fields, and empty data, give zero values.
+func Decode[T any](data []byte) (T, error) { return decode[T](data, false) }
+
+// DecodeStrict is like Decode, but first validates the value against the schema of T.
+func DecodeStrict[T any](data []byte) (T, error) { return decode[T](data, true) }
+
+func decode[T any](data []byte, strict bool) (T, error) {
+	var zero, result T
+	t := reflect.TypeFor[T]()
+	if t == reflect.TypeFor[Void]() {
+		return zero, nil
+	}
+	info := infoOf(t)
+	if info.err != nil {
+		return zero, info.err
+	}
+	data, err := removeTags(data)
+	if err != nil || len(data) == 0 {
+		return zero, err
+	}
+	if strict && !info.schema.AllowsAnything() {
+		var tree any
+		if err := unmarshal(data, &tree); err != nil {
+			return zero, err
+		}
+		if mismatch := info.schema.Validate(tree); mismatch != nil {
+			return zero, mismatch
+		}
+	}
+	if info.codec == nil {
+		err = unmarshal(data, &result)
+	} else if string(bytes.TrimSpace(data)) != "null" {
+		result = reflect.New(t.Elem()).Interface().(T)
+		err = info.codec.Unmarshal(data, result)
+	}
+	if err != nil {
+		return zero, err
+	}
+	return result, nil
+}
+
+func marshal(v any) ([]byte, error) {
+	var buffer bytes.Buffer
+	encoder := json.NewEncoder(&buffer)
+	encoder.SetEscapeHTML(false)
+	if err := encoder.Encode(v); err != nil {
+		return nil, err
+	}
+	return bytes.TrimSuffix(buffer.Bytes(), []byte("\n")), nil
+}
+
+// unmarshal is json.Unmarshal, except that a number in an interface becomes a json.Number and keeps every digit.
+func unmarshal(data []byte, target any) error {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	if err := decoder.Decode(target); err != nil {
+		return err
+	}
+	if len(bytes.TrimLeft(data[decoder.InputOffset():], " \t\r\n")) > 0 {
+		return errors.New("unexpected data after the JSON value")
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package holdfast
+
+import (
+	"fmt"
+	"reflect"
+
+	"holdfast/internal/value"
+)
+
+// Void is the input or result type of a handler, step, promise or signal that has no value. It is encoded as an empty
+// body, which TypeScript reads as undefined. Decoding into Void ignores the data.
+type Void = value.Void
+
+// RegisterCodec replaces encoding/json for the pointer types that are assignable to T. marshal must produce JSON.
+// unmarshal receives a pointer to a new zero value. For Protocol Buffers:
+//
+//	func init() {
+//		hf.RegisterCodec(protojson.Marshal, protojson.UnmarshalOptions{DiscardUnknown: true}.Unmarshal)
+//	}
+//
+// A codec applies to whole values, not to the fields of another type. Its types have no schema, so only unmarshal
+// validates them. Register codecs during initialization, in handlers and in their callers. The first codec that
+// matches a type applies. RegisterCodec panics if T is neither an interface nor a pointer.
+func RegisterCodec[T any](marshal func(T) ([]byte, error), unmarshal func([]byte, T) error) {
+	t := reflect.TypeFor[T]()
+	if t.Kind() != reflect.Interface && t.Kind() != reflect.Pointer {
+		panic(fmt.Sprintf("holdfast: RegisterCodec needs an interface or a pointer type, but got %s", t))
+	}
+	value.Register(value.Codec{
+		Type:      t,
+		Marshal:   func(v any) ([]byte, error) { return marshal(v.(T)) },
+		Unmarshal: func(data []byte, v any) error { return unmarshal(data, v.(T)) },
+	})
+}
+
+// encodeValue returns an error that pauses the invocation, because only other code can store the value.
+func encodeValue(v any) ([]byte, error) {
+	data, err := value.Encode(v)
+	if err != nil {
+		return nil, usageErrorf("cannot store a value of type %T: %w", v, err)
+	}
+	return data, nil
+}
+
+// decodeValue reads a recorded value. Its error pauses the invocation, which can resume on code with a matching type.
+func decodeValue[T any](data []byte) (T, error) {
+	result, err := value.Decode[T](data)
+	if err != nil {
+		err = fmt.Errorf("cannot decode the recorded value as %s: %w", reflect.TypeFor[T](), err)
+		return result, &pauseError{err: err, incompatible: true}
+	}
+	return result, nil
+}
+
+// checkType returns an error that pauses the invocation if values of T would not survive the journal.
+func checkType[T any]() error {
+	t := reflect.TypeFor[T]()
+	if _, err := value.Schema(t); err != nil {
+		return usageErrorf("cannot store values of type %s: %w", t, err)
+	}
+	return nil
+}
