@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math"
 	"net/http"
 	"slices"
@@ -187,9 +186,9 @@ func (c *taggedCause) toError() error {
 
 // failureJSON is a failure in the server's JSON.
 type failureJSON struct {
-	Code     uint32       `json:"code"`
-	Message  string       `json:"message"`
-	Metadata metadataJSON `json:"metadata"`
+	Code     uint32      `json:"code"`
+	Message  string      `json:"message"`
+	Metadata [][2]string `json:"metadata"`
 }
 
 func (f failureJSON) failure() wire.Failure {
@@ -198,20 +197,6 @@ func (f failureJSON) failure() wire.Failure {
 		failure.Metadata = append(failure.Metadata, wire.Pair{Key: pair[0], Value: pair[1]})
 	}
 	return failure
-}
-
-// metadataJSON is a list of pairs. The ingress sends an object instead.
-type metadataJSON [][2]string
-
-func (m *metadataJSON) UnmarshalJSON(data []byte) error {
-	var object map[string]string
-	if json.Unmarshal(data, &object) != nil {
-		return json.Unmarshal(data, (*[][2]string)(m))
-	}
-	for _, key := range slices.Sorted(maps.Keys(object)) {
-		*m = append(*m, [2]string{key, object[key]})
-	}
-	return nil
 }
 
 // MarshalJSON encodes the error as the server encodes a failure, so that it can be a part of a stored value.
@@ -227,7 +212,7 @@ func (e *Error) MarshalJSON() ([]byte, error) {
 	return json.Marshal(out)
 }
 
-// UnmarshalJSON decodes the result of [Error.MarshalJSON], or a failure from the server's HTTP API.
+// UnmarshalJSON decodes the result of [Error.MarshalJSON].
 func (e *Error) UnmarshalJSON(data []byte) error {
 	var f failureJSON
 	if err := json.Unmarshal(data, &f); err != nil {

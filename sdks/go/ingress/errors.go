@@ -1,0 +1,110 @@
+package ingress
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+	"strconv"
+	"time"
+
+	"holdfast"
+)
+
+// Common values of [Error.Code]. The server's error reference, docs/errors.md, lists all of them.
+const (
+	CodeUnreachable             = "unreachable"         // no complete response arrived; the request may have had an effect
+	CodeUnexpectedResponse      = "unexpected-response" // the response is not Holdfast's, or does not match the result type
+	CodeRequestInvalid          = "request-invalid"     // an argument is invalid, and the request had no effect
+	CodeInputInvalid            = "input-invalid"
+	CodeIdempotencyConflict     = "idempotency-conflict"
+	CodeWorkflowAlreadyStarted  = "workflow-already-started"
+	CodePromiseAlreadyCompleted = "promise-already-completed"
+	CodeOutputNotReady          = "output-not-ready"
+	CodeOverloaded              = "overloaded"
+	CodeOutcomeUnknown          = "outcome-unknown"
+)
+
+// Error is a request that the server rejected or did not answer. It is never the failure of a handler.
+type Error struct {
+	// Code is stable. Programs should use it instead of the message.
+	Code    string
+	Message string
+	// Hint suggests the next action.
+	Hint string
+	// Status is the HTTP status, or 0 if there was no response.
+	Status int
+	// Details is a JSON object whose fields depend on the code.
+	Details json.RawMessage
+	// InvocationID is set if the response concerns an invocation.
+	InvocationID string
+	// RetryAfter is the delay that the server asks for, or 0.
+	RetryAfter time.Duration
+	// Final is set if the call may have run and its idempotency key no longer prevents a second run. Do not retry it.
+	Final bool
+
+	cause error
+}
+
+// Error returns the code, the message and the hint.
+func (e *Error) Error() string {
+	text := "ingress: " + e.Code + ": " + e.Message
+	if e.Hint != "" {
+		text += " (" + e.Hint + ")"
+	}
+	return text
+}
+
+// Unwrap returns the network or decoding error, if any.
+func (e *Error) Unwrap() error { return e.cause }
+
+// Is matches [holdfast.ErrInputInvalid], so that one check covers input that the ingress or the handler rejected.
+func (e *Error) Is(target error) bool {
+	return e.Code == CodeInputInvalid && target == holdfast.ErrInputInvalid
+}
+
+// ErrorCode returns the code of the [Error] in err's chain, or "" if there is none.
+func ErrorCode(err error) string {
+	var e *Error
+	if errors.As(err, &e) {
+		return e.Code
+	}
+	return ""
+}
+
+// errorFromResponse returns a *holdfast.Error or an *Error. A handler can fail with any status and code, so only the
+// field "source" distinguishes them.
+func errorFromResponse(response *http.Response, body []byte) error {
+	e := &Error{
+		Status:       response.StatusCode,
+		InvocationID: response.Header.Get("X-Restate-Id"),
+		Final:        response.Header.Get("X-Holdfast-Final") != "",
+	}
+	if seconds, err := strconv.ParseUint(response.Header.Get("Retry-After"), 10, 16); err == nil {
+		e.RetryAfter = time.Duration(seconds) * time.Second
+	}
+	var problem struct {
+		Error, Message, Hint, Source string
+		Details                      json.RawMessage
+	}
+	if json.Unmarshal(body, &problem) != nil || problem.Error == "" || problem.Source == "" {
+		e.Code, e.Message = CodeUnexpectedResponse, fmt.Sprintf("the server responded with HTTP %d: %.200q", e.Status, body)
+		e.Hint = "The response may have come from a proxy or another program. Check the URL."
+		return e
+	}
+	if problem.Source != "invocation" {
+		e.Code, e.Message, e.Hint, e.Details = problem.Error, problem.Message, problem.Hint, problem.Details
+		return e
+	}
+	var details struct {
+		Name           string
+		Data           json.RawMessage
+		CancelReason   holdfast.CancelReason
+		AbandonedSteps []string
+	}
+	_ = json.Unmarshal(problem.Details, &details) // The details are optional.
+	return &holdfast.Error{
+		Message: problem.Message, Code: problem.Error, Status: e.Status,
+		Name: details.Name, Data: details.Data, CancelReason: details.CancelReason, AbandonedSteps: details.AbandonedSteps,
+	}
+}
