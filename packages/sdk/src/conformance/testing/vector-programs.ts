@@ -115,7 +115,9 @@ class Interpreter {
       case "race":
         return context.race(started);
       case "cleanup":
-        return context.cleanup((cleanup) => this.run(cleanup as ProgramContext, program));
+        return context.cleanup((cleanup) =>
+          new Interpreter(this.#onExecution).run(cleanup as ProgramContext, program),
+        );
       case "fail":
         throw toError(behavior);
       default:
