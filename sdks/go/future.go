@@ -1,0 +1,280 @@
+package holdfast
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+
+	"holdfast/internal/wire"
+)
+
+// An operation is anything that a handler can wait for.
+type operation struct {
+	session *session
+	command *wire.Command // nil for an awakeable or a named signal
+	key     resultKey
+	signal  *signalQueue // set for a named signal, which has no key
+	step    *step
+	err     error // set if the operation never started
+
+	result    notification // valid once its position is not 0
+	isExempt  bool         // a cancellation does not interrupt it
+	isAwaited bool
+}
+
+// resultKey identifies the notification that completes an operation.
+type resultKey struct {
+	id       uint32 // a completion ID or a signal index
+	isSignal bool
+}
+
+// A notification is a result and its place in the journal. Every decision of a handler depends only on these
+// positions, and never on how many notifications have arrived, so a replay makes the same decisions.
+type notification struct {
+	wire.Result
+	position uint32
+}
+
+// next returns the result that the operation has or would consume, unless a cancellation precedes it.
+func (op *operation) next() (notification, bool) {
+	n := op.result
+	if n.position == 0 && op.signal != nil && len(op.signal.unconsumed) > 0 {
+		n = op.signal.unconsumed[0]
+	}
+	return n, n.position != 0 && !(op.isInterrupted() && n.position > op.session.cancelPosition)
+}
+
+func (op *operation) isInterrupted() bool { return !op.isExempt && op.session.cancelPosition != 0 }
+
+func (op *operation) String() string {
+	switch {
+	case op.command != nil:
+		return describeCommand(op.command)
+	case op.signal != nil:
+		return "signal " + strconv.Quote(op.signal.name)
+	}
+	return "awakeable " + strconv.Itoa(int(op.key.id))
+}
+
+// Awaitable is a [Future] of any type.
+type Awaitable interface{ operation() *operation }
+
+// A Future is the result of an operation that has started. It is valid only in the handler call that created it.
+// If the operation could not start, Get returns the reason.
+type Future[T any] struct{ op *operation }
+
+func (f *Future[T]) operation() *operation { return f.op }
+
+func failedFuture[T any](err error) *Future[T] { return &Future[T]{&operation{err: err}} }
+
+// Get waits for the result. An error is either the recorded failure of the operation or a cancellation. Each call
+// decodes the recorded result again, so it returns the same in the first execution as on replay.
+func (f *Future[T]) Get(ctx Context) (T, error) {
+	c, err := enter(ctx, "Future.Get")
+	if err != nil {
+		var zero T
+		return zero, err
+	}
+	return get[T](c, f.op)
+}
+
+func get[T any](c *handlerContext, op *operation) (T, error) {
+	if _, err := c.await(op); err != nil {
+		var zero T
+		return zero, err
+	}
+	return decodeResult[T](c, op)
+}
+
+func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) {
+	switch op.result.Kind {
+	case wire.ResultFailure:
+		return value, op.failure()
+	case wire.ResultValue:
+		if op.isExternal() {
+			return decodeExternal[T](c, op)
+		}
+		decoded, err := decodeValue[T](op.result.Value)
+		if err != nil {
+			return value, c.fail(fmt.Errorf("the result of %s: %w", op, err))
+		}
+		return decoded, nil
+	}
+	return value, nil
+}
+
+func (op *operation) failure() error {
+	if op.result.Kind != wire.ResultFailure {
+		return nil
+	}
+	if c := op.command; c != nil && (c.Type == wire.TypeCall || c.Type == wire.TypeAttachInvocation) {
+		return fromCalleeFailure(*op.result.Failure)
+	}
+	return fromFailure(*op.result.Failure)
+}
+
+// isExternal reports whether a client can have supplied the result.
+func (op *operation) isExternal() bool {
+	return op.command == nil || op.command.Type == wire.TypeGetPromise || op.command.Type == wire.TypePeekPromise
+}
+
+// decodeExternal returns a terminal error for a value of the wrong type, so that a client cannot block the
+// invocation. A note records the decision, because later code may accept other values.
+func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error) {
+	s := c.session
+	decoded, cause := decodeValue[T](op.result.Value)
+	s.mu.Lock()
+	if cause == nil && len(s.notes) == 0 {
+		s.mu.Unlock()
+		return decoded, nil
+	}
+	subject := fmt.Sprintf("invalid value %d %t", op.key.id, op.key.isSignal)
+	if op.signal != nil {
+		subject += " " + op.signal.name
+	}
+	_, isInvalid := s.notes[subject]
+	if !isInvalid && cause != nil && s.peek() == nil {
+		s.addNote(subject, "", true)
+		isInvalid = true
+	}
+	s.mu.Unlock()
+	switch {
+	case isInvalid:
+		if cause != nil && !s.isReplaying() {
+			s.warn(fmt.Sprintf("rejecting the value of %s: %v", op, cause))
+		}
+		return value, &Error{Status: 400, Code: codeInputInvalid, Message: "invalid value for " + op.String()}
+	case cause != nil:
+		return value, c.fail(fmt.Errorf("the value of %s, which earlier code accepted: %w", op, cause))
+	}
+	return decoded, nil
+}
+
+// Select waits until one of the futures has a result, and returns the one whose result is first in the journal.
+// That result can be a failure, which its Get returns. Select itself fails only on a cancellation or misuse.
+//
+// The other operations continue, and a wait for a signal consumes one only if it is selected. A future keeps its
+// result, so remove it from the arguments before you select again.
+func Select(ctx Context, futures ...Awaitable) (Awaitable, error) {
+	c, err := enter(ctx, "Select")
+	if err != nil {
+		return nil, err
+	}
+	if len(futures) == 0 {
+		return nil, c.fail(usageErrorf("Select requires at least one future"))
+	}
+	ops := make([]*operation, len(futures))
+	for i, future := range futures {
+		ops[i] = future.operation()
+	}
+	first, err := c.await(ops...)
+	if err != nil {
+		return nil, err
+	}
+	c.session.mu.Lock()
+	defer c.session.mu.Unlock()
+	c.session.usage.selected(ops[first])
+	return futures[first], nil
+}
+
+// Wait waits until every future has a result, and returns their failures, joined in the order of the arguments.
+// A cancellation ends the wait at once.
+func Wait[F Awaitable](ctx Context, futures ...F) error {
+	c, err := enter(ctx, "Wait")
+	if err != nil {
+		return err
+	}
+	var failures []error
+	for _, future := range futures {
+		op := future.operation()
+		if _, err := c.await(op); err != nil {
+			return err
+		}
+		if err := op.failure(); err != nil {
+			failures = append(failures, err)
+		}
+	}
+	if len(failures) == 1 {
+		return failures[0]
+	}
+	return errors.Join(failures...)
+}
+
+// await returns the index of the operation whose result is first in the journal.
+func (c *handlerContext) await(ops ...*operation) (int, error) {
+	s := c.session
+	for _, op := range ops {
+		if op.session != s && op.err == nil {
+			return 0, c.fail(usageErrorf("this Future belongs to another invocation or attempt. Keep futures in local variables"))
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, op := range ops {
+		if op.err != nil {
+			return 0, s.countRejection(op.err)
+		}
+	}
+	first, ok := s.await(ops)
+	switch {
+	case !ok:
+		return 0, s.unwind()
+	case first < 0:
+		s.stop()
+		return 0, s.countRejection(s.stopErr)
+	}
+	return first, nil
+}
+
+// await blocks until an operation has a result, and returns its index, or -1 if a cancellation comes first. It
+// returns false if the attempt ends.
+func (s *session) await(ops []*operation) (first int, ok bool) {
+	for _, op := range ops {
+		op.isAwaited = true
+	}
+	defer func() { s.awaited = s.awaited[:0] }()
+	for !s.isOver {
+		var earliest notification
+		isInterrupted := false
+		for i, op := range ops {
+			if n, ok := op.next(); ok && (earliest.position == 0 || n.position < earliest.position) {
+				first, earliest = i, n
+			}
+			isInterrupted = isInterrupted || op.isInterrupted()
+		}
+		switch {
+		case isInterrupted && (earliest.position == 0 || earliest.position > s.cancelPosition):
+			return -1, true
+		case earliest.position != 0:
+			s.receive(ops[first], earliest)
+			return first, true
+		case s.peek() != nil:
+			// The first execution went on to the next command, so this wait cannot have been pending.
+			s.failMismatch(nil, ops[0].String(), "")
+		default:
+			s.awaited, s.isLive = append(s.awaited[:0], ops...), true
+			if s.decide(); !s.isOver {
+				s.wake.Wait()
+			}
+		}
+	}
+	return 0, false
+}
+
+// receive records that the handler now knows a result.
+func (s *session) receive(op *operation, n notification) {
+	if op.result.position == 0 {
+		op.result, op.key.id = n, op.signal.consume()
+		s.usage.consumed(op.signal)
+	}
+	if n.position <= s.cursor {
+		return
+	}
+	s.cursor, s.hasReceived, s.lastResult = n.position, true, 0
+	if op.command != nil {
+		s.lastResult = op.key.id
+	}
+	if s.cancelPosition != 0 && n.position > s.cancelPosition {
+		s.stop()
+	}
+}

@@ -1,0 +1,213 @@
+package holdfast
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"holdfast/internal/wire"
+)
+
+// The names of the SDK's own steps are part of the protocol.
+const (
+	clockStepName    = "now"
+	undoPrefix       = "undo "
+	ticketPrefix     = "transaction ticket: "
+	undoTicketPrefix = "undo ticket: "
+)
+
+// A keptCommand is a command of the original invocation whose effect a restart must not repeat. The handler may
+// take another path than the original, so it is matched by identity and occurrence instead of by position.
+type keptCommand struct {
+	Identity   string
+	Occurrence int
+	// If set, the handler must reach this step before any new one, unless it has received more failures than this.
+	FailuresBefore *int
+	Value          []byte
+	Failure        *struct {
+		Code     uint32
+		Message  string
+		Metadata [][2]string
+	}
+}
+
+func (k *keptCommand) result() wire.Result {
+	if k.Failure == nil {
+		return wire.ValueResult(k.Value)
+	}
+	failure := &wire.Failure{Code: k.Failure.Code, Message: k.Failure.Message}
+	for _, pair := range k.Failure.Metadata {
+		failure.Metadata = append(failure.Metadata, wire.Pair{Key: pair[0], Value: pair[1]})
+	}
+	return wire.FailureResult(failure)
+}
+
+type occurrence struct {
+	name  string
+	index int
+}
+
+type keptCommands struct {
+	byOccurrence map[occurrence]*keptCommand
+	seen         map[string]int // has an entry for each identity of the original
+	steps        map[uint32]*keptCommand
+	expected     []*keptCommand
+	failures     []uint32 // the positions of failed results
+}
+
+func parseKeptCommands(text string) (*keptCommands, error) {
+	var commands []*keptCommand
+	if err := json.Unmarshal([]byte(text), &commands); err != nil {
+		return nil, err
+	}
+	k := &keptCommands{byOccurrence: map[occurrence]*keptCommand{}, seen: map[string]int{}, steps: map[uint32]*keptCommand{}}
+	for _, command := range slices.DeleteFunc(commands, func(c *keptCommand) bool { return c == nil }) {
+		k.byOccurrence[occurrence{command.Identity, command.Occurrence}] = command
+		k.seen[command.Identity] = 0
+		if command.FailuresBefore != nil {
+			k.expected = append(k.expected, command)
+		}
+	}
+	return k, nil
+}
+
+func (k *keptCommands) next(identity string) *keptCommand {
+	index, ok := k.seen[identity]
+	if !ok {
+		return nil
+	}
+	k.seen[identity]++
+	return k.byOccurrence[occurrence{identity, index}]
+}
+
+func (k *keptCommands) count(command *wire.Command) bool {
+	identity := commandIdentity(command)
+	if identity == "" {
+		return false
+	}
+	byOrder := k.next(identity)
+	if byOrder != nil {
+		k.expected = slices.DeleteFunc(k.expected, func(c *keptCommand) bool { return c == byOrder })
+		if command.Type == wire.TypeRun {
+			k.steps[command.CompletionID] = byOrder
+		}
+	}
+	// The order of some commands can change, so they also match by their payload.
+	parts := command.Items
+	if command.Stream != nil {
+		parts = command.Stream.Items
+	} else if payload, ok := commandPayload(command); ok && command.Type != wire.TypeSetState {
+		parts = [][]byte{payload}
+	}
+	return len(parts) > 0 && k.next(fmt.Sprint(hash32(parts...), ":", identity)) != nil || byOrder != nil
+}
+
+func (k *keptCommands) countResult(n notification) {
+	if k != nil && n.Kind == wire.ResultFailure {
+		k.failures = append(k.failures, n.position)
+	}
+}
+
+// checkRenamed returns an error if a new step may be a kept step under another name, whose work it would repeat.
+func (k *keptCommands) checkRenamed(command *wire.Command, cursor uint32) error {
+	identity := commandIdentity(command)
+	_, isKnown := k.seen[identity]
+	failures, _ := slices.BinarySearch(k.failures, cursor+1)
+	if len(k.expected) == 0 || failures > *k.expected[0].FailuresBefore || isKnown ||
+		command.Role.Value == wire.RoleRepeatable || !strings.HasPrefix(identity, "run:") {
+		return nil
+	}
+	return usageErrorf("The restart reached the new step %q before the kept step %q. If that step was renamed, its work would be repeated. "+
+		"Run this invocation on the original's deployment. If the new step is different work, cancel this invocation, "+
+		"and restart it with --from failed --keep %[2]q", command.Name, strings.TrimPrefix(k.expected[0].Identity, "run:"))
+}
+
+var stepClasses = map[uint32]string{
+	wire.RoleClock: "clock", wire.RoleTicket: "ticket", wire.RoleUndo: "undo", wire.RoleUndoTicket: "undo",
+}
+
+// commandIdentity returns the stored identity of a command, or "" if a restart cannot keep it.
+func commandIdentity(c *wire.Command) string {
+	switch c.Type {
+	case wire.TypeRun:
+		return cmp.Or(stepClasses[c.Role.Value], "run") + ":" + validText(c.Name)
+	case wire.TypeSetState, wire.TypeClearState:
+		return "write:" + validText(c.Key)
+	case wire.TypeAppendList:
+		return "append:" + validText(c.Key)
+	case wire.TypeEmitEvent:
+		return "event:[" + quoteJSON(c.Event.Scope) + "," + quoteJSON(c.Event.Name) + "," + quoteJSON(c.Event.Key) + "]"
+	case wire.TypeSendSignal:
+		if c.SignalIndex != 0 {
+			return fmt.Sprintf("signal:[%s,%d]", quoteJSON(c.ID), c.SignalIndex)
+		}
+		return "signal:[" + quoteJSON(c.ID) + "," + quoteJSON(c.SignalName) + "]"
+	case wire.TypeCompleteAwakeable:
+		return "awakeable:" + c.ID
+	case wire.TypeWriteStream:
+		return "stream:" + c.Stream.Scope + "/" + validText(c.Stream.Key)
+	}
+	return ""
+}
+
+// quoteJSON escapes only what JSON requires, as the server does. encoding/json escapes more.
+func quoteJSON(s string) string {
+	quoted := []byte{'"'}
+	for _, b := range []byte(validText(s)) {
+		if i := strings.IndexByte("\"\\\b\f\n\r\t", b); i >= 0 {
+			quoted = append(quoted, '\\', `"\bfnrt`[i])
+		} else if b < ' ' {
+			quoted = fmt.Appendf(quoted, `\u%04x`, b)
+		} else {
+			quoted = append(quoted, b)
+		}
+	}
+	return string(append(quoted, '"'))
+}
+
+// stepKeys generates the idempotency keys of a restarted invocation. The server computes the same keys when it
+// plans a restart.
+type stepKeys struct {
+	named   map[occurrence]string
+	seen    map[string]int
+	bases   []wire.KeyBase
+	unknown map[string]bool // an earlier invocation may have had an effect under these keys
+}
+
+func newStepKeys(kept *wire.KeptKeys) *stepKeys {
+	k := &stepKeys{map[occurrence]string{}, map[string]int{}, kept.Bases, map[string]bool{}}
+	for _, step := range kept.Steps {
+		k.named[occurrence{step.Name, int(step.Occurrence)}] = step.Key
+	}
+	for _, key := range kept.Unknown {
+		k.unknown[key] = true
+	}
+	return k
+}
+
+// next must be called once for each step, in journal order.
+func (k *stepKeys) next(invocationID, name string, role, completionID uint32) string {
+	name = validText(name)
+	// An application's step must not share a key with one of the SDK's.
+	isReserved := name == clockStepName || strings.HasPrefix(name, undoPrefix) || strings.HasPrefix(name, ticketPrefix)
+	if isReserved && stepClasses[role] == "" {
+		name = "\x00" + name
+	}
+	key, ok := k.named[occurrence{name, k.seen[name]}]
+	if k.seen[name]++; ok {
+		return key
+	}
+	for _, base := range k.bases {
+		if completionID <= base.LastCompletionID {
+			return stepKey(base.Base, completionID)
+		}
+	}
+	return stepKey(invocationID, completionID)
+}
+
+func stepKey(base string, completionID uint32) string {
+	return base + ":" + strconv.FormatUint(uint64(completionID), 10)
+}

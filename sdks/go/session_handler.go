@@ -1,0 +1,225 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"holdfast/internal/wire"
+)
+
+// errGoexit stands for a call of runtime.Goexit by the application, for example through testing.T.Fatal.
+var errGoexit = errors.New("the goroutine exited without returning")
+
+// runHandler calls the handler on the current goroutine, which it may end, and then finishes the invocation.
+func (s *session) runHandler(values context.Context) {
+	var output []byte
+	err := errGoexit
+	defer func() {
+		if value := recover(); value != nil {
+			err = newPanicError(value)
+		}
+		var fault *fault
+		if err != nil && !s.isUnwinding {
+			fault = describeError(err)
+		}
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.finish(output, fault)
+	}()
+	s.owner.run(func() {
+		output, err = s.callHandler(&handlerContext{session: s, lifetime: s.ctx, values: values})
+	}, func() { s.hasReleasedOwner.Store(true) })
+}
+
+func (s *session) callHandler(ctx Context) ([]byte, error) {
+	stored := handlerInput{value: s.input.Value, acceptedBy: s.start.AcceptedInput.Value, hasStarted: s.hasStarted}
+	for _, header := range s.input.Headers {
+		if header.Key == failureInfoHeader {
+			stored.failureHeader = header.Value
+		}
+	}
+	input, err := s.handler.decodeInput(stored)
+	if err != nil {
+		return nil, err
+	}
+	if s.handler.tagFunc != nil && s.start.Tags != nil {
+		s.reportTags(input)
+	}
+	return s.handler.call(ctx, input)
+}
+
+// reportTags only warns of a problem, because an invocation should run without tags rather than fail.
+func (s *session) reportTags(input any) {
+	var tags map[string]string
+	err := catchPanic(func() (err error) {
+		tags, err = s.handler.tagsOf(input)
+		return err
+	})
+	if err != nil && s.start.Attempt == 1 {
+		s.warn("tags: " + err.Error())
+	}
+	if err != nil && tags == nil {
+		return
+	}
+	known := s.start.Tags.Tags
+	if len(known) == len(tags) && !slices.ContainsFunc(known, func(tag wire.Pair) bool { return tags[tag.Key] != tag.Value }) {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.send(&wire.SetTags{Tags: sortedPairs(tags)})
+}
+
+func sortedPairs(m map[string]string) []wire.Pair {
+	var pairs []wire.Pair
+	for _, key := range slices.Sorted(maps.Keys(m)) {
+		pairs = append(pairs, wire.Pair{Key: key, Value: m[key]})
+	}
+	return pairs
+}
+
+// finish ends the attempt after the handler has returned output, or has failed.
+func (s *session) finish(output []byte, fault *fault) {
+	if s.isOver || s.hasFinished {
+		return
+	}
+	s.hasFinished = true
+	s.isHandlerDismissed.Store(true)
+	stopTimer(s.watchdog)
+	if fault == nil && s.stopErr == nil {
+		fault = s.findUnawaited()
+	}
+	// A cancelled invocation is not retried for a failure outside a step.
+	isRetried := fault != nil && fault.terminal == nil
+	if isRetried && s.isCancelDue() {
+		s.stop()
+	}
+	s.stopIfRecorded()
+	switch next := s.peek(); {
+	case isRetried && (s.stopErr == nil || next != nil && !isEndingCommand(next)):
+		s.failAttempt(fault)
+	case s.stopErr != nil:
+		if isRetried && !fault.isCanceled {
+			s.warn("not retrying, because the invocation was cancelled: " + fault.message)
+		}
+		s.failInvocation(toFailure(s.stopErr), s.stopErr)
+	case fault != nil:
+		s.failInvocation(fault.failure, newCancelledError(CancelFailure))
+	default:
+		s.complete(wire.ValueResult(output))
+	}
+}
+
+// findUnawaited reports a step or call whose outcome would be lost without the handler having looked at it.
+func (s *session) findUnawaited() *fault {
+	for _, op := range s.mustAwait {
+		if !op.isAwaited && (op.result.position == 0 || op.result.position > s.cursor) {
+			return describeError(usageErrorf(
+				"the handler returned without waiting for %s. Call Get, Select or Wait, or use Send if you do not need the result", op))
+		}
+	}
+	return nil
+}
+
+func isEndingCommand(command *wire.Command) bool {
+	return command.Type == wire.TypeOutput || command.Type == wire.TypeEndCalls || command.Undoes != 0
+}
+
+// endCallsID is fixed, so that no other completion ID depends on whether the command was needed.
+const endCallsID = 999_999_999
+
+// failInvocation follows the order in docs/reference/stopping.md: abort the steps, end the calls, undo, record.
+func (s *session) failInvocation(failure wire.Failure, cause error) {
+	s.isEnding = true
+	if s.abandonSteps(cause, true) {
+		s.cancelCtx(cause) // A step function may be using the handler's context.
+	}
+	var calls *operation
+	// A replay follows the journal, because the calls may have completed since.
+	if next := s.peek(); next != nil && next.Type == wire.TypeEndCalls || next == nil && s.pendingCalls > 0 && s.rule != 0 {
+		calls = &operation{session: s, key: resultKey{id: endCallsID}, isExempt: true}
+		if calls.command = s.issue(&wire.Command{Type: wire.TypeEndCalls, CompletionID: endCallsID}, false); calls.command == nil {
+			return
+		}
+		s.register(calls)
+	}
+	// The steps come first. Waiting for the calls can suspend, and another process cannot see these functions.
+	if !s.awaitStoppedSteps() {
+		return
+	}
+	if calls != nil {
+		if _, ok := s.await([]*operation{calls}); !ok {
+			return
+		}
+	}
+	if !s.undoAll() {
+		return
+	}
+	failure.Metadata = slices.Clip(failure.Metadata)
+	if len(s.notUndone) > 0 {
+		s.warn("these steps were not undone: " + strings.Join(s.notUndone, "; "))
+		failure.Metadata = append(failure.Metadata, wire.Pair{Key: "holdfast.not-undone", Value: strings.Join(s.notUndone, "\n")})
+	}
+	s.addAbandonedSteps(&failure)
+	s.complete(wire.FailureResult(&failure))
+}
+
+const (
+	maxAbandonedNames = 100
+	maxNamesInMessage = 5
+)
+
+// addAbandonedSteps names the steps without a result. The message also names those that the handler reached
+// after a cancellation, because they may have been meant as cleanup, and most logs show only the message.
+func (s *session) addAbandonedSteps(failure *wire.Failure) {
+	var names, late []string
+	for _, st := range s.abandoned {
+		if len(names) < maxAbandonedNames && (st.op == nil || st.op.result.position == 0) {
+			name := fmt.Sprintf("%.200s", st.name)
+			names = appendUnique(names, name)
+			if st.op == nil {
+				late = appendUnique(late, fmt.Sprintf("%q", name))
+			}
+		}
+	}
+	for _, name := range names {
+		failure.Metadata = append(failure.Metadata, wire.Pair{Key: metadataAbandonedStep, Value: name})
+	}
+	if len(late) > maxNamesInMessage {
+		late = append(late[:maxNamesInMessage], "…")
+	}
+	if len(late) > 0 {
+		failure.Message += " (abandoned steps: " + strings.Join(late, ", ") + ")"
+	}
+}
+
+func appendUnique(list []string, item string) []string {
+	if slices.Contains(list, item) {
+		return list
+	}
+	return append(list, item)
+}
+
+// complete records the outcome. An output that an interrupted attempt has recorded takes precedence.
+func (s *session) complete(result wire.Result) {
+	output := &wire.Command{Type: wire.TypeOutput, Result: result}
+	last := []wire.Message{output, &wire.End{}}
+	switch recorded := s.peek(); {
+	case recorded == nil:
+		s.addMetadata(output, false)
+	case recorded.Type == wire.TypeOutput:
+		result, last = recorded.Result, last[1:]
+	default:
+		s.failMismatch(output, "", "")
+		return
+	}
+	outcome, disposal := AttemptOutcome{Status: AttemptSucceeded}, forgetSteps
+	if result.Kind == wire.ResultFailure {
+		outcome = AttemptOutcome{Status: AttemptFailed, Err: fromFailure(*result.Failure)}
+	}
+	s.end(outcome, disposal, last...)
+}
