@@ -44,7 +44,7 @@ type Sender interface {
 	// the network, retains nothing, and never calls the [Session], so the caller may hold the session's lock.
 	//
 	// A *wire.End, *wire.Suspension, *wire.Error or *wire.CloseSession ends the attempt. Send drops messages after
-	// the end or an abort, and then returns false. If a message is too large or has a name that is not UTF-8, Send
+	// the end or an abort, and then returns false. If a message is too large or cannot be encoded, Send
 	// pauses the invocation instead, returns false, and aborts the session from another goroutine.
 	Send(messages ...wire.Message) bool
 }

@@ -360,7 +360,7 @@ func (m *startBody) fields(c *codec) {
 	c.string(6, &m.Key)
 	c.uint32(7, &m.RetryCount)
 	c.uint64(8, &m.SinceLastEntryMs)
-	c.uint64(9, &m.RandomSeed)
+	c.varintIf(9, m.RandomSeed != 0, &m.RandomSeed)
 	c.string(10, &m.Scope)
 	c.string(11, &m.LimitKey)
 	c.string(100, &m.Service)

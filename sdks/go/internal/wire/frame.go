@@ -52,8 +52,8 @@ func (f Frame) Append(buf []byte) []byte {
 	return buf
 }
 
-// AppendFrame appends m to buf as a frame. If the body exceeds maxBody or a name is not valid UTF-8, it appends
-// nothing and returns a *[ProtocolError].
+// AppendFrame appends m to buf as a frame. If the body exceeds maxBody or a field has an invalid value, such as a
+// name that is not UTF-8, it appends nothing and returns a *[ProtocolError].
 func AppendFrame(buf []byte, session uint32, m Message, maxBody int) ([]byte, error) {
 	start := len(buf)
 	grown, err := run(codec{buf: append(buf, make([]byte, HeaderSize)...)}, m)

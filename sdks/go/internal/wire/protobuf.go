@@ -16,6 +16,8 @@ const (
 
 	// maxFields bounds the memory of one decoded message, because two bytes of input can decode to a hundred.
 	maxFields = 1 << 20
+	// maxNumber is the largest value of every 64-bit field except for the random seed.
+	maxNumber = 1<<53 - 1
 )
 
 // codec encodes or decodes Protocol Buffers. A message lists its fields once, as calls of the methods below, and
@@ -159,6 +161,14 @@ func (c *codec) put(n uint32, wireType uint8, v uint64) {
 // The methods that take "present" write their field only if it is true. The others omit a zero value.
 
 func (c *codec) uint64If(n uint32, present bool, v *uint64) bool {
+	decoded := c.varintIf(n, present, v)
+	if (decoded || present) && *v > maxNumber && c.err == nil {
+		c.err = errorf(ReasonNumberOutOfRange, "field %d contains %d, which is too large", n, *v)
+	}
+	return decoded
+}
+
+func (c *codec) varintIf(n uint32, present bool, v *uint64) bool {
 	if c.field == n {
 		c.expect(wireVarint)
 		*v = c.rawVarint()
@@ -230,7 +240,7 @@ func (c *codec) text(n uint32, v *string) {
 }
 
 func (c *codec) bool(n uint32, v *bool) {
-	if number := uint64(1); c.uint64If(n, *v, &number) {
+	if number := uint64(1); c.varintIf(n, *v, &number) {
 		*v = number != 0
 	}
 }
