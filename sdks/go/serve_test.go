@@ -1,0 +1,59 @@
+package holdfast
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"net"
+	"net/http"
+	"testing"
+)
+
+func servedEndpoint(t *testing.T) *Endpoint {
+	endpoint, err := NewEndpoint(NewHandler[string, string]("served", "echo").Handle(
+		func(_ Context, text string) (string, error) { return text, nil }))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return endpoint
+}
+
+func TestServeReportsItsURLAndStopsWithItsContext(t *testing.T) {
+	endpoint := servedEndpoint(t)
+	ctx, cancel := context.WithCancel(t.Context())
+	var manifest []byte
+	err := Serve(ctx, endpoint, ServeConfig{Addr: "127.0.0.1:0", BasePath: "api/", OnListen: func(url string) {
+		defer cancel()
+		response, err := http.Get(url + "/discover")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer response.Body.Close()
+		manifest, _ = io.ReadAll(response.Body)
+	}})
+	if err != nil || !bytes.Equal(manifest, endpoint.Manifest()) {
+		t.Errorf("Serve returned %v after serving %s", err, manifest)
+	}
+}
+
+func TestServeFailsAndClosesItsListener(t *testing.T) {
+	for name, change := range map[string]func(*ServeConfig){
+		"no identity keys":  func(c *ServeConfig) { c.IdentityKeys = []string{} },
+		"Addr and Listener": func(c *ServeConfig) { c.Addr = "127.0.0.1:0" },
+		"a broken listener": func(c *ServeConfig) { c.Listener.Close() },
+	} {
+		listener, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		config := ServeConfig{Listener: listener}
+		change(&config)
+		if err := Serve(t.Context(), servedEndpoint(t), config); err == nil {
+			t.Errorf("%s: Serve returned no error", name)
+		}
+		if err := listener.Close(); !errors.Is(err, net.ErrClosed) {
+			t.Errorf("%s: the listener was still open", name)
+		}
+	}
+}
