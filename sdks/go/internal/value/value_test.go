@@ -1,0 +1,99 @@
+package value
+
+import (
+	"encoding/json"
+	"math"
+	"math/big"
+	"reflect"
+	"testing"
+	"time"
+)
+
+func expectDecoded[T any](t *testing.T, text string, want T) {
+	t.Helper()
+	for _, decode := range []func([]byte) (T, error){Decode[T], DecodeStrict[T]} {
+		if got, err := decode([]byte(text)); err != nil || !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: got %#v, %v; want %#v", text, got, err, want)
+		}
+	}
+}
+
+func expectEncoded(t *testing.T, v any, want string) {
+	t.Helper()
+	if got, err := Encode(v); err != nil || string(got) != want {
+		t.Errorf("%#v: got %s, %v; want %s", v, got, err, want)
+	}
+}
+
+func TestDecodesTaggedValues(t *testing.T) {
+	expectDecoded(t, `{"$date":"2026-12-18T09:30:00.000Z"}`, time.Date(2026, 12, 18, 9, 30, 0, 0, time.UTC))
+	expectDecoded(t, `{"$date":"2026-12-18"}`, time.Date(2026, 12, 18, 0, 0, 0, 0, time.UTC))
+	expectDecoded(t, `{"$bigint":"18446744073709551615"}`, uint64(math.MaxUint64))
+	expectDecoded(t, `[{"$bigint":"-007"},{"$bigint":"00"}]`, []int{-7, 0})
+	expectDecoded(t, `{ "$bytes":"aGk="}`, []byte("hi"))
+	expectDecoded(t, `{"$typed":["Int8Array","aGk="]}`, []byte("hi"))
+	expectDecoded(t, `{"$map":[[1,{"$set":["a"]}],[{"$bigint":"2"},null]]}`, map[int64][]string{1: {"a"}, 2: nil})
+	expectDecoded(t, `{"$map":[[true,1]]}`, [][2]any{{true, json.Number("1")}})
+	expectDecoded(t, `{"$map":[[1,"a"],["1","b"]]}`, [][2]any{{json.Number("1"), "a"}, {"1", "b"}})
+	expectDecoded(t, `{"$url":"https://example.com/"}`, "https://example.com/")
+	expectDecoded(t, `{"$error":{"name":"E","message":"m"}}`, map[string]string{"name": "E", "message": "m"})
+	expectDecoded(t, `[{"$undefined":true}]`, []*int{nil})
+	expectDecoded(t, `{"N":{"$undefined":true}}`, struct{ N int }{})
+	expectDecoded(t, `{"$undefined":true}`, 0)
+	expectDecoded(t, `{"$object":[["$date","2026-12-18"]]}`, map[string]string{"$date": "2026-12-18"})
+	expectDecoded(t, `{"$set":{"paid":true}}`, map[string]map[string]bool{"$set": {"paid": true}})
+	expectDecoded(t, `{"$date":"room 5"}`, map[string]string{"$date": "room 5"})
+}
+
+func TestIntegersStayExact(t *testing.T) {
+	expectEncoded(t, []any{int64(math.MinInt64), uint64(math.MaxUint64)}, `[-9223372036854775808,18446744073709551615]`)
+	expectDecoded(t, `9007199254740993`, int64(9007199254740993))
+	expectDecoded[any](t, `[9007199254740993,{"$bigint":"9007199254740995"}]`, []any{json.Number("9007199254740993"), json.Number("9007199254740995")})
+	// big.Int has pointer methods, which apply only to an addressable value.
+	expectEncoded(t, struct{ N big.Int }{*big.NewInt(5)}, `{"N":5}`)
+}
+
+func TestDataThatLooksLikeATagSurvives(t *testing.T) {
+	for _, text := range []string{
+		`{"$bigint":"1"}`, `{"$set":[{"$undefined":true}]}`, `{"$object":[["$url","<a>"]]}`, `{"$map":[["a",{"$bytes":""}]]}`,
+		`{"$error":{"message":"m","name":"E"}}`, `{"$number":"NaN"}`, `{"a":{"$date":null},"n":9007199254740993}`,
+	} {
+		data, err := Encode(json.RawMessage(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		expectDecoded(t, string(data), json.RawMessage(text))
+	}
+	expectEncoded(t, json.RawMessage(`{"z":"$5","$ref":"<a>"}`), `{"z":"$5","$ref":"<a>"}`)
+}
+
+func TestNoValue(t *testing.T) {
+	expectEncoded(t, Void{}, "")
+	expectEncoded(t, nil, "null")
+	expectDecoded(t, `{"any":"thing"}`, Void{})
+	expectDecoded(t, "", struct{ N int }{})
+}
+
+func TestStoredValuesOutliveTheirType(t *testing.T) {
+	type current struct{ Kept, Added int }
+	stored := []byte(`{"Kept":1,"Removed":2}`)
+	if got, err := Decode[current](stored); err != nil || got != (current{Kept: 1}) {
+		t.Errorf("got %v, %v", got, err)
+	}
+	if _, err := DecodeStrict[current](stored); err == nil {
+		t.Error("a new value with an unknown field was accepted")
+	}
+}
+
+func TestRejectsInvalidValues(t *testing.T) {
+	for _, text := range []string{`1 2`, `{`, ` `, `{"$number":"NaN"}`, `{"$bigint":"9223372036854775808"}`, `0.5`} {
+		if got, err := Decode[int64]([]byte(text)); err == nil {
+			t.Errorf("%q was decoded as %d", text, got)
+		}
+	}
+	for _, v := range []any{math.NaN(), make(chan int), struct{ n int }{1}} {
+		if data, err := Encode(v); err == nil {
+			t.Errorf("%#v was encoded as %s", v, data)
+		}
+	}
+}
