@@ -116,7 +116,7 @@ func TestRender(t *testing.T) {
 		{tags{}, Validation, tagsProperties + `"Struct":{"type":"object","properties":{},"additionalProperties":false},"Zero":{"type":"string"},"Quoted":{"type":["string","null"]}},"additionalProperties":false}`},
 		{tags{}, Output, tagsProperties + `"Struct":{"type":"object","properties":{}},"Zero":{"type":"string","format":"date-time"},"Quoted":{"type":["string","null"]}},"required":["z","-","Struct","Quoted"]}`},
 		{embedding{}, Output, `{"type":"object","properties":{"ID":{"type":"integer"},"Tagged":{"type":"integer"},"Extra":{"type":"string"},"Shadow":{"type":"number"}},"required":["ID","Tagged","Shadow"]}`},
-		{forest{}, Input, `{"$ref":"#/$defs/type1","$defs":{"type1":{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"}}}}`},
+		{forest{}, Input, `{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"},"$defs":{"type1":{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"}}}}`},
 	} {
 		if got := describe(t, reflect.TypeOf(c.value)).Render(c.purpose); string(got) != c.want {
 			t.Errorf("%T:\n got %s\nwant %s", c.value, got, c.want)
