@@ -1,4 +1,27 @@
-// Package holdfast runs durable handlers for a Holdfast server.
+// Package holdfast runs durable handlers for a Holdfast server. A handler is an ordinary function that continues
+// after a crash, a deployment or a wait of months. Import the package as hf.
+//
+// # Handlers
+//
+// Declare a typed reference with [NewHandler], [NewObjectHandler], [NewSharedHandler] or [NewWorkflow], and
+// implement it with its Handle method. Pass the definitions to [NewEndpoint], and the endpoint to [Serve].
+// Handlers call each other through the references. Other programs use the package holdfast/ingress.
+//
+// # Replay
+//
+// The server records each durable operation and its result in the invocation's journal. To continue an
+// invocation, it starts a new attempt, which runs the handler from its beginning with the recorded results. A
+// handler must therefore perform the same operations whenever it gets the same results:
+//
+//   - Do I/O, and anything else that can vary, in a step: [Run], [Do] or [Go].
+//   - Use [Now], [Sleep], [Random], [Rand] and [UUID] instead of the standard library's counterparts.
+//   - Sort the keys of a map before a loop over it performs operations.
+//   - Use futures and [Select] or [Wait] instead of goroutines, channels and select statements.
+//   - Guard a change to the operations with [Since] while older invocations are running.
+//
+// If an operation differs from the recorded one, the attempt fails with a message that names both. No step runs
+// until the code has matched the whole journal. Values and errors are decoded from their recorded form in the
+// first execution too, so errors.Is recognizes only those of [NewError] and [RegisterError].
 //
 // # Values
 //
@@ -17,4 +40,28 @@
 // Integers keep every digit, and a number inside an any is a [encoding/json.Number]. A TypeScript handler rounds an
 // integer above 2^53 in its input, so send it such IDs with the tag json:",string". From TypeScript, a Date is decoded as
 // a [time.Time], a bigint as an integer, bytes as a []byte, a Map as a map, and a Set as a slice.
+//
+// # Errors
+//
+// A [Terminal] error fails a step or an invocation. Any other error or panic is retried, and affects no other
+// invocation. When an invocation fails, its running steps are aborted, its calls are cancelled and awaited, and
+// the [Undo] functions of its steps run, newest first.
+//
+// # Cancellation
+//
+// After a cancellation or a deadline, the operation that the handler waits for and all later ones return an error
+// that matches [context.Canceled]. The invocation then fails as cancelled, whatever the handler returns. Only undo
+// functions and [Cleanup] can still do durable work. The cancellation of a callee matches context.Canceled too,
+// but does not stop the caller. [Error.CancelReason] tells them apart.
+//
+// # Suspension
+//
+// An attempt that only waits ends with [runtime.Goexit], and uses no resources until the result arrives. Deferred
+// functions therefore run once in every attempt. Their operations have no effect during a suspension, and return
+// [ErrAttemptEnded].
+//
+// # Logging
+//
+// Wrap your [log/slog.Handler] with [NewLogHandler] and log with the context, to add the invocation's ID and to
+// drop the records that a replay repeats.
 package holdfast

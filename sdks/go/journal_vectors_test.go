@@ -225,11 +225,11 @@ func normalize(message wire.Message) wire.Message {
 	return message
 }
 
-// waitUntilIdle returns once the handler is blocked or has ended, because a script sends nothing before that.
+// waitUntilIdle returns once the attempt has ended, or can proceed only after a message or a step's return.
 func waitUntilIdle(s *session) {
 	for isIdle := false; !isIdle; time.Sleep(100 * time.Microsecond) {
 		s.mu.Lock()
-		isIdle = s.isOver || s.hasFinished || len(s.awaited) > 0 && !slices.ContainsFunc(s.awaited, func(op *operation) bool {
+		isIdle = s.isOver || s.hasFinished && s.busySteps > 0 && len(s.awaited) == 0 || len(s.awaited) > 0 && !slices.ContainsFunc(s.awaited, func(op *operation) bool {
 			_, isReady := op.next()
 			return isReady || op.isInterrupted()
 		})

@@ -154,5 +154,5 @@ func checkInvocationID(id string) error {
 
 // invalidIDError is terminal, because IDs come from outside and can be invalid without a defect in the handler.
 func invalidIDError(id, kind string) error {
-	return &Error{Status: 400, Code: "invalid-" + kind + "-id", Message: fmt.Sprintf("%.100q is not an %s ID", id, kind)}
+	return &Error{Status: 400, Code: kind + "-id-invalid", Message: fmt.Sprintf("%.100q is not an %s ID", id, kind)}
 }

@@ -280,12 +280,14 @@ func (st *step) release(cause error, limit time.Duration) {
 }
 
 func (st *step) fail(f *fault, isTimeout bool) {
-	if f.terminal != nil {
+	// An undo that has used the handler's context can return its cause, which says nothing about the undo.
+	stopped := context.Cause(st.session.ctx)
+	if f.terminal != nil && error(f.terminal) != stopped {
 		st.proposeFailure(f.failure, true)
 		return
 	}
 	st.prior = max(st.prior, effectUnknown)
-	if f.isCanceled && st.op.isExempt && st.session.ctx.Err() != nil {
+	if f.isCanceled && stopped != nil {
 		f.message += " (the handler's Context is done, so use the context that the function receives)"
 	}
 	switch {

@@ -1,0 +1,56 @@
+package holdfast
+
+import (
+	"runtime"
+	"sync"
+	"testing"
+)
+
+func TestEachOwnerRecognizesOnlyItsGoroutine(t *testing.T) {
+	owners := make([]goroutineOwner, 70) // enough for marks of four digits
+	var started, checked sync.WaitGroup
+	started.Add(len(owners))
+	checked.Add(len(owners))
+	for i := range owners {
+		go owners[i].run(func() {
+			started.Done()
+			started.Wait()
+			for j := range owners {
+				atDepth(2*i, func() {
+					if _, ok := owners[j].check(); ok != (i == j) {
+						t.Errorf("owner %d accepts goroutine %d: %v", j, i, ok)
+					}
+				})
+			}
+		}, checked.Done)
+	}
+	checked.Wait()
+}
+
+//go:noinline
+func atDepth(depth int, fn func()) {
+	if depth == 0 {
+		fn()
+	} else {
+		atDepth(depth-1, fn)
+	}
+}
+
+func BenchmarkGoroutineCheck(b *testing.B) {
+	var owner goroutineOwner
+	measure := func(name string, check func()) {
+		b.Run(name, func(b *testing.B) {
+			b.ReportAllocs()
+			owner.run(func() {
+				atDepth(6, func() {
+					for b.Loop() {
+						check()
+					}
+				})
+			}, func() {})
+		})
+	}
+	measure("marks", func() { owner.check() })
+	buf := make([]byte, 64)
+	measure("runtime.Stack", func() { runtime.Stack(buf, false) })
+}

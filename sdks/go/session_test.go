@@ -1,0 +1,436 @@
+package holdfast
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"holdfast/internal/transport"
+	"holdfast/internal/wire"
+)
+
+var (
+	testState  = NewState[string]("s")
+	testSignal = NewSignal[string]("go")
+)
+
+func noop(context.Context) error { return nil }
+
+func expectEqual[T comparable](t *testing.T, got, want T) {
+	t.Helper()
+	if got != want {
+		t.Fatalf("got %v, want %v", got, want)
+	}
+}
+
+func expectCommands(t *testing.T, e *fakeEngine, want ...string) {
+	t.Helper()
+	if got := e.commands(); !slices.Equal(got, want) {
+		t.Fatalf("commands = %q, want %q", got, want)
+	}
+}
+
+func TestSuspensionDiscardsDeferredOperations(t *testing.T) {
+	deferred := make(chan error, 2)
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		defer func() {
+			_ = recover()
+			deferred <- testState.Set(ctx, "deferred")
+		}()
+		return "woke", Sleep(ctx, time.Hour)
+	})
+	e.open().until(wire.TypeSuspension)
+	expectEqual(t, receiveFrom(t, deferred), ErrAttemptEnded)
+	expectEqual(t, len(e.out), 0)
+	e.notify(&wire.Notification{Type: wire.TypeSleepCompletion, CompletionID: 1})
+	e.open().expectOutput("woke")
+	expectCommands(t, e, "sleep", `state.set "s"`, "return")
+}
+
+func TestDeferredRetryLoopEndsWithTheAttempt(t *testing.T) {
+	exited := make(chan struct{})
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		defer close(exited)
+		defer func() {
+			for Do(ctx, "unlock", noop) != nil {
+			}
+		}()
+		return "", Sleep(ctx, time.Hour)
+	})
+	e.open().until(wire.TypeSuspension)
+	receiveFrom(t, exited)
+}
+
+func TestMisuseOfTheContextPauses(t *testing.T) {
+	inGoroutine := func(fn func() error) error {
+		result := make(chan error)
+		go func() { result <- fn() }()
+		return <-result
+	}
+	for name, misuse := range map[string]func(Context, chan<- error){
+		"goroutine": func(ctx Context, errs chan<- error) {
+			errs <- inGoroutine(func() error { return testState.Set(ctx, "") })
+		},
+		"step": func(ctx Context, errs chan<- error) {
+			_ = Do(ctx, "outer", func(context.Context) error {
+				errs <- Do(ctx, "inner", noop)
+				return nil
+			})
+		},
+		"another handler": func(ctx Context, errs chan<- error) {
+			newFakeEngine(t, func(Context) (string, error) {
+				errs <- Sleep(ctx, 0)
+				return "", nil
+			}).open().output()
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			errs := make(chan error, 1)
+			e := newFakeEngine(t, func(ctx Context) (string, error) {
+				misuse(ctx, errs)
+				return "ignored", nil
+			})
+			expectEqual(t, e.open().attemptError().Behavior, wire.BehaviorPause)
+			expectEqual(t, errors.Is(receiveFrom(t, errs), ErrWrongGoroutine), true)
+		})
+	}
+}
+
+func TestDefectsPauseBeforeAnyEffect(t *testing.T) {
+	var effects atomic.Int32
+	effect := func(context.Context) (string, error) { effects.Add(1); return "", nil }
+	for name, defect := range map[string]func(Context){
+		"undo of another type": func(ctx Context) {
+			Go(ctx, "a", effect, Undo(func(context.Context, *int) error { return nil }))
+		},
+		"contradictory options": func(ctx Context) { Go(ctx, "a", effect, AtMostOnce(), RetryPolicy{}) },
+		"result that cannot be stored": func(ctx Context) {
+			Go(ctx, "a", func(context.Context) (chan int, error) { effects.Add(1); return nil, nil })
+		},
+		"key of the handler's context": func(ctx Context) {
+			_ = Do(ctx, "a", func(context.Context) error { IdempotencyKey(ctx); effects.Add(1); return nil })
+		},
+		"delayed call":   func(ctx Context) { _, _ = echoHandler.Call(ctx, "", Delay(time.Second)) },
+		"bad priority":   func(ctx Context) { _, _ = echoHandler.Send(ctx, "", Priority(11)) },
+		"empty key":      func(ctx Context) { _, _ = testWorkflow.Send(ctx, "", Void{}) },
+		"empty Select":   func(ctx Context) { _, _ = Select(ctx) },
+		"forgotten call": func(ctx Context) { echoHandler.Future(ctx, "") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newFakeEngine(t, func(ctx Context) (string, error) { defect(ctx); return "", nil })
+			expectEqual(t, e.open().attemptError().Behavior, wire.BehaviorPause)
+			expectEqual(t, effects.Load(), 0)
+		})
+	}
+}
+
+type nilPointerError struct{ text string }
+
+func (e *nilPointerError) Error() string { return e.text }
+
+func TestPanicsFailOnlyTheAttempt(t *testing.T) {
+	for kind, crash := range map[string]func() error{
+		"panic":       func() error { panic(Terminal(errors.New("boom"))) },
+		"Goexit":      func() error { runtime.Goexit(); return nil },
+		"nil pointer": func() error { return (*nilPointerError)(nil) },
+	} {
+		step := func(ctx Context) (string, error) { return "", Do(ctx, "a", noop) }
+		for place, e := range map[string]*fakeEngine{
+			"handler": newFakeEngine(t, func(Context) (string, error) { return "", crash() }),
+			"step": newFakeEngine(t, func(ctx Context) (string, error) {
+				return "", Do(ctx, "a", func(context.Context) error { return crash() })
+			}),
+			"undo": newFakeEngine(t, func(ctx Context) (string, error) {
+				_ = Do(ctx, "a", noop, Undo(func(context.Context, *Void) error { return crash() }))
+				return "", Terminal(errors.New("failed"))
+			}),
+			"attempt interceptor": newFakeEngine(t, step, Intercept(Interceptor{
+				Attempt: func(context.Context, AttemptInfo, func(context.Context) AttemptOutcome) error { return crash() },
+			})),
+			"step interceptor": newFakeEngine(t, step, Intercept(Interceptor{
+				Step: func(context.Context, StepInfo, func(context.Context) error) error { return crash() },
+			})),
+		} {
+			if m := e.open().attemptError(); m.Code != wire.CodeHandlerError || m.Behavior != wire.BehaviorRetry {
+				t.Errorf("%s in the %s: %+v", kind, place, m)
+			}
+		}
+	}
+}
+
+func TestInterceptorsSurviveSuspensionAndPassValues(t *testing.T) {
+	type key string
+	outcomes := make(chan AttemptStatus, 1)
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		text, _ := Run(WithValue(ctx, key("handler"), "b"), "a", func(ctx context.Context) (string, error) {
+			return fmt.Sprint(ctx.Value(key("attempt")), ctx.Value(key("handler")), ctx.Value(key("step"))), nil
+		})
+		return text, Sleep(ctx, time.Hour)
+	}, Intercept(Interceptor{
+		Attempt: func(ctx context.Context, _ AttemptInfo, next func(context.Context) AttemptOutcome) error {
+			outcomes <- next(context.WithValue(ctx, key("attempt"), "a")).Status
+			return errors.New("only logged")
+		},
+		Step: func(ctx context.Context, _ StepInfo, next func(context.Context) error) error {
+			_ = next(context.WithValue(ctx, key("step"), "c"))
+			return errors.New("cannot fail a step that has succeeded")
+		},
+	}))
+	e.open().until(wire.TypeSuspension)
+	expectEqual(t, receiveFrom(t, outcomes), AttemptSuspended)
+	e.notify(&wire.Notification{Type: wire.TypeSleepCompletion, CompletionID: 2})
+	e.open().expectOutput("abc")
+	expectEqual(t, receiveFrom(t, outcomes), AttemptSucceeded)
+}
+
+func TestLiveResultsAreDecoded(t *testing.T) {
+	type value struct{ Kept, lost string }
+	unregistered := errors.New("unregistered")
+	newFakeEngine(t, func(ctx Context) (string, error) {
+		v, _ := Run(ctx, "a", func(context.Context) (value, error) { return value{"kept", "lost"}, nil })
+		err := Do(ctx, "b", func(context.Context) error { return Terminal(unregistered) })
+		return fmt.Sprint(v, errors.Is(err, unregistered), IsTerminal(err)), nil
+	}).open().expectOutput("{kept } false true")
+}
+
+func TestNextAttemptAdoptsARunningStep(t *testing.T) {
+	var executions atomic.Int32
+	started, release := make(chan struct{}, 2), make(chan struct{})
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		slow := Go(ctx, "slow", func(context.Context) (string, error) {
+			executions.Add(1)
+			started <- struct{}{}
+			<-release
+			return "done", ctx.Err() // the handler's context, from an attempt that has ended
+		})
+		if ctx.Invocation().Attempt == 1 {
+			<-started
+			return "", errors.New("retried")
+		}
+		return slow.Get(ctx)
+	})
+	e.open().attemptError()
+	expectEqual(t, e.runner.IsAtWork(testInvocationID), true)
+	waitUntilIdle(e.open().session.(*session))
+	close(release)
+	e.expectOutput("done")
+	expectEqual(t, executions.Load(), 1)
+	expectEqual(t, len(e.runner.AtWork()), 0)
+}
+
+// stubbornStep returns a step whose first execution ignores its context until release is closed.
+func stubbornStep(events chan<- string, release <-chan struct{}) func(context.Context) error {
+	var executions atomic.Int32
+	return func(ctx context.Context) error {
+		if events <- "started"; executions.Add(1) == 1 {
+			<-ctx.Done()
+			events <- "aborted"
+			<-release
+			events <- "returned"
+		}
+		return nil
+	}
+}
+
+func expectEvents(t *testing.T, events <-chan string, want ...string) {
+	t.Helper()
+	for _, event := range want {
+		expectEqual(t, receiveFrom(t, events), event)
+	}
+}
+
+func TestRepetitionWaitsForAnAbortedExecution(t *testing.T) {
+	events, release := make(chan string, 10), make(chan struct{})
+	step := stubbornStep(events, release)
+	e := newFakeEngine(t, func(ctx Context) (string, error) { return "", Do(ctx, "a", step, StopTimeout(time.Hour)) })
+	e.open().until(wire.TypeRun)
+	expectEvents(t, events, "started")
+	e.session.Abort(&transport.AbortError{Reason: "the connection was lost"})
+	waitUntilIdle(e.open().session.(*session))
+	expectEvents(t, events, "aborted")
+	close(release)
+	expectEvents(t, events, "returned", "started")
+	e.expectOutput("")
+}
+
+func TestUndoWaitsForItsStep(t *testing.T) {
+	events, release := make(chan string, 10), make(chan struct{})
+	step := stubbornStep(events, release)
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		return "", Do(ctx, "a", step, StopTimeout(time.Millisecond), Undo(func(_ context.Context, result *Void) error {
+			events <- fmt.Sprint("undo ", result)
+			return nil
+		}))
+	})
+	e.open().until(wire.TypeProposeSchemaNote)
+	expectEvents(t, events, "started")
+	e.cancel()
+	expectEqual(t, e.attemptError().Behavior, wire.BehaviorPause)
+	close(release)
+	expectEvents(t, events, "aborted", "returned")
+	for e.runner.IsAtWork(testInvocationID) {
+		runtime.Gosched()
+	}
+	expectEqual(t, errors.Is(e.open().failure(), context.Canceled), true)
+	expectEvents(t, events, "undo <nil>")
+}
+
+func TestTimeoutsAreRetriedWithGrowingTokensAndUndone(t *testing.T) {
+	tokens, undone := make(chan uint64, 2), make(chan bool, 1)
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		return "", Do(ctx, "a", func(ctx context.Context) error {
+			tokens <- FencingToken(ctx)
+			<-ctx.Done()
+			return ctx.Err()
+		}, Timeout(time.Millisecond), RetryPolicy{MaxAttempts: 2, InitialInterval: time.Millisecond},
+			Undo(func(_ context.Context, result *Void) error { undone <- result == nil; return nil }))
+	})
+	failure := e.open().failure()
+	expectEqual(t, errors.Is(failure, ErrStepExhausted) && errors.Is(failure, context.DeadlineExceeded), true)
+	expectEqual(t, receiveFrom(t, undone), true)
+	first, second := receiveFrom(t, tokens), receiveFrom(t, tokens)
+	expectEqual(t, max(first, second)-min(first, second), 1)
+}
+
+func TestCancellationReachesAHandlerOutsideOperations(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = testState.Set(ctx, "before")
+		derived, cancel := context.WithCancel(ctx)
+		defer cancel()
+		<-derived.Done()
+		_ = testState.Set(ctx, "rejected")
+		return "ignored", Cleanup(ctx, func(ctx Context) error { return errors.Join(ctx.Err(), testState.Clear(ctx)) })
+	})
+	e.open().until(wire.TypeSetState)
+	e.cancel()
+	expectEqual(t, e.failure().CancelReason, CancelRequest)
+	expectCommands(t, e, `state.set "s"`, `state.clear "s"`, "return")
+	e.journal = e.journal[:len(e.journal)-1]
+	expectEqual(t, e.open().failure().CancelReason, CancelRequest)
+}
+
+func TestUndoWithTheCancelledContextIsNotLost(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = Do(ctx, "a", noop, Undo(func(context.Context, *Void) error { return context.Cause(ctx) }))
+		return testSignal.Get(ctx)
+	})
+	e.open().until(wire.TypeProposeRunCompletion)
+	e.cancel()
+	expectEqual(t, e.attemptError().RelatedCommandName.Value, "undo a")
+}
+
+func TestHandlerThatIgnoresCancellationIsAbandoned(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = Do(ctx, "a", noop, Undo(func(context.Context, *Void) error { return nil }))
+		for {
+			_ = Sleep(ctx, time.Second)
+		}
+	})
+	e.open().until(wire.TypeSleep)
+	e.cancel()
+	expectEqual(t, errors.Is(e.failure(), context.Canceled), true)
+	expectCommands(t, e, `run "a"`, "sleep", `run "undo a"`, "return")
+}
+
+func TestMismatchNamesBothCommands(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = Do(ctx, fmt.Sprint("step ", ctx.Invocation().Attempt), noop)
+		return "", Sleep(ctx, time.Hour)
+	})
+	e.open().until(wire.TypeSuspension)
+	m := e.open().attemptError()
+	expectEqual(t, m.Code, wire.CodeJournalMismatch)
+	for _, want := range []string{`recorded: run "step 1" (session_test.go:`, `now:      run "step 2" (session_test.go:`} {
+		if !strings.Contains(m.Message, want) {
+			t.Errorf("the message lacks %q:\n%s", want, m.Message)
+		}
+	}
+}
+
+func TestInvalidSignalIsTerminalAlsoOnReplay(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_, invalid := testSignal.Get(ctx)
+		_ = testState.Set(ctx, fmt.Sprint(errors.Is(invalid, ErrInputInvalid)))
+		return testSignal.Get(ctx)
+	})
+	e.open().signal("go", "7")
+	expectEqual(t, string(e.until(wire.TypeSetState).(*wire.Command).Value), `"true"`)
+	e.open().signal("go", `"valid"`)
+	e.expectOutput("valid")
+}
+
+type lockedBuffer struct {
+	sync.Mutex
+	bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.Lock()
+	defer b.Unlock()
+	return b.Buffer.Write(p)
+}
+
+func TestLogHandlerWritesEachRecordOnce(t *testing.T) {
+	var output lockedBuffer
+	logger := slog.New(NewLogHandler(slog.NewTextHandler(&output, nil)))
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		logger.InfoContext(ctx, "first")
+		_ = Do(ctx, "a", func(ctx context.Context) error { logger.InfoContext(ctx, "inside"); return nil })
+		timer := After(ctx, time.Hour)
+		logger.InfoContext(ctx, "sleeping")
+		_, err := timer.Get(ctx)
+		logger.InfoContext(ctx, "woke")
+		return "", err
+	})
+	e.open().until(wire.TypeSuspension)
+	e.notify(&wire.Notification{Type: wire.TypeSleepCompletion, CompletionID: 2})
+	e.signal("unrelated", "")
+	e.open().output()
+	output.Lock()
+	defer output.Unlock()
+	for text, want := range map[string]int{"=first": 1, "=inside": 1, "=sleeping": 1, "=woke": 1, "step=a": 1, "invocationId=" + testInvocationID: 4} {
+		if got := strings.Count(output.String(), text); got != want {
+			t.Errorf("%q occurs %d times, want %d:\n%s", text, got, want, output.String())
+		}
+	}
+}
+
+func TestTagsAreSentOnlyIfTheyDiffer(t *testing.T) {
+	e := newFakeEngine(t, nil)
+	e.runner = newTestRunner(t, testWorkflow.Handle(func(ctx Context, _ Void) (string, error) { return "", Sleep(ctx, time.Hour) },
+		Tags(func(Void) map[string]string { return map[string]string{"team": "a"} })))
+	e.start.Tags = &wire.SetTags{}
+	e.start.Tags = e.open().next().(*wire.SetTags)
+	expectEqual(t, fmt.Sprint(e.start.Tags.Tags), "[{team a}]")
+	expectEqual(t, e.open().next().MessageType(), wire.TypeSleep)
+}
+
+func BenchmarkTenSteps(b *testing.B) {
+	e := newFakeEngine(b, func(ctx Context) (text string, err error) {
+		for i := 0; i < 10 && err == nil; i++ {
+			text, err = Run(ctx, "step", func(context.Context) (string, error) { return "done", nil })
+		}
+		return text, err
+	})
+	b.ReportAllocs()
+	out := make(outbox, 32)
+	for b.Loop() {
+		s := e.runner.Open(&e.start, e.journal, out)
+		for m := range out {
+			if proposal, ok := m.(*wire.ProposeRunCompletion); ok {
+				s.Receive(&wire.RunAck{CompletionID: proposal.CompletionID})
+			} else if m.MessageType().IsFinal() {
+				break
+			}
+		}
+	}
+}
