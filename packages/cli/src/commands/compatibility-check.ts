@@ -11,7 +11,7 @@ import {
 } from "@holdfast/protocol";
 
 import { CliError, usageError } from "../cli-error.ts";
-import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
+import { type CliCommand, defineCommand, listOption, stringFlag } from "../command.ts";
 import { ExitCode } from "../exit-code.ts";
 import { parseFilterFlags, callFilterFlags, type CliFilterValues } from "../invocations/filter-options.ts";
 import type { CliOutput } from "../output/output.ts";
@@ -24,6 +24,7 @@ import {
   type ReplayCheckJournalSource,
 } from "../replay-check/journal-source.ts";
 import { connectClient } from "../shared/connect-client.ts";
+import { parseHeaderFlags } from "../shared/option-parsers.ts";
 import { printCompatibilityReport } from "../shared/replay-check-view.ts";
 import { showTriggerChanges } from "../shared/trigger-changes-view.ts";
 
@@ -31,10 +32,11 @@ const PROGRESS_EVERY = 500;
 
 export const check: CliCommand = defineCommand({
   description:
-    "Replays the journal of every in-flight invocation against the file, then simulates the handler up to its next step. " +
-    "Schedules and open batches are also checked, and the triggers that the file changes are listed. No step, call or send is executed, but code outside steps does run. " +
-    "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`.",
-  args: [{ name: "file", help: "the services file with the new code" }],
+    "Replays the journal of every in-flight invocation against the new code, then simulates the handler up to its next step. " +
+    "Schedules and open batches are also checked, and the triggers that the code changes are listed. No step, call or send is executed, but code outside steps does run. " +
+    "The exit code is 1 if anything is incompatible, or if every verdict is unknown. If values are encrypted, export the codec from the file as `codec`. " +
+    "To check handlers in any language, run them and specify their URL. The server connects to that URL, and does not register it.",
+  args: [{ name: "file|url", help: "the services file with the new code, or the URL that serves it" }],
   options: {
     against: stringFlag(
       "URL|FILE",
@@ -43,8 +45,9 @@ export const check: CliCommand = defineCommand({
     "admin-url": stringFlag("URL", "same as --against URL"),
     strict: {
       type: "boolean",
-      help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the file lacks the service of an invocation or schedule",
+      help: "also exit with 1 if a verdict is unknown, if a trigger is doubled, or if the new code lacks the service of an invocation or schedule",
     },
+    header: listOption("NAME:VALUE", "send this header with every request to the URL"),
     ...callFilterFlags,
   },
   examples: [
@@ -53,27 +56,21 @@ export const check: CliCommand = defineCommand({
       help: "check before a deploy",
     },
     {
+      line: "holdfast check http://shop-v43:9080",
+      help: "check a running deployment before you register it",
+    },
+    {
       line: "holdfast check src/services.ts --against journals.jsonl --json",
       help: "check in CI, without access to the server",
     },
   ],
-  async run({ args, options, out, environment }) {
-    const file = resolve(environment.directory, args[0] ?? "");
-    if (!existsSync(file)) {
-      const hint = "Specify the file that exports your services.";
-      throw new CliError("file-not-found", `File not found: ${file}`, { exitCode: ExitCode.notFound, hint });
-    }
+  async run({ args: [code = ""], options, out, environment }) {
     if (options.against !== undefined && options["admin-url"] !== undefined)
       throw usageError("--against and --admin-url cannot be used together", {
         hint: "Specify only one of them.",
       });
-    const journals = journalSource(options.against ?? options["admin-url"], options, environment);
-    const fileCheck = new FileReplayCheck(file, environment);
-    const report = await fileCheck.run(journals, (count) => {
-      if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
-    });
-    out.endProgress();
-    const { triggers, warnings } = await changedTriggers(journals, await fileCheck.manifest, out);
+    const input = { against: options.against ?? options["admin-url"], options, out, environment };
+    const { report, triggers, warnings, failure } = await (isUrl(code) ? checkUrl : checkFile)(code, input);
     out.result({ ...report, ...(triggers.length > 0 && { triggers }), ...(warnings && { warnings }) }, () => {
       printCompatibilityReport(out, report);
       showTriggerChanges(triggers, out);
@@ -81,15 +78,90 @@ export const check: CliCommand = defineCommand({
         out.print(out.paint("yellow", escapeLine(warning)));
     });
     const isDoubled = options.strict && triggers.some(({ change }) => change === "doubled");
-    const isVoid = hasCheckedNothing(report);
-    if (isVoid) out.note("The check failed because no invocation or schedule could be verified.");
-    else if (fileCheck.hasLostProcess)
-      out.note("The check failed because the new code crashed or blocked its process.");
-    return !isVoid && !isDoubled && !fileCheck.hasLostProcess && passes(report, options.strict)
+    const reason = hasCheckedNothing(report) ? "no invocation or schedule could be verified" : failure;
+    if (reason !== undefined) out.note(`The check failed because ${reason}.`);
+    return reason === undefined && !isDoubled && passes(report, options.strict)
       ? ExitCode.ok
       : ExitCode.failed;
   },
 });
+
+type CheckInput = {
+  readonly against: string | undefined;
+  readonly options: CliFilterValues & { readonly header: readonly string[] };
+  readonly out: CliOutput;
+  readonly environment: CliEnv;
+};
+
+type CheckOutcome = CheckTriggersResponse & {
+  readonly report: CompatibilityReport;
+  /** Why the check fails regardless of its verdicts. */
+  readonly failure: string | undefined;
+};
+
+function isUrl(text: string): boolean {
+  return /^https?:\/\//i.test(text);
+}
+
+async function checkFile(
+  path: string,
+  { against, options, out, environment }: CheckInput,
+): Promise<CheckOutcome> {
+  const file = resolve(environment.directory, path);
+  if (!existsSync(file)) {
+    const hint =
+      "Specify the file that exports your services, or the http:// or https:// URL that serves them.";
+    throw new CliError("file-not-found", `File not found: ${file}`, { exitCode: ExitCode.notFound, hint });
+  }
+  if (options.header.length > 0)
+    throw usageError("--header cannot be used with a file", { hint: "Remove --header, or check a URL." });
+  const journals = journalSource(against, options, environment);
+  const fileCheck = new FileReplayCheck(file, environment);
+  const report = await fileCheck.run(journals, (count) => {
+    if (count % PROGRESS_EVERY === 0) out.progress(`${count} journals`);
+  });
+  out.endProgress();
+  const failure = fileCheck.hasLostProcess ? "the new code crashed or blocked its process" : undefined;
+  return { report, failure, ...(await changedTriggers(journals, await fileCheck.manifest, out)) };
+}
+
+/** Sends the same two requests as `deployments register --dry-run`. The server connects to the URL, and registers nothing. */
+async function checkUrl(
+  url: string,
+  { against, options, out, environment }: CheckInput,
+): Promise<CheckOutcome> {
+  if (against !== undefined && !isUrl(against))
+    throw usageError("A URL cannot be checked against a file of journals", {
+      hint: "Set --against to the admin API URL of a server that can reach the deployment.",
+    });
+  const filter = parseFilterFlags(options, environment.now());
+  const code = {
+    url,
+    ...(options.header.length > 0 && { additionalHeaders: parseHeaderFlags(options.header) }),
+  };
+  const { deployments } = connectClient(
+    { "admin-url": against, "ingress-url": undefined },
+    environment,
+  ).admin;
+  // Without force and breaking, a removed handler would end the check with an error instead of appearing in its report.
+  const { triggers = [], changes } = await deployments.register({
+    ...code,
+    dryRun: true,
+    force: true,
+    breaking: true,
+  });
+  out.progress("Replaying in-flight invocations…");
+  const report = await deployments.check({ ...code, filter }).finally(() => out.endProgress());
+  const listed = triggerWarnings(triggers);
+  const warnings = changes.flatMap(({ service, warnings: all }) =>
+    all.filter((text) => !listed.includes(text)).map((text) => `${service}: ${text}`),
+  );
+  const isSilent = [...report.groups, ...report.schedules.findings].some(
+    ({ cause }) => cause === "unreachable",
+  );
+  const failure = isSilent ? "the deployment did not return every verdict" : undefined;
+  return { report, failure, triggers, ...(warnings.length > 0 && { warnings }) };
+}
 
 async function changedTriggers(
   { client }: ReplayCheckJournalSource,
@@ -143,7 +215,7 @@ function journalSource(
   environment: CliEnv,
 ): ReplayCheckJournalSource {
   const filter = parseFilterFlags(options, environment.now());
-  if (against === undefined || /^https?:\/\//i.test(against)) {
+  if (against === undefined || isUrl(against)) {
     const client = connectClient({ "admin-url": against, "ingress-url": undefined }, environment);
     return {
       client,

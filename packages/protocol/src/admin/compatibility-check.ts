@@ -135,6 +135,9 @@ const NOT_CHECKED: readonly string[] = [
   "code that reads external state between steps",
 ];
 
+const NOT_CHECKED_WITHOUT_LOOK_AHEAD =
+  "all code after the end of the journal, because the SDK has no look-ahead";
+
 type Subject = Pick<ReplayCheckSubject, "service" | "handler" | "schedule">;
 
 type FindingGroup = Finding & {
@@ -146,6 +149,7 @@ type FindingGroup = Finding & {
 export class VerdictAggregator {
   #compatible = 0;
   #upToWait = 0;
+  #hasNoLookAhead = false;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
   readonly #groups = new Map<string, FindingGroup>();
   readonly #otherServices = new Map<string, number>();
@@ -157,9 +161,11 @@ export class VerdictAggregator {
     else this.#addFinding(invocation, toFinding(subject, verdict));
   }
 
-  #addCompatible(invocation: CheckedInvocation, { outlook, failsAlready, replays }: Verdict): void {
+  #addCompatible(invocation: CheckedInvocation, verdict: Verdict): void {
+    const { outlook, failsAlready, replays, hasNoLookAhead } = verdict;
     this.#compatible += 1;
-    if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
+    if (hasNoLookAhead === true) this.#hasNoLookAhead = true;
+    else if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
     if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
       this.#alreadyFailing.invocations.push(invocation);
   }
@@ -191,6 +197,7 @@ export class VerdictAggregator {
       groups.reduce((total, { kind, count }) => total + (kind === requested ? count : 0), 0);
     const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
     const schedules = this.#schedules.report();
+    const notChecked = this.#hasNoLookAhead ? [NOT_CHECKED_WITHOUT_LOOK_AHEAD, ...NOT_CHECKED] : NOT_CHECKED;
     return {
       total: compatible + incompatible + unknown,
       compatible,
@@ -201,7 +208,7 @@ export class VerdictAggregator {
       cannotTell: unknown,
       upToWait: this.#upToWait,
       valuesNotCompared: compatible,
-      ...(compatible + schedules.compatible > 0 && { notChecked: NOT_CHECKED }),
+      ...(compatible + schedules.compatible > 0 && { notChecked }),
       alreadyFailing: { ...this.#alreadyFailing },
       groups,
       otherServices: Object.fromEntries(this.#otherServices),

@@ -19,7 +19,7 @@ export function mergeCompatReports(reports: readonly CompatibilityReport[]): Com
     reports.flatMap(({ otherServices }) => Object.entries(otherServices)),
     ([service]) => service,
   );
-  const notChecked = reports.find((report) => report.notChecked !== undefined)?.notChecked;
+  const notChecked = [...new Set(reports.flatMap((report) => report.notChecked ?? []))];
   return {
     total: compatible + incompatible + unknown,
     compatible,
@@ -30,7 +30,7 @@ export function mergeCompatReports(reports: readonly CompatibilityReport[]): Com
     cannotTell: unknown,
     upToWait: sum(({ upToWait }) => upToWait),
     valuesNotCompared: compatible,
-    ...(notChecked && { notChecked }),
+    ...(notChecked.length > 0 && { notChecked }),
     alreadyFailing: {
       count: sum(({ alreadyFailing }) => alreadyFailing.count),
       invocations: reports.flatMap(({ alreadyFailing }) => alreadyFailing.invocations).slice(0, LISTED_MAX),
