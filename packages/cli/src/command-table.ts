@@ -251,7 +251,7 @@ export const commandGroups: readonly CommandGroup[] = [
       },
       command(
         "check",
-        "check that your services file is compatible with in-flight invocations",
+        "check that a services file or a deployment is compatible with in-flight invocations",
         () => import("./commands/compatibility-check.ts"),
       ),
       {
@@ -273,6 +273,11 @@ export const commandGroups: readonly CommandGroup[] = [
         load: async () => (await import("./commands/partition-process.ts")).partitionProcess,
       },
       command("serve", "run the server", () => import("./commands/serve.ts")),
+      {
+        name: "test-server",
+        summary: "run a temporary server whose clock a test can advance",
+        load: async () => (await import("./commands/test-server.ts")).testServer,
+      },
       command(
         "doctor",
         "check a data directory for lost or corrupt data",

@@ -224,6 +224,7 @@ function writeStart(writer: ProtobufWriter, start: StartMessage): void {
   if (start.awaitedBefore !== undefined) writeInnerAwaiting(writer, 141, start.awaitedBefore);
   if (start.trace !== undefined) encodeAttemptTraceContext(writer, 150, start.trace);
   if (start.lookAhead !== undefined) writeReplayLookAhead(writer, 142, start.lookAhead);
+  if (start.testTime !== undefined) writer.presentUint64(170, start.testTime);
   if (start.acceptedBy === undefined) return;
   writer.presentString(121, start.acceptedBy.input);
   writer.presentString(122, start.acceptedBy.promises);
@@ -287,6 +288,7 @@ function readStart(reader: ProtobufReader): StartMessage {
     else if (field === STRICT_HANDLER) Object.assign(start, { isStrict: true, handler: reader.string() });
     else if (field === 141) start.awaitedBefore = readInnerAwaiting(reader, "Start");
     else if (field === 142) start.lookAhead = readReplayLookAhead(reader);
+    else if (field === 170) start.testTime = reader.uint64();
     else if (field === 150) start.trace = readAttemptTrace(reader);
     else readStartFlag(reader, start, START_FLAGS.get(field));
   }

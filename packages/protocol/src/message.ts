@@ -185,6 +185,11 @@ export type StartMessage = FlowControl & {
   mayBeReplaced?: true;
   /** Set if a rate limit applies. When a step retry is due, the SDK then ends the attempt instead of retrying within it. */
   isMetered?: true;
+  /**
+   * The time of a test server, in epoch milliseconds. Its clock stands still during an attempt, so the SDK uses this value as
+   * the current time, and leaves every step retry that has a delay to a later attempt.
+   */
+  testTime?: number;
   /** Present if the manifest has `needsTrace`. */
   trace?: AttemptTraceContext;
   /** The tags that the engine currently has. Present if the handler has tags. */

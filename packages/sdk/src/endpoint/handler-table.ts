@@ -122,9 +122,12 @@ export class HandlerRegistry {
     const program = this.#programs.get(start.service)?.get(start.handler);
     if (start.isTrial !== true) {
       this.#outsideWaits.watch(environment);
+      const { testTime } = start;
+      const own: Environment =
+        testTime === undefined ? environment : { ...environment, now: () => testTime, isClockStopped: true };
       if (this.#hooks !== undefined && program !== undefined)
-        return new InterceptingSession(start, engine, environment, program, this.#hooks);
-      return new HandlerSession(start, engine, environment, program ?? missingHandler(start));
+        return new InterceptingSession(start, engine, own, program, this.#hooks);
+      return new HandlerSession(start, engine, own, program ?? missingHandler(start));
     }
     if (start.handler.endsWith(WEBHOOK_VERIFY_SUFFIX))
       return openWebhookVerification(

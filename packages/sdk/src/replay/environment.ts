@@ -23,6 +23,8 @@ export interface Environment {
   readonly turns: Turns;
   /** The wall clock, in epoch milliseconds. Use it only for user-specified times, because it can be adjusted at any moment. */
   readonly now: () => number;
+  /** True if `now` is the time of a test server, which does not pass during an attempt. See `StartMessage.testTime`. */
+  readonly isClockStopped?: true;
   /** Whole milliseconds since an arbitrary point in this process. Used to measure all durations. */
   readonly elapsed: () => number;
   /**
@@ -248,4 +250,9 @@ function logToConsole(entry: LogEntry): void {
   const line = escapeLine(formatLogLine(entry));
   if (entry.fields === undefined) console[entry.level](line);
   else console[entry.level](line, entry.fields);
+}
+
+/** Reads the clock that measures the delays between step retries, in milliseconds. */
+export function backoffTime({ isClockStopped, elapsed }: Environment): number {
+  return isClockStopped === true ? 0 : elapsed();
 }

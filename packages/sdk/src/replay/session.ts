@@ -63,7 +63,7 @@ import {
   type DurableOpKind,
   type ResultDecoder,
 } from "./durable-operations.ts";
-import type { Environment } from "./environment.ts";
+import { backoffTime, type Environment } from "./environment.ts";
 import {
   handlerAttemptError,
   isFromThrownError,
@@ -526,7 +526,7 @@ export class HandlerSession implements SdkSessionPort {
     if (issued.type === MessageType.Sleep) {
       const { now, elapsed } = this.environment;
       operation.endsAt = elapsed() + issued.wakeUpAt - now();
-      this.#onWaitStarted(operation.endsAt);
+      this.#onWaitStarted(operation.endsAt - elapsed());
     }
     this.register(operation as DurableOp);
     return operation;
@@ -636,7 +636,7 @@ export class HandlerSession implements SdkSessionPort {
 
   #stepChanged(step: StepRunner): void {
     if (step.state === "backing off") {
-      this.#onWaitStarted(step.retryAt);
+      this.#onWaitStarted(step.retryAt - backoffTime(this.environment));
       logError(this, `step ${JSON.stringify(step.name)} failed (execution ${step.failures})`, step.lastError);
     }
     if (step.state === "proposed") {
@@ -820,10 +820,9 @@ export class HandlerSession implements SdkSessionPort {
   #isDecisionScheduled = false;
   #stopDecisionTimer: (() => void) | undefined = undefined;
 
-  /** Call when a wait starts. `until` is its end, on the `elapsed` clock. A long wait is a reason to end the attempt. */
-  #onWaitStarted(until: number): void {
-    const { elapsed, suspendSleepMs } = this.environment;
-    if (until - elapsed() >= suspendSleepMs) this.#recordEndReason();
+  /** Call when a wait of `ms` starts. A long wait is a reason to end the attempt. */
+  #onWaitStarted(ms: number): void {
+    if (ms >= this.environment.suspendSleepMs) this.#recordEndReason();
   }
 
   #recordEndReason(): void {

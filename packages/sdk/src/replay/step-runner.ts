@@ -36,7 +36,7 @@ import {
 import { abortedExecutions, whenStepsStopped } from "./aborted-steps.ts";
 import type { CapturedAsyncContext } from "./async-contexts.ts";
 import type { DurableOp, ResultDecoder } from "./durable-operations.ts";
-import type { Environment, ValuePlace } from "./environment.ts";
+import { backoffTime, type Environment, type ValuePlace } from "./environment.ts";
 import {
   stepOverlapWarning,
   toStepExecutionFailure,
@@ -132,7 +132,7 @@ export class StepRunner {
   kept: InheritedCommand | undefined = undefined;
   /** The recorded result, once it has been delivered. */
   outcome: NotificationResult | undefined = undefined;
-  /** While backing off, the start time of the next execution on the `Environment.elapsed` clock. */
+  /** While backing off, the start time of the next execution on the clock of `backoffTime`. */
   retryAt = 0;
   /** While backing off, the error of the last execution. */
   lastError: unknown = undefined;
@@ -458,7 +458,8 @@ export class StepRunner {
   #backOff(ms: number, error: unknown): void {
     this.state = "backing off";
     this.lastError = error;
-    this.retryAt = this.#steps.environment.elapsed() + ms;
+    this.retryAt = backoffTime(this.#steps.environment) + ms;
+    if (this.#steps.environment.isClockStopped === true && ms > 0) return;
     this.#stopTimer = this.#steps.environment.timers.set(ms, () => {
       this.#stopTimer = undefined;
       if (this.state !== "backing off") return;

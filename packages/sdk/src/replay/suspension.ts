@@ -5,7 +5,7 @@
 import { ErrorBehavior, type ErrorMessage } from "@holdfast/protocol";
 
 import type { DurableOp } from "./durable-operations.ts";
-import type { Environment } from "./environment.ts";
+import { backoffTime, type Environment } from "./environment.ts";
 import type { StepRunner } from "./step-runner.ts";
 
 export interface AttemptWaitState {
@@ -98,7 +98,8 @@ function decideOnFailure(
       ? PAUSE_DELAY_MS
       : Math.max(FAILURE_DELAY_MS, nextRetryDelayMs ?? 0);
   if ((isBusy || mayBeNeedless) && waitedMs < delayMs) return { kind: "stay", recheckMs: delayMs - waitedMs };
-  if (nextRetryDelayMs === undefined) return { kind: "end", error, others, shouldLog: true };
+  if (nextRetryDelayMs === undefined || environment.isClockStopped === true)
+    return { kind: "end", error, others, shouldLog: true };
   return {
     kind: "end",
     error: { ...error, nextRetryDelayMs: Math.max(0, nextRetryDelayMs - waitedMs) },
@@ -121,10 +122,12 @@ function decideOnLongWait({ awaited, active, environment }: AttemptWaitState): S
   const backingOff = active.filter(({ state }) => state === "backing off");
   const first = earliest(backingOff);
   const waitsForThem = awaited.every(({ step }) => backingOff.some((other) => other === step));
-  if (first === undefined || !waitsForThem || !isLong(first.retryAt)) return STAY;
+  if (first === undefined || !waitsForThem) return STAY;
+  const backOffMs = first.retryAt - backoffTime(environment);
+  if (backOffMs < environment.suspendSleepMs) return STAY;
   return {
     kind: "end",
-    error: retryLater(first, first.retryAt - environment.elapsed()),
+    error: retryLater(first, backOffMs),
     others: [],
     shouldLog: false,
   };
@@ -137,7 +140,7 @@ function decideOnRequest({ awaited, active, environment, isDraining }: AttemptWa
   // attempt.
   const hasProposal = awaited.some(({ step }) => (step as StepRunner | undefined)?.state === "proposed");
   if (first === undefined || hasProposal) return { kind: "suspend" };
-  const backOffMs = first.retryAt - environment.elapsed();
+  const backOffMs = first.retryAt - backoffTime(environment);
   if (!environment.acknowledges && !isDraining && backOffMs < environment.suspendSleepMs) return STAY;
   const others = awaited.filter(({ step }) => step === undefined);
   return { kind: "end", error: retryLater(first, backOffMs), others, shouldLog: false };

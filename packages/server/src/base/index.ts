@@ -163,4 +163,4 @@ export {
   truncateForList,
   truncatePairs,
 } from "./truncation.ts";
-export { VirtualClock } from "./virtual-clock.ts";
+export { TEST_RETENTION_INTERVAL_MS, TEST_START_TIME, TestClock, VirtualClock } from "./virtual-clock.ts";

@@ -1,9 +1,14 @@
 /** A clock for tests and simulations. It advances only when `step` is called. */
 
 // Imported explicitly, because tests replace the globals with fakes.
-import { setImmediate } from "node:timers";
+import { clearImmediate, setImmediate } from "node:timers";
 
 import type { Clock } from "./clock.ts";
+
+/** The default start of an application's tests: 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
+export const TEST_START_TIME = 1_893_456_000_000;
+/** The virtual time between two retention sweeps in an application's tests, in milliseconds. */
+export const TEST_RETENTION_INTERVAL_MS = 3_600_000;
 
 type Alarm = { readonly at: number; readonly order: number; readonly wake: () => void };
 
@@ -59,5 +64,14 @@ export class VirtualClock implements Clock {
     this.#now = Math.max(this.#now, next.at);
     next.wake();
     return true;
+  }
+}
+
+/** A virtual clock whose timers fire immediately for a delay of 0 or less, without the clock advancing. */
+export class TestClock extends VirtualClock {
+  override after(ms: number, wake: () => void): () => void {
+    if (ms > 0) return super.after(ms, wake);
+    const immediate = setImmediate(wake);
+    return () => clearImmediate(immediate);
   }
 }

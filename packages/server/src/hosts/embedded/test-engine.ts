@@ -5,7 +5,7 @@
 
 // Imported explicitly, because tests replace the globals with fakes.
 import { performance } from "node:perf_hooks";
-import { clearImmediate, setImmediate } from "node:timers";
+import { setImmediate } from "node:timers";
 
 import {
   parseDuration,
@@ -27,7 +27,13 @@ import {
 import { type PartitionLog, MemoryLogData, MemoryLog, MemoryStore, MemoryStoreData } from "@holdfast/storage";
 
 import { resumeRestarts } from "../../admin/index.ts";
-import { EPOCH_MS_MAX, VirtualClock } from "../../base/index.ts";
+import {
+  EPOCH_MS_MAX,
+  TEST_RETENTION_INTERVAL_MS,
+  TEST_START_TIME,
+  TestClock,
+  type VirtualClock,
+} from "../../base/index.ts";
 import {
   type CheckpointThresholds,
   createInProcessEndpoints,
@@ -44,8 +50,6 @@ import { AlwaysReplayTestMode } from "./always-replay-test-mode.ts";
 import { LocalClient, type LocalHandle, type LocalSendOptions, type LocalWorkflow } from "./local-client.ts";
 import { TestStallWarning } from "./test-stall-warning.ts";
 
-/** 2030-01-01T00:00:00Z, which is easy to tell apart from the real time. */
-const DEFAULT_START = 1_893_456_000_000;
 /** The engine counts as idle after this many event-loop ticks without work. */
 const IDLE_TICKS = 3;
 /**
@@ -53,7 +57,6 @@ const IDLE_TICKS = 3;
  * waiting for the test.
  */
 const STEP_WAIT_MS_MAX = 100;
-const RETENTION_INTERVAL_MS = 3_600_000;
 
 export type TestEngineOptions = {
   readonly services: readonly Servable[];
@@ -151,7 +154,7 @@ export class TestEngine extends LocalClient {
   static async open(options: TestEngineOptions, internals: TestEngineInternals = {}): Promise<TestEngine> {
     warnOfUnknownOptions(options, OPTIONS, "createTestEngine", printWarning);
     warnOfMissingUnits(options, "createTestEngine", printWarning);
-    const start: unknown = options.startTime ?? DEFAULT_START;
+    const start: unknown = options.startTime ?? TEST_START_TIME;
     const startTime = parseNumberOption(
       { unit: "count", min: 0, max: EPOCH_MS_MAX },
       start instanceof Date ? start.getTime() : start,
@@ -186,7 +189,7 @@ export class TestEngine extends LocalClient {
       endpoints: served,
       ...(fillRandom && { outside: { fillRandom } }),
       failures: embeddedLogOptions(log),
-      retentionIntervalMs: RETENTION_INTERVAL_MS,
+      retentionIntervalMs: TEST_RETENTION_INTERVAL_MS,
       ...readEngineSettings(parts.options),
       onFailed: (reason) => {
         throw reason;
@@ -369,15 +372,6 @@ function orRetained<Output>(handle: Results<Output>, retained: RetainedResult<Ou
     attach: (...args) => retained() ?? handle.attach(...args),
     output: () => retained()?.then((value) => ({ value })) ?? handle.output(),
   };
-}
-
-/** A virtual clock whose timers fire immediately for a delay of 0 or less, without the clock advancing. */
-class TestClock extends VirtualClock {
-  override after(ms: number, wake: () => void): () => void {
-    if (ms > 0) return super.after(ms, wake);
-    const immediate = setImmediate(wake);
-    return () => clearImmediate(immediate);
-  }
 }
 
 type Parts = {

@@ -20,7 +20,7 @@ import type { ServerOptions } from "./running-server.ts";
 
 export type StandaloneEngineDeps = Pick<
   EngineOptions,
-  "log" | "store" | "wasCrash" | "completions" | "sharedLogId"
+  "log" | "store" | "wasCrash" | "completions" | "sharedLogId" | "testClock"
 > & {
   /** The directory that contains the key for signing requests to handlers. */
   readonly directory: string;

@@ -8,6 +8,7 @@ import { measureSyncLatency } from "@holdfast/storage/internals";
 
 import { inProcessAdminFetch, readAdminTokens } from "../../admin/index.ts";
 import {
+  type Clock,
   configError,
   isLoopbackAddress,
   type LogLevel,
@@ -67,7 +68,8 @@ export async function startServer(options: ServerOptions): Promise<RunningServer
   return await (log === "" ? startStandalone(options) : startInCluster(options, prepareServer(options)));
 }
 
-async function startStandalone(options: ServerOptions): Promise<RunningServer> {
+/** Only `startTestServer` passes `testClock`. It is not in `ServerOptions`, so that no setting or public option reaches it. */
+export async function startStandalone(options: ServerOptions, testClock?: Clock): Promise<RunningServer> {
   const startedAt = performance.now();
   const { config, log, authenticate } = prepareServer(options);
   const { values } = config;
@@ -99,6 +101,7 @@ async function startStandalone(options: ServerOptions): Promise<RunningServer> {
       directory: values.data,
       spans,
       serverLog: log,
+      testClock,
     }),
   );
   listeners.engine = engine;

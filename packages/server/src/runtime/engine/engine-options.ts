@@ -52,6 +52,12 @@ export type EngineOptions = {
   /** The name under which the application identifies the code of `endpoints`. See `ReplayCheckCache`. */
   readonly release?: string | undefined;
   readonly clock: Clock;
+  /**
+   * The clock of a test server. It timestamps the records and fires the timers, and handlers receive its time. `clock` still
+   * paces connections and background work, which must continue while this clock stands still. Retention runs only in
+   * `Engine.removeExpired`.
+   */
+  readonly testClock?: Clock | undefined;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
   readonly settings?: ApplySettings;

@@ -141,7 +141,12 @@ export class Engine implements EngineAccess {
     const { current, former: secret } = options.idSecret ?? {};
     const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
     const former = secret === undefined ? undefined : { secret, exists };
-    this.#ids = new InvocationIdGenerator(now, current, options.outside?.fillRandom, former);
+    this.#ids = new InvocationIdGenerator(
+      () => (options.testClock ?? options.clock).now(),
+      current,
+      options.outside?.fillRandom,
+      former,
+    );
     this.#tracer = createTracer(options, processor);
     const transportFor = (deployment: string): DeploymentLink | TransportDown =>
       this.#transportFor(deployment);
@@ -202,6 +207,7 @@ export class Engine implements EngineAccess {
     const { settings, limits, checkpoints } = options;
     const processor = await PartitionProcessor.recover({
       clock: options.clock,
+      testClock: options.testClock,
       log: options.log,
       store: options.store,
       settings: { ...settings, attemptsMax: limits.attemptsMax },
@@ -254,7 +260,12 @@ export class Engine implements EngineAccess {
       this.abandon();
       throw error;
     }
-    this.#retention.start();
+    if (this.#options.testClock === undefined) this.#retention.start();
+  }
+
+  /** Runs one retention sweep. Only for an engine with `testClock`, which does not schedule sweeps. */
+  removeExpired(): Promise<void> {
+    return this.#retention.sweep();
   }
 
   quiesce(ms: number): Promise<boolean> {
@@ -438,6 +449,16 @@ export class Engine implements EngineAccess {
 
   askToSuspend(id: string): void {
     this.#invoker.askToSuspend(id);
+  }
+
+  /** Asks every running attempt to suspend at its next wait. An attempt is asked only once. */
+  askAllToSuspend(): void {
+    this.#invoker.askAllToSuspend();
+  }
+
+  /** Returns the IDs of the invocations that have a running attempt. */
+  runningIds(): string[] {
+    return this.#invoker.runningIds();
   }
 
   get hasOwnCode(): boolean {
@@ -685,6 +706,6 @@ function engineHealth(
     waitingCallers: processor.waitingCallers,
     deploymentsUnreachable: unreachable,
     deploymentRefusals,
-    clockAheadMs: processor.clock.aheadOfWall,
+    clockAheadMs: processor.clock.testClock === undefined ? processor.clock.aheadOfWall : 0,
   };
 }

@@ -166,6 +166,7 @@ export class Invoker implements EffectRunner {
   readonly #budget: JournalMemoryBudget;
   /** Attempts that are waiting for `#budget`. They are not in `#waiting`, which is searched whenever an attempt ends. */
   readonly #waitingForBudget = new DelayedAttempts();
+  readonly #askedToSuspend = new WeakSet<AttemptSession>();
   #areLossesPaused = false;
   #isDraining = false;
   #isQuiescing = false;
@@ -237,6 +238,18 @@ export class Invoker implements EffectRunner {
 
   askToSuspend(id: string, drains = false): void {
     this.#attempts.get(id)?.session?.requestSuspend(drains);
+  }
+
+  runningIds(): string[] {
+    return Array.from(this.#attempts.values(), ({ id }) => id);
+  }
+
+  askAllToSuspend(): void {
+    for (const attempt of this.#attempts.values()) {
+      if (this.#askedToSuspend.has(attempt)) continue;
+      this.#askedToSuspend.add(attempt);
+      attempt.session?.requestSuspend();
+    }
   }
 
   /** The number of attempts held back by `attemptsMax`. It is 0 while fewer attempts than that are running. */
@@ -336,6 +349,7 @@ export class Invoker implements EffectRunner {
     attempt.capacities = this.#capacitiesOf(transport);
     for (const capacity of attempt.capacities) capacity.used += 1;
     effect.start.fence = this.#options.position();
+    if (clock.testClock !== undefined) effect.start.testTime = clock.now();
     attempt.isMetered = row.hasSlot && isRateLimitedOrPaused(tables, row.target);
     if (attempt.isMetered) effect.start.isMetered = true;
     attempt.listener = new InputHashingListener(this.#options, this.#listener(attempt, transport));

@@ -9,6 +9,8 @@ import type { Clock } from "../../base/index.ts";
 
 export class EngineClock implements Clock {
   readonly #base: Clock;
+  /** See `EngineOptions.testClock`. */
+  readonly testClock: Clock | undefined;
   /**
    * The time that corresponds to `elapsed() === 0`. It is the highest value of wall-clock time minus elapsed time seen so
    * far.
@@ -16,7 +18,8 @@ export class EngineClock implements Clock {
   #origin = Number.NEGATIVE_INFINITY;
   #last = 0;
 
-  constructor(base: Clock) {
+  constructor(base: Clock, testClock?: Clock) {
+    this.testClock = testClock;
     this.#base = base;
   }
 
@@ -27,6 +30,7 @@ export class EngineClock implements Clock {
   }
 
   now(): number {
+    if (this.testClock !== undefined) return this.testClock.now();
     const wall = this.#base.now();
     const elapsed = this.#base.elapsed();
     this.#origin = Math.max(this.#origin, wall - elapsed);

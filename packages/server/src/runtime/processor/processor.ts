@@ -94,7 +94,7 @@ export class PartitionProcessor {
     this.#options = options;
     this.#completions = options.completions ?? new CompletionWaiters();
     this.tables = tables;
-    this.clock = new EngineClock(options.clock);
+    this.clock = new EngineClock(options.clock, options.testClock);
     this.meters = new HandlerMeters(options.store.countInvocations());
     this.#partition = new StateMachine(tables, this.meters);
     this.#batcher = new RecordBatcher({
@@ -146,6 +146,7 @@ export class PartitionProcessor {
     });
     this.#timers = new TimerService({
       clock: this.clock,
+      alarmClock: options.testClock,
       timers: tables.timers,
       fire: (keys) => this.#recordsOfTimers(keys).forEach((body) => this.#record(body)),
       // Timers get the same backpressure as external proposals, because a million of them can be due at once.
@@ -641,6 +642,7 @@ class DurabilityWaits {
 
 export type PartitionProcessorOptions = {
   readonly clock: Clock;
+  readonly testClock?: Clock | undefined;
   readonly log: PartitionLog;
   readonly store: CheckpointStore;
   readonly settings: ApplySettings;

@@ -101,7 +101,7 @@ export class RetentionSweeper {
     if (this.#closed) return;
     this.#stopWaiting = this.#deps.clock.after(this.#deps.intervalMs, () => {
       // A proposal may be rejected because of overload or a full disk. The next sweep retries it.
-      this.#sweep().then(
+      this.sweep().then(
         () => this.#wait(),
         () => this.#wait(),
       );
@@ -109,7 +109,7 @@ export class RetentionSweeper {
   }
 
   /** Removes everything that may be removed now. */
-  async #sweep(): Promise<void> {
+  async sweep(): Promise<void> {
     // A scan can take minutes, so the sweep uses the result of the previous one.
     void this.#deps.budget.scanIfDue();
     await this.#byTime();

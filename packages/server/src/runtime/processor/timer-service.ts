@@ -27,6 +27,8 @@ const LAST_KEY = ":";
 
 export type TimerServiceOptions = {
   readonly clock: Clock;
+  /** The clock that waits until a timer is due. Default: `clock`. */
+  readonly alarmClock?: Clock | undefined;
   readonly timers: Pick<Tables["timers"], "scanPage">;
   /** Proposes the record that fires these timers. Their rows are removed immediately. */
   readonly fire: (keys: readonly string[]) => void;
@@ -37,6 +39,7 @@ export type TimerServiceOptions = {
 
 export class TimerService {
   readonly #clock: Clock;
+  readonly #alarmClock: Clock;
   readonly #timers: TimerServiceOptions["timers"];
   readonly #fire: (keys: readonly string[]) => void;
   readonly #mustWait: () => boolean;
@@ -54,6 +57,7 @@ export class TimerService {
 
   constructor(options: TimerServiceOptions) {
     this.#clock = options.clock;
+    this.#alarmClock = options.alarmClock ?? options.clock;
     this.#timers = options.timers;
     this.#fire = options.fire;
     this.#mustWait = options.mustWait ?? (() => false);
@@ -120,7 +124,7 @@ export class TimerService {
     this.#waitingFor = due;
     this.#wakeAt = Math.max(due, this.#clock.now());
     if (due === Number.POSITIVE_INFINITY || this.#closed) return;
-    this.#stopWaiting = this.#clock.after(Math.max(0, due - this.#clock.now()), () => this.#fireDue());
+    this.#stopWaiting = this.#alarmClock.after(Math.max(0, due - this.#clock.now()), () => this.#fireDue());
   }
 
   #fireDue(): void {
