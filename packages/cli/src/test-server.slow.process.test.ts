@@ -12,9 +12,9 @@ import { fileURLToPath } from "node:url";
 import { connect } from "@holdfast/client";
 import { handler, serve, service } from "@holdfast/sdk";
 import { loadConfig, settings, startServer } from "@holdfast/server";
+import { VirtualClock } from "@holdfast/server/internals";
 import { temporaryDirectory, until } from "@holdfast/testkit";
 
-import { TestClock } from "../../server/src/base/index.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 const PROGRAM = fileURLToPath(new URL("../bin/holdfast.mjs", import.meta.url));
@@ -171,7 +171,7 @@ test("startServer does not accept a test clock", async (t) => {
   const config = loadConfig({
     arguments: { data: temporaryDirectory(t), "ingress.port": 0, "admin.port": 0 },
   });
-  const server = await startServer({ config, onLog: () => {}, testClock: new TestClock(1) });
+  const server = await startServer({ config, onLog: () => {}, testClock: new VirtualClock(1) });
   t.after(() => server.close());
   assert.notEqual(server.engine.now(), 1);
 });

@@ -141,12 +141,8 @@ export class Engine implements EngineAccess {
     const { current, former: secret } = options.idSecret ?? {};
     const exists = (id: string): boolean => processor.tables.invocations.get(id) !== undefined;
     const former = secret === undefined ? undefined : { secret, exists };
-    this.#ids = new InvocationIdGenerator(
-      () => (options.testClock ?? options.clock).now(),
-      current,
-      options.outside?.fillRandom,
-      former,
-    );
+    const idClock = options.testClock ?? options.clock;
+    this.#ids = new InvocationIdGenerator(() => idClock.now(), current, options.outside?.fillRandom, former);
     this.#tracer = createTracer(options, processor);
     const transportFor = (deployment: string): DeploymentLink | TransportDown =>
       this.#transportFor(deployment);
