@@ -201,7 +201,8 @@ func (s *session) addMetadata(command *wire.Command, isHandlers bool) {
 	if command.IsAlongside = !s.hasReceived; s.hasReceived {
 		command.AfterResult = s.lastResult
 	}
-	if s.stopErr != nil {
+	// A cancellation that arrives during the undo steps is counted, although it stops nothing.
+	if s.stopErr != nil || s.cancelPosition != 0 && s.cursor > s.cancelPosition {
 		command.CancelsBefore, command.WaitsBeforeCancel = wire.Some[uint32](1), s.waits
 	} else if isCall || s.hasReceived && s.lastResult == 0 {
 		command.CancelsBefore = wire.Some[uint32](0)
