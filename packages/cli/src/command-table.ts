@@ -62,7 +62,7 @@ const deployments: readonly CliCommandInfo[] = commands(() => import("./commands
   describe: "show a deployment and its services",
   activate: "route new calls to an earlier deployment",
   unserved: "list invocations that are waiting for an unavailable code version",
-  since: "list the ctx.since names and show which can be deleted",
+  since: "list the names of since guards and show which can be deleted",
   move: "change the URL of a deployment",
   remove: "remove a deployment that is no longer in use",
 });

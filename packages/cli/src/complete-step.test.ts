@@ -98,7 +98,7 @@ test("the run stays paused while other steps have no result, and each rejection 
     [{ step: "ship" }, "step-not-open", /^There is no step `ship` in the journal.*`mail`/],
     [{ command: 9 }, "step-not-open", /^There is no command 9/],
     [{ step: "reserve" }, "step-not-open", /^The step `reserve` \(command 1\) already has a result/],
-    [{ command: 2 }, "step-not-open", /^Command 2 is not a ctx\.run step/],
+    [{ command: 2 }, "step-not-open", /^Command 2 is not a step/],
     [{ step: "pay", command: 3 }, "request-invalid", /not both/],
     [{ step: "mail", value: [Infinity] }, "request-invalid", /number that is too large/],
     [{ step: "mail", value: undefined }, "request-invalid", /"value" is missing/],

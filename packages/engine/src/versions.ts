@@ -91,6 +91,7 @@ const BEHAVIORS = {
   isolateInvalidEvents: 8,
   longerFailureRetention: 8,
   missedEventTracking: 8,
+  neutralDeadlockAdvice: 8,
   patchStateOfRemovedService: 8,
   registrationIgnoresNewerFlags: 8,
   registrationIgnoresSinceNames: 8,

@@ -328,7 +328,7 @@ export const errorCatalogue = {
     status: 409,
     source: "admin",
     message: "{reason}. Steps without a result: {open}",
-    hint: "You can set the result only of a ctx.run step that has started and has no result yet. To see the journal, describe the invocation.",
+    hint: "You can set the result only of a step that has started and has no result yet. To see the journal, describe the invocation.",
   },
   "step-ambiguous": {
     status: 409,
@@ -819,14 +819,14 @@ export const errorCatalogue = {
     status: 500,
     source: "invocation",
     message: "The handler threw an error: {reason}",
-    hint: "A paused invocation waits until you resume it. Otherwise, the handler's retry policy applies. To fail the invocation without a retry, throw a TerminalError.",
+    hint: "A paused invocation waits until you resume it. Otherwise, the handler's retry policy applies. To fail the invocation without a retry, end the handler with a terminal error.",
   },
   "step-outcome-unknown": {
     status: 500,
     source: "invocation",
     message: "The step {step} may have taken effect, and is not retried because of atMostOnce",
     hint:
-      "The step was interrupted, or threw an error that is not a TerminalError. Check the external system. Then record what " +
+      "The step was interrupted, or failed with an error that is not terminal. Check the external system. Then record what " +
       "happened with holdfast invocations record-outcome <id> <step> <outcome>, and run holdfast invocations restart <id> --from failed.",
   },
   "journal-mismatch": {
@@ -836,7 +836,7 @@ export const errorCatalogue = {
     hint:
       "Serve the code that started the invocation, then resume the invocation. Alternatively, repeat its steps in a new " +
       "invocation: holdfast invocations kill <id> && holdfast invocations restart <id>. Put all nondeterministic code inside " +
-      "ctx.run.",
+      "steps.",
   },
   "incompatible-code": {
     status: 500,
@@ -937,7 +937,7 @@ export const errorCatalogue = {
     status: 409,
     source: "invocation",
     message: "The invocation waits for itself: {cycle}",
-    hint: "Break the cycle of calls between exclusive handlers: use ctx.send instead of ctx.call, or call a shared handler.",
+    hint: "Break the cycle of calls between exclusive handlers: use a one-way send instead of a call, or call a shared handler.",
   },
   cancelled: {
     status: 409,

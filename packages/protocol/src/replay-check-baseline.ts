@@ -23,7 +23,7 @@ export type ReplayBaseline = LookAheadResult | "incompatible" | "unreachable";
  * the guard would return true for an old invocation that has not reached that point yet.
  */
 export const VERSION_GUARD_HINT: string =
-  'To exempt in-flight invocations, start the handler with const isNew = ctx.since("…"), and throw only if isNew';
+  "To exempt in-flight invocations, evaluate a since guard at the start of the handler, and fail only if it returned true";
 
 export const INPUT_SCHEMA_HINT: string =
   "Change the schema to also accept the old format: make new fields optional, and keep a field's old type in a union";
@@ -209,7 +209,7 @@ function isSameFailure(now: LookAheadFailure, old: LookAheadFailure): boolean {
 type Waits = Pick<LookAheadResult, "current" | "waits" | "untaken">;
 
 const KEEP_WAITS =
-  'Keep the old wait for in-flight invocations, and guard the new one: if (ctx.since("…")) { new } else { old }';
+  "Add a since guard. Use the new wait if the guard returns true, and keep the old wait otherwise";
 
 /**
  * Returns an objection if the new code no longer waits for a signal or awakeable that the current code waits for. These

@@ -86,7 +86,7 @@ export const register: CliCommand = defineCommand({
     "Discovers the services at the URL and replays in-flight invocations against their code. New invocations of these services are routed " +
     'to the URL. In-flight invocations stay on their deployment, unless they are compatible and their handler has versioning "newest". Registering the same ' +
     "URL again has no effect, so it is safe in a startup script. To return to an older deployment, use deployments activate.",
-  args: [{ name: "url", help: "URL on which the SDK's serve() listens, e.g. http://localhost:9080" }],
+  args: [{ name: "url", help: "URL on which the handlers are served, e.g. http://localhost:9080" }],
   options: {
     release: stringFlag("NAME", "name of the release, such as a version or Git commit"),
     force: { type: "boolean", short: "f", help: "replace the existing registration for this URL" },
@@ -197,8 +197,8 @@ export const unserved: CliCommand = defineCommand({
 
 export const since: CliCommand = defineCommand({
   description:
-    "Replays in-flight invocations against the newest code, and counts those for which each ctx.since call returns false. When the count is zero, delete " +
-    "the call and keep the new branch. A call outside the handler's own function is listed only if an in-flight invocation has reached it.",
+    "Replays in-flight invocations against the newest code, and counts those for which each since guard returns false. When the count is zero, delete " +
+    "the guard and keep the new branch. A guard outside the handler's own function is listed only if an in-flight invocation has reached it.",
   options: connectFlags,
   examples: [
     { line: "holdfast deployments since", help: "list all names and their status" },
@@ -217,7 +217,7 @@ export const since: CliCommand = defineCommand({
         ["HANDLERS", ({ handlers }) => handlers.join(", "), "shrinks"],
         ["EXAMPLE", ({ examples }) => examples[0]],
       ],
-      "No in-flight invocation has reached a ctx.since call.",
+      "No in-flight invocation has reached a since guard.",
     );
   },
 });

@@ -150,7 +150,7 @@ export const reject: CliCommand = defineCommand({
   examples: [
     {
       line: `holdfast promises reject deploy/shop@42 approval "not before Monday"`,
-      help: "make the workflow's await throw an error with this message",
+      help: "fail the handler's wait with this error message",
     },
   ],
   async run({ args, options, out, admin }) {

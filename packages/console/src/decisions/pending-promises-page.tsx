@@ -50,8 +50,7 @@ export function PendingPromisesPage(): JSX.Element {
       </p>
       {visible.length === 0 && (
         <EmptyState icon="approval" title="No invocation is waiting for a promise">
-          When a handler waits for <code>ctx.promise</code> or <code>ctx.awakeable</code>, you can resolve or
-          reject it here.
+          When a handler waits for a durable promise or an awakeable, you can resolve or reject it here.
         </EmptyState>
       )}
       <ul class="lines decisions">

@@ -207,22 +207,22 @@ function VersionMarkerList(): JSX.Element {
   const { isBusy, problem, submitting } = useAsyncAction();
   return (
     <Form
-      aria-label="ctx.since usage"
+      aria-label="Since guards"
       onSubmit={submitting(async () => setNames(await admin.deployments.since()))}
     >
       <h2>
-        In-place handler changes <span>names passed to ctx.since</span>
+        In-place handler changes <span>names of since guards</span>
       </h2>
       {names !== undefined && (
         <ul class="lines">
-          {names.length === 0 && <li>No in-flight invocation has reached a ctx.since call.</li>}
+          {names.length === 0 && <li>No in-flight invocation has reached a since guard.</li>}
           {names.map((name) => (
             <Since key={name.name} since={name} />
           ))}
         </ul>
       )}
       <div class="actions">
-        <button disabled={isBusy}>Check ctx.since usage</button>
+        <button disabled={isBusy}>Check since guards</button>
         <span role="status">{isBusy && "Replaying in-flight invocations…"}</span>
       </div>
       <ErrorAlert text={problem} />

@@ -152,7 +152,7 @@ describe("services in the console", IN_BROWSER, () => {
       .getByRole("heading", { name: "1 invocation is waiting for an unavailable code version" })
       .waitFor();
     await page.getByText(/unavailable code version \(deployment removed\)/).waitFor();
-    await press(page, "Check ctx.since usage");
+    await press(page, "Check since guards");
     await page.getByText("rename: needed by 1").waitFor();
   });
 

@@ -61,7 +61,7 @@ export function describeInFlightImpact(
     sentences.push(
       `${countNoun(own, "invocation is", "invocations are")} pinned to this address, where the previous code is no longer available.` +
         (stop > 0
-          ? " If a journal does not match, the invocation waits until you force-register compatible code. If the code throws a TerminalError, the invocation fails."
+          ? " If a journal does not match, the invocation waits until you force-register compatible code. If the code ends with a terminal error, the invocation fails."
           : ""),
     );
   if (taking.length > 0)

@@ -139,7 +139,7 @@ it("the suggested fix for a new error after a sleep protects a sleeping invocati
       verdict(guardedBy(isNew), journal, ahead),
     ),
   );
-  assert.match(finalVerdict(changed, old.outlook).edit, /start the handler with const isNew = ctx\.since/);
+  assert.match(finalVerdict(changed, old.outlook).edit, /a since guard at the start of the handler/);
   assert.equal(finalVerdict(saved, old.outlook).kind, "goes-on");
 });
 

@@ -154,7 +154,7 @@ export function rejectWebhookCallOptions(
   const inHeaders = (headers[IngressHeader.queue] ?? headers[IngressHeader.limitKey]) !== undefined;
   if (scope === undefined && !inQuery && !inHeaders) return;
   const reason = "a handler that verifies signatures accepts no delay, scope, limit key or queue options";
-  const hint = "Remove the option. The handler can pass the delivery to another handler with ctx.send.";
+  const hint = "Remove the option. The handler can pass the delivery to another handler with a one-way send.";
   throw new HoldfastError("request-invalid", { reason }, { hint });
 }
 

@@ -1,5 +1,5 @@
 /**
- * Stored messages that the sixth edition reworded. Each function returns the wording for the log's edition. Never change an
+ * Stored messages that an edition reworded. Each function returns the wording for the log's edition. Never change an
  * earlier wording: replaying a log must produce the same tables, and a handler may have passed the message to a later call.
  */
 import { LIMIT_KEY_ERROR_TEXTS, formatDuration, type LimitKeyViolation } from "@holdfast/protocol";
@@ -19,6 +19,10 @@ export function invalidFlowControlText(settings: ApplySettings, fault: LimitKeyV
   return isBehaviorOn(settings, "rewordedMessages")
     ? LIMIT_KEY_ERROR_TEXTS[fault]
     : EARLIER_FLOW_FAULT_MESSAGES[fault];
+}
+
+export function oneWaySendText(settings: Pick<ApplySettings, "edition">): string {
+  return isBehaviorOn(settings, "neutralDeadlockAdvice") ? "a one-way send" : "ctx.send";
 }
 
 export function droppedCallText(settings: ApplySettings, activeId: string): string {

@@ -35,11 +35,18 @@ test("a call to an object's own exclusive handler fails immediately and suggests
   assert.equal(status(w, callee), "completed");
   assert.match(
     w.journal(id).at(-1),
-    /failure 409 .*Deadlock: a\/k\/x \(one\) .* a\/k.* ctx\.send.* holdfast\.code=deadlock/,
+    /failure 409 .*Deadlock: a\/k\/x \(one\) .* a\/k.* a one-way send.* holdfast\.code=deadlock/,
   );
   assert.equal(status(w, id), "running");
   w.attempt(id).call("a/other/x");
   assert.match(w.journal(id).at(-1), /id one\.\d/, "another key is another lock");
+});
+
+test("a log of the seventh edition keeps its wording of the advice", () => {
+  const w = new World({ services: [object("a", ["x"])], settings: { edition: 7 } });
+  const id = w.invoke("a/k/x");
+  w.attempt(id).call("a/k/x");
+  assert.match(w.journal(id).at(-1), /Use ctx\.send, a shared handler/);
 });
 
 test("two objects that call each other are a deadlock, and both are named", () => {

@@ -7,8 +7,9 @@ import type { Failure } from "@holdfast/protocol";
 import { must } from "../../assert.ts";
 import type { DeadlockSearchRow, DeadlockCandidate } from "../../deferred-task-rows.ts";
 import type { Invocation } from "../../rows.ts";
-import { DEADLOCK_MESSAGE_NAMES_MAX } from "../../settings.ts";
+import { DEADLOCK_MESSAGE_NAMES_MAX, type ApplySettings } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
+import { STATE_MACHINE_VERSION } from "../../versions.ts";
 import {
   advanceWaitSearch,
   findWaitChain,
@@ -23,6 +24,7 @@ import { removeCallWaiter } from "../calls/waiters.ts";
 import type { ApplyContext } from "../core/apply-context.ts";
 import { isResultDeliveryTask } from "../core/deferred-tasks.ts";
 import { failureOfCode } from "../core/rejections.ts";
+import { oneWaySendText } from "../core/versioned-error-texts.ts";
 import { scheduleWorkSlice, spendWorkBudget } from "../core/work-budget.ts";
 import { deliverResult } from "../journal/result-delivery.ts";
 import { isBucketFull, heldSlotBuckets, waitsForHeldSlot } from "../limits/limit-buckets.ts";
@@ -52,7 +54,7 @@ export function findDeadlock(
   while (typeof chain !== "string" && breakCancelledWait(context, chain))
     chain = spendWorkBudget(context) ? findWaitChain(context, query) : "unfinished";
   if (chain === "none") return undefined;
-  if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind);
+  if (chain !== "unfinished") return deadlockFailure(tables.invocations, chain, wait.kind, tables.settings);
   if (!tables.deadlocks.hasSearches) scheduleWorkSlice(context, "deadlock", "");
   tables.deadlocks.enqueue({ ...wait, caller: caller.id, target: target.id });
   return undefined;
@@ -61,14 +63,16 @@ export function findDeadlock(
 type Member = Pick<Invocation, "id" | "target" | "status">;
 type Members = { get(id: string): Member | undefined };
 
-/** `chain` leads from the target to the caller. */
+/** `chain` leads from the target to the caller. The state machine must pass `settings`, because they select the wording. */
 export function deadlockFailure(
   members: Members,
   chain: readonly string[],
   kind: DeadlockCandidate["kind"],
+  settings: Pick<ApplySettings, "edition"> = { edition: STATE_MACHINE_VERSION },
 ): Failure {
   const target = must(members.get(chain[0] ?? ""), "deadlock target");
-  const message = `Deadlock: ${describeChain(members, chain, target, kind === "call" ? "calls" : "attaches to")}`;
+  const verb = kind === "call" ? "calls" : "attaches to";
+  const message = `Deadlock: ${describeChain(members, chain, target, verb, oneWaySendText(settings))}`;
   return failureOfCode(409, "deadlock", message);
 }
 
@@ -117,17 +121,23 @@ export function isSlotDeadlocked(
   return false;
 }
 
-function describeChain(members: Members, chain: readonly string[], target: Member, verb: string): string {
+function describeChain(
+  members: Members,
+  chain: readonly string[],
+  target: Member,
+  verb: string,
+  send: string,
+): string {
   const nameOf = (id: string): string => describe(must(members.get(id), "deadlock chain"));
   const [first = "", second = ""] = chain.slice(0, 2).map(nameOf);
   if (chain.length === 1) return `${first} ${verb} itself`;
   const isLock = needsLock(target);
   const requested = isLock ? `${target.target.service}/${target.target.key}` : first;
   if (isLock && chain.length === 2) {
-    return `${second} ${verb} an exclusive handler of ${requested}, whose lock it holds itself. Use ctx.send, a shared handler, or a plain function`;
+    return `${second} ${verb} an exclusive handler of ${requested}, whose lock it holds itself. Use ${send}, a shared handler, or a plain function`;
   }
   const links = shorten(chain.slice(1), nameOf).join(", which waits for ");
-  return `${requested} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${requested}. Use ctx.send for one of these calls`;
+  return `${requested} ${isLock ? "is held by" : "waits for"} ${links}, which now ${verb} ${requested}. Use ${send} for one of these calls`;
 }
 
 function describe(row: Member): string {
@@ -167,7 +177,7 @@ function continueSearch(context: ApplyContext, row: DeadlockSearchRow): boolean 
     delete row.search;
     return false;
   }
-  failDeadlock(context, row, deadlockFailure(tables.invocations, chain, row.kind));
+  failDeadlock(context, row, deadlockFailure(tables.invocations, chain, row.kind, tables.settings));
   return true;
 }
 

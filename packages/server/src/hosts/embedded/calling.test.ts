@@ -305,7 +305,7 @@ it("a call that would wait for its caller's lock fails immediately, names the ho
   const { invocationId, attach } = await engine.send(box.callSelf, "k");
   await assert.rejects(
     attach(),
-    new RegExp(`Deadlock: box/k/callSelf \\(${invocationId}\\) calls .*Use ctx\\.send`),
+    new RegExp(`Deadlock: box/k/callSelf \\(${invocationId}\\) calls .*Use a one-way send`),
   );
   assert.equal(await engine.call(box.pass, "k"), "passed");
 });

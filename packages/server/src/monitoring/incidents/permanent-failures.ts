@@ -59,7 +59,7 @@ const HANDLERS_MAX = 20;
 const ROWS = 200;
 /** The advice for killed calls. It is phrased as a condition, because the server does not know which steps have an undo. */
 const KILLED_ADVICE =
-  '. Calls were killed when their retries ran out (whenExhausted: "kill"), so no undo step ran. If their completed steps have an undo, reverse them manually';
+  ". Calls were killed when their retries ran out, as their retry policy specifies, so no undo step ran. If their completed steps have an undo, reverse them manually";
 /**
  * The advice for a failure rate that may be overstated. The history counts a failure only after its undo steps have
  * finished, so failures that a failing undo step delayed are all counted together when that step recovers.

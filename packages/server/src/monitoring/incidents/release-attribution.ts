@@ -217,7 +217,7 @@ export function isSafeToMoveCalls(engine: Engine, service: string, handler?: str
 export function moveCallsWarning(engine: Engine, { service, handler }: HandlerName): string | undefined {
   const current = serviceReleases(engine, service)?.current;
   if (current !== undefined && healthOn(current, handler)?.verdict === "healthy") return undefined;
-  return "The handler has not proven healthy on the newest code. If that code throws a TerminalError, a moved call fails permanently.";
+  return "The handler has not proven healthy on the newest code. If that code ends with a terminal error, a moved call fails permanently.";
 }
 
 /**

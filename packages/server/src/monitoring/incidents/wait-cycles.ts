@@ -126,7 +126,7 @@ export function waitCycleFinding(cycle: readonly InvocationWait[]): Finding {
     impact: `${countNoun(calls, "call is", "calls are")} blocked`,
     cause: `${links[0]} waits for ${[...links.slice(1), nameOf(first)].join(", which waits for ")}`,
     outlook:
-      "These calls and all new calls to their keys wait until one of them is cancelled. To prevent the cycle, use ctx.send for one of the calls",
+      "These calls and all new calls to their keys wait until one of them is cancelled. To prevent the cycle, use a one-way send for one of the calls",
     calls,
     callIds: ring.map(({ id }) => id),
     tags: [],

@@ -90,11 +90,11 @@ function stepOf(
   let reason = `There is no ${requestedStep} in the journal`;
   if (name === undefined && command === undefined)
     reason = all.some(isOpenStep)
-      ? "A step named `now` may belong to ctx.date.now. If it is your own step, specify it by name"
+      ? "A step named `now` may be the SDK's read of the clock. If it is your own step, specify it by name"
       : "The invocation is not paused in a step";
   else if (last?.command.type === MessageType.Run)
     reason = `The ${formatStepNames([last])} already has a result`;
-  else if (last !== undefined) reason = `Command ${last.index} is not a ctx.run step`;
+  else if (last !== undefined) reason = `Command ${last.index} is not a step`;
   throw new HoldfastError("step-not-open", {
     reason,
     open: open.length === 0 ? "none" : formatStepNames(open),

@@ -190,7 +190,7 @@ function unservedReason(
     kind: "stops",
     cause: "replaced",
     reason: "the code is incompatible with the journal",
-    edit: `Restore the code that recorded the journal, or guard the change with ctx.since. ${CODE_REPLACEMENT_WARNING}`,
+    edit: `Restore the code that recorded the journal, or put the change in a since guard. ${CODE_REPLACEMENT_WARNING}`,
     detail: lastAttemptFailure(row)?.message ?? "",
   };
 }
