@@ -34,11 +34,11 @@ const services = [
   workflow("flow", { promises: { approval: z.unknown() } }, async () => {}),
 ];
 
-async function start(t, sdk?: string) {
+async function start(t, manifest?: object) {
   const served = await servePartitions(t, services, { "partitions.count": 2 });
   const variables = { HOLDFAST_ADMIN_URL: served.adminUrl, HOLDFAST_INGRESS_URL: served.ingressUrls[0] };
-  for (const { engine } of sdk === undefined ? [] : served.servers)
-    engine.tables.deployments.get(engine.tables.service("box").deployment).manifest.sdk = sdk;
+  for (const { engine } of manifest === undefined ? [] : served.servers)
+    Object.assign(engine.tables.deployments.get(engine.tables.service("box").deployment).manifest, manifest);
   const run = (...args: string[]) => runInProcess(args, { variables, now: Date.now });
   const text = async (...args: string[]): Promise<string> => {
     const { code, stdout, stderr } = await run(...args);
@@ -59,36 +59,37 @@ async function start(t, sdk?: string) {
   return { served, key: served.keyIn(1), run, text, prints, records };
 }
 
-it("keeps values exact in calls, restarts, state, promises and schedules, across partitions", async (t) => {
-  const { served, key, run, text, prints, records } = await start(t, "restate-sdk-go/1.2.0");
-  await text("send", `box/${key}/fail`, VALUE);
-  const id = await records(VALUE);
-  const rounded = await run("invocations", "restart", id, "--input", `{"id":${Number(ID)}}`);
-  assert.match(rounded.stderr, /may have been rounded in transit/);
-  await prints(ID, "invocations", "describe", id);
-  await text("invocations", "restart", "box", "--patch", `{"new":-${ID}}`, "--yes");
-  const restarted = await records(`${VALUE.slice(0, -1)},"new":-${ID}}`);
-  await text("invocations", "restart", restarted, "--edit", `load=[${VALUE}]`, "--yes");
-  await records(`[${VALUE}]`);
+for (const manifest of [{ sdk: "restate-sdk-go/1.2.0" }, { exactIntegers: true }])
+  it(`keeps values exact in calls, restarts, state, promises and schedules, across partitions, with ${JSON.stringify(manifest)}`, async (t) => {
+    const { served, key, run, text, prints, records } = await start(t, manifest);
+    await text("send", `box/${key}/fail`, VALUE);
+    const id = await records(VALUE);
+    const rounded = await run("invocations", "restart", id, "--input", `{"id":${Number(ID)}}`);
+    assert.match(rounded.stderr, /may have been rounded in transit/);
+    await prints(ID, "invocations", "describe", id);
+    await text("invocations", "restart", "box", "--patch", `{"new":-${ID}}`, "--yes");
+    const restarted = await records(`${VALUE.slice(0, -1)},"new":-${ID}}`);
+    await text("invocations", "restart", restarted, "--edit", `load=[${VALUE}]`, "--yes");
+    await records(`[${VALUE}]`);
 
-  await text("state", "patch", `box/${key}`, VALUE);
-  await prints(VALUE, "state", "get", `box/${key}`, "--json");
-  await prints(ID, "state", "get", `box/${key}`);
+    await text("state", "patch", `box/${key}`, VALUE);
+    await prints(VALUE, "state", "get", `box/${key}`, "--json");
+    await prints(ID, "state", "get", `box/${key}`);
 
-  const promise = [`flow/${key}`, "approval"];
-  await prints(VALUE, "promises", "resolve", ...promise, VALUE);
-  await prints(VALUE, "promises", "peek", ...promise);
-  await prints("already", "promises", "resolve", ...promise, VALUE.replace("1.0", "1"));
-  assert.equal((await run("promises", "resolve", ...promise, VALUE.replace("615", "614"))).code, 4);
+    const promise = [`flow/${key}`, "approval"];
+    await prints(VALUE, "promises", "resolve", ...promise, VALUE);
+    await prints(VALUE, "promises", "peek", ...promise);
+    await prints("already", "promises", "resolve", ...promise, VALUE.replace("1.0", "1"));
+    assert.equal((await run("promises", "resolve", ...promise, VALUE.replace("615", "614"))).code, 4);
 
-  const input = `{"scheduled":${VALUE}}`;
-  await text("schedules", "create", "daily", `box/${key}/fail`, input, "--cron", "0 0 29 2 *");
-  await served.stop(0);
-  await served.start(0);
-  await prints(input, "schedules", "update", "daily", "--description", "edited", "--json");
-  await text("schedules", "run", "daily");
-  await until(() => records(input).catch(() => undefined), "the scheduled run has the input");
-});
+    const input = `{"scheduled":${VALUE}}`;
+    await text("schedules", "create", "daily", `box/${key}/fail`, input, "--cron", "0 0 29 2 *");
+    await served.stop(0);
+    await served.start(0);
+    await prints(input, "schedules", "update", "daily", "--description", "edited", "--json");
+    await text("schedules", "run", "daily");
+    await until(() => records(input).catch(() => undefined), "the scheduled run has the input");
+  });
 
 it("gives a JavaScript handler no new integer that it would round, and keeps the stored ones", async (t) => {
   const { key, run, text, prints, records } = await start(t);
@@ -124,7 +125,7 @@ it("gives a JavaScript handler no new integer that it would round, and keeps the
 });
 
 it("keeps values exact in exports and awakeables", async (t) => {
-  const { key, run, text, records } = await start(t, "restate-sdk-go/1.2.0");
+  const { key, run, text, records } = await start(t, { exactIntegers: true });
   await text("send", `box/${key}/wait`, `{"id":${ID},"card":"4242"}`);
   const id = await until(
     async () => (await run("state", "get", `box/${key}`, "awakeable")).stdout || undefined,
@@ -154,7 +155,7 @@ it("shows a Buffer in a form that can be edited and written back", async (t) => 
 });
 
 it("ignores the notation of numbers when it compares the inputs of schedules", async (t) => {
-  const { served, run, text } = await start(t, "restate-sdk-go/1.2.0");
+  const { served, run, text } = await start(t, { sdk: "restate-sdk-go/1.2.0" });
   const target = `box/${served.keyIn(0)}/fail`;
   const create = async (name: string, input: string) =>
     (await run("schedules", "create", name, target, input, "--cron", "0 0 1 1 *")).code;

@@ -1,5 +1,5 @@
 import {
-  decodeValue,
+  decodeResultValue,
   IngressHeader,
   MarkedError,
   brandErrorClasses,
@@ -147,7 +147,10 @@ export function parseErrorBody(
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function decodeValueInJson(stored: unknown, decode: ClientCodec["decode"] = decodeValue): unknown {
+export function decodeValueInJson(
+  stored: unknown,
+  decode: ClientCodec["decode"] = decodeResultValue,
+): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }
 

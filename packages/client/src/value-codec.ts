@@ -1,10 +1,11 @@
 /** The two forms in which a client takes and returns values. See the `exactValues` option of `connect`. */
 import {
-  decodeValue,
+  decodeResultValue,
   encodeValue,
   parseExactJson,
   toScheduleJson,
   stringifyExactJson,
+  tagLossyIntegers,
   ValueDecodeError,
 } from "@holdfast/protocol";
 
@@ -18,9 +19,9 @@ export interface ClientCodec {
 }
 
 export const DEFAULT_VALUE_CODEC: ClientCodec = {
-  parse: JSON.parse,
+  parse: (text) => JSON.parse(tagLossyIntegers(text)) as unknown,
   encode: encodeValue,
-  decode: decodeValue,
+  decode: decodeResultValue,
   scheduleJson: toScheduleJson,
 };
 

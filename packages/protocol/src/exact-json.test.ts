@@ -3,7 +3,22 @@ import { it } from "node:test";
 
 import fc from "fast-check";
 
-import { isSameJson, unsafeJsonNumbers, parseExactJson, stringifyExactJson } from "./exact-json.ts";
+import {
+  isSameJson,
+  unsafeJsonNumbers,
+  parseExactJson,
+  stringifyExactJson,
+  tagLossyIntegers,
+} from "./exact-json.ts";
+
+it("tags only the integers that parsing would round", () => {
+  const kept =
+    '"9007199254740993","\\"9007199254740993",9007199254740992,0.12345678901234567890,1e21,09007199254740993';
+  assert.equal(
+    tagLossyIntegers(`[9007199254740993,${kept},-9223372036854775807]`),
+    `[{"$bigint":"9007199254740993"},${kept},{"$bigint":"-9223372036854775807"}]`,
+  );
+});
 
 it("writes back the values that it has read", () => {
   for (const text of [

@@ -37,7 +37,7 @@ export function parseExactJson(text: string): unknown {
 
 /** Returns true if `JSON.parse` would lose a part of the values in `text`. */
 export function needsExactParsing(text: string): boolean {
-  for (const source of scanNumbers(text)) if (String(Number(source)) !== source) return true;
+  for (const [source] of scanNumbers(text)) if (String(Number(source)) !== source) return true;
   return text.includes(BUFFER_JSON_PREFIX);
 }
 
@@ -77,7 +77,7 @@ export function isSameJson(a: unknown, b: unknown): boolean {
 export function unsafeJsonNumbers(text: string): string[] {
   const encoder = new TextEncoder();
   const oversized = new Set<string>();
-  for (const source of scanNumbers(text)) {
+  for (const [source] of scanNumbers(text)) {
     // Conversion is slow, so skip the numbers that have a short integer part and no positive exponent.
     if (!/^-?\d{16}|e\+?\d/i.test(source)) continue;
     if (!Number.isFinite(Number(source)) || findLossyInteger(encoder.encode(source)) !== undefined)
@@ -91,12 +91,24 @@ export function normalizeJsonNumber(number: ExactJsonNumber): ExactJsonNumber | 
   return unsafeJsonNumbers(number.rawJSON).length > 0 ? number : Number(number.rawJSON);
 }
 
-function* scanNumbers(text: string): Generator<string> {
+/** Rewrites each integer that `JSON.parse` would round as a `$bigint` object. Invalid JSON remains invalid. */
+export function tagLossyIntegers(text: string): string {
+  if (!/\d{16}/.test(text)) return text;
+  const encoder = new TextEncoder();
+  let [tagged, end] = ["", 0];
+  for (const { 0: source, index } of scanNumbers(text)) {
+    if (!/^-?[1-9]\d{15,}$/.test(source) || findLossyInteger(encoder.encode(source)) === undefined) continue;
+    tagged += `${text.slice(end, index)}{"$bigint":"${source}"}`;
+    end = index + source.length;
+  }
+  return tagged + text.slice(end);
+}
+
+function* scanNumbers(text: string): Generator<RegExpExecArray> {
   const token = /"|-?\d[\d.eE+-]*/g;
   for (let match; (match = token.exec(text)) !== null;) {
-    const [source] = match;
-    if (source === '"') token.lastIndex = endOfString(text, match.index);
-    else yield source;
+    if (match[0] === '"') token.lastIndex = endOfString(text, match.index);
+    else yield match;
   }
 }
 

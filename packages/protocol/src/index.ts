@@ -259,7 +259,7 @@ export {
   isReservedName,
   SERVICE_NAME_PATTERN,
 } from "./name-patterns.ts";
-export { decodeValue } from "./value-decoder.ts";
+export { decodeResultValue, decodeValue } from "./value-decoder.ts";
 export { encodeValue } from "./value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./value-error.ts";
@@ -351,9 +351,10 @@ export {
   needsExactParsing,
   unsafeJsonNumbers,
   parseExactJson,
+  tagLossyIntegers,
   stringifyExactJson,
 } from "./exact-json.ts";
-export { findLossyInteger, precisionLossMessage } from "./json-precision-loss.ts";
+export { eventTakesLargeNumbers, findLossyInteger, precisionLossMessage } from "./json-precision-loss.ts";
 export {
   type ComparedStepOutcome,
   type ComparedStep,

@@ -41,6 +41,18 @@ export function precisionLossMessage(subject: string, integer: string): string {
   return `${subject} contains the integer ${formatted}, which JavaScript rounds to ${Number(integer)}. Pass it as a string, or as {"$bigint":"${formatted}"}.`;
 }
 
+type EventRecipientService = {
+  readonly acceptsLargeNumbers?: boolean;
+  readonly handlers: ReadonlyArray<{ readonly on?: readonly string[] }>;
+};
+
+/** Returns true if all subscribers of an event accept large numbers. If it has none, any service may be waiting for it. */
+export function eventTakesLargeNumbers(name: string, services: readonly EventRecipientService[]): boolean {
+  const subscribers = services.filter(({ handlers }) => handlers.some(({ on }) => on?.includes(name)));
+  const recipients = subscribers.length > 0 ? subscribers : services;
+  return recipients.length > 0 && recipients.every(({ acceptsLargeNumbers }) => acceptsLargeNumbers === true);
+}
+
 /**
  * Returns true if `json` has `DIGITS_MIN` consecutive digits that do not begin a string or a fraction. Sampling one byte in
  * every `DIGITS_MIN` finds any such run.

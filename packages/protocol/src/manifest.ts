@@ -192,6 +192,8 @@ export type EndpointManifest = {
   readonly needsTrace?: true;
   /** The SDK can run a replay check on a journal without executing anything. See `replay-check-verdict.ts`. */
   readonly judges?: true;
+  /** The handlers read JSON integers of any size without rounding, so operators and the outbox may send them. */
+  readonly exactIntegers?: true;
   /** Present if and only if `wires` contains "restate". */
   readonly restate?: RestateProtocolSupport;
   readonly services: readonly ServiceManifest[];

@@ -74,9 +74,11 @@ export const send: CliCommand = defineCommand({
       help: "start the subscribers, and wake the invocations that are waiting for this key",
     },
   ],
-  async run({ args: [name = "", provided], options, out, environment, client }) {
+  async run({ args: [name = "", provided], options, out, environment, client, admin }) {
     const payload = await readJsonArg(provided, "payload", environment);
-    await rejectUnsafeInts(payload, "payload");
+    const hint =
+      "Check --admin-url and the admin token, or send the event to the ingress with an HTTP client.";
+    await rejectUnsafeInts(payload, "payload", { admin, event: name, hint });
     const address = { key: options.key, id: options.id, ...parseFlowControlOptions(options) };
     const sent = await client.emit({ name }, payload, address);
     out.result(sent, () => {

@@ -95,7 +95,7 @@ export type ServiceInfo = {
   readonly documentation?: string;
   readonly metadata?: Readonly<Record<string, string>>;
   readonly handlers: readonly HandlerInfo[];
-  /** True if all deployments of the service use the SDK of a language that has 64-bit integers. */
+  /** True if all deployments of the service read JSON integers without rounding. */
   readonly acceptsLargeNumbers?: boolean;
   /** Every deployment that serves the service, newest first, with the number of in-flight invocations pinned to each. */
   readonly deployments: ReadonlyArray<{

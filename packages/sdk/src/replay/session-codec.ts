@@ -1,5 +1,9 @@
 /** Encodes and decodes the values of one session, passing each value's location to the codec. */
 import {
+  decodeResultValue,
+  decodeValue,
+  findLossyInteger,
+  precisionLossMessage,
   ValueDecodeError,
   type CallCommand,
   type FlowControl,
@@ -10,7 +14,7 @@ import {
 import { MessageTooLargeError, PauseError, TerminalError } from "../errors.ts";
 import type { ResultDecoder } from "./durable-operations.ts";
 import type { Environment, ValuePlace } from "./environment.ts";
-import { AttemptOver, failureToError } from "./error-conversion.ts";
+import { AttemptOver, failureToError, logWarning } from "./error-conversion.ts";
 
 /**
  * The kinds of values that come from other parties. A decoding error is permanent for these values, because they are never
@@ -23,6 +27,9 @@ const COMES_FROM_OTHERS: ReadonlySet<ValuePlace["kind"]> = new Set([
   "promise",
   "output",
 ]);
+
+/** The handlers and kinds of values for which a rounded integer has been logged. */
+const warnedSubjects = new Set<string>();
 
 export class SessionSerde {
   readonly #start: StartMessage;
@@ -57,8 +64,13 @@ export class SessionSerde {
    * failure.
    */
   decode(bytes: Uint8Array, location: ValuePlace): unknown {
+    const { codec } = this.#environment;
     try {
-      return this.#environment.codec.decode(bytes, location);
+      if (codec.decode === decodeValue && location.kind !== "step") {
+        if (location.kind === "output") return decodeResultValue(bytes);
+        this.#warnOfRounding(bytes, location.kind);
+      }
+      return codec.decode(bytes, location);
     } catch (error) {
       if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(location.kind)) {
         throw new TerminalError(`The value of the ${location.kind} cannot be decoded: ${error.message}`, {
@@ -70,6 +82,18 @@ export class SessionSerde {
       this.#endAttempt(error);
       throw new AttemptOver();
     }
+  }
+
+  /** Like an input, a value from another writer is still used, because the handler may never read the integer. */
+  #warnOfRounding(bytes: Uint8Array, kind: string): void {
+    const rounded = findLossyInteger(bytes);
+    if (rounded === undefined) return;
+    const [start, environment] = [this.#start, this.#environment];
+    const subject = `${start.service}/${start.handler}/${kind}`;
+    if (warnedSubjects.has(subject)) return;
+    warnedSubjects.add(subject);
+    const message = precisionLossMessage(`The value of the ${kind}`, rounded);
+    logWarning({ start, environment }, `${message} This is logged once for each handler.`);
   }
 
   reader(location: ValuePlace): ResultDecoder<unknown> {

@@ -164,3 +164,4 @@ export {
   truncatePairs,
 } from "./truncation.ts";
 export { TEST_RETENTION_INTERVAL_MS, TEST_START_TIME, TestClock, VirtualClock } from "./virtual-clock.ts";
+export { recipientsTakeLargeNumbers, sdkTakesLargeNumbers } from "./large-number-support.ts";

@@ -1,9 +1,23 @@
 /** The routes under `/restate/events`, which send one event or a list. */
 
 import { COORDINATOR_ID, type EventInput } from "@holdfast/engine";
-import { EVENT_BYTES_MAX, IngressHeader, invalidEventError, requireValidEvent } from "@holdfast/protocol";
+import {
+  EVENT_BYTES_MAX,
+  IngressHeader,
+  invalidEventError,
+  requireValidEvent,
+  rethrowWithEventIndex,
+} from "@holdfast/protocol";
 
-import { tryDecodeUtf8, type HttpRequest, type HttpResponse, readBody, sendJson } from "../base/index.ts";
+import {
+  tryDecodeUtf8,
+  type HttpRequest,
+  type HttpResponse,
+  readBody,
+  sendJson,
+  recipientsTakeLargeNumbers,
+  rejectLargeNumbers,
+} from "../base/index.ts";
 import { awaitCancelOnDelivery, confirmSubscribers, sendEvent, proposeEvents } from "../runtime/index.ts";
 import { errorSender, type IngressContext, requireBackendCaller } from "./call.ts";
 import { bodyLimit } from "./ingress-settings.ts";
@@ -48,7 +62,15 @@ export function handleEventRoutes(
         depthMax,
         scope,
       });
-      const events = parsed.map((event, index) => withEventId(req, event, index));
+      const events = parsed.map(({ oversized, ...event }, index) => {
+        try {
+          if (oversized !== undefined && !recipientsTakeLargeNumbers(engine.tables, event.name))
+            rejectLargeNumbers(oversized);
+        } catch (error) {
+          rethrowWithEventIndex(error, index);
+        }
+        return withEventId(req, event, index);
+      });
       const results = await proposeEvents(engine, events, req.forwarded?.isRepeated);
       const [confirmed] = await Promise.all([
         confirmSubscribers(engine, events, results),

@@ -3,7 +3,6 @@
 import {
   type EncodedEvent,
   EVENTS_PER_EMIT_MAX,
-  findLossyInteger,
   invalidEventError,
   isRawJsonNumber,
   unsafeJsonNumbers,
@@ -12,7 +11,7 @@ import {
   rethrowWithEventIndex,
 } from "@holdfast/protocol";
 
-import { decodeJsonBody, parseBody, rejectLargeNumbers } from "../http/json-request.ts";
+import { decodeJsonBody, parseBody } from "../http/json-request.ts";
 import { exceedsJsonMembers } from "../strict-json.ts";
 import { checkInput } from "./input-check.ts";
 
@@ -23,10 +22,13 @@ export type EventListParseOptions = {
   readonly scope: string | undefined;
 };
 
+/** `oversized` is the first number in the payload that JavaScript would read as a different one. */
+type ListedEvent = EncodedEvent & { readonly oversized?: string };
+
 const TEXT_FIELDS = new Set(["name", "key", "id", "scope", "base64"]);
 
 /** Throws if any event is invalid. `details.index` identifies that event. */
-export function parseEventList(body: Uint8Array, request: EventListParseOptions): EncodedEvent[] {
+export function parseEventList(body: Uint8Array, request: EventListParseOptions): ListedEvent[] {
   // Count the entries first, because parsing millions of them takes seconds.
   if (exceedsJsonMembers(decodeJsonBody(body, request.contentType), 2, EVENTS_PER_EMIT_MAX))
     throw invalidEventError(
@@ -36,17 +38,18 @@ export function parseEventList(body: Uint8Array, request: EventListParseOptions)
   const { events } = list;
   if (!Array.isArray(events) || Object.keys(list).length > 1)
     throw invalidEventError('the body must have the form { "events": [...] }, without other fields');
-  rejectLargeNumbers(findLossyInteger(body));
   return events.map((entry: unknown, index) => {
     try {
-      return requireValidEvent(eventOf(entry, request));
+      const event = eventOf(entry, request);
+      requireValidEvent(event);
+      return event;
     } catch (error) {
       return rethrowWithEventIndex(error, index);
     }
   });
 }
 
-function eventOf(entry: unknown, { depthMax, scope: outer }: EventListParseOptions): EncodedEvent {
+function eventOf(entry: unknown, { depthMax, scope: outer }: EventListParseOptions): ListedEvent {
   if (typeof entry !== "object" || entry === null || isRawJsonNumber(entry))
     throw invalidEventError("an event must be an object");
   const { payload, ...fields } = entry as Record<string, unknown>;
@@ -66,8 +69,8 @@ function eventOf(entry: unknown, { depthMax, scope: outer }: EventListParseOptio
     return { name, key, id, scope, value: new Uint8Array(value) };
   }
   const text = payload === undefined ? "" : stringifyExactJson(payload);
-  rejectLargeNumbers(unsafeJsonNumbers(text)[0]);
   const value = new TextEncoder().encode(text);
   checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
-  return { name, key, id, scope, value };
+  const [oversized] = unsafeJsonNumbers(text);
+  return { name, key, id, scope, value, ...(oversized !== undefined && { oversized }) };
 }

@@ -331,6 +331,23 @@ it("starts a row with a large integer only if the setting allows it, and then lo
   assert.match(warn.mock.calls[0].arguments[0], /contains the integer 9007199254740993/);
 });
 
+it("starts a row with a large integer if the manifest of its recipient states exactIntegers", async (t) => {
+  const { calls, mail } = shop();
+  t.mock.method(console, "warn", () => {});
+  const { db, tested, taker, rows } = await manualOutbox(t, [mail]);
+  const take = async (): Promise<void> => {
+    db.exec("INSERT INTO jobs (handler, input) VALUES ('mail/send', '9007199254740993')");
+    await taker.takeNew();
+    await tested.settle();
+  };
+  await take();
+  assert.match(rows()[0].error, /contains the integer 9007199254740993/);
+  const { tables } = tested.engine;
+  tables.deployments.get(tables.service("mail").deployment).manifest.exactIntegers = true;
+  await take();
+  assert.deepEqual([calls.length, rows().length], [1, 1]);
+});
+
 it("rejects an invalid address without revealing its password", async () => {
   for (const [url, words, table = "t"] of [
     ["redis://u:hunter2@127.0.0.1", /must start with/],

@@ -10,7 +10,12 @@ import {
   precisionLossMessage,
 } from "@holdfast/protocol";
 
-import { BODY_QUEUE_SETTING_NAME, SCHEMA_VALIDATION_COST_FACTOR } from "../../base/index.ts";
+import {
+  BODY_QUEUE_SETTING_NAME,
+  SCHEMA_VALIDATION_COST_FACTOR,
+  recipientsTakeLargeNumbers,
+  sdkTakesLargeNumbers,
+} from "../../base/index.ts";
 import { type EngineAccess, sendEvent } from "../../runtime/index.ts";
 import type { IngressSettings } from "../ingress-settings.ts";
 import { sendAsOperator } from "../operator-send.ts";
@@ -56,12 +61,17 @@ export async function startOutboxRow(
     return { message: `"${service}" is a plain service, so object_key must be NULL` };
   const { key, idempotencyKey, queue } = row;
   const body = Buffer.from(row.input ?? "");
-  // The SDKs for other languages read 64-bit integers without rounding.
+  const name = outboxEventName(row);
   const rounded =
     limits.acceptsLargeIntegers === true || known?.usesRestateSdk === true
       ? undefined
       : findLossyInteger(body);
-  if (rounded !== undefined)
+  if (
+    rounded !== undefined &&
+    !(name === undefined
+      ? sdkTakesLargeNumbers(engine.tables, service)
+      : recipientsTakeLargeNumbers(engine.tables, name))
+  )
     return {
       message: `${precisionLossMessage("input", rounded)} To start the row as it is, set outbox.largeIntegers to accept.`,
     };
@@ -77,7 +87,6 @@ export async function startOutboxRow(
     contentType,
     ...pickFlowControl(row),
   };
-  const name = outboxEventName(row);
   try {
     await (name === undefined
       ? sendAsOperator(engine, limits, send, {

@@ -16,6 +16,7 @@ import {
   type EndpointManifest,
   HoldfastError,
   isRestateEndpoint,
+  tagLossyIntegers,
   MANIFEST_MEDIA_TYPE,
   NEGOTIATED_MANIFEST_FIELDS,
 } from "@holdfast/protocol";
@@ -238,6 +239,19 @@ export function parseEndpointManifest(url: string, text: string): EndpointManife
   // Only `parseRestateManifest` may set this field. An endpoint that uses Holdfast's SDK must not send it.
   if (manifest.restate !== undefined)
     throw incompatibleError(url, 'its manifest has the unknown field "restate"');
+  return withExactSchedules(manifest, text);
+}
+
+/** A manifest is stored with JavaScript numbers, so a large integer in the input of a declared schedule becomes a `$bigint`. */
+function withExactSchedules(manifest: EndpointManifest, text: string): EndpointManifest {
+  const tagged = tagLossyIntegers(text);
+  if (tagged === text) return manifest;
+  const exact = JSON.parse(tagged) as EndpointManifest;
+  for (const [s, service] of manifest.services.entries())
+    for (const [h, handler] of service.handlers.entries())
+      for (const [at, schedule] of (handler.schedules ?? []).entries())
+        if (schedule.input !== undefined)
+          Object.assign(schedule, { input: exact.services[s]?.handlers[h]?.schedules?.[at]?.input });
   return manifest;
 }
 

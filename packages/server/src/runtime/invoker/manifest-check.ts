@@ -79,6 +79,8 @@ function manifestProblem(value: unknown): string | undefined {
   }
   if (value["release"] !== undefined && !isReleaseName(value["release"]))
     return `its manifest has an invalid "release": ${RELEASE_NAME_RULE_TEXT}`;
+  if (value["exactIntegers"] !== undefined && value["exactIntegers"] !== true)
+    return '"exactIntegers" in its manifest must be true or absent';
   if (!Array.isArray(value["wires"]) || value["wires"].length === 0)
     return 'its manifest does not list any "wires"';
   const speaksRestate = isJsonObject(value["restate"]) && value["wires"].includes("restate");

@@ -25,11 +25,17 @@ import {
   type RestartInputChange,
 } from "@holdfast/protocol";
 
-import { toEncodedValue, truncateForList, checkEncodedInput, invalidRequest } from "../../../base/index.ts";
+import {
+  toEncodedValue,
+  truncateForList,
+  checkEncodedInput,
+  invalidRequest,
+  sdkTakesLargeNumbers,
+} from "../../../base/index.ts";
 import type { ActionRequest } from "../invocations/action-request.ts";
 import { stepHasSideEffect, stepLabel, type Step } from "../journal/journal-step.ts";
 import { applyMergePatch, tryParseExactJson } from "../values/json-edit.ts";
-import { sdkTakesLargeNumbers, checkLargeNumbers } from "../values/large-numbers.ts";
+import { checkLargeNumbers } from "../values/large-numbers.ts";
 
 const CHANGES_MAX = 20;
 const VALUE_LENGTH_MAX = 100;

@@ -3,17 +3,7 @@
 import type { Tables } from "@holdfast/engine";
 import { unsafeJsonNumbers } from "@holdfast/protocol";
 
-import { rejectLargeNumbers } from "../../../base/index.ts";
-import { deploymentsFor } from "../deployments/deployment-lookup.ts";
-
-/** The names that the SDKs of languages with 64-bit integers report during discovery. */
-const SDKS = new Set(["go", "java", "kotlin", "python", "ruby", "rust"].map((name) => `restate-sdk-${name}`));
-
-/** Every deployment of the service counts, because a pinned invocation or a rollback can bring a value to any of them. */
-export function sdkTakesLargeNumbers(tables: Tables, service: string): boolean {
-  const serving = deploymentsFor(tables, service);
-  return serving.length > 0 && serving.every(({ manifest }) => SDKS.has(manifest.sdk.split("/")[0] ?? ""));
-}
+import { rejectLargeNumbers, sdkTakesLargeNumbers } from "../../../base/index.ts";
 
 /**
  * Rejects the `oversized` numbers of a new value, unless the service accepts them. A number that the `replaced` values already

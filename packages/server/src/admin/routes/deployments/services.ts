@@ -14,7 +14,7 @@ import {
   type ReleaseHistory,
 } from "@holdfast/protocol";
 
-import { toIso } from "../../../base/index.ts";
+import { toIso, sdkTakesLargeNumbers } from "../../../base/index.ts";
 import { requireService } from "../../../ingress/index.ts";
 import type { EngineAccess } from "../../../runtime/index.ts";
 import {
@@ -24,7 +24,6 @@ import {
 } from "../../operations/deployments/deployment-lookup.ts";
 import { loadDeploymentUsage, type DeploymentUsage } from "../../operations/deployments/deployment-usage.ts";
 import { toRestateService } from "../../operations/restate-views/service-view.ts";
-import { sdkTakesLargeNumbers } from "../../operations/values/large-numbers.ts";
 import { pathParam, readQuery, type AdminResponse, type AdminRequest } from "../request-context.ts";
 
 export async function listServices(exchange: AdminRequest): Promise<AdminResponse> {

@@ -22,6 +22,7 @@ import {
   readFields,
   rejectLargeNumbers,
   required,
+  sdkTakesLargeNumbers,
 } from "../../../base/index.ts";
 import { sendAsOperator, type AdminSendInput } from "../../../ingress/index.ts";
 import { callAllPartitions, PING_RPC } from "../../../runtime/index.ts";
@@ -33,7 +34,6 @@ import {
 } from "../../operations/invocations/action-request.ts";
 import { requireInvocation, expandFilterIds } from "../../operations/invocations/invocation-lookup.ts";
 import { parseCallFilter } from "../../operations/invocations/invocation-search.ts";
-import { sdkTakesLargeNumbers } from "../../operations/values/large-numbers.ts";
 import { forwardToPartition } from "../partition-routing.ts";
 import {
   pathParam,

@@ -2,15 +2,7 @@
 
 import { HoldfastError, findLossyInteger } from "@holdfast/protocol";
 
-import {
-  invalidRequest,
-  arrayOf,
-  readFields,
-  rejectLargeNumbers,
-  required,
-  sendBytes,
-  text,
-} from "../../../base/index.ts";
+import { invalidRequest, arrayOf, readFields, required, sendBytes, text } from "../../../base/index.ts";
 import { callPartition, type EngineAccess, type Rpc } from "../../../runtime/index.ts";
 import {
   ARROW_STREAM_TYPE,
@@ -40,7 +32,11 @@ export async function sqlQueryRoute(exchange: AdminRequest): Promise<undefined> 
   readQuery(exchange);
   const { engine, res, settings } = exchange;
   const input = readFields(jsonBody(exchange), { query: text, parameters: arrayOf(parameter) });
-  rejectLargeNumbers(findLossyInteger(exchange.body));
+  const rounded = findLossyInteger(exchange.body)?.slice(0, 100);
+  if (rounded !== undefined) {
+    const reason = `the body contains the integer ${rounded}, which would be rounded. Pass it as a string, and write CAST(? AS INTEGER) in the query`;
+    throw invalidRequest(reason, { oversizedNumber: rounded });
+  }
   const sql = required(input.query, "query");
   const parameters = input.parameters ?? [];
   // Check the size before the query is queued, because it takes up memory while it waits.
