@@ -136,6 +136,9 @@ func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error
 	if !isInvalid && cause != nil && s.peek() == nil {
 		s.addNote(subject, "", true)
 		isInvalid = true
+		if s.check != nil {
+			s.check.recordRejection(op, cause)
+		}
 	}
 	s.mu.Unlock()
 	switch {
@@ -251,6 +254,8 @@ func (s *session) await(ops []*operation) (first int, ok bool) {
 		case s.peek() != nil:
 			// The first execution went on to the next command, so this wait cannot have been pending.
 			s.failMismatch(nil, ops[0].String(), "")
+		case s.check != nil:
+			s.check.blocked(ops)
 		default:
 			s.awaited, s.isLive = append(s.awaited[:0], ops...), true
 			if s.decide(); !s.isOver {

@@ -178,6 +178,9 @@ func (s *session) issue(command *wire.Command, isHandlers bool) *wire.Command {
 		s.failMismatch(command, "", difference)
 		return nil
 	}
+	if s.check != nil {
+		s.check.replayed(recorded, command)
+	}
 	s.recorded[0], s.recorded = nil, s.recorded[1:]
 	s.commandIndex++
 	s.hasReceived = false
@@ -284,6 +287,9 @@ func Since(ctx Context, name string) bool {
 	s, subject := c.session, "since "+name
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if s.check != nil {
+		defer func() { s.check.since[name] = s.notes[subject] == "true" }()
+	}
 	if answer := s.notes[subject]; answer == "true" || answer == "false" {
 		return answer == "true"
 	}

@@ -139,6 +139,10 @@ func describeCommand(c *wire.Command) string {
 
 // failMismatch ends the attempt because the code issues another command than the recorded one, or else waits.
 func (s *session) failMismatch(command *wire.Command, waitsFor, difference string) {
+	if s.check != nil {
+		s.check.mismatched(command, waitsFor, difference)
+		return
+	}
 	start, recorded, index := s.start, s.peek(), s.commandIndex+1
 	was := describeCommand(recorded)
 	now := "wait for " + waitsFor + " without issuing the recorded command"

@@ -7,7 +7,8 @@ import (
 
 // NewLogHandler returns a handler for the records that are logged with a handler's or a step's context, as in
 // slog.InfoContext(ctx, ...). It adds the attributes invocationId, service, handler, attempt and, where they
-// apply, key and step. It drops the records that a replay repeats. Other records pass unchanged.
+// apply, key and step. It drops the records that a replay repeats, and all records of a compatibility check.
+// Other records pass unchanged.
 //
 // A record that follows the last recorded operation can appear twice after a failure.
 func NewLogHandler(next slog.Handler) slog.Handler {
@@ -32,6 +33,9 @@ func (h logHandler) Handle(ctx context.Context, record slog.Record) error {
 	s, ok := ctx.Value(sessionKey{}).(*session)
 	if !ok {
 		return h.next.Handle(ctx, record)
+	}
+	if s.check != nil {
+		return nil
 	}
 	e, isStep := ctx.Value(executionKey{}).(*execution)
 	// A step may log with the handler's context, and is never replayed.

@@ -23,6 +23,7 @@ type endpointManifest struct {
 	Runtime           string            `json:"runtime"`
 	Release           string            `json:"release,omitempty"`
 	ExactIntegers     bool              `json:"exactIntegers"`
+	Judges            bool              `json:"judges"`
 	SignalsToNewest   bool              `json:"signalsToNewest"`
 	TellsAwaited      bool              `json:"tellsAwaited"`
 	KeepsKeys         bool              `json:"keepsKeys"`
@@ -36,7 +37,7 @@ type endpointManifest struct {
 func newEndpointManifest(release string, needsTrace bool) endpointManifest {
 	return endpointManifest{
 		Wires: []string{"native"}, SDK: sdkName, Runtime: "go/" + strings.TrimPrefix(runtime.Version(), "go"),
-		Release: release, NeedsTrace: needsTrace, ExactIntegers: true,
+		Release: release, NeedsTrace: needsTrace, ExactIntegers: true, Judges: true,
 		SignalsToNewest: true, TellsAwaited: true, KeepsKeys: true, TakesPassed: true, TakesFailures: true, TakesKeptCommands: true,
 	}
 }

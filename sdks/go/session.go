@@ -42,6 +42,7 @@ type session struct {
 	input   *wire.Command
 	handler *handler
 	out     transport.Sender
+	check   *replayCheck // nil in a real attempt
 
 	ctx       context.Context
 	cancelCtx context.CancelCauseFunc
@@ -69,20 +70,26 @@ type session struct {
 	over    chan struct{} // closed with isOver, if interceptors wait for that
 }
 
-// Open implements [transport.Runner].
-func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.Sender) transport.Session {
+func (r *runner) newSession(start *wire.Start, out transport.Sender) *session {
 	s := &session{runner: r, start: start, out: out, handler: r.endpoint.lookup(start.Service, start.Handler)}
 	s.wake.L = &s.mu
 	s.ctx, s.cancelCtx = context.WithCancelCause(context.Background())
 	s.fence = start.Fence.Value
+	return s
+}
+
+// Open implements [transport.Runner].
+func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.Sender) transport.Session {
+	if start.IsReplayCheck {
+		return r.openCheck(start, entries, out)
+	}
+	s := r.newSession(start, out)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.load(entries)
 	switch {
 	case s.input == nil:
 		s.failProtocol("a journal without an input")
-	case start.IsReplayCheck:
-		s.failIncompatible("this endpoint does not support replay checks")
 	case !start.EndsCalls || !start.TakesSchemaNotes || !start.LostEntries.Set:
 		s.failIncompatible("the Go SDK requires a newer Holdfast server. Upgrade the server")
 	case s.handler == nil:

@@ -83,6 +83,10 @@ func (s *session) failAttempt(f *fault) {
 	if s.isOver || s.pendingError != nil {
 		return
 	}
+	if s.check != nil {
+		s.check.failAttempt(f)
+		return
+	}
 	s.pendingError, s.hasFinished = f.attemptError(), true
 	s.isHandlerDismissed.Store(true)
 	s.decide()

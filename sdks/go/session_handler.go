@@ -99,6 +99,9 @@ func (s *session) finish(output []byte, fault *fault) {
 		s.stop()
 	}
 	s.stopIfRecorded()
+	if s.check != nil && fault != nil && !isRetried && s.stopErr == nil {
+		s.check.recordFailure(fault)
+	}
 	switch next := s.peek(); {
 	case isRetried && (s.stopErr == nil || next != nil && !isEndingCommand(next)):
 		s.failAttempt(fault)

@@ -146,8 +146,9 @@ func operationValue(values []wire.OperationValue, completionID uint32) uint64 {
 }
 
 // startHeldSteps waits for the end of the replay, so that code that does not match the journal runs no step.
+// A replay check holds every step.
 func (s *session) startHeldSteps() {
-	if s.peek() != nil || s.holdsSteps {
+	if s.peek() != nil || s.holdsSteps || s.check != nil {
 		return
 	}
 	for _, st := range s.heldSteps {
