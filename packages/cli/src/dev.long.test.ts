@@ -271,8 +271,10 @@ export const bank = service("bank", {
   assert.match((await dev.ended).stdout, /transfer ended/);
 });
 
-test("a Go program is rejected with instructions for running it", async () => {
-  const program = `${import.meta.dirname}/../../../examples/go/main.go`;
+test("a Python program is rejected with instructions for running it", async () => {
+  using files = project();
+  files.write("main.py", "");
+  const program = `${files.path}/main.py`;
   assert.match((await refused(2, "usage", "dev", program)).hint, /holdfast serve .* --service-url/);
 });
 

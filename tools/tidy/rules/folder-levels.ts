@@ -101,7 +101,10 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
     ["commands", "One file per command"],
     ["init", "`init`, which creates a project and installs its dependencies"],
     ["replay-check", "`check`, which replays journals against the services of a file in a separate process"],
-    ["dev", "`dev`, which runs a server and the services of a file, and reloads them on changes"],
+    [
+      "dev",
+      "`dev`, which runs a server and the services of a file or Go program, and reloads them on changes",
+    ],
     ["loader", "Loads TypeScript projects: tsconfig, module resolution and compilation"],
     ["invocations", "Invocation selection and bulk actions"],
     ["server", "Options, startup errors and signal handling for commands that run a server"],

@@ -1,9 +1,11 @@
-import { resolve } from "node:path";
+import { constants } from "node:os";
+import { dirname, resolve } from "node:path";
 
 import { DEV_MODE_SYMBOL, type Servable } from "@holdfast/protocol";
 import type { Interceptor, ServedEndpoint } from "@holdfast/sdk";
 
 import { type CliCommand, defineCommand, stringFlag } from "../command.ts";
+import { GoProgram } from "../dev/go-program.ts";
 import {
   DEV_DRAIN_MS,
   type DevChildToParentMessage,
@@ -13,6 +15,7 @@ import { importFileExports, loadServices, ImportedSdkLocator } from "../dev/load
 import { toServicesLoadError } from "../dev/services-load-error.ts";
 import { fileChangeStamp } from "../dev/watched-files.ts";
 import { ExitCode } from "../exit-code.ts";
+import { SIGNALLED } from "../server/shutdown-signal.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
 /**
@@ -28,8 +31,10 @@ export const devServices: CliCommand = defineCommand({
     // A terminal sends SIGINT and SIGHUP to both processes. Ignore them, because `dev` decides when this process exits.
     for (const signal of ["SIGINT", "SIGHUP"]) process.on(signal, () => {});
     const stopped = untilStopped();
+    const port = readPort(options.port, "--port") ?? 0;
     try {
-      const endpoint = await start(file, readPort(options.port, "--port") ?? 0);
+      if (file.endsWith(".go")) await superviseGoProgram(dirname(file), port, stopped);
+      const endpoint = await start(file, port);
       await sendToParent({ kind: "ready", url: endpoint.url, port: endpoint.port });
       await endpoint.close({ drainTimeout: `${await stopped}ms` });
     } catch (error) {
@@ -41,6 +46,24 @@ export const devServices: CliCommand = defineCommand({
   },
 });
 
+/** Runs a Go program as a child of this process, so that the program does not outlive `dev`. */
+async function superviseGoProgram(directory: string, port: number, stopped: Promise<number>): Promise<never> {
+  const program = new GoProgram({ directory, port, onSource: reportImported });
+  void program
+    .start(({ exitCode, signalCode }) =>
+      process.exit(exitCode ?? SIGNALLED + constants.signals[signalCode ?? "SIGKILL"]),
+    )
+    .then(sendToParent, (error: unknown) =>
+      sendToParent({ kind: "failed", error: toServicesLoadError(error, directory) }),
+    );
+  await program.stop(await stopped);
+  process.exit(ExitCode.ok);
+}
+
+function reportImported(file: string): void {
+  void sendToParent({ kind: "imported", file, stamp: fileChangeStamp(file) }); // Loading continues even if this fails.
+}
+
 async function start(file: string, port: number): Promise<ServedEndpoint> {
   const sdk = new ImportedSdkLocator();
   const reported = new Set<string>();
@@ -48,7 +71,7 @@ async function start(file: string, port: number): Promise<ServedEndpoint> {
     // Report each file once. Only the first report carries the stamp of the version that was actually loaded.
     if (reported.has(imported)) return;
     reported.add(imported);
-    void sendToParent({ kind: "imported", file: imported, stamp: fileChangeStamp(imported) }); // The import continues even if this fails.
+    reportImported(imported);
   });
   const { serve } = await sdk.load();
   const interceptors = await findInterceptors(file);

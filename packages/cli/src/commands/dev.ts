@@ -1,5 +1,5 @@
-import { existsSync } from "node:fs";
-import { basename, resolve } from "node:path";
+import { existsSync, readdirSync, statSync } from "node:fs";
+import { basename, join, resolve } from "node:path";
 
 import { startServer } from "@holdfast/server";
 
@@ -17,8 +17,8 @@ import { createShutdownSignal } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
 import { readPort } from "../shared/option-parsers.ts";
 
-/** The file extensions of the languages other than TypeScript and JavaScript that have a Restate SDK. */
-const OTHER_LANGUAGE = /\.(go|py|java|kt|rs)$/;
+/** The file extensions of the other languages that have a Restate SDK. */
+const OTHER_LANGUAGE = /\.(py|java|kt|rs)$/;
 
 const SERVICES_FILES = ["services.ts", "services.mts", "services.js", "services.mjs"];
 
@@ -26,8 +26,14 @@ export const dev: CliCommand = defineCommand({
   description:
     "Runs a server, and a separate process for the services, objects and workflows that the file exports. That process " +
     "restarts when you save the file or one of its imports. The server keeps running, and invocations continue with the new code. " +
-    "Data is kept between runs.",
-  args: [{ name: "file", help: "TypeScript or JavaScript file that exports services" }],
+    "Data is kept between runs. For Go, specify the directory of a main package that serves its handlers on the port in the " +
+    "variable PORT. The package is rebuilt when you save.",
+  args: [
+    {
+      name: "file",
+      help: "TypeScript or JavaScript file that exports services, or directory of a Go program",
+    },
+  ],
   options: {
     ...serverOptionSpecs,
     data: stringFlag("DIR", `data directory; default ${DEV_DIRECTORY}`),
@@ -36,6 +42,7 @@ export const dev: CliCommand = defineCommand({
   },
   examples: [
     { line: "holdfast dev services.ts", help: "start the server and print example calls" },
+    { line: "holdfast dev ./cmd/workflows", help: "build and run a Go program" },
     { line: "holdfast dev src/services.ts --fresh", help: "start with an empty data directory" },
     {
       line: "holdfast dev services.ts --ingress-port 0 --admin-port 0 --json",
@@ -43,10 +50,11 @@ export const dev: CliCommand = defineCommand({
     },
   ],
   async run({ args, options, out, environment }) {
-    const file = resolve(environment.directory, args[0] ?? "");
-    if (!existsSync(file)) throw missingFileError(args[0] ?? "", environment.directory);
+    const path = resolve(environment.directory, args[0] ?? "");
+    if (!existsSync(path)) throw missingFileError(args[0] ?? "", environment.directory);
+    const file = isGoPackage(path) ? join(path, "*.go") : path;
     if (OTHER_LANGUAGE.test(file))
-      throw usageError(`holdfast dev runs only TypeScript and JavaScript files, not ${args[0]}`, {
+      throw usageError(`holdfast dev runs only TypeScript, JavaScript and Go, not ${args[0]}`, {
         hint: "Start your program separately, then run: holdfast serve --data ./data --service-url http://localhost:9080 (docs/start/go.md)",
       });
     const servicePort = readPort(options["service-port"], "--service-port");
@@ -90,6 +98,10 @@ export const dev: CliCommand = defineCommand({
 function childVariables({ variables, stdout }: CliEnv, out: CliOutput): CliEnv["variables"] {
   const isColoured = !out.isJson && shouldUseColor(stdout, variables);
   return isColoured ? { FORCE_COLOR: "1", ...variables } : variables;
+}
+
+function isGoPackage(path: string): boolean {
+  return statSync(path).isDirectory() && readdirSync(path).some((name) => name.endsWith(".go"));
 }
 
 function missingFileError(file: string, directory: string): CliError {

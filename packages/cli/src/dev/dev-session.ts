@@ -139,7 +139,7 @@ export class DevSession {
       ingressUrl,
       serviceUrl: url,
       deployment: id,
-      pid: life.pid,
+      pid: outcome.pid ?? life.pid,
       services: all.filter((service) => service.deployment === id),
       ms: Math.round(performance.now() - life.began),
       isReload: this.#hasBeenReady,

@@ -12,7 +12,8 @@ export type ServicesLoadError = {
 export type DevChildToParentMessage =
   /** A file was read. `stamp` identifies its version. */
   | { readonly kind: "imported"; readonly file: string; readonly stamp: string }
-  | { readonly kind: "ready"; readonly url: string; readonly port: number }
+  /** `pid` is present if another process than the sender serves the handlers. */
+  | { readonly kind: "ready"; readonly url: string; readonly port: number; readonly pid?: number | undefined }
   | { readonly kind: "failed"; readonly error: ServicesLoadError };
 
 export type DevParentToChildMessage = { readonly kind: "stop"; readonly drainMs: number };

@@ -7,7 +7,7 @@ import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 
 import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
-import type { ServicesLoadError, DevChildToParentMessage, DevParentToChildMessage } from "./ipc-messages.ts";
+import type { DevChildToParentMessage, DevParentToChildMessage } from "./ipc-messages.ts";
 
 /** The time that the process has to exit after the drain timeout, in milliseconds. */
 const EXIT_MS_MAX = 2_000;
@@ -21,9 +21,7 @@ export type DevServicesProcessOptions = {
   readonly onLine: (stream: "stdout" | "stderr", line: string) => void;
 };
 
-export type DevServicesStartResult =
-  | { readonly kind: "ready"; readonly url: string; readonly port: number }
-  | { readonly kind: "failed"; readonly error: ServicesLoadError };
+export type DevServicesStartResult = Exclude<DevChildToParentMessage, { readonly kind: "imported" }>;
 
 export class DevServicesProcess {
   /** The result of importing and serving the file. */
@@ -75,7 +73,8 @@ export class DevServicesProcess {
   }
 }
 
-function untilExit(child: ChildProcess): Promise<string> {
+/** Resolves with a description of how the process exited. */
+export function untilExit(child: ChildProcess): Promise<string> {
   return new Promise((resolve) => {
     child.once("error", (error) => resolve(`could not be started: ${error.message}`));
     // Emitted after the last line of output, unlike "exit".

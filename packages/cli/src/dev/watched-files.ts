@@ -3,8 +3,8 @@
  * the file, and a watcher on the file would keep watching the replaced copy.
  */
 
-import { type FSWatcher, realpathSync, statSync, watch } from "node:fs";
-import { dirname } from "node:path";
+import { existsSync, type FSWatcher, readdirSync, realpathSync, statSync, watch } from "node:fs";
+import { basename, dirname, extname } from "node:path";
 
 /**
  * The debounce interval for changes, in milliseconds. An editor may save several files in a row, and a reload in between
@@ -88,8 +88,18 @@ export class WatchedFiles {
   }
 }
 
-/** Returns a string that differs between versions of a file. It can also change when a file is saved unmodified. */
+/**
+ * Returns a string that differs between versions of a file. It can also change when a file is saved unmodified. The stamp of a
+ * pattern such as `*.go` changes when a matching file is added to the directory or removed from it.
+ */
 export function fileChangeStamp(path: string): string {
+  if (basename(path).startsWith("*.")) {
+    const names = existsSync(dirname(path)) ? readdirSync(dirname(path)) : [];
+    return names
+      .filter((name) => !name.startsWith(".") && extname(name) === extname(path))
+      .toSorted()
+      .join("/");
+  }
   const stat = statSync(path, { throwIfNoEntry: false });
   return stat === undefined ? "absent" : `${stat.mtimeMs} ${stat.size} ${stat.ino}`;
 }

@@ -1,6 +1,7 @@
 /** Handles Ctrl-C and similar signals. The first signal requests a graceful stop, and the second exits immediately. */
 const SIGNALS = { SIGINT: 2, SIGTERM: 15, SIGHUP: 1 } as const;
-const SIGNALLED = 128;
+/** By convention, a process that a signal has ended has this exit code plus the signal number. */
+export const SIGNALLED = 128;
 
 export type ShutdownSignal = AbortSignal & Disposable;
 
