@@ -8,6 +8,7 @@ import { build, type BuildOptions, type Message, type Plugin } from "esbuild";
 import { ROOT } from "../source-files.ts";
 import { defineBuildId } from "./build-id.mjs";
 import { bundlePage, CONSOLE, embedConsole } from "./console.mjs";
+import { embedGoSources } from "./embed-go-sources.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
 import { wrapTopLevelAwait } from "./top-level-await.ts";
@@ -44,6 +45,7 @@ export async function bundleProgram(): Promise<string> {
       selfContainedKafka(),
       embedThreads(build, OPTIONS, inputs),
       embedConsole(await bundlePage(build, ROOT, CONSOLE)),
+      embedGoSources(build, ROOT),
     ],
   });
   const problems = warnings.filter((warning) => !isHarmless(warning)).map(describe);

@@ -17,6 +17,7 @@ import { commonJsEntry, LOADER_FILE } from "./commonjs-entry.mjs";
 import { COMPILER_FILE, minifiedCompiler } from "./compiler.mjs";
 import { bundlePage, CONSOLE, DASHBOARD, embedConsole } from "./console.mjs";
 import { declarationsOf } from "./declarations.mjs";
+import { embedGoSources } from "./embed-go-sources.mjs";
 import { embedThreads } from "./embed-threads.mjs";
 import { LIBRARY, PORTABLE, PROGRAMS } from "./entry-points.mjs";
 import { LICENSES_FILE, licensesOf } from "./licenses.mjs";
@@ -166,7 +167,7 @@ async function compile(build) {
       metafile: true,
       write: false,
       logLevel: "silent",
-      plugins: [embedThreads(build, options, inputs), embedConsole(page)],
+      plugins: [embedThreads(build, options, inputs), embedConsole(page), embedGoSources(build, root)],
     });
     for (const input of Object.keys(metafile.inputs)) inputs.add(input);
     for (const { path, contents, text } of outputFiles) {

@@ -1,10 +1,9 @@
 import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
-import { join, relative, resolve } from "node:path";
+import { join, resolve } from "node:path";
 
-import { escapeLine } from "@holdfast/protocol";
-
+import { usageError } from "../cli-error.ts";
 import { defineCommand, type CliCommand } from "../command.ts";
 import { typeScriptVersionWarning, inspectProject, type UserPackage } from "../init/inspect-project.ts";
 import {
@@ -13,6 +12,7 @@ import {
   nodeUpgradeHint,
   nodeBinPackage,
 } from "../init/install-packages.ts";
+import { changeDirectoryStep, printNextSteps } from "../init/next-steps.ts";
 import { packageInstallCommand, findPackageManager, packageScriptCommand } from "../init/package-commands.ts";
 import { readPackageJson } from "../init/package-json.ts";
 import { ancestorDirectories } from "../init/project-directory.ts";
@@ -23,17 +23,26 @@ export const init: CliCommand = defineCommand({
   description:
     "Adds a workflow, a test, and scripts to run them to a new or existing project. The command follows the project's package manager, " +
     "module system, tsconfig and test runner, and does not overwrite files or scripts. It installs typescript and @types/node if " +
-    "they are needed, and a newer Node if yours cannot run the server.",
+    "they are needed, and a newer Node if yours cannot run the server. With --go, it creates a Go project with a copy of the Go module " +
+    "instead, and needs neither Node nor a network. Run it again after an upgrade to update that copy.",
   args: [{ name: "directory", help: "project directory; default: the current directory", optional: true }],
   options: {
     "no-install": { type: "boolean", help: "do not install packages" },
+    go: { type: "boolean", help: "create a Go project, or add or update the Go module in an existing one" },
+    force: { type: "boolean", help: "with --go: discard local edits in the copy of the Go module" },
   },
   examples: [
     { line: "holdfast init", help: "create a project in the current directory" },
     { line: "holdfast init my-app", help: "create a project in a new directory" },
+    { line: "holdfast init --go my-app", help: "create a Go project" },
   ],
   async run({ args, options, out, environment }) {
     const directory = resolve(environment.directory, args[0] ?? "");
+    if (options.go) {
+      const { runGoInit } = await import("../init/go/run-init.ts");
+      return runGoInit(directory, options.force === true, out, environment);
+    }
+    if (options.force) throw usageError("--force requires --go");
     const project = inspectProject(directory);
     const manager = findPackageManager(directory, environment.variables["npm_config_user_agent"]);
     const sample = planScaffold(project);
@@ -61,12 +70,16 @@ export const init: CliCommand = defineCommand({
     }
     out.endProgress();
     const warning = typeScriptVersionWarning(project);
-    const path = relative(environment.directory, directory);
     const next = [
-      ...(path === "" ? [] : [[`cd ${escapeLine(/[^\w./\\-]/.test(path) ? `"${path}"` : path)}`, ""]]),
+      ...changeDirectoryStep(environment.directory, directory),
       ...(canImportHoldfast(directory)
         ? []
-        : [[packageInstallCommand(manager, ["…"]), "use the file or Git URL from which you got Holdfast"]]),
+        : [
+            [
+              packageInstallCommand(manager, ["…"]),
+              "use the file or Git URL from which you got Holdfast",
+            ] as const,
+          ]),
       ...missing.map(
         (command) =>
           [command, options["no-install"] ? "" : "this installation failed; run it to see why"] as const,
@@ -74,7 +87,6 @@ export const init: CliCommand = defineCommand({
       [commands.test, "test a 20-second workflow without waiting"],
       [commands.dev, "run the workflow and print example calls"],
     ] as const;
-    const width = Math.max(14, ...next.flatMap(([line, what]) => (what === "" ? [] : [line.length])));
     out.result({ directory, written, services, commands, installed, warning }, () => {
       out.print(
         written.length === 0
@@ -89,8 +101,7 @@ export const init: CliCommand = defineCommand({
       const instruction = nodeUpgradeHint(manager, { platform, arch, nodeVersion });
       if (instruction !== undefined) out.print(instruction);
       if (warning !== undefined) out.print(warning);
-      out.print("Next:");
-      for (const [line, what] of next) out.print(`  ${line.padEnd(width)} ${what}`.trimEnd());
+      printNextSteps(out, next);
       out.print(`Add your own services to ${services}. The dev server reloads the file when you save it.`);
     });
   },

@@ -1,12 +1,10 @@
-import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { existsSync, readFileSync } from "node:fs";
+import { join } from "node:path";
 
-import { CliError } from "../cli-error.ts";
-import { ExitCode } from "../exit-code.ts";
 import { GITIGNORE_ENTRIES, servicesTemplate, testTemplate, TSCONFIG_TEMPLATE } from "./file-templates.ts";
 import type { UserPackage } from "./inspect-project.ts";
 import { formatPackageJson } from "./package-json.ts";
-import { readFileIfExists } from "./project-directory.ts";
+import { missingLines, readFileIfExists, writeProjectFile } from "./project-directory.ts";
 import type { ScaffoldPlan } from "./scaffold-plan.ts";
 
 export type ScaffoldResult = {
@@ -46,27 +44,6 @@ export function writeScaffold(project: UserPackage, sample: ScaffoldPlan): Scaff
   if (isFirstRun && !exists(sample.test.path)) files.set(sample.test.path, testTemplate(sample));
   if (project.isEmpty) files.set("tsconfig.json", TSCONFIG_TEMPLATE);
 
-  for (const [path, contents] of files) write(join(directory, path), contents);
+  for (const [path, contents] of files) writeProjectFile(join(directory, path), contents);
   return { written: [...files.keys()], scripts: { dev, test } };
-}
-
-function missingLines(text: string, lines: readonly string[]): string {
-  const known = new Set(text.split("\n").map((line) => line.trim().replaceAll(/^\/|\/$/g, "")));
-  const missing = lines.filter((line) => !known.has(line.replace(/\/$/, "")));
-  const newline = text.includes("\r\n") ? "\r\n" : "\n";
-  const separator = text === "" || text.endsWith("\n") ? "" : newline;
-  return missing.length === 0 ? "" : separator + missing.join(newline) + newline;
-}
-
-function write(file: string, contents: string | Buffer): void {
-  try {
-    mkdirSync(dirname(file), { recursive: true });
-    writeFileSync(file, contents);
-  } catch (error) {
-    throw new CliError("project-not-written", `Cannot write ${file}: ${(error as Error).message}`, {
-      exitCode: ExitCode.failed,
-      hint: "Specify a writable directory: holdfast init my-app",
-      cause: error,
-    });
-  }
 }

@@ -1,0 +1,160 @@
+import assert from "node:assert/strict";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { test } from "node:test";
+
+import { temporaryDirectory } from "@holdfast/testkit";
+
+import { runInProcess } from "../../testing/run-in-process.ts";
+import { parseGoMod } from "./go-mod.ts";
+import { loadGoSources } from "./go-sources.ts";
+import { writeGoProject } from "./write-project.ts";
+
+const COPY = "third_party/holdfast";
+const GO_MOD = "module holdfast\n\ngo 1.24\n";
+const OLD = { "go.mod": GO_MOD, "a.go": "old\n", "internal/removed.go": "removed\n" };
+const NEW = { "go.mod": GO_MOD, "a.go": "new\n", "added.go": "added\n" };
+
+function project(t, files = {}) {
+  const directory = temporaryDirectory(t);
+  const write = (path, text) => {
+    mkdirSync(dirname(join(directory, path)), { recursive: true });
+    writeFileSync(join(directory, path), text);
+  };
+  for (const [path, text] of Object.entries(files)) write(path, text);
+  const read = (path) =>
+    existsSync(join(directory, path)) ? readFileSync(join(directory, path), "utf8") : undefined;
+  const init = (module = OLD, options = {}) =>
+    writeGoProject({
+      directory,
+      sources: { module, sample: { "main.go": "sample\n" } },
+      executable: "/bin/holdfast",
+      force: false,
+      ...options,
+    });
+  const snapshot = () =>
+    readdirSync(directory, { recursive: true, withFileTypes: true }).map((entry) =>
+      entry.isFile() ? [entry.name, readFileSync(join(entry.parentPath, entry.name), "utf8")] : entry.name,
+    );
+  return { directory, write, read, init, snapshot };
+}
+
+test("a new Go project gets the sample and the module, and a second run changes nothing", (t) => {
+  const { init, read, snapshot } = project(t);
+  assert.deepEqual(init().written, ["main.go", "README.md", ".gitignore", "go.mod"]);
+  assert.match(
+    read("go.mod"),
+    /^module example\.com\/[a-z\d-]+\n\ngo 1\.24\n\nrequire holdfast v0\.0\.0\n\nreplace holdfast => \.\/third_party\/holdfast\n$/,
+  );
+  assert.equal(read(`${COPY}/a.go`), "old\n");
+  assert.equal(read(".holdfast/executable"), "/bin/holdfast\n");
+  const before = snapshot();
+  const again = init();
+  assert.deepEqual([again.written, again.module.status], [[], "current"]);
+  assert.deepEqual(snapshot(), before);
+});
+
+test("an existing Go project keeps its files", (t) => {
+  const goMod = "module example.com/shop\r\n\r\ngo 1.21 // replace holdfast => ./elsewhere";
+  const files = { "main.go": "mine", "README.md": "mine", "cmd/workflows/main.go": "mine" };
+  const { init, read } = project(t, { ...files, "go.mod": goMod, ".gitignore": "bin" });
+  const { sample, setup } = init();
+  assert.deepEqual([sample, setup], ["./cmd/workflows2", ["go mod edit -go=1.24"]]);
+  for (const path of Object.keys(files)) assert.equal(read(path), "mine");
+  assert.equal(
+    read("go.mod"),
+    `${goMod}\r\n\r\nrequire holdfast v0.0.0\r\n\r\nreplace holdfast => ./${COPY}\r\n`,
+  );
+  assert.equal(read(".gitignore"), "bin\n.holdfast/\n");
+});
+
+test("an upgrade updates the copy, keeps added files, and does not restore a deleted sample", (t) => {
+  const { directory, init, read, write } = project(t);
+  init();
+  rmSync(join(directory, "main.go"));
+  write(`${COPY}/mine.go`, "mine");
+  write(`${COPY}/a.go`, "old\r\n");
+  assert.deepEqual(init(NEW).module, { path: `./${COPY}`, status: "updated", discarded: [] });
+  assert.deepEqual(
+    ["a.go", "added.go", "internal/removed.go", "mine.go"].map((path) => read(`${COPY}/${path}`)),
+    ["new\n", "added\n", undefined, "mine"],
+  );
+  assert.equal(read("main.go"), undefined);
+});
+
+for (const path of ["a.go", "internal/removed.go", "added.go"])
+  test(`an upgrade discards a local edit of ${path} only with --force`, (t) => {
+    const { init, read, write, snapshot } = project(t);
+    init();
+    write(`${COPY}/${path}`, "mine");
+    const before = snapshot();
+    assert.throws(() => init(NEW), { code: "go-module-edited" });
+    assert.deepEqual(snapshot(), before);
+    assert.deepEqual(init(NEW, { force: true }).module.discarded, [path]);
+    assert.equal(read(`${COPY}/${path}`), NEW[path]);
+  });
+
+test("a second run completes an interrupted creation or upgrade", (t) => {
+  const { init, read, write } = project(t, {
+    [`${COPY}/a.go`]: "old\n",
+    [`${COPY}/go.mod.holdfast-tmp`]: "mod",
+    "main.go": "sample\n",
+  });
+  assert.equal(init().sample, ".");
+  write(`${COPY}/a.go`, "new\n");
+  assert.equal(init(NEW).module.status, "updated");
+  assert.equal(read(`${COPY}/added.go`), "added\n");
+});
+
+test("a copy that the user has moved is updated in its new directory", (t) => {
+  const goMod =
+    'module a\nrequire (\n\t"holdfast" v0.0.0\n)\nreplace (\n\tholdfast v0.0.0=>"./my libs/hf" // moved\n)\n';
+  const { init, read } = project(t, { "go.mod": goMod });
+  init();
+  assert.deepEqual(
+    [read("go.mod"), read("my libs/hf/a.go"), read(`${COPY}/a.go`)],
+    [goMod, "old\n", undefined],
+  );
+});
+
+for (const [name, files, path = ""] of [
+  ["a directory that init did not write", { [`${COPY}/a.go`]: "mine" }],
+  [
+    "a replacement that is not a directory",
+    { "go.mod": "module a\nreplace holdfast => example.com/fork v1.0.0\n" },
+  ],
+  ["a module named holdfast", { "go.mod": GO_MOD }],
+  ["a directory inside another module", { "go.mod": "module a\n" }, "internal/jobs"],
+] as const)
+  test(`${name} is rejected even with --force`, (t) => {
+    const { directory, init, snapshot } = project(t, files);
+    const before = snapshot();
+    assert.throws(() => init(OLD, { force: true, directory: join(directory, path) }), {
+      code: "go-module-conflict",
+    });
+    assert.deepEqual(snapshot(), before);
+  });
+
+test("the module that users receive has a license, and no tests, nested modules or dependencies", () => {
+  const { module, sample } = loadGoSources();
+  assert.equal(parseGoMod(module["go.mod"]).module, "holdfast");
+  assert.doesNotMatch(module["go.mod"], /\brequire\b/);
+  assert.match(module["LICENSE"], /MIT/);
+  assert.deepEqual(
+    Object.keys(module).filter((path) => /_test\.go$|^integration\/|testdata/.test(path)),
+    [],
+  );
+  assert.deepEqual(Object.keys(sample), ["deploy.go", "deploy_test.go", "main.go"]);
+});
+
+test("init --go works without the go command, and says what to install", async (t) => {
+  const { directory, read } = project(t);
+  const { code, stdout } = await runInProcess(["init", "--go", "shop"], {
+    directory,
+    variables: { PATH: directory },
+  });
+  assert.equal(code, 0);
+  assert.match(stdout, /Install Go 1\.\d+ or later[^]*cd shop\n +go test \.\/\.\.\.[^]*holdfast dev \./);
+  assert.equal(read("shop/package.json"), undefined);
+  assert.equal((await runInProcess(["init", "--force"], { directory })).code, 2);
+});
