@@ -118,6 +118,13 @@ test("every installed package has a hash and an approved license", () => {
   }
 });
 
+test("the Go module has no dependencies, and those of its integration tests have hashes", () => {
+  const read = (path: string): string => readFileSync(join(ROOT, "sdks/go", path), "utf8");
+  assert.doesNotMatch(read("go.mod"), /^\s*(require|replace|tool)\b/m);
+  for (const [required] of read("integration/go.mod").matchAll(/[\w-]+\.\S+ v\S+/g))
+    assert.ok(read("integration/go.sum").includes(`${required}/go.mod h1:`), required);
+});
+
 test("the published package has no install scripts", () => {
   for (const script of LIFECYCLE) assert.equal(published.scripts?.[script], undefined, script);
 });

@@ -23,6 +23,7 @@ const RESTATE_WIRE = [
 export const ALWAYS_RUN: readonly string[] = [
   "packages/cli/src/init/supported-nodes.",
   "packages/cli/src/parity.",
+  "tools/go/module.",
 ];
 
 export const AREAS: readonly Area[] = [
@@ -157,6 +158,18 @@ export const AREAS: readonly Area[] = [
     dependsOn: ["packages/sdk/src/transactions/", `${SERVER}ingress/outbox/`],
   },
   { name: "harnesses", minutes: 1, paths: ["bench/", "fuzz/", "packages/testkit/"], dependsOn: [] },
+  {
+    name: "go-sdk",
+    minutes: 6,
+    paths: [
+      "sdks/",
+      "tools/go/",
+      "tools/package/embed-go-sources.",
+      "packages/cli/src/init/go/",
+      "packages/cli/src/dev/go-program.",
+    ],
+    dependsOn: ["packages/protocol/", "packages/sdk/", `${SERVER}runtime/invoker/`, "packages/cli/src/dev/"],
+  },
   {
     name: "interop-typescript",
     minutes: 4,

@@ -13,7 +13,7 @@ const rotations = Array.from({ length: AREAS.length * 5 }, (_, rotation) => rota
 const everyArea = AREAS.map(({ paths }) => paths[0]);
 
 test("every source file and long test has an area, and every area has a long test", () => {
-  const sources = files.filter((path) => /^(packages|apps)\/.*\.tsx?$/.test(path));
+  const sources = files.filter((path) => /^(packages|apps|sdks)\/.*\.(tsx?|go)$/.test(path));
   for (const path of [...sources, ...longTests]) assert.ok(areaOf(path), `tools/test/areas.ts lacks ${path}`);
   for (const area of AREAS)
     assert.ok(

@@ -25,7 +25,7 @@ import { starExports } from "./rules/star-exports.ts";
 import { contracts, sharedHooks, testFiles } from "./rules/test-files.ts";
 import { readSource, type SourceFile } from "./source-file.ts";
 
-const READ = /\.([cm]?[jt]sx?|json|ya?ml|lock|md)$/;
+const READ = /\.([cm]?[jt]sx?|json|ya?ml|lock|md)$|(^|\/)go\.mod$/;
 const ADVISED_FILE_LINES = 600;
 
 const paths = listSourceFiles();

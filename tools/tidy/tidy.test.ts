@@ -452,6 +452,25 @@ describe("dependency-reasons", () => {
     );
   });
 
+  it("requires a row for each direct dependency of an SDK's Go module", () => {
+    const goMod = [
+      "require example.com/single v1.0.0",
+      "require (",
+      "\tholdfast v0.0.0",
+      "\texample.com/explained v1.0.0",
+      "\texample.com/indirect v1.0.0 // indirect",
+      "\texample.com/listed/v5 v5.0.0",
+      ")",
+    ].join("\n");
+    const path = "sdks/go/integration/go.mod";
+    rejects(
+      dependencyReasons,
+      { [path]: goMod, [reasons]: "| `example.com/explained` | tests |" },
+      `${path}:1`,
+      `${path}:6`,
+    );
+  });
+
   it("rejects all packages when there are no reasons", () => {
     rejects(dependencyReasons, { "package.json": manifest }, "package.json:3", "package.json:4");
   });

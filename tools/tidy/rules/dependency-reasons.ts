@@ -8,6 +8,9 @@ const KINDS = ["dependencies", "devDependencies", "optionalDependencies", "peerD
 /** Matches a table row that starts with a package name. */
 const ROW = /^\| `([^`]+)` \|/gm;
 
+/** Matches a requirement in a go.mod file, unless it is indirect or, like `holdfast`, has no domain. */
+const GO_REQUIREMENT = /^(?:require)?[ \t]+([\w-]+\.\S+) v\S+(?!\S| \/\/ indirect)/gm;
+
 /** Requires a documented reason for every dependency, and rejects reasons for dependencies that were removed. */
 export const dependencyReasons: Rule = {
   name: "dependency-reasons",
@@ -22,7 +25,7 @@ export const dependencyReasons: Rule = {
     for (const manifest of manifests) {
       for (const name of dependenciesOf(manifest)) {
         if (rows.has(name)) continue;
-        const at = manifest.text.indexOf(`"${name}"`);
+        const at = manifest.text.indexOf(isGoMod(manifest) ? name : `"${name}"`);
         findings.push(
           findingAt(
             manifest,
@@ -40,12 +43,17 @@ export const dependencyReasons: Rule = {
   },
 };
 
-function isManifest({ path }: SourceFile): boolean {
-  return /(^|\/)package\.json$/.test(path);
+function isManifest(file: SourceFile): boolean {
+  return /(^|\/)package\.json$/.test(file.path) || isGoMod(file);
 }
 
-function dependenciesOf({ text }: SourceFile): string[] {
-  const manifest = JSON.parse(text) as Partial<Record<string, object>>;
+function isGoMod({ path }: SourceFile): boolean {
+  return /^sdks\/.*\/go\.mod$/.test(path);
+}
+
+function dependenciesOf(file: SourceFile): string[] {
+  if (isGoMod(file)) return Array.from(file.text.matchAll(GO_REQUIREMENT), ([, name = ""]) => name);
+  const manifest = JSON.parse(file.text) as Partial<Record<string, object>>;
   const names = KINDS.flatMap((kind) => Object.keys(manifest[kind] ?? {}));
   return names.filter((name) => !name.startsWith(OWN_SCOPE));
 }

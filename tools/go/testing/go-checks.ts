@@ -1,0 +1,76 @@
+/** Runs Go's tools on a module, and reports their results as tests. */
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync } from "node:fs";
+import { delimiter, dirname, join } from "node:path";
+import { test, type TestContext } from "node:test";
+
+import { Child, type ChildResult, runProgram } from "@holdfast/testkit";
+
+import { ROOT } from "../../source-files.ts";
+import { readGoTestResults } from "./go-test-results.ts";
+
+type Variables = Readonly<Record<string, string | undefined>>;
+
+const goPath = spawnSync("go", ["env", "GOPATH"], { encoding: "utf8" }).stdout?.trim().split(delimiter)[0];
+
+/** The reason to skip tests that need Go, or undefined if Go is installed. */
+export const lacksGo = goPath === undefined ? "needs Go: https://go.dev/dl/" : undefined;
+
+/** The Node that runs this test comes first, because the CLI of a checkout starts with `#!/usr/bin/env node`. */
+const PATH = [dirname(process.execPath), process.env["PATH"]].join(delimiter);
+/** `.ci/run` installs the pinned version here. */
+const installedStaticcheck = join(goPath ?? "", "bin", "staticcheck");
+const STATICCHECK = existsSync(installedStaticcheck) ? installedStaticcheck : "staticcheck";
+const lacksStaticcheck =
+  spawnSync(STATICCHECK, ["-version"]).status === 0 ? undefined : "needs staticcheck, which .ci/run installs";
+
+function run(
+  command: string,
+  args: readonly string[],
+  directory: string,
+  variables: Variables = {},
+): Promise<ChildResult> {
+  return new Child({ command, args, directory, environment: { PATH, GOWORK: "off", ...variables } }).ended;
+}
+
+async function assertNoFindings(command: string, args: readonly string[], directory: string): Promise<void> {
+  const { code, stdout, stderr } = await run(command, args, directory);
+  assert.ok(code === 0 && stdout === "", `${[command, ...args].join(" ")} reports:\n${stdout}${stderr}`);
+}
+
+/** Declares a test for each static check. `module` is relative to the repository's root. */
+export function testStaticChecks(module: string): void {
+  const directory = join(ROOT, module);
+  test(`${module} is formatted`, { skip: lacksGo }, async () => {
+    const goRoot = (await runProgram("go", ["env", "GOROOT"])).trim();
+    await assertNoFindings(join(goRoot, "bin", "gofmt"), ["-l", "."], directory);
+  });
+  test(`${module} passes go vet`, { skip: lacksGo }, () =>
+    assertNoFindings("go", ["vet", "./..."], directory),
+  );
+  test(`${module} passes staticcheck`, { skip: lacksGo ?? lacksStaticcheck }, () =>
+    assertNoFindings(STATICCHECK, ["./..."], directory),
+  );
+}
+
+/** Runs the tests of a module with the race detector, and reports each of them as a subtest of `t`. */
+export async function reportGoTests(
+  t: TestContext,
+  module: string,
+  variables: Variables = {},
+): Promise<void> {
+  // Go's cache of results does not notice a change in the server, so -count disables it.
+  const args = ["test", "-race", "-json", "-count=1", "-timeout=30m", "./..."];
+  const { code, stdout, stderr } = await run("go", args, join(ROOT, module), variables);
+  const results = readGoTestResults(stdout);
+  for (const { name, outcome, output } of results) {
+    await t.test(name, { skip: outcome === "skip" && output }, () => assert.ok(outcome === "pass", output));
+  }
+  if (results.some(({ outcome }) => outcome === "fail")) return;
+  assert.equal(code, 0, `go test failed although no test did:\n${stderr}`);
+  assert.ok(
+    results.some(({ outcome }) => outcome === "pass"),
+    "go test ran no tests",
+  );
+}
