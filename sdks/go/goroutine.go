@@ -110,14 +110,14 @@ var packageDir = func() string {
 	return path.Dir(file)
 }()
 
-// callSiteAt returns a location such as "deploy.go:14", or "" for one in this package.
+// callSiteAt returns a location such as "deploy.go:14", or "" for one in this package or hfsql.
 func callSiteAt(pc uintptr) string {
 	if site, ok := callSites.Load(pc); ok {
 		return site.(string)
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
 	site := ""
-	if path.Dir(frame.File) != packageDir || strings.HasSuffix(frame.File, "_test.go") {
+	if dir := path.Dir(frame.File); dir != packageDir && dir != packageDir+"/hfsql" || strings.HasSuffix(frame.File, "_test.go") {
 		site = path.Base(frame.File) + ":" + strconv.Itoa(frame.Line)
 	}
 	callSites.Store(pc, site)

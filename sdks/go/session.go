@@ -58,6 +58,7 @@ type session struct {
 	discarded   int
 	state       stateCache
 	random      *seededRandom
+	releases    []<-chan struct{} // of transaction tickets
 
 	mu   sync.Mutex
 	wake sync.Cond

@@ -26,6 +26,9 @@ func (s *session) runHandler(values context.Context) {
 		if err != nil && !s.isUnwinding {
 			fault = describeError(err)
 		}
+		if !s.isUnwinding {
+			s.awaitTicketReleases()
+		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.finish(output, fault)

@@ -99,6 +99,7 @@ type stepConfig struct {
 	// verifiesOutcome is set if the function returns a terminal error only once it has verified that no execution
 	// took effect. If its last execution times out, it is called once more, without a timeout.
 	verifiesOutcome bool
+	isInternal      bool // interceptors do not wrap the function
 }
 
 type stepOptionFunc func(*stepConfig) error

@@ -10,8 +10,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"holdfast/internal/wire"
 )
 
 // An execution is one call of a step's function, and the context of that call. It can outlive its attempt.
@@ -111,7 +109,7 @@ func (e *execution) hasReturned() bool {
 }
 
 // run is the goroutine of the execution.
-func (e *execution) run(s *session, fn func(context.Context) (any, error), role uint32) {
+func (e *execution) run(s *session, fn func(context.Context) (any, error), isIntercepted, isUndo bool) {
 	err := errGoexit
 	defer func() {
 		if err != nil {
@@ -122,26 +120,32 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), role 
 		e.cancel(context.Canceled)
 		s.runner.returned(e)
 	}()
+	e.value, err = e.call(e, s, fn, isIntercepted, isUndo)
+}
+
+// call runs fn, and encodes its result.
+func (e *execution) call(ctx context.Context, s *session, fn func(context.Context) (any, error), isIntercepted, isUndo bool) (value []byte, err error) {
 	var info StepInfo
 	var interceptors []Interceptor
-	if role != wire.RoleClock && len(s.runner.endpoint.interceptors) > 0 {
+	if isIntercepted && len(s.runner.endpoint.interceptors) > 0 {
 		interceptors = s.runner.endpoint.interceptors
-		info = StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: role == wire.RoleUndo, IdempotencyKey: e.idempotencyKey()}
+		info = StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: isUndo, IdempotencyKey: e.idempotencyKey()}
 	}
 	var result any
-	if err = s.interceptStep(e, info, interceptors, func(ctx context.Context) (err error) {
+	if err = s.interceptStep(ctx, info, interceptors, func(ctx context.Context) (err error) {
 		result, err = fn(ctx)
 		return err
 	}); err != nil {
-		return
+		return nil, err
 	}
 	if err = catchPanic(func() (err error) {
-		e.value, err = encodeValue(result)
+		value, err = encodeValue(result)
 		return err
 	}); err != nil {
 		// A retry would repeat the effect, and fail again.
-		err = Pause(fmt.Errorf("its result cannot be stored: %w", err))
+		return nil, Pause(fmt.Errorf("its result cannot be stored: %w", err))
 	}
+	return value, nil
 }
 
 func (e *execution) notifyOwner() {

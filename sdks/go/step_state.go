@@ -241,7 +241,7 @@ func (st *step) execute() {
 		s.fenceTokens = min(s.fenceTokens+1, tokensPerPosition-1)
 		e := newExecution(st, s.fence*tokensPerPosition+s.fenceTokens)
 		st.own(e)
-		go e.run(s, st.fn, st.role)
+		go e.run(s, st.fn, !st.isInternal && st.role != wire.RoleClock, st.role == wire.RoleUndo)
 	}
 }
 
@@ -294,7 +294,7 @@ func (st *step) fail(f *fault, isTimeout bool) {
 	switch {
 	case f.pause == nil && st.role == wire.RoleAtMostOnce:
 		st.failUnknown("failed with " + f.message)
-	case f.pause != nil || st.retry == nil:
+	case f.pause != nil || st.retry == nil || st.verifiesOutcome && isUnverified(f):
 		st.stall(f)
 	default:
 		st.retryAfter(f, isTimeout)

@@ -35,6 +35,9 @@ func RegisterCodec[T any](marshal func(T) ([]byte, error), unmarshal func([]byte
 
 // encodeValue returns an error that pauses the invocation, because only other code can store the value.
 func encodeValue(v any) ([]byte, error) {
+	if data, ok := v.(encodedValue); ok {
+		return data, nil
+	}
 	data, err := value.Encode(v)
 	if err != nil {
 		return nil, usageErrorf("cannot store a value of type %T: %w", v, err)

@@ -1,0 +1,189 @@
+package hfsql
+
+import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+
+	hf "holdfast"
+	"holdfast/internal/sqlbridge"
+)
+
+// errTicketUsed has the message that older TypeScript SDKs compare on replay. The newest attempt records it and takes
+// a new ticket. The error of a superseded attempt never reaches the journal.
+var errTicketUsed = &hf.Error{
+	Code: sqlbridge.CodeTicketUsed, Status: http.StatusGone,
+	Message: "the ticket of this transaction is used up, so it takes a new one",
+}
+
+// execute is the function of the transaction's step. Any number of executions may run with the same ticket, in any
+// process, and at most one of them commits.
+func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
+	if t.mode.ReadOnly {
+		err = t.inTransaction(ctx, func(tx *sql.Tx) (bool, error) {
+			result, err = (&gate{transaction: t, tx: tx}).call(ctx, e, nil)
+			return false, err
+		})
+		return result, err
+	}
+	if e.MaxAttempts > 0 && e.Attempt > e.MaxAttempts {
+		// The last attempt timed out, possibly during its commit. This execution only checks the outcome.
+		err = &hf.Error{Name: "StepExhausted", Message: fmt.Sprintf("the last attempt of transaction %q exceeded the timeout", t.name)}
+	} else if result, err = t.commit(ctx, e); err == nil || err == error(errTicketUsed) || sqlbridge.IsPause(err) {
+		return result, err
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err() // A terminal error would claim that nothing was committed.
+	}
+
+	// An error does not prove that nothing was committed, because the response to COMMIT may have been lost, or another
+	// execution may have been first. The ticket is therefore closed before a failure becomes the step's outcome.
+	ticket := t.db.ticket(e.Ticket)
+	isLast := hf.IsTerminal(err) || e.MaxAttempts > 0 && e.Attempt >= e.MaxAttempts
+	var state ticketState
+	var cause error
+	if isLast {
+		cause = ticket.close(ctx, t.db.pool)
+	}
+	if cause == nil {
+		state, cause = ticket.read(ctx, t.db.pool)
+	}
+	switch {
+	case cause != nil && isLast:
+		return nil, &sqlbridge.Unverified{Message: fmt.Sprintf("%v; cannot check whether transaction %q was committed: %v", err, t.name, cause)}
+	case state.isCommitted():
+		return state.result()
+	case state.isTaken():
+		return nil, t.partialCommitError()
+	}
+	return nil, err
+}
+
+func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
+	err = t.inTransaction(ctx, func(tx *sql.Tx) (bool, error) {
+		g := &gate{transaction: t, tx: tx, ticket: t.db.ticket(e.Ticket), mark: ticketState(takenPrefix + newUUID())}
+		state, err := g.ticket.take(ctx, tx, g.mark)
+		switch {
+		case err != nil:
+			return false, err
+		case state == stateGone:
+			return false, errTicketUsed
+		case state != g.mark:
+			result, err = t.committedResult(state)
+			return false, err
+		}
+		if result, err = t.callUnlessSkipped(ctx, e, g); err != nil {
+			return false, err
+		}
+		isStored, err := g.ticket.store(ctx, tx, g.mark, result)
+		if err != nil && g.lastErr != nil {
+			err = fmt.Errorf("transaction %q cannot commit after a failed statement (%w): %w", t.name, g.lastErr, err)
+		} else if err == nil && !isStored {
+			err = g.rolledBackError()
+		}
+		return err == nil, err
+	})
+	return result, err
+}
+
+// callUnlessSkipped skips the function of an undo if the transaction was never committed. Revoking the ticket waits
+// for an execution that holds it, and keeps a later one from committing.
+func (t *transaction) callUnlessSkipped(ctx context.Context, e sqlbridge.Execution, g *gate) ([]byte, error) {
+	undone := e.UndoneResult
+	if t.isUndo {
+		state, err := t.db.ticket(e.UndoneTicket).revoke(ctx, g.tx)
+		if err != nil || !e.IsUndoneResult && (state == stateGone || state == stateOpen) {
+			return []byte{}, err
+		}
+		if !e.IsUndoneResult {
+			if undone, err = t.committedResult(state); err != nil {
+				return nil, err
+			}
+		}
+	}
+	return g.call(ctx, e, undone)
+}
+
+func (t *transaction) committedResult(state ticketState) ([]byte, error) {
+	if state.isTaken() {
+		return nil, t.partialCommitError()
+	}
+	return state.result()
+}
+
+func (t *transaction) partialCommitError() error {
+	return hf.Pause(fmt.Errorf("transaction %q found a commit without its result. The function must not COMMIT, and in MySQL it must not "+
+		"change a table's definition. Check the data, then set the step's result with `holdfast invocations complete-step`", t.name))
+}
+
+// inTransaction calls fn in a transaction, and commits it or rolls it back.
+//
+// MySQL ends a transaction after a deadlock, and would commit each later statement individually. database/sql hides
+// many such errors, such as those of Rows, Row.Scan and Stmt. The connection therefore has autocommit turned off, which
+// puts later statements into a new transaction. That one lacks the ticket's mark, so it is rolled back too.
+func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Tx) (commits bool, err error)) error {
+	conn, err := t.db.pool.Conn(ctx)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	isReusable := t.db.dialect != MySQL
+	defer func() {
+		if !isReusable {
+			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // Closes the connection.
+		}
+	}()
+	if t.db.dialect == MySQL {
+		if _, err := conn.ExecContext(ctx, "SET autocommit = 0"); err != nil {
+			return fmt.Errorf("cannot turn off autocommit with the dialect %s: %w", MySQL, err)
+		}
+	}
+	tx, err := conn.BeginTx(ctx, &t.mode)
+	if err != nil {
+		return err
+	}
+	defer tx.Rollback() // for a panic
+	commits, err := fn(tx)
+	var notEnded error
+	if commits {
+		notEnded = tx.Commit()
+		err = t.commitError(notEnded)
+	} else {
+		notEnded = tx.Rollback()
+	}
+	// Turning autocommit on commits an open transaction, so it requires a confirmed commit or rollback.
+	if notEnded == nil && t.db.dialect == MySQL {
+		_, cause := conn.ExecContext(ctx, "SET autocommit = 1")
+		isReusable = cause == nil
+	}
+	return err
+}
+
+// temporarySQLState matches the classes whose cause can be fixed without changing the data: connection, transaction
+// state, authorization, serialization, privileges and missing objects, resources, locks, operator intervention, system
+// and internal errors. A trigger can raise any other class.
+var temporarySQLState = regexp.MustCompile(`^(08|25|28|40|42|5[3578]|XX)`)
+
+// commitError makes a rejection of the data terminal, because the function cannot handle it, and a retry would write
+// the same data.
+func (t *transaction) commitError(err error) error {
+	if state := sqlState(err); len(state) != 5 || temporarySQLState.MatchString(state) {
+		return err
+	}
+	return &hf.Error{
+		Code: ErrCommitRejected.Code, Status: http.StatusConflict,
+		Message: fmt.Sprintf("the database rejected the commit of transaction %q: %v", t.name, err),
+	}
+}
+
+func sqlState(err error) string {
+	var coded interface{ SQLState() string }
+	if errors.As(err, &coded) {
+		return coded.SQLState()
+	}
+	return ""
+}

@@ -1,0 +1,92 @@
+package hfsql
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	hf "holdfast"
+	"holdfast/internal/sqlbridge"
+	"holdfast/internal/value"
+)
+
+// An Outbox writes rows in one transaction. The server reads them if its setting outbox.url names the database.
+//
+// The server validates a row after the commit. A row that it rejects, for example because the handler is not
+// registered, stays in the table with the reason in its error column.
+type Outbox struct {
+	dialect Dialect
+	tx      Tx
+	table   string
+}
+
+// Outbox returns an outbox that writes to the table holdfast_outbox in tx, which can be a [sql.Tx] or the argument of
+// a transaction's function.
+func (db *DB) Outbox(tx Tx) Outbox { return Outbox{db.dialect, tx, "holdfast_outbox"} }
+
+// WithTable returns an outbox that writes to another table, such as "jobs" or "app.jobs". The name must match the
+// server's setting outbox.table.
+func (o Outbox) WithTable(name string) Outbox {
+	parts := strings.Split(name, ".")
+	for i, part := range parts {
+		parts[i] = o.dialect.quote(part)
+	}
+	o.table = strings.Join(parts, ".")
+	return o
+}
+
+// Send starts a handler of a service if the transaction commits. It accepts the options of a handler's own sends,
+// except [holdfast.Header]. A delay counts from the insert.
+func Send[I, O any](ctx context.Context, outbox Outbox, handler *hf.Handler[I, O], input I, options ...hf.CallOption) error {
+	return outbox.send(ctx, handler.Target(), "", input, options)
+}
+
+// SendKeyed is [Send] for a handler of an object, or a shared handler of a workflow.
+func SendKeyed[I, O any](ctx context.Context, outbox Outbox, handler *hf.KeyedHandler[I, O], key string, input I, options ...hf.CallOption) error {
+	return outbox.send(ctx, handler.Target(), key, input, options)
+}
+
+// Submit is [Send] for a workflow. If the key already has a run, the server only deletes the row.
+func Submit[I, O any](ctx context.Context, outbox Outbox, workflow *hf.Workflow[I, O], key string, input I, options ...hf.CallOption) error {
+	return outbox.send(ctx, workflow.Target(), key, input, options)
+}
+
+func (o Outbox) send(ctx context.Context, target hf.Target, key string, input any, options []hf.CallOption) error {
+	columns, err := sqlbridge.ParseSendOptions(target, key, options)
+	if err == nil {
+		err = o.insert(ctx, target.String(), key, input, columns)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write %s to the outbox: %w", target, err)
+	}
+	return nil
+}
+
+func (o Outbox) insert(ctx context.Context, handler, key string, input any, columns sqlbridge.SendOptions) error {
+	switch id := columns.IdempotencyKey; {
+	case o.tx == nil:
+		return errors.New("the outbox has no transaction. Create it with DB.Outbox")
+	case id != "" && strings.TrimSpace(id) == "":
+		return errors.New("the server ignores a blank idempotency key. Omit it, or pass one that identifies this call")
+	}
+	data, err := value.Encode(input)
+	if err != nil {
+		return err
+	}
+	delay := ""
+	if d := columns.Delay; d > 0 {
+		delay = fmt.Sprint(int64((d-1)/time.Millisecond+1), "ms")
+	}
+	var placeholders []string
+	var args []any
+	for i, text := range []string{handler, key, string(data), delay, columns.Scope, columns.LimitKey, columns.IdempotencyKey, columns.Queue} {
+		placeholders = append(placeholders, o.dialect.placeholder(i+1))
+		args = append(args, sql.NullString{String: text, Valid: text != ""})
+	}
+	_, err = o.tx.ExecContext(ctx, "INSERT INTO "+o.table+" (handler, object_key, input, delay, scope, limit_key, idempotency_key, queue) "+
+		"VALUES ("+strings.Join(placeholders, ", ")+")", args...)
+	return err
+}

@@ -1,0 +1,248 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"time"
+
+	"holdfast/internal/sqlbridge"
+	"holdfast/internal/value"
+	"holdfast/internal/wire"
+)
+
+// This file issues the steps of package hfsql's transactions. The first step inserts a ticket, and the second uses
+// it. See docs/internals/decisions/transactions.md.
+
+func init() {
+	sqlbridge.Run = runTransaction
+	sqlbridge.ParseSendOptions = parseSendOptions
+	sqlbridge.IsPause = func(err error) bool {
+		_, _, pause := classify(err)
+		return pause != nil
+	}
+	sqlbridge.RejectedOption = func(err error) any { return stepOptionFunc(func(*stepConfig) error { return err }) }
+}
+
+const (
+	// A transaction needs a new ticket only after a restart, or after a crash while it is failing. Reaching a limit
+	// therefore means that rows are being lost.
+	maxTickets     = 100
+	maxUndoTickets = (idsPerUndo - 1) / 2
+	// maxReleaseWait limits how long a completing invocation waits for its tickets to be deleted.
+	maxReleaseWait = time.Second
+)
+
+var ticketPattern = regexp.MustCompile(`(?s)^[0-9a-f-]{36}(@.+)?$`)
+
+// An encodedValue is a step's result that is recorded as it is.
+type encodedValue []byte
+
+type transaction struct {
+	*sqlbridge.Transaction
+	session *session
+	limits  stepConfig
+}
+
+func newTransaction(s *session, description *sqlbridge.Transaction) (*transaction, error) {
+	t := &transaction{Transaction: description, session: s}
+	options := make([]StepOption, len(t.Options))
+	for i, option := range t.Options {
+		options[i] = option.(StepOption)
+	}
+	err := errors.Join(t.Err, t.limits.configure(options))
+	if t.limits.role != wire.RoleStep || t.limits.undo != nil {
+		return nil, errors.New("AtMostOnce, Repeatable and holdfast.Undo do not apply to a transaction. Use hfsql.ReadOnly or hfsql.Undo")
+	}
+	if _, cause := value.Schema(t.ResultType); cause != nil {
+		return nil, fmt.Errorf("cannot store values of type %s: %w", t.ResultType, cause)
+	}
+	return t, err
+}
+
+func runTransaction(parent context.Context, description *sqlbridge.Transaction, decode func([]byte) error) error {
+	ctx := parent.(Context)
+	c, err := enter(ctx, "hfsql.Run")
+	if err != nil {
+		return err
+	}
+	var undo *transaction
+	t, err := newTransaction(c.session, description)
+	if err == nil && t.Undo != nil {
+		undo, err = newTransaction(c.session, t.Undo)
+	}
+	if err != nil {
+		return c.fail(usageErrorf("transaction %q: %v", description.Name, err))
+	}
+	op, err := t.run(ctx, c, undo)
+	if err != nil {
+		return err
+	}
+	if err := decode(op.result.Value); err != nil {
+		return c.fail(&pauseError{fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), true})
+	}
+	return nil
+}
+
+// run returns the operation that has the transaction's result.
+func (t *transaction) run(ctx Context, c *handlerContext, undo *transaction) (*operation, error) {
+	runStep := func(st *step) (*operation, error) {
+		st.values = ctx
+		op := c.startStep(st)
+		if _, err := c.await(op); err != nil {
+			return nil, err
+		}
+		return op, op.failure()
+	}
+	t.session.mu.Lock()
+	isRejected := t.session.stopErr != nil && !c.isCleanup
+	t.session.mu.Unlock()
+	// The failure of a cancelled invocation names the transaction instead of its ticket.
+	if t.IsReadOnly || isRejected {
+		return runStep(t.executeStep(t.Name, wire.RoleRepeatable, sqlbridge.Execution{}))
+	}
+	for range maxTickets {
+		op, err := runStep(t.issueStep(ticketPrefix+t.Name, wire.RoleTicket))
+		if err != nil {
+			return nil, err
+		}
+		ticket, err := t.decodeTicket(op.result.Value)
+		if err != nil {
+			return nil, c.fail(err)
+		}
+		st := t.executeStep(t.Name, wire.RoleTransaction, sqlbridge.Execution{Ticket: ticket})
+		if undo != nil {
+			st.undo = &undoConfig{steps: func(_ *session, undone *step) (wire.Result, bool) { return undo.reverse(undone, ticket) }}
+		}
+		if op, err = runStep(st); !isTicketUsed(err) {
+			t.release(ticket, err == nil)
+			return op, err
+		}
+	}
+	return nil, c.fail(t.lostTicketsError(maxTickets))
+}
+
+// reverse runs the steps of an undo, which is a transaction with its own ticket. It holds the session's lock.
+func (t *transaction) reverse(undone *step, undoneTicket string) (wire.Result, bool) {
+	s, recorded := t.session, undone.op.result
+	// A ticket is deleted only after its result is recorded, so one of the two always has a committed result.
+	execution := sqlbridge.Execution{
+		UndoneTicket: undoneTicket, UndoneResult: recorded.Value,
+		IsUndoneResult: recorded.position != 0 && recorded.Kind != wire.ResultFailure,
+	}
+	err := t.lostTicketsError(maxUndoTickets)
+	for i := range uint32(maxUndoTickets) {
+		result, ok := s.runUndoStep(undone, 2*i+1, t.issueStep(undoTicketPrefix+undone.name, wire.RoleUndoTicket))
+		if !ok || result.Kind == wire.ResultFailure {
+			return result, ok
+		}
+		var invalid error
+		if execution.Ticket, invalid = t.decodeTicket(result.Value); invalid != nil {
+			err = invalid
+			break
+		}
+		if result, ok = s.runUndoStep(undone, 2*i+2, t.executeStep(undoPrefix+undone.name, wire.RoleUndo, execution)); !ok {
+			return result, false
+		}
+		if isFailure := result.Kind == wire.ResultFailure; !isFailure || !isTicketUsed(fromFailure(*result.Failure)) {
+			s.mu.Unlock()
+			t.release(execution.Ticket, !isFailure)
+			s.awaitTicketReleases()
+			s.mu.Lock()
+			return result, !s.isOver
+		}
+	}
+	s.endWithError(describeError(err).attemptError(), abortSteps)
+	return wire.Result{}, false
+}
+
+func (t *transaction) newStep(name string, role uint32, fn func(context.Context) (any, error)) *step {
+	st := &step{stepConfig: t.limits, name: name, fn: fn}
+	st.role, st.isInternal = role, true
+	return st
+}
+
+func (t *transaction) issueStep(name string, role uint32) *step {
+	return t.newStep(name, role, func(ctx context.Context) (any, error) { return t.Issue(ctx) })
+}
+
+func (t *transaction) executeStep(name string, role uint32, template sqlbridge.Execution) *step {
+	if t.limits.retry != nil {
+		template.MaxAttempts = t.limits.retry.MaxAttempts
+	}
+	st := t.newStep(name, role, func(ctx context.Context) (any, error) {
+		e, execution := ctx.Value(executionKey{}).(*execution), template
+		execution.Attempt = e.attempt
+		// Interceptors wrap only the application's function, so an error that they replace is verified like any other.
+		execution.Call = func(ctx context.Context, fn func(context.Context) (any, error)) ([]byte, error) {
+			return e.call(ctx, t.session, fn, true, role == wire.RoleUndo)
+		}
+		var result encodedValue
+		var err error
+		if panicked := catchPanic(func() error {
+			result, err = t.Execute(ctx, execution)
+			return nil
+		}); panicked != nil {
+			return nil, &sqlbridge.Unverified{Message: panicked.Error()}
+		}
+		return result, err
+	})
+	st.verifiesOutcome = role != wire.RoleRepeatable
+	return st
+}
+
+// decodeTicket validates a ticket, because an operator can set any result for a step.
+func (t *transaction) decodeTicket(data []byte) (string, error) {
+	if ticket, err := value.Decode[string](data); err == nil && ticketPattern.MatchString(ticket) {
+		return ticket, nil
+	}
+	return "", usageErrorf("the recorded ticket of transaction %q does not begin with a UUID. Restart from the command before it", t.Name)
+}
+
+func (t *transaction) lostTicketsError(count int) error {
+	return usageErrorf("transaction %q inserted %d rows into holdfast_transactions and could not read any of them back. "+
+		"All its statements must reach the same database", t.Name, count)
+}
+
+func isTicketUsed(err error) bool { return errors.Is(err, &Error{Code: sqlbridge.CodeTicketUsed}) }
+
+// isUnverified reports whether a transaction's function ended without checking the state of its ticket.
+func isUnverified(f *fault) bool {
+	_, ok := f.err.(*sqlbridge.Unverified)
+	return ok || f.err == errGoexit
+}
+
+// release deletes a ticket while the handler continues. If the process dies first, the replay repeats the deletion.
+func (t *transaction) release(ticket string, isRecorded bool) {
+	if s := t.session; !s.start.IsReplayCheck {
+		s.releases = append(s.releases, t.Release(ticket, isRecorded))
+	}
+}
+
+// awaitTicketReleases precedes the output, after which no replay would delete the rows. It does not hold the lock.
+func (s *session) awaitTicketReleases() {
+	releases := s.releases
+	if s.releases = nil; releases == nil {
+		return
+	}
+	late := time.After(maxReleaseWait)
+	for _, done := range releases {
+		select {
+		case <-done:
+		case <-late:
+			return
+		}
+	}
+}
+
+func parseSendOptions(target any, key string, options any) (sqlbridge.SendOptions, error) {
+	c, err := configureCall(target.(Target), key, options.([]CallOption))
+	if err == nil && c.headers != nil {
+		err = errors.New("an outbox row cannot have headers. Put the data in the input")
+	}
+	return sqlbridge.SendOptions{
+		Delay: c.delay.Value, Scope: c.target.Scope, LimitKey: c.target.LimitKey,
+		IdempotencyKey: c.target.IdempotencyKey, Queue: c.queueing(),
+	}, err
+}
