@@ -44,6 +44,13 @@ var (
 
 // call runs the transaction's function, and returns its encoded result if the transaction may commit.
 func (g *gate) call(ctx context.Context, e sqlbridge.Execution, undone []byte) ([]byte, error) {
+	// A stored procedure can commit the mark, which then survives a rollback. A savepoint survives neither.
+	hasSavepoint := g.db.dialect == MySQL && g.mark != ""
+	if hasSavepoint {
+		if _, err := g.tx.ExecContext(ctx, "SAVEPOINT holdfast"); err != nil {
+			return nil, err
+		}
+	}
 	result, err := e.Call(ctx, func(ctx context.Context) (any, error) { return g.fn(ctx, g, undone) })
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -52,6 +59,11 @@ func (g *gate) call(ctx context.Context, e sqlbridge.Execution, undone []byte) (
 	}
 	if err != nil && g.db.dialect == Postgres {
 		g.checkMark(ctx)
+	}
+	if hasSavepoint && err == nil && g.closed == nil {
+		if _, cause := g.tx.ExecContext(ctx, "RELEASE SAVEPOINT holdfast"); cause != nil {
+			g.closed = fmt.Errorf("transaction %q ended before its function returned, which may have ignored an error: %w", g.name, cause)
+		}
 	}
 	cause := g.closed
 	g.closed = errors.New("its function has returned")

@@ -148,4 +148,18 @@ func testHiddenCommit(t *testing.T, f *fixture) {
 		})
 	}))
 	f.wantEffects(t, "before")
+	if f.dialect != hfsql.MySQL {
+		return
+	}
+	// The rollback stands for an ignored deadlock. Success would hide that a statement is missing.
+	must(f.pool.Exec("CREATE PROCEDURE abandon() ROLLBACK"))
+	f.awaitPause(t, f.start(t, func(ctx hf.Context) (int64, error) {
+		return 0, hfsql.Do(ctx, f.db, "hide", func(ctx context.Context, tx hfsql.Tx) error {
+			for _, query := range []string{commit, effect(t.Name(), "lost"), "CALL abandon()", effect(t.Name(), "after")} {
+				must(tx.ExecContext(ctx, query))
+			}
+			return nil
+		})
+	}))
+	f.wantEffects(t, "before")
 }
