@@ -80,7 +80,7 @@ func runTransaction(parent context.Context, description *sqlbridge.Transaction, 
 		return err
 	}
 	if err := decode(op.result.Value); err != nil {
-		return c.fail(&pauseError{fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), true})
+		return c.fail(&pauseError{err: fmt.Errorf("cannot decode the result of %s as %s: %w", op, t.ResultType, err), incompatible: true})
 	}
 	return nil
 }
