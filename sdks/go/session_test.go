@@ -434,3 +434,48 @@ func BenchmarkTenSteps(b *testing.B) {
 		}
 	}
 }
+
+func TestReplayRejectsTheSameWaitsAfterAStepWatchedTheContext(t *testing.T) {
+	cancelled := make(chan struct{})
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		_ = Do(ctx, "a", func(context.Context) error { return ctx.Err() }) // A replay does not run this.
+		<-cancelled
+		value, _ := testSignal.Get(ctx)
+		return "", Cleanup(ctx, func(ctx Context) error { return testState.Set(ctx, value) })
+	})
+	e.open().until(wire.TypeProposeRunCompletion)
+	e.signal("go", `"early"`)
+	e.cancel()
+	close(cancelled)
+	expectEqual(t, e.failure().CancelReason, CancelRequest)
+	e.journal = e.journal[:len(e.journal)-1]
+	expectEqual(t, e.open().failure().CancelReason, CancelRequest)
+}
+
+func TestTerminalErrorAfterATimeoutIsUndone(t *testing.T) {
+	var undone atomic.Bool
+	started := make(chan struct{}, 2)
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		slow := Go(ctx, "a", func(ctx context.Context) (Void, error) {
+			started <- struct{}{}
+			<-ctx.Done()
+			return Void{}, Terminal(ctx.Err())
+		}, Timeout(200*time.Millisecond), RetryPolicy{MaxAttempts: 1},
+			Undo(func(context.Context, *Void) error { undone.Store(true); return nil }))
+		if ctx.Invocation().Attempt == 1 {
+			<-started
+			return "", errors.New("retried")
+		}
+		return "", Wait(ctx, slow)
+	})
+	// Between two attempts, the function returns before any session sees the timeout.
+	e.open().attemptError()
+	e.runner.mu.Lock()
+	orphans := slices.Clone(e.runner.byInvocation[testInvocationID])
+	e.runner.mu.Unlock()
+	for _, orphan := range orphans {
+		receiveFrom(t, orphan.returned)
+	}
+	e.open().failure()
+	expectEqual(t, undone.Load(), true)
+}

@@ -45,6 +45,10 @@ func (c *handlerContext) expect(start func(*operation)) *operation {
 	defer s.mu.Unlock()
 	op := &operation{session: s, isExempt: c.isCleanup}
 	start(op)
+	// The first execution may have been stopped by now only because a step, which a replay skips, watched the context.
+	if next := s.peek(); next != nil && s.waits >= next.WaitsBeforeCancel {
+		s.stopIfRecorded()
+	}
 	if s.stopErr == nil {
 		s.waits++
 		s.stopIfWatched()

@@ -65,6 +65,7 @@ func newExecution(st *step, fencingToken uint64) *execution {
 		e.stopTimeout = cmp.Or(st.stopTimeout, 30*time.Second)
 	}
 	e.Context, e.cancel = context.WithCancelCause(context.Background())
+	e.owner.Store(st) // before the timeout can fire
 	if st.timeout > 0 && !(st.verifiesOutcome && st.isExhausted()) {
 		ctx, release := context.WithTimeout(e.Context, st.timeout)
 		e.Context = ctx

@@ -261,7 +261,8 @@ func (st *step) checkExecution(e *execution) {
 	case hasReturned && e.fault == nil:
 		st.execution = nil
 		st.propose(wire.ValueResult(e.value))
-	case errors.Is(e.Err(), context.DeadlineExceeded) && !(hasReturned && (e.fault.terminal != nil || e.fault.pause != nil)):
+	case errors.Is(e.Err(), context.DeadlineExceeded) && !(hasReturned && e.fault.pause != nil):
+		// Even a terminal error may only report the timeout, so it does not prove that the step had no effect.
 		// The timeout says when an execution may be replaced, so the retry waits at most that long again.
 		st.release(context.DeadlineExceeded, st.timeout)
 		st.prior = effectTimedOut
