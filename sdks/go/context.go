@@ -13,12 +13,14 @@ import (
 // Context is the first argument of a handler, and of every durable operation.
 //
 // Only the handler's goroutine may pass it to a durable operation, and not from inside a step. Any other use
-// returns [ErrWrongGoroutine] and pauses the invocation. The methods below are safe in any goroutine.
+// returns [ErrWrongGoroutine] and pauses the invocation. Note that errgroup and [iter.Pull] use other goroutines.
+// The methods below are safe in any goroutine.
 //
 // As a [context.Context], it is done once the invocation is cancelled or the attempt has ended, and its values
 // reach the handler's steps. Use it to interrupt work, but branch on the errors of durable operations: a replay
 // can see Err change earlier than the first execution did. Deadline reports none, because the server enforces
-// deadlines by cancelling the invocation.
+// deadlines by cancelling the invocation. To limit an operation, use [Timeout] or [Select] with [After], because
+// [context.WithTimeout] does not return a Context.
 type Context interface {
 	context.Context
 
@@ -48,7 +50,7 @@ var (
 	ErrWrongGoroutine = errors.New("a handler's Context can be used only by the handler's goroutine, outside steps")
 
 	// ErrAttemptEnded is returned by a durable operation that a deferred function calls while the attempt
-	// suspends or fails. The operation has no effect. The function runs again in the next attempt.
+	// suspends, is aborted or panics. The operation has no effect. The function runs again in the next attempt.
 	ErrAttemptEnded = errors.New("the attempt has ended")
 )
 
@@ -128,50 +130,20 @@ func WithValue(parent Context, key, value any) Context {
 	return &c
 }
 
-// Cleanup calls fn with a context whose operations a cancellation neither interrupts nor rejects, and returns its
-// error. If fn fails after a cancellation, the invocation's failure names the error.
-//
-// A deferred Cleanup also runs when the handler panics or returns an error that is retried. The next attempt then
-// finds those operations in the journal, and fails with a mismatch unless it stops at the same point. Do work that
-// can fail in steps, whose retries never reach the handler, and prefer [Undo] for reversing a step.
-func Cleanup(ctx Context, fn func(Context) error) error {
-	c, err := enter(ctx, "Cleanup")
-	if err != nil {
-		return err
-	}
-	s := c.session
-	s.mu.Lock()
-	if s.cleanupCtx == nil {
-		s.cleanupCtx, s.cancelCleanupCtx = context.WithCancelCause(context.Background())
-	}
-	s.cleanups++
-	s.mu.Unlock()
-	problem := ""
-	defer func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.cleanups--
-		s.hasCleanedUp = s.stopErr != nil
-		if problem != "" && s.stopErr != nil {
-			s.notUndone = appendUnique(s.notUndone, "cleanup: "+problem)
-		}
-	}()
-	if err = fn(&handlerContext{session: s, lifetime: s.cleanupCtx, values: ctx, isCleanup: true}); err != nil {
-		problem = err.Error()
-	}
-	return err
-}
-
 // enter begins every durable operation. If it succeeds, the caller is the goroutine of a running handler.
 func enter(ctx Context, operation string) (*handlerContext, error) {
 	c := ctx.scope()
 	s := c.session
-	site, ok := s.owner.check()
+	caller, ok := s.owner.check()
 	if !ok || s.hasReleasedOwner.Load() {
 		return nil, s.rejectCaller(operation)
 	}
-	s.callSite = site
-	if s.isUnwinding || s.isHandlerDismissed.Load() {
+	s.callSite = caller.site
+	// The next attempt may get past the panic, and would then find this operation in its way.
+	if caller.isPanicking && !s.isUnwinding && s.skipped == "" && !s.stopIfCancelled() {
+		s.skipped = operation
+	}
+	if s.isUnwinding || s.skipped != "" || s.isHandlerDismissed.Load() {
 		return nil, s.unwind()
 	}
 	return c, nil
@@ -205,7 +177,7 @@ const maxDiscarded = 1000
 // unwind ends the handler's goroutine with runtime.Goexit, which recover cannot intercept. In a deferred
 // function, it returns instead, so that the rest of that function can release its resources.
 func (s *session) unwind() error {
-	if s.isUnwinding && s.discarded < maxDiscarded {
+	if (s.isUnwinding || s.skipped != "") && s.discarded < maxDiscarded {
 		s.discarded++
 		return ErrAttemptEnded
 	}

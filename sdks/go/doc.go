@@ -51,14 +51,15 @@
 //
 // After a cancellation or a deadline, the operation that the handler waits for and all later ones return an error
 // that matches [context.Canceled]. The invocation then fails as cancelled, whatever the handler returns. Only undo
-// functions and [Cleanup] can still do durable work. The cancellation of a callee matches context.Canceled too,
+// functions, [Defer] and [Cleanup] can still do durable work. The cancellation of a callee matches context.Canceled too,
 // but does not stop the caller. [Error.CancelReason] tells them apart.
 //
 // # Suspension
 //
 // An attempt that only waits ends with [runtime.Goexit], and uses no resources until the result arrives. Deferred
-// functions therefore run once in every attempt. Their operations have no effect during a suspension, and return
-// [ErrAttemptEnded].
+// functions therefore run once in every attempt. Their operations have no effect during a suspension or a panic, and
+// return [ErrAttemptEnded]. A deferred function cannot know that the handler's error will be retried, so use [Defer]
+// for durable operations.
 //
 // # Logging
 //

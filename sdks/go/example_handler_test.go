@@ -85,7 +85,7 @@ func ExampleGo() {
 	// Output: <nil>
 }
 
-func ExampleCleanup() {
+func ExampleDefer() {
 	var (
 		deploy = hf.NewObjectHandler[string, hf.Void]("site", "deploy")
 		status = hf.NewState[string]("status")
@@ -94,9 +94,8 @@ func ExampleCleanup() {
 		if err := status.Set(ctx, "deploying "+version); err != nil {
 			return hf.Void{}, err
 		}
-		err := hf.Sleep(ctx, 10*time.Minute)
-		// After a cancellation, status.Clear(ctx) would fail.
-		return hf.Void{}, errors.Join(err, hf.Cleanup(ctx, status.Clear))
+		hf.Defer(ctx, status.Clear) // This also runs after a cancellation.
+		return hf.Void{}, hf.Sleep(ctx, 10*time.Minute)
 	}))
 	fmt.Println(err)
 	// Output: <nil>

@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"cmp"
 	"path"
 	"runtime"
 	"slices"
@@ -86,40 +87,46 @@ func callers(buf []uintptr, skip int) []uintptr {
 	}
 }
 
-// check reports whether the owner is the caller and, if so, where the application called this package.
-func (o *goroutineOwner) check() (callSite string, ok bool) {
+// A callerInfo describes a frame, or the frames between a handler's start and a durable operation.
+type callerInfo struct {
+	site        string // where the application called this package, such as "deploy.go:14"
+	isPanicking bool   // a panic or runtime.Goexit is running the deferred functions
+}
+
+// check reports whether the owner is the caller and, if so, describes the call.
+func (o *goroutineOwner) check() (caller callerInfo, ok bool) {
 	var buf [stackDepth]uintptr
 	stack := callers(buf[:], 2)
 	inner := len(stack) - len(o.base)
 	if inner < 0 || !slices.Equal(stack[inner:], o.base) {
-		return "", false
+		return caller, false
 	}
 	for _, pc := range stack[:inner] {
-		if site := callSiteAt(pc); site != "" {
-			return site, true
-		}
+		frame := callerAt(pc)
+		caller = callerInfo{cmp.Or(caller.site, frame.site), caller.isPanicking || frame.isPanicking}
 	}
-	return "", true
+	return caller, true
 }
 
-// callSites caches the location of each return address, so the size of the program bounds it.
-var callSites sync.Map
+// callerInfos caches the description of each return address, so the size of the program bounds it.
+var callerInfos sync.Map
 
 var packageDir = func() string {
 	_, file, _, _ := runtime.Caller(0)
 	return path.Dir(file)
 }()
 
-// callSiteAt returns a location such as "deploy.go:14", or "" for one in this package or hfsql.
-func callSiteAt(pc uintptr) string {
-	if site, ok := callSites.Load(pc); ok {
-		return site.(string)
+// callerAt describes one frame. A frame of this package, hfsql or the runtime has no site.
+func callerAt(pc uintptr) (info callerInfo) {
+	if cached, ok := callerInfos.Load(pc); ok {
+		return cached.(callerInfo)
 	}
 	frame, _ := runtime.CallersFrames([]uintptr{pc}).Next()
-	site := ""
-	if dir := path.Dir(frame.File); dir != packageDir && dir != packageDir+"/hfsql" || strings.HasSuffix(frame.File, "_test.go") {
-		site = path.Base(frame.File) + ":" + strconv.Itoa(frame.Line)
+	if strings.HasPrefix(frame.Function, "runtime.") {
+		info.isPanicking = frame.Function == "runtime.gopanic" || frame.Function == "runtime.Goexit"
+	} else if dir := path.Dir(frame.File); dir != packageDir && dir != packageDir+"/hfsql" || strings.HasSuffix(frame.File, "_test.go") {
+		info.site = path.Base(frame.File) + ":" + strconv.Itoa(frame.Line)
 	}
-	callSites.Store(pc, site)
-	return site
+	callerInfos.Store(pc, info)
+	return info
 }

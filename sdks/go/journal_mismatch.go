@@ -159,6 +159,9 @@ func (s *session) failMismatch(command *wire.Command, waitsFor, difference strin
 			cause = "the code has changed: " + is + " was inserted before " + was + ", or has replaced it."
 		}
 	}
+	if recorded.IsCleanup && recorded.CancelsBefore.Value == 0 && index <= s.interruptedCommands && (command == nil || !command.IsCleanup) {
+		cause = "an earlier attempt ran this Cleanup, and then failed with an error that is retried. Use Defer, which waits for the final outcome."
+	}
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
 	id, recordedOn := start.InvocationID, cmp.Or(start.RecordedOn, start.Deployment)

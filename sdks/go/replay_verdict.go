@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"runtime"
 	"slices"
 	"strings"
 
@@ -80,8 +79,8 @@ func newCheckFailure(f *fault, place string) *checkFailure {
 	}
 	if f.terminal != nil {
 		failure.Name = "a terminal error"
-	} else if _, ok := f.err.(*panicError); ok {
-		failure.Name, failure.Place, failure.isDefect = "a panic", panicSite(), true
+	} else if p, ok := f.err.(*panicError); ok {
+		failure.Name, failure.Place, failure.isDefect = "a panic", p.site, true
 	}
 	return failure
 }
@@ -89,7 +88,7 @@ func newCheckFailure(f *fault, place string) *checkFailure {
 // panicSite returns the innermost line outside the runtime and this package.
 func panicSite() string {
 	for _, pc := range callers(make([]uintptr, stackDepth), 0) {
-		if site := callSiteAt(pc); site != "" && !strings.HasPrefix(runtime.FuncForPC(pc-1).Name(), "runtime.") {
+		if site := callerAt(pc).site; site != "" {
 			return site
 		}
 	}

@@ -56,6 +56,8 @@ type session struct {
 	callSite    string
 	isUnwinding bool
 	discarded   int
+	skipped     string         // the first operation that was discarded because of a panic
+	deferred    []func() error // see Defer
 	state       stateCache
 	random      *seededRandom
 	releases    []<-chan struct{} // of transaction tickets
@@ -89,6 +91,7 @@ func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.S
 	defer s.mu.Unlock()
 	s.load(entries)
 	switch {
+	case s.isOver:
 	case s.input == nil:
 		s.failProtocol("a journal without an input")
 	case !start.EndsCalls || !start.TakesSchemaNotes || !start.LostEntries.Set:

@@ -61,6 +61,17 @@ func (s *session) stopIfRecorded() {
 	}
 }
 
+// stopIfCancelled reports whether a cancellation ends the invocation, so that a failure of the handler will not be
+// retried. It takes the lock.
+func (s *session) stopIfCancelled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.isCancelDue() {
+		s.stop()
+	}
+	return s.stopErr != nil
+}
+
 func (s *session) stop() {
 	if s.stopErr != nil || s.isOver || s.isEnding {
 		return

@@ -59,12 +59,12 @@ func (f *fault) attemptError() *wire.Error {
 }
 
 // A panicError is retried like any other error. It does not wrap the value, so a panic is never terminal.
-type panicError struct{ message, stack string }
+type panicError struct{ message, stack, site string }
 
 func (e *panicError) Error() string { return e.message }
 
 func newPanicError(value any) error {
-	return &panicError{fmt.Sprint("panic: ", value), currentStack()}
+	return &panicError{fmt.Sprint("panic: ", value), currentStack(), panicSite()}
 }
 
 func currentStack() string { return fmt.Sprintf("%.4000s", debug.Stack()) }

@@ -22,8 +22,14 @@ func (s *session) runHandler(values context.Context) {
 		if value := recover(); value != nil {
 			err = newPanicError(value)
 		}
+		if _, isPanic := err.(*panicError); s.skipped != "" && !isPanic && err != errGoexit {
+			err = usageErrorf("%s had no effect, because a deferred function called it during a panic, but the handler then "+
+				"recovered. Use Defer, or call it after the function that recovers has returned", s.skipped)
+		}
+		// Only another attempt can do the work that was left out, even if a cancellation has arrived since.
+		mustRetry := s.skipped != "" || len(s.deferred) > 0 && !s.isUnwinding
 		var fault *fault
-		if err != nil && !s.isUnwinding {
+		if mustRetry || err != nil && !s.isUnwinding {
 			fault = describeError(err)
 		}
 		if !s.isUnwinding {
@@ -31,6 +37,9 @@ func (s *session) runHandler(values context.Context) {
 		}
 		s.mu.Lock()
 		defer s.mu.Unlock()
+		if mustRetry && !s.hasFinished {
+			s.failAttempt(fault)
+		}
 		s.finish(output, fault)
 	}()
 	s.owner.run(func() {
@@ -52,7 +61,12 @@ func (s *session) callHandler(ctx Context) ([]byte, error) {
 	if s.handler.tagFunc != nil && s.start.Tags != nil {
 		s.reportTags(input)
 	}
-	return s.handler.call(ctx, input)
+	var output []byte
+	err = catchPanic(func() (err error) {
+		output, err = s.handler.call(ctx, input)
+		return err
+	})
+	return output, s.runDeferred(err)
 }
 
 // reportTags only warns of a problem, because an invocation should run without tags rather than fail.
