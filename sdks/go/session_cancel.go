@@ -40,6 +40,9 @@ func (s *session) cancelArrived(reason string) {
 	s.cancelPosition, s.cancelReason = s.position, cmp.Or(CancelReason(reason), CancelRequest)
 	s.abandonSteps(newCancelledError(s.cancelReason), false)
 	s.stopIfWatched()
+	if !s.hasFinished {
+		s.watchCancelled(0, 0)
+	}
 }
 
 // isCancelDue reports whether a cancellation has arrived, and the handler has repeated all that it did before.
@@ -81,9 +84,6 @@ func (s *session) stop() {
 		s.cursor, s.hasReceived, s.lastResult = s.cancelPosition, true, 0
 	}
 	s.cancelCtx(s.stopErr)
-	if !s.hasFinished {
-		s.watchStopped(0, 0)
-	}
 }
 
 // rejection returns the error for a new command, if it must not be issued. It requires the session's lock.
@@ -98,7 +98,7 @@ func (c *handlerContext) rejection() error {
 	return s.countRejection(s.stopErr)
 }
 
-// The limits for a stopped handler that does not return. Those that affect which cleanup starts are counts, so a
+// The limits for a cancelled handler that does not return. Those that affect which cleanup starts are counts, so a
 // replay reaches them at the same point.
 const (
 	maxRejections         = 100_000
@@ -132,8 +132,9 @@ func (s *session) reportAbandonment(why string) {
 	}
 }
 
-// watchStopped ends the invocation without its handler, if that neither returns nor cleans up.
-func (s *session) watchStopped(idleTicks, rejectingTicks int) {
+// watchCancelled ends the invocation without its handler, if that neither returns nor cleans up. The handler need
+// not have been stopped, because one that is blocked outside a durable operation may never be.
+func (s *session) watchCancelled(idleTicks, rejectingTicks int) {
 	rejections := s.rejections
 	s.watchdog = s.after(watchdogTick, func() {
 		if s.rejections > rejections {
@@ -143,17 +144,18 @@ func (s *session) watchStopped(idleTicks, rejectingTicks int) {
 		switch {
 		case s.hasFinished:
 			return
-		case s.cleanups > 0 || len(s.awaited) > 0:
-			s.watchStopped(0, 0)
+		case s.cleanups > 0 || len(s.awaited) > 0 || !s.isCancelDue():
+			s.watchCancelled(0, 0)
 			return
 		case rejectingTicks >= maxTicksWithRejection && next == nil:
 			s.reportAbandonment(ignoresCancellation)
-		case idleTicks+1 >= maxIdleTicks || next != nil && isEndingCommand(next):
+		case idleTicks+1 >= maxIdleTicks || idleTicks > 0 && next != nil && isEndingCommand(next):
 			s.reportAbandonment("it is blocked outside a durable operation. Pass the Context to that wait")
 		default:
-			s.watchStopped(idleTicks+1, rejectingTicks)
+			s.watchCancelled(idleTicks+1, rejectingTicks)
 			return
 		}
+		s.stop()
 		s.finish(nil, nil)
 	})
 }
