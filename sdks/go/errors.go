@@ -58,6 +58,8 @@ type Error struct {
 	AbandonedSteps []string
 
 	cause error
+	// recordedData is Data as the journal holds it, which may include TypeScript's tagged values.
+	recordedData []byte
 	// foreign is the metadata that only another SDK interprets. It is recorded again if the handler returns the error.
 	foreign []wire.Pair
 }

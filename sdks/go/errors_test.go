@@ -95,6 +95,23 @@ func TestReadsTypeScriptFailures(t *testing.T) {
 	}
 }
 
+func TestErrorDataFollowsTheRulesOfValues(t *testing.T) {
+	recordedData := func(e *Error) string { return toFailure(e).Metadata[1].Value }
+	const tagged = `{"retryAt":{"$date":"2026-12-18T09:30:00.000Z"}}`
+	e := fromFailure(wire.Failure{Metadata: []wire.Pair{{Key: metadataData, Value: tagged}}})
+	if string(e.Data) != `{"retryAt":"2026-12-18T09:30:00.000Z"}` || recordedData(e) != tagged {
+		t.Errorf("read as %s, and recorded again as %s", e.Data, recordedData(e))
+	}
+	const plain = `{"$set":[1]}`
+	e.Data = json.RawMessage(plain)
+	if got := fromFailure(toFailure(e)).Data; string(got) != plain || recordedData(e) != `{"$object":[["$set",[1]]]}` {
+		t.Errorf("recorded as %s, and read as %s", recordedData(e), got)
+	}
+	if got := recordedData(&Error{Data: json.RawMessage("not JSON")}); got != `"not JSON"` {
+		t.Errorf("got %s", got)
+	}
+}
+
 func TestOutermostErrorDecides(t *testing.T) {
 	named := NewError("named")
 	if _, retry, _ := classify(fmt.Errorf("a: %w", RetryAfter(named, time.Minute))); retry == nil || retry.delay != time.Minute {

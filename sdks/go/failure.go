@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -45,15 +47,26 @@ func toFailure(err error) wire.Failure {
 	}
 	add(metadataName, cmp.Or(e.Name, nameTerminal))
 	add(metadataCode, e.Code)
-	data := []byte(e.Data)
-	if len(data) > 0 && !json.Valid(data) {
-		data, _ = json.Marshal(string(data)) // Callers parse the data, so it must be JSON.
-	}
-	add(metadataData, string(data))
+	add(metadataData, string(e.encodeData()))
 	add(metadataCause, encodeCauses(err, e))
 	add(metadataCancelReason, string(e.CancelReason))
 	f.Metadata = append(f.Metadata, e.foreign...)
 	return f
+}
+
+// encodeData keeps the recorded form of unchanged data, so that a TypeScript caller receives its callee's types.
+func (e *Error) encodeData() []byte {
+	if len(e.Data) == 0 {
+		return nil
+	}
+	if bytes.Equal(e.Data, value.PlainJSON(e.recordedData)) {
+		return e.recordedData
+	}
+	data, err := value.Encode(e.Data)
+	if err != nil {
+		data, _ = json.Marshal(string(e.Data)) // Callers parse the data, so it must be JSON.
+	}
+	return data
 }
 
 func validText(text string) string { return strings.ToValidUTF8(text, "\uFFFD") }
@@ -71,7 +84,7 @@ func fromFailure(f wire.Failure) *Error {
 		case metadataCode:
 			e.Code = pair.Value
 		case metadataData:
-			e.Data = json.RawMessage(pair.Value)
+			e.Data, e.recordedData = value.PlainJSON([]byte(pair.Value)), []byte(pair.Value)
 		case metadataCause:
 			e.cause = decodeCauses(pair.Value)
 		case metadataCancelReason:
@@ -145,7 +158,7 @@ func encodeCauses(err error, outermost *Error) string {
 	}
 	for _, s := range registeredSentinels() {
 		if !codes[s.code] && errors.Is(err, s.err) {
-			add("Error", s.code, s.err)
+			add(nameTerminal, s.code, s.err) // The ingress lists only the causes that have one of Holdfast's names.
 		}
 	}
 	if !hasTimeout && !outermost.Is(context.DeadlineExceeded) && errors.Is(err, context.DeadlineExceeded) {

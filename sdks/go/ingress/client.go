@@ -1,7 +1,8 @@
 // Package ingress calls Holdfast handlers from outside a handler, through the server's HTTP API.
 //
-// A handler's failure is returned as a [*holdfast.Error], so [errors.Is] matches its code. Any other failed request
-// returns an [*Error], or the error of the context. Cancelling the context stops waiting, but not the invocation.
+// A handler's failure is a [*holdfast.Error] for [errors.As], and [errors.Is] matches its code and the codes of its
+// causes. Any other failed request returns an [*Error], or the error of the context. Cancelling the context stops
+// waiting, but not the invocation.
 //
 // The client repeats a request only if that cannot run a handler twice. It retries a request that an overloaded server
 // has rejected, and with [Failover] it tries the other servers. If a call ends with [CodeUnreachable] or
@@ -14,6 +15,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"sync/atomic"
 )
@@ -22,7 +24,7 @@ import (
 type Client struct {
 	http            *http.Client
 	ingress, admin  *servers
-	scope           string
+	scope           []string // the path segments that select the scope, if there is one
 	overloadRetries int
 }
 
@@ -92,19 +94,17 @@ func New(baseURL string, options ...ClientOption) (*Client, error) {
 	return c, nil
 }
 
-// WithScope returns a client whose calls, workflows and promises belong to a scope, such as a tenant.
+// WithScope returns a client whose calls, workflows and promises belong to a scope, such as a tenant. Its requests
+// fail if the scope is empty.
 func (c *Client) WithScope(scope string) *Client {
 	scoped := *c
-	scoped.scope = scope
+	scoped.scope = []string{"scope", scope}
 	return &scoped
 }
 
 // scopedPath returns the path segments of a route in the client's scope.
 func (c *Client) scopedPath(segments ...string) []string {
-	if c.scope == "" {
-		return append([]string{"restate"}, segments...)
-	}
-	return append([]string{"restate", "scope", c.scope}, segments...)
+	return slices.Concat([]string{"restate"}, c.scope, segments)
 }
 
 func invalidRequest(format string, args ...any) *Error {

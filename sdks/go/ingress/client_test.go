@@ -77,6 +77,7 @@ func TestInvalidRequestsAreNotSent(t *testing.T) {
 	for i, err := range []error{
 		errOf(ingress.Object(client, add, "").Call(t.Context(), 1)),
 		errOf(ingress.Object(client, add, "..").Call(t.Context(), 1)),
+		errOf(ingress.Object(client.WithScope(""), add, "a").Call(t.Context(), 1)),
 		errOf(ingress.Object(client, add, "a").Call(t.Context(), 1, ingress.IdempotencyKey(""))),
 		errOf(ingress.Object(client, add, "a").Call(t.Context(), 1, ingress.IdempotencyKey("k "))),
 		errOf(ingress.Object(client, add, "a").Call(t.Context(), 1, ingress.Header("a", "b\nc"))),
@@ -175,6 +176,22 @@ func TestRetriesAndErrors(t *testing.T) {
 		if count.Load() != c.requests || ingress.ErrorCode(err) != c.code || errors.Is(err, hf.NewError("overloaded")) != (c.code == "") {
 			t.Errorf("want %q: %d requests, error %v", c.code, count.Load(), err)
 		}
+	}
+}
+
+func TestFailureKeepsItsCausesAndData(t *testing.T) {
+	url, _ := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.WriteHeader(500)
+		fmt.Fprint(w, `{"error":"outer","message":"failed","source":"invocation","details":{"data":{"n":{"$bigint":"7"}},`+
+			`"causes":[{"name":"TerminalError","code":"inner"},{"name":"TimeoutError"}]}}`)
+	})
+	_, err := ingress.Object(connect(t, url), add, "a").Call(t.Context(), 1)
+	var failure *hf.Error
+	if !errors.As(err, &failure) || failure.Code != "outer" || err.Error() != "failed" || string(failure.Data) != `{"n":7}` {
+		t.Errorf("got %#v", err)
+	}
+	if !errors.Is(err, hf.NewError("inner")) || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
+		t.Errorf("the causes of %#v are wrong", err)
 	}
 }
 

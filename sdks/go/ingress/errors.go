@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"holdfast"
+	"holdfast/internal/value"
 )
 
 // Common values of [Error.Code]. The server's error reference, docs/errors.md, lists all of them.
@@ -72,7 +73,7 @@ func ErrorCode(err error) string {
 	return ""
 }
 
-// errorFromResponse returns a *holdfast.Error or an *Error. A handler can fail with any status and code, so only the
+// errorFromResponse returns a handler's failure or an *Error. A handler can fail with any status and code, so only the
 // field "source" distinguishes them.
 func errorFromResponse(response *http.Response, body []byte) error {
 	e := &Error{
@@ -101,10 +102,25 @@ func errorFromResponse(response *http.Response, body []byte) error {
 		Data           json.RawMessage
 		CancelReason   holdfast.CancelReason
 		AbandonedSteps []string
+		Causes         []struct{ Name, Code string }
 	}
 	_ = json.Unmarshal(problem.Details, &details) // The details are optional.
-	return &holdfast.Error{
-		Message: problem.Message, Code: problem.Error, Status: e.Status,
-		Name: details.Name, Data: details.Data, CancelReason: details.CancelReason, AbandonedSteps: details.AbandonedSteps,
+	failure := &holdfast.Error{
+		Message: problem.Message, Code: problem.Error, Status: e.Status, Name: details.Name,
+		Data: value.PlainJSON(details.Data), CancelReason: details.CancelReason, AbandonedSteps: details.AbandonedSteps,
 	}
+	if len(details.Causes) == 0 {
+		return failure
+	}
+	chain := &failureChain{[]error{failure}}
+	for _, cause := range details.Causes {
+		chain.errs = append(chain.errs, &holdfast.Error{Message: cause.Name, Name: cause.Name, Code: cause.Code})
+	}
+	return chain
 }
+
+// failureChain is a handler's failure, followed by its causes. The server does not send the messages of causes.
+type failureChain struct{ errs []error }
+
+func (c *failureChain) Error() string   { return c.errs[0].Error() }
+func (c *failureChain) Unwrap() []error { return c.errs }

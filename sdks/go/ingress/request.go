@@ -49,7 +49,7 @@ func (r *request) target() (string, error) {
 	for _, segment := range r.path {
 		// Proxies remove dot segments, even escaped ones, so the request would reach another key.
 		if segment == "" || segment == "." || segment == ".." || !utf8.ValidString(segment) {
-			return "", invalidRequest(`%q cannot be a key, name or ID; use valid UTF-8 other than "", "." and ".."`, segment)
+			return "", invalidRequest(`%q cannot be a key, scope, name or ID; use valid UTF-8 other than "", "." and ".."`, segment)
 		}
 		target.WriteString("/" + url.PathEscape(segment))
 	}

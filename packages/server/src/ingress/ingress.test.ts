@@ -138,6 +138,27 @@ describe("ingress calls", () => {
     assert.ok(response.headers.get("x-restate-id"));
   });
 
+  it("list the names and codes of Holdfast errors among a failure's causes, and nothing else about them", async () => {
+    const timeout = { $error: { name: "TimeoutError", message: "canary", code: 23 } };
+    const library = { $error: { name: "Error", message: "canary", code: "canary", cause: timeout } };
+    const terminal = { $error: { name: "TerminalError", message: "canary", code: "empty", cause: library } };
+    for (const [cause, details] of [
+      [
+        JSON.stringify(terminal),
+        { causes: [{ name: "TerminalError", code: "empty" }, { name: "TimeoutError" }] },
+      ],
+      ['{"$error":{"name":"Error","message":"canary","cause":null}}', undefined],
+      ["canary", undefined],
+    ] as const) {
+      const response = await harness.request("/Greeter/fail", {
+        json: { code: 500, message: "m", metadata: [["holdfast.cause", cause]] },
+      });
+      const problem = assertProblem(response, 500, "invocation-failed", "invocation");
+      assert.deepEqual(problem.details, details);
+      assert.doesNotMatch(JSON.stringify(problem), /canary/);
+    }
+  });
+
   it("respond with 500 for a failure whose code is not an HTTP error status", async () => {
     for (const code of [7, 200, 600, 70_000]) {
       assertProblem(

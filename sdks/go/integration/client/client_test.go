@@ -3,6 +3,7 @@ package client
 
 import (
 	"context"
+	"database/sql"
 	"errors"
 	"fmt"
 	"math"
@@ -116,6 +117,22 @@ func TestClientAgainstTheServer(t *testing.T) {
 	}
 	_, err = sent.Result(ctx)
 	expect("cancel", errors.Is(err, context.Canceled), err)
+}
+
+func TestErrorIdentitySurvivesTheIngress(t *testing.T) {
+	hf.RegisterError("no-rows", sql.ErrNoRows)
+	declined, expired := hf.NewError("declined"), hf.NewError("expired")
+	fail := hf.NewHandler[hf.Void, hf.Void]("errors", "fail")
+	server := hftest.Start(t, fail.Handle(func(ctx hf.Context, _ hf.Void) (hf.Void, error) {
+		err := hf.Do(ctx, "load", func(context.Context) error { return sql.ErrNoRows }, hf.RetryPolicy{MaxAttempts: 1})
+		return hf.Void{}, errors.Join(declined, err)
+	}))
+	_, err := ingress.Service(server.Client, fail).Call(t.Context(), hf.Void{})
+	for target, want := range map[error]bool{declined: true, hf.ErrStepExhausted: true, sql.ErrNoRows: true, expired: false, context.Canceled: false} {
+		if errors.Is(err, target) != want {
+			t.Errorf("errors.Is(%q, %q) should be %v", err, target, want)
+		}
+	}
 }
 
 func TestAwakeable(t *testing.T) {

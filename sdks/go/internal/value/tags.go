@@ -95,6 +95,14 @@ func rewrite(data []byte, transform func(*rewriter, any) any) ([]byte, error) {
 // removeTags replaces tagged values with the JSON that encoding/json uses for the corresponding Go types.
 func removeTags(data []byte) ([]byte, error) { return rewrite(data, (*rewriter).untag) }
 
+// PlainJSON is like decoding into a [json.RawMessage], but returns data unchanged if it has no plain JSON form.
+func PlainJSON(data []byte) []byte {
+	if plain, err := removeTags(data); err == nil {
+		return plain
+	}
+	return data
+}
+
 // escapeTags wraps ordinary objects that look like tagged values in "$object", so that they are read back unchanged.
 func escapeTags(data []byte) ([]byte, error) { return rewrite(data, (*rewriter).escape) }
 

@@ -52,12 +52,14 @@ function httpStatusOf(failure: Failure): number {
   return Number.isInteger(failure.code) && failure.code >= 400 && failure.code <= 599 ? failure.code : 500;
 }
 
-/** Returns the name and data of the error. The data is in its stored JSON form. */
+/** Returns the name, causes and data of the error. The data is in its stored JSON form. */
 function failureDetails(internal: ReadonlyMap<string, string>): Record<string, unknown> {
   const details: Record<string, unknown> = {};
   const name = internal.get("name");
   const data = internal.get("data");
   if (name !== undefined) details["name"] = name;
+  const causes = publicCauses(internal.get("cause"));
+  if (causes.length > 0) details["causes"] = causes;
   if (data === undefined) return details;
   try {
     details["data"] = parseExactJson(data);
@@ -66,6 +68,33 @@ function failureDetails(internal: ReadonlyMap<string, string>): Record<string, u
   }
   if (internal.get("code") === "input-invalid") details["problems"] = problemsOf(details["data"]);
   return details;
+}
+
+/** The errors that handlers use to describe an outcome. The codes of other errors, such as a database's, stay internal. */
+const PUBLIC_CAUSE_NAMES = new Set(["TerminalError", "StepExhausted", "CancelledError", "TimeoutError"]);
+/** A longer chain of causes is not parsed, because this can run on the main thread. */
+const CAUSE_LENGTH_MAX = 262_144;
+
+type StoredCause = {
+  readonly $error?: { readonly name?: unknown; readonly code?: unknown; readonly cause?: StoredCause };
+} | null;
+
+/** Returns the names and codes of the causes that callers may see, outermost first. */
+function publicCauses(stored: string | undefined): object[] {
+  if (stored === undefined || stored.length > CAUSE_LENGTH_MAX) return [];
+  let first: StoredCause;
+  try {
+    first = JSON.parse(stored) as StoredCause;
+  } catch {
+    return []; // Holdfast's SDK did not write this cause.
+  }
+  const causes: object[] = [];
+  for (let error = first?.$error; error; error = error.cause?.$error) {
+    const { name, code } = error;
+    if (typeof name === "string" && PUBLIC_CAUSE_NAMES.has(name))
+      causes.push(typeof code === "string" ? { name, code } : { name });
+  }
+  return causes;
 }
 
 /** Converts the problems that the handler found in its input to the format of the ingress's own check. */
