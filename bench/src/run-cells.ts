@@ -161,6 +161,7 @@ function recordOf(
 ): ScenarioRecord {
   const peers: Partial<Record<ContenderName, Outcome>> = {};
   const ratio: Partial<Record<ContenderName, Spread>> = {};
+  const { reference = "holdfast" } = cell;
   let ours: Outcome | undefined;
   const values = (name: ContenderName): ReadonlyMap<number, number> => {
     const measurements = outcomes.get(name);
@@ -175,8 +176,8 @@ function recordOf(
       continue;
     }
     peers[name] = outcome;
-    const paired = pairedRatio(values("holdfast"), values(name), cell.better);
-    if (paired !== undefined) ratio[name] = paired;
+    const paired = pairedRatio(values(reference), values(name), cell.better);
+    if (paired !== undefined && name !== reference) ratio[name] = paired;
   }
   return {
     name: cell.scenario,

@@ -1,5 +1,6 @@
 import type { Contender, ContenderName } from "./contender.ts";
 import { createDbosContender } from "./dbos.ts";
+import { holdfastGo, restateTunedGo } from "./go.ts";
 import { holdfastClusters } from "./holdfast-clusters.ts";
 import { holdfast, holdfastRestateSdk } from "./holdfast.ts";
 import { openworkflow } from "./openworkflow.ts";
@@ -21,5 +22,7 @@ export function contendersNamed(
     createDbosContender(postgres),
     openworkflow,
   ];
-  return [...alone, ...holdfastClusters, restateCluster].filter(({ name }) => names.includes(name));
+  return [...alone, ...holdfastClusters, restateCluster, holdfastGo, restateTunedGo].filter(({ name }) =>
+    names.includes(name),
+  );
 }

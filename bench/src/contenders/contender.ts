@@ -13,6 +13,8 @@ export const CONTENDER_NAMES = [
   "holdfast-mysql",
   "holdfast-nats",
   "restate-cluster",
+  "holdfast-go",
+  "restate-tuned-go",
 ] as const;
 
 export type ContenderName = (typeof CONTENDER_NAMES)[number];

@@ -1,5 +1,8 @@
 /** Shared code for multi-process contenders: starting their servers, and starting and registering their handlers. */
-import { Child, until } from "@holdfast/testkit";
+import { once } from "node:events";
+import { connect } from "node:net";
+
+import { Child, freePort, until } from "@holdfast/testkit";
 
 import type { Address } from "../http/connection.ts";
 import type { ContenderName } from "./contender.ts";
@@ -9,6 +12,8 @@ export const HOST = "127.0.0.1";
 const READY_MS_MAX = 120_000;
 const READY_PAUSE_MS = 2;
 const REGISTER_MS_MAX = 60_000;
+/** Empty values select the defaults of Go's runtime, whatever this process has inherited. */
+const GO_DEFAULTS = { GOGC: "", GOMEMLIMIT: "", GOMAXPROCS: "", GODEBUG: "" };
 
 export interface ServerProgram {
   readonly command: string;
@@ -26,8 +31,10 @@ export interface ServerLocation {
 
 export interface HandlersProgram {
   readonly name: ContenderName;
-  /** The handler program. It receives the host and port of the ingress as arguments. */
+  /** The handler program. A Node program receives the host and port of the ingress as arguments. */
   readonly handlers: string;
+  /** True if `handlers` is a compiled Go program. It receives the address to listen on, and has no control server. */
+  readonly isGo?: boolean;
   /** Returns the request body that registers the handlers at this URL. */
   readonly registration: (url: string) => object;
 }
@@ -52,21 +59,19 @@ export async function untilHealthy(name: ContenderName, server: Child, address: 
 }
 
 export async function startHandlers(
-  { name, handlers, registration }: HandlersProgram,
+  { name, handlers, isGo = false, registration }: HandlersProgram,
   { ingressPort, adminPort }: Pick<ServerLocation, "ingressPort" | "adminPort">,
   logFile: string,
 ): Promise<RunningHandlers> {
-  const child = new Child({
-    command: process.execPath,
-    args: [handlers, HOST, String(ingressPort)],
-    logFile,
-    hasChannel: true,
-  });
+  const port = isGo ? await freePort() : 0;
+  const program = isGo
+    ? { command: handlers, args: [`${HOST}:${port}`], environment: GO_DEFAULTS }
+    : { command: process.execPath, args: [handlers, HOST, String(ingressPort)], hasChannel: true };
+  const child = new Child({ ...program, logFile });
   try {
-    const { url, controlPort } = await child.message<{
-      readonly url: string;
-      readonly controlPort: number;
-    }>();
+    const { url, controlPort } = await (isGo
+      ? untilListening(child, port)
+      : child.message<HandlersAddress>());
     // A server whose ingress responds may still be initializing its database.
     const register = async (): Promise<boolean> => {
       const response = await fetch(`http://${HOST}:${adminPort}/deployments`, {
@@ -85,4 +90,24 @@ export async function startHandlers(
     await child.stop();
     throw error;
   }
+}
+
+interface HandlersAddress {
+  readonly url: string;
+  readonly controlPort: number;
+}
+
+async function untilListening(child: Child, port: number): Promise<HandlersAddress> {
+  const accepts = (): Promise<boolean> => {
+    if (child.exit !== undefined) throw child.failure("the handlers exited");
+    const socket = connect(port, HOST);
+    return once(socket, "connect")
+      .then(
+        () => true,
+        () => false,
+      )
+      .finally(() => socket.destroy());
+  };
+  await until(accepts, "the handlers to listen", { msMax: REGISTER_MS_MAX });
+  return { url: `http://${HOST}:${port}`, controlPort: 0 };
 }

@@ -71,24 +71,28 @@ const common = {
       : `no Restate server is available for ${process.platform}-${process.arch}`),
 };
 
-function contender(name: ContenderName, tuning: typeof TUNING): Contender {
+function processesOf(name: ContenderName, tuning: typeof TUNING): TwoProcesses {
   const settings = Object.fromEntries(tuning.map(([variable, value]) => [variable, value]));
-  const processes: TwoProcesses = {
+  return {
     name,
     handlers: HANDLERS,
     registration,
     server: (places) => program(places, settings),
   };
+}
+
+function contender(name: ContenderName, tuning: typeof TUNING): Contender {
   return {
     ...common,
     name,
     settings: tuning.map(([variable, value, reason]) => [`${variable}=${value}`, reason]),
-    start: (directory) => RunningTwoProcesses.start(processes, directory),
+    start: (directory) => RunningTwoProcesses.start(processesOf(name, tuning), directory),
   };
 }
 
 export const restate = contender("restate", []);
 export const restateTuned = contender("restate-tuned", TUNING);
+export const restateTunedProcesses = processesOf("restate-tuned", TUNING);
 
 /** Follows Restate's guide for a three-node cluster. Every server leads some partitions and accepts requests for all of them. */
 const clusterKind: ClusterKind = {

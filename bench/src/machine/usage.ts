@@ -25,9 +25,14 @@ export function usageOf(pids: readonly number[]): Usage {
   let residentBytes = 0;
   for (const pid of withDescendants(pids)) {
     cpuMicros += cpuMicrosOf(pid);
-    residentBytes += residentBytesOf(pid);
+    residentBytes += statusBytes(pid, /^VmRSS:\s+(\d+)/m);
   }
   return { cpuMicros, residentBytes };
+}
+
+/** Returns the sum of the highest resident memory that each of these processes has had. */
+export function peakResidentBytes(pids: readonly number[]): number {
+  return pids.reduce((sum, pid) => sum + statusBytes(pid, /^VmHWM:\s+(\d+)/m), 0);
 }
 
 /** Returns the CPU time of a process's main thread. The kernel updates it at every scheduler tick and context switch. */
@@ -56,8 +61,8 @@ function cpuMicrosOf(pid: number): number {
   return (ticks / ticksPerSecond) * MICROS_PER_SECOND;
 }
 
-function residentBytesOf(pid: number): number {
-  return Number(/^VmRSS:\s+(\d+)/m.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) * BYTES_PER_KIB;
+function statusBytes(pid: number, field: RegExp): number {
+  return Number(field.exec(read(`/proc/${pid}/status`))?.[1] ?? 0) * BYTES_PER_KIB;
 }
 
 function withDescendants(roots: readonly number[]): ReadonlySet<number> {

@@ -14,6 +14,8 @@ export function combineRounds(measurements: readonly RoundMeasurement[]): Figure
     latency: combineLatency(measurements),
     cpuMicrosPerOp: bothRoles(measurements, "cpuMicrosPerOp"),
     residentBytes: bothRoles(measurements, "residentBytes"),
+    handlersPeakBytes: spreadOf(measurements.flatMap(({ handlersPeakBytes }) => handlersPeakBytes ?? []))
+      ?.max,
     bytesPerOp: medianOf(measurements, ({ bytesPerOp }) => bytesPerOp),
     generatorCpuMicrosPerOp: medianOf(measurements, (each) => each.generatorCpuMicrosPerOp),
     extra: combineExtra(measurements),

@@ -18,6 +18,7 @@ const DETAIL_LABELS: Readonly<Record<string, string>> = {
 };
 /** Scenarios whose latency and cost are shown for every contender. */
 const IN_DETAIL = new Set(["empty @ 1", "empty @ 50", "steps-10 @ 1", "steps-10 @ 50", "payload @ 50"]);
+const BYTES_PER_MIB = 1024 * 1024;
 
 export function figuresMarkdown(allRuns: readonly Results[]): string {
   // If several runs measured a scenario, the last one in the list replaces the others.
@@ -27,16 +28,19 @@ export function figuresMarkdown(allRuns: readonly Results[]): string {
     .map((run) => ({ ...run, scenarios: run.scenarios.filter((each) => scenarios.includes(each)) }))
     .filter((run) => run.scenarios.length > 0);
   const isCluster = ({ name }: ScenarioRecord): boolean => name.startsWith("cluster-");
+  const isGo = ({ name }: ScenarioRecord): boolean => name.startsWith("go-");
+  const go = scenarios.filter(isGo);
   const isCompared = ({ ratio }: ScenarioRecord): boolean => Object.keys(ratio).length > 0;
   return [
     "### One server",
-    comparison(scenarios.filter((each) => isCompared(each) && !isCluster(each))),
+    comparison(scenarios.filter((each) => isCompared(each) && !isCluster(each) && !isGo(each))),
     "### Latency and cost per operation",
     costs(scenarios.filter((each) => IN_DETAIL.has(scenarioLabel(each)))),
     "### Three servers",
     comparison(scenarios.filter((each) => isCompared(each) && isCluster(each))),
+    ...(go.length === 0 ? [] : ["### Go handlers", comparison(go), costs(go, { withMemory: true })]),
     "### Holdfast-only scenarios",
-    details(scenarios.filter((each) => !isCompared(each))),
+    details(scenarios.filter((each) => !isCompared(each) && !isGo(each))),
     "### Machines and versions",
     machines(runs),
     versions(runs),
@@ -60,18 +64,20 @@ function comparison(scenarios: readonly ScenarioRecord[]): string {
   return table(["Scenario", "Unit", ...names], rows);
 }
 
-function costs(scenarios: readonly ScenarioRecord[]): string {
+function costs(scenarios: readonly ScenarioRecord[], { withMemory = false } = {}): string {
   const rows = scenarios.flatMap((scenario) =>
     CONTENDER_NAMES.flatMap((name) => {
       const figures = figuresFor(name, scenario);
       if (figures === undefined) return [];
       const { latency, cpuMicrosPerOp: cpu, bytesPerOp } = figures;
       const numbers = [latency?.p50, latency?.p99, cpu?.server, cpu?.handlers, bytesPerOp];
+      if (withMemory) numbers.push((figures.handlersPeakBytes ?? Number.NaN) / BYTES_PER_MIB);
       return [[scenarioLabel(scenario), name, ...numbers.map((each) => shortNumber(each ?? Number.NaN))]];
     }),
   );
+  const head = ["p50 (ms)", "p99 (ms)", "Server CPU (µs)", "Handler CPU (µs)", "Bytes written"];
   return table(
-    ["Scenario", "Contender", "p50 (ms)", "p99 (ms)", "Server CPU (µs)", "Handler CPU (µs)", "Bytes written"],
+    ["Scenario", "Contender", ...head, ...(withMemory ? ["Peak handler memory (MiB)"] : [])],
     rows,
   );
 }

@@ -28,6 +28,28 @@ describe("the report", () => {
     assert.equal(figuresMarkdown([earlier, later]), figuresMarkdown([later]));
   });
 
+  it("adds the Go scenarios, with the peak memory of all rounds, and keeps the other rows", () => {
+    const earlier = readResults(join(RESULTS, "2026-12-20-amd-epyc-2-cores.json"));
+    const figures = combineRounds(
+      [20, 21, 37].map((mebibytes, round) => ({ round, value: 9, handlersPeakBytes: mebibytes * 2 ** 20 })),
+    );
+    assert.ok(figures !== undefined);
+    const scenario = {
+      name: "go-empty",
+      title: "empty handler, in Go",
+      connections: 50,
+      unit: "calls/s",
+      better: "higher",
+      peers: { "holdfast-go": figures },
+      ratio: {},
+    } as const;
+    const [before = "", after = ""] = figuresMarkdown([earlier, { ...earlier, scenarios: [scenario] }]).split(
+      "### Go handlers",
+    );
+    assert.ok(figuresMarkdown([earlier]).startsWith(before));
+    assert.match(after, /\| go-empty @ 50 \| holdfast-go \|.* 37(\.0)? \|/);
+  });
+
   it("prints absent contenders and failures", () => {
     const text = scenarioText({
       name: "empty",

@@ -49,7 +49,7 @@ export interface ScenarioRecord {
 /** The figures, or the reason why there are none. */
 export type Outcome = Figures | { readonly absent: string } | { readonly failed: string };
 
-/** The value has a minimum, median and maximum. All other fields are medians across the rounds. */
+/** The value has a minimum, median and maximum. Peaks are maximums, and all other fields are medians across the rounds. */
 export interface Figures extends Spread, Omit<Measurement, "value" | "operations"> {
   readonly rounds: number;
 }

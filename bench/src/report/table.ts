@@ -69,7 +69,11 @@ function noFigures(outcome: Outcome): string {
 function extraLines(scenario: ScenarioRecord): string[] {
   return [["holdfast", scenario.holdfast] as const, ...peersOf(scenario)].flatMap(([name, outcome]) => {
     const figures = figuresOf(outcome);
-    return figures?.extra === undefined ? [] : [`  ${name}: ${extraText(figures)}`];
+    const peak = figures?.handlersPeakBytes;
+    return [
+      ...(figures?.extra === undefined ? [] : [`  ${name}: ${extraText(figures)}`]),
+      ...(peak === undefined ? [] : [`  ${name}: peak handler memory ${megabytes(peak)}`]),
+    ];
   });
 }
 

@@ -10,13 +10,17 @@ describe("the scenario table", () => {
     assert.equal(new Set(names).size, names.length);
   });
 
-  it("includes shared-log servers only in the cluster scenarios, alongside a single server", () => {
-    const all = contendersNamed(["holdfast", "dbos", "openworkflow", "holdfast-nats"], undefined);
+  it("includes shared-log servers and Go handlers only in their own scenarios", () => {
+    const all = contendersNamed(
+      ["holdfast", "dbos", "openworkflow", "holdfast-nats", "holdfast-go"],
+      undefined,
+    );
     const namesIn = (wanted: string): string[] => {
       const cell = allCells.find(({ scenario }) => scenario === wanted);
       return all.filter((each) => cell !== undefined && isParticipant(each, cell)).map(({ name }) => name);
     };
     assert.deepEqual(namesIn("cluster-empty"), ["holdfast", "holdfast-nats"]);
+    assert.deepEqual(namesIn("go-empty"), ["holdfast-go"]);
     assert.deepEqual(namesIn("empty"), ["holdfast", "dbos"]);
     assert.deepEqual(namesIn("embedded"), ["holdfast", "dbos", "openworkflow"]);
   });

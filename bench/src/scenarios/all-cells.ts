@@ -3,6 +3,7 @@ import type { Contender } from "../contenders/contender.ts";
 import type { Cell } from "./cell.ts";
 import { clusterCells } from "./cluster.ts";
 import { embeddedCells } from "./embedded.ts";
+import { goCells } from "./go-cells.ts";
 import { idleCells, memoryAfterCells } from "./idle.ts";
 import { loadCells } from "./load-cells.ts";
 import { longJournalCells } from "./long-journal.ts";
@@ -36,5 +37,6 @@ export const allCells: readonly Cell[] = [
   chatCell,
   ...overloadCells,
   ...clusterCells,
+  ...goCells,
   ...memoryAfterCells,
 ];

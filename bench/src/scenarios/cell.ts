@@ -26,6 +26,8 @@ export interface Cell {
   readonly group?: string;
   /** If set, only these contenders take part. */
   readonly contenders?: readonly ContenderName[];
+  /** The contender with which the others are compared. The default is `holdfast`. */
+  readonly reference?: ContenderName;
   /** Returns the reason why a contender cannot take part, or undefined if it can. */
   readonly lacks?: (name: ContenderName, quick: boolean) => string | undefined;
   measure(stage: CellContext): Promise<Measurement>;

@@ -6,6 +6,8 @@ export interface Measurement {
   /** CPU time per operation, in microseconds. */
   readonly cpuMicrosPerOp?: { readonly server: number; readonly handlers: number };
   readonly residentBytes?: { readonly server: number; readonly handlers: number };
+  /** The highest resident memory of the handler process since it started. */
+  readonly handlersPeakBytes?: number;
   readonly bytesPerOp?: number;
   readonly generatorCpuMicrosPerOp?: number;
   /** Scenario-specific values, keyed by name. */
