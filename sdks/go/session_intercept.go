@@ -96,7 +96,7 @@ func (s *session) attemptInfo() AttemptInfo {
 
 // interceptStep runs fn inside the step interceptors. They can replace its error, but can neither fail a step
 // that has succeeded, which would repeat its effect, nor turn a failure into a success without a result.
-func (s *session) interceptStep(ctx context.Context, info StepInfo, interceptors []Interceptor, fn func(context.Context) error) error {
+func (s *session) interceptStep(ctx context.Context, info *StepInfo, interceptors []Interceptor, fn func(context.Context) error) error {
 	if len(interceptors) == 0 {
 		return catchPanic(func() error { return fn(ctx) })
 	}
@@ -107,7 +107,7 @@ func (s *session) interceptStep(ctx context.Context, info StepInfo, interceptors
 	var once sync.Once
 	inner := errGoexit
 	outer := catchPanic(func() error {
-		return intercept(ctx, info, func(ctx context.Context) error {
+		return intercept(ctx, *info, func(ctx context.Context) error {
 			once.Do(func() { inner = s.interceptStep(ctx, info, interceptors[1:], fn) })
 			return inner
 		})

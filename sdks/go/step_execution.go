@@ -126,11 +126,11 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), isInt
 
 // call runs fn, and encodes its result.
 func (e *execution) call(ctx context.Context, s *session, fn func(context.Context) (any, error), isIntercepted, isUndo bool) (value []byte, err error) {
-	var info StepInfo
+	var info *StepInfo
 	var interceptors []Interceptor
 	if isIntercepted && len(s.runner.endpoint.interceptors) > 0 {
 		interceptors = s.runner.endpoint.interceptors
-		info = StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: isUndo, IdempotencyKey: e.idempotencyKey()}
+		info = &StepInfo{AttemptInfo: s.attemptInfo(), Name: e.name, IsUndo: isUndo, IdempotencyKey: e.idempotencyKey()}
 	}
 	var result any
 	if err = s.interceptStep(ctx, info, interceptors, func(ctx context.Context) (err error) {

@@ -27,6 +27,8 @@ type typeInfo struct {
 	schema *schema.Schema
 	codec  *Codec
 	err    error
+	// hasInterface is set if a number can be decoded into an interface, which needs the slower json.Decoder.
+	hasInterface bool
 }
 
 var (
@@ -49,7 +51,7 @@ func infoOf(t reflect.Type) *typeInfo {
 	}
 	codecsMu.Lock()
 	defer codecsMu.Unlock()
-	info := &typeInfo{schema: &schema.Schema{}}
+	info := &typeInfo{schema: &schema.Schema{}, hasInterface: hasInterface(t, map[reflect.Type]bool{})}
 	for _, codec := range codecs {
 		if info.codec == nil && t.Kind() == reflect.Pointer && t.AssignableTo(codec.Type) {
 			info.codec = codec
@@ -60,6 +62,24 @@ func infoOf(t reflect.Type) *typeInfo {
 	}
 	types.Store(t, info)
 	return info
+}
+
+func hasInterface(t reflect.Type, visited map[reflect.Type]bool) bool {
+	if visited[t] {
+		return false
+	}
+	visited[t] = true
+	switch t.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return hasInterface(t.Elem(), visited)
+	case reflect.Struct:
+		for i := range t.NumField() {
+			if hasInterface(t.Field(i).Type, visited) {
+				return true
+			}
+		}
+	}
+	return t.Kind() == reflect.Interface
 }
 
 // Schema describes the JSON form of t. It returns an error if values of t cannot be encoded and decoded again.
@@ -130,9 +150,12 @@ func decode[T any](data []byte, strict bool) (T, error) {
 			return zero, mismatch
 		}
 	}
-	if info.codec == nil {
+	switch {
+	case info.codec == nil && info.hasInterface:
 		err = unmarshal(data, &result)
-	} else if string(bytes.TrimSpace(data)) != "null" {
+	case info.codec == nil:
+		err = json.Unmarshal(data, &result)
+	case string(bytes.TrimSpace(data)) != "null":
 		result = reflect.New(t.Elem()).Interface().(T)
 		err = info.codec.Unmarshal(data, result)
 	}

@@ -97,3 +97,14 @@ func TestRejectsInvalidValues(t *testing.T) {
 		}
 	}
 }
+
+func TestNestedInterfacesKeepEveryDigit(t *testing.T) {
+	type node struct {
+		Next   *node
+		Values map[string][]any
+	}
+	decoded, err := Decode[[]node]([]byte(`[{"Next":{"Values":{"id":[9007199254740993]}}}]`))
+	if err != nil || decoded[0].Next.Values["id"][0] != json.Number("9007199254740993") {
+		t.Fatalf("got %+v, %v", decoded, err)
+	}
+}
