@@ -18,6 +18,7 @@ import (
 	"slices"
 	"strings"
 	"sync/atomic"
+	"time"
 )
 
 // Client sends requests to a server or cluster. It is safe for concurrent use.
@@ -26,11 +27,13 @@ type Client struct {
 	ingress, admin  *servers
 	scope           []string // the path segments that select the scope, if there is one
 	overloadRetries int
+	probeInterval   time.Duration
 }
 
 // servers are the addresses of one API. Requests go to the same server until it fails.
 type servers struct {
 	urls    []string
+	probes  []probe // one for each of urls
 	token   string
 	current atomic.Int64 // an index of urls
 }
@@ -41,7 +44,8 @@ type ClientOption func(*Client)
 // Token authenticates requests to the ingress with a bearer token.
 func Token(token string) ClientOption { return func(c *Client) { c.ingress.token = token } }
 
-// Failover adds the ingress URLs of the other servers of a cluster.
+// Failover adds the ingress URLs of the other servers of a cluster. While a request waits, the client probes its server,
+// and gives up on a server that has stopped responding after about ten seconds.
 func Failover(urls ...string) ClientOption {
 	return func(c *Client) { c.ingress.urls = append(c.ingress.urls, urls...) }
 }
@@ -63,7 +67,7 @@ func OverloadRetries(n int) ClientOption { return func(c *Client) { c.overloadRe
 
 // New returns a client for the ingress at baseURL, such as "http://localhost:8080". It does not connect yet.
 func New(baseURL string, options ...ClientOption) (*Client, error) {
-	c := &Client{ingress: &servers{urls: []string{baseURL}}, admin: &servers{}, overloadRetries: 2}
+	c := &Client{ingress: &servers{urls: []string{baseURL}}, admin: &servers{}, overloadRetries: 2, probeInterval: defaultProbeInterval}
 	for _, option := range options {
 		option(c)
 	}
@@ -71,6 +75,7 @@ func New(baseURL string, options ...ClientOption) (*Client, error) {
 		if api.token = strings.TrimSpace(api.token); !isHeaderValue(api.token) {
 			return nil, invalidRequest("the token contains a control character; pass only the token")
 		}
+		api.probes = make([]probe, len(api.urls))
 		for i, address := range api.urls {
 			u, err := url.Parse(address)
 			if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || strings.ContainsAny(address, "?#") {

@@ -141,6 +141,32 @@ func TestFailoverAfterARefusedConnection(t *testing.T) {
 	}
 }
 
+func TestFailoverFromAServerThatStopsResponding(t *testing.T) {
+	for i, options := range [][]ingress.CallOption{nil, {ingress.IdempotencyKey("k")}} {
+		var probes atomic.Int32
+		first, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/livez" {
+				io.Copy(io.Discard, r.Body)
+				<-r.Context().Done()
+			} else if probes.Add(1) > 2 {
+				disconnect(w, r)
+			}
+		})
+		second, count := serve(t, succeed)
+		// The call occupies the only connection of this pool.
+		limited := ingress.HTTPClient(&http.Client{Transport: &http.Transport{MaxConnsPerHost: 1}})
+		counter := ingress.Object(connect(t, first, ingress.Failover(second), ingress.ProbeInterval(time.Millisecond), limited), add, "a")
+		_, err := counter.Call(t.Context(), 1, options...)
+		if ingress.ErrorCode(err) != []string{ingress.CodeUnreachable, ""}[i] || errors.Is(err, context.Canceled) ||
+			(count.Load() > 0) != (options != nil) || probes.Load() < 3 {
+			t.Errorf("%d options: %d probes, %d requests to the second server, error %v", i, probes.Load(), count.Load(), err)
+		}
+		if _, err := counter.Call(t.Context(), 1); err != nil {
+			t.Errorf("the next call failed: %v", err)
+		}
+	}
+}
+
 func TestNetHTTPDoesNotRepeatACall(t *testing.T) {
 	url, count := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("X-Idempotency-Key") != "" {

@@ -102,7 +102,7 @@ func (c *Client) sendWithFailover(ctx context.Context, api *servers, r *request,
 	count, first := int64(len(api.urls)), api.current.Load()
 	for tried := int64(1); ; tried++ {
 		index := (first + tried - 1) % count
-		body, err := c.send(ctx, api.urls[index]+target, api.token, r)
+		body, err := c.sendAndProbe(ctx, api, index, target, r)
 		e, _ := err.(*Error)
 		if e == nil || !isUnavailable(e) {
 			return body, err
