@@ -1,6 +1,7 @@
 package holdfast
 
 import (
+	"iter"
 	"runtime"
 	"sync"
 	"testing"
@@ -53,4 +54,37 @@ func BenchmarkGoroutineCheck(b *testing.B) {
 	measure("marks", func() { owner.check() })
 	buf := make([]byte, 64)
 	measure("runtime.Stack", func() { runtime.Stack(buf, false) })
+}
+
+func TestOwnerFollowsIterators(t *testing.T) {
+	var owner goroutineOwner
+	isOwner := func() bool { _, ok := owner.check(); return ok }
+	checks := func(yield func(bool) bool) { yield(isOwner()) }
+	owner.run(func() {
+		for inIterator := range checks {
+			if caller, ok := owner.check(); !ok || !inIterator || caller.isPanicking {
+				t.Errorf("in a range loop: iterator %v, body %v, %+v", inIterator, ok, caller)
+			}
+		}
+		next, stop := iter.Pull(checks)
+		defer stop()
+		if ok, _ := next(); ok {
+			t.Error("the goroutine of iter.Pull was accepted")
+		}
+	}, func() {})
+}
+
+func TestOwnerDetectsAPanic(t *testing.T) {
+	var owner goroutineOwner
+	var during, after callerInfo
+	check := func(caller *callerInfo) { *caller, _ = owner.check() }
+	owner.run(func() {
+		defer check(&after)
+		defer func() { _ = recover() }()
+		defer check(&during)
+		panic("boom")
+	}, func() {})
+	if !during.isPanicking || after.isPanicking {
+		t.Errorf("during the panic: %+v, after its recovery: %+v", during, after)
+	}
 }
