@@ -98,7 +98,7 @@ func Serve(ctx context.Context, endpoint *Endpoint, config ServeConfig) error {
 	drainCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cmp.Or(config.DrainTimeout, 10*time.Second))
 	defer cancel()
 	if handler.Shutdown(drainCtx) != nil {
-		logger.Warn("holdfast: aborted the attempts that did not end within DrainTimeout. Their running steps may execute again")
+		logger.Warn("holdfast: aborted the attempts and steps that did not end within DrainTimeout. These steps may execute again")
 	}
 	return err
 }
@@ -118,6 +118,7 @@ func endpointURL(addr net.Addr) string {
 // [HTTPHandler.Shutdown].
 type HTTPHandler struct {
 	transport *transport.Handler
+	runner    *runner
 }
 
 // NewHTTPHandler returns a handler for the endpoint. It ignores the fields of config that only [Serve] uses: Addr,
@@ -127,8 +128,9 @@ func NewHTTPHandler(endpoint *Endpoint, config ServeConfig) (*HTTPHandler, error
 		return nil, errors.New("holdfast: the endpoint is empty. Create it with NewEndpoint, and check the error")
 	}
 	logger := cmp.Or(config.Logger, slog.Default())
+	runner := newRunner(endpoint, logger)
 	handler, err := transport.NewHandler(transport.Config{
-		Runner:              newRunner(endpoint, logger),
+		Runner:              runner,
 		Manifest:            endpoint.manifest,
 		NegotiatedFields:    endpoint.negotiatedFields,
 		BasePath:            config.BasePath,
@@ -141,7 +143,7 @@ func NewHTTPHandler(endpoint *Endpoint, config ServeConfig) (*HTTPHandler, error
 	if err != nil {
 		return nil, fmt.Errorf("holdfast: ServeConfig is invalid: %w", err)
 	}
-	return &HTTPHandler{handler}, nil
+	return &HTTPHandler{handler, runner}, nil
 }
 
 // ServeHTTP implements [http.Handler].
@@ -150,4 +152,18 @@ func (h *HTTPHandler) ServeHTTP(w http.ResponseWriter, r *http.Request) { h.tran
 // Shutdown stops the handler gracefully. It fails health checks, starts no new attempts or steps, and waits for
 // running steps. If ctx ends first, Shutdown aborts the remaining attempts and returns the context's error. It then
 // closes all connections to Holdfast servers, which takes at most another second.
-func (h *HTTPHandler) Shutdown(ctx context.Context) error { return h.transport.Shutdown(ctx) }
+//
+// A step can outlive its attempt, for example during a restart of the server. Shutdown cancels such a step, because its
+// result can no longer be recorded, and waits for it to return until its [StopTimeout] has passed or ctx ends.
+func (h *HTTPHandler) Shutdown(ctx context.Context) error {
+	err := h.transport.Shutdown(ctx)
+	for _, step := range h.runner.abortAll(errors.New("this process is shutting down")) {
+		select {
+		case <-step.returned:
+		case <-time.After(time.Until(step.until)):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return err
+}

@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"testing"
+
+	"holdfast/internal/transport"
 )
 
 func servedEndpoint(t *testing.T) *Endpoint {
@@ -55,5 +57,39 @@ func TestServeFailsAndClosesItsListener(t *testing.T) {
 		if err := listener.Close(); !errors.Is(err, net.ErrClosed) {
 			t.Errorf("%s: the listener was still open", name)
 		}
+	}
+}
+
+func TestShutdownStopsTheStepsThatOutliveTheirAttempt(t *testing.T) {
+	started, cancelled, release := make(chan struct{}), make(chan struct{}), make(chan struct{})
+	engine := newFakeEngine(t, func(ctx Context) (string, error) {
+		return "", Do(ctx, "build", func(ctx context.Context) error {
+			close(started)
+			<-ctx.Done()
+			close(cancelled)
+			<-release
+			return ctx.Err()
+		}, StopTimeout(2*hangLimit))
+	})
+	handler, err := NewHTTPHandler(engine.runner.endpoint, ServeConfig{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	engine.runner = handler.runner
+	engine.open()
+	receiveFrom(t, started)
+	engine.session.Abort(&transport.AbortError{Code: transport.AbortServerShutdown})
+
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		<-cancelled
+		cancel()
+	}()
+	if err := handler.Shutdown(ctx); err != context.Canceled {
+		t.Errorf("Shutdown returned %v while the step was running", err)
+	}
+	close(release)
+	if err := handler.Shutdown(t.Context()); err != nil {
+		t.Errorf("Shutdown returned %v after the step had returned", err)
 	}
 }

@@ -260,6 +260,18 @@ func (o *orphans) abortOrphans(s *session, cause error, matches func(*execution)
 	}
 }
 
+// abortAll returns the executions that are still running.
+func (o *orphans) abortAll(cause error) (running []conflict) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for _, e := range slices.Concat(slices.Collect(maps.Values(o.byInvocation))...) {
+		if o.abortLocked(e, cause, e.stopTimeout); !e.hasReturned() {
+			running = append(running, conflict{e, e.stopBy})
+		}
+	}
+	return running
+}
+
 // adopt returns the execution that an earlier attempt left for the step, if any.
 func (o *orphans) adopt(st *step) *execution {
 	if o.count.Load() == 0 {
