@@ -88,13 +88,14 @@ func parse(t *testing.T, text []byte) (value any) {
 
 func TestRender(t *testing.T) {
 	type tags struct {
-		Renamed string    `json:"z"`
-		Skipped chan int  `json:"-"`
-		Dash    bool      `json:"-,"`
-		Empty   string    `json:",omitempty"`
-		Struct  struct{}  `json:",omitempty"`
-		Zero    time.Time `json:",omitzero"`
-		Quoted  *int64    `json:",string"`
+		Renamed string   `json:"z"`
+		Skipped chan int `json:"-"`
+		//lint:ignore SA5008 encoding/json documents this tag for a field with the name "-".
+		Dash   bool      `json:"-,"`
+		Empty  string    `json:",omitempty"`
+		Struct struct{}  `json:",omitempty"`
+		Zero   time.Time `json:",omitzero"`
+		Quoted *int64    `json:",string"`
 	}
 	const tagsProperties = `{"type":"object","properties":{"z":{"type":"string"},"-":{"type":"boolean"},"Empty":{"type":"string"},`
 	for _, c := range []struct {
