@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -48,7 +49,7 @@ type Error struct {
 	Code string
 	// Status is the HTTP status for callers of the ingress. Zero means 500.
 	Status int
-	// Data is optional JSON for the caller. TypeScript reads it as error.data.
+	// Data is optional JSON for the caller. Read it with [ErrorData]. TypeScript reads it as error.data.
 	Data json.RawMessage
 	// Name is the class of the error in TypeScript. Empty means "TerminalError".
 	Name string
@@ -62,6 +63,17 @@ type Error struct {
 	recordedData []byte
 	// foreign is the metadata that only another SDK interprets. It is recorded again if the handler returns the error.
 	foreign []wire.Pair
+}
+
+// ErrorData decodes the data of the first [Error] that err wraps. Unlike json.Unmarshal, it also reads the dates,
+// bytes, maps and large integers of a TypeScript handler. It returns the zero value if there is no data.
+func ErrorData[T any](err error) (T, error) {
+	var failure *Error
+	if !errors.As(err, &failure) {
+		var zero T
+		return zero, nil
+	}
+	return value.Decode[T](failure.Data)
 }
 
 // ErrStepExhausted matches the error of a step that has used all of its attempts. That error wraps the last failure.

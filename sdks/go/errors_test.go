@@ -137,3 +137,21 @@ func TestRegisterErrorRejectsAConflict(t *testing.T) {
 	}()
 	RegisterError("no-rows", sql.ErrTxDone)
 }
+
+func TestErrorDataReadsTypeScriptValues(t *testing.T) {
+	type details struct{ Account int64 }
+	for _, data := range []string{`{"Account":9007199254740993}`, `{"Account":{"$bigint":"9007199254740993"}}`} {
+		got, err := ErrorData[details](fmt.Errorf("charge: %w", &Error{Data: json.RawMessage(data)}))
+		if err != nil || got.Account != 9007199254740993 {
+			t.Errorf("ErrorData(%s) = %v, %v", data, got, err)
+		}
+	}
+	for _, withoutData := range []error{nil, errors.New("other"), NewError("declined")} {
+		if got, err := ErrorData[*details](withoutData); got != nil || err != nil {
+			t.Errorf("ErrorData(%v) = %v, %v", withoutData, got, err)
+		}
+	}
+	if _, err := ErrorData[details](&Error{Data: json.RawMessage(`"text"`)}); err == nil {
+		t.Error("data of another type was accepted")
+	}
+}
