@@ -126,7 +126,12 @@ func (s *session) finish(output []byte, fault *fault) {
 		if isRetried && !fault.isCanceled {
 			s.warn("not retrying, because the invocation was cancelled: " + fault.message)
 		}
-		s.failInvocation(toFailure(s.stopErr), s.stopErr)
+		cancelled := *s.stopErr
+		if fault != nil {
+			// Only the text is kept, so that the handler's error cannot change what the failure matches.
+			cancelled.cause = errors.New(fault.message)
+		}
+		s.failInvocation(toFailure(&cancelled), s.stopErr)
 	case fault != nil:
 		s.failInvocation(fault.failure, newCancelledError(CancelFailure))
 	default:

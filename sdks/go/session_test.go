@@ -318,6 +318,24 @@ func TestCancellationReachesAHandlerOutsideOperations(t *testing.T) {
 	expectEqual(t, e.open().failure().CancelReason, CancelRequest)
 }
 
+func TestErrorAfterCancellationIsItsCause(t *testing.T) {
+	for _, own := range []error{nil, NewError("declined"), errors.New("broken")} {
+		e := newFakeEngine(t, func(ctx Context) (string, error) {
+			_ = testState.Set(ctx, "before")
+			if _, err := testSignal.Get(ctx); own == nil {
+				return "", err
+			}
+			return "", own
+		})
+		e.open().until(wire.TypeSetState)
+		e.cancel()
+		failure := e.failure()
+		expectEqual(t, failure.CancelReason, CancelRequest)
+		expectEqual(t, fmt.Sprint(errors.Unwrap(failure)), fmt.Sprint(own))
+		expectEqual(t, errors.Is(failure, NewError("declined")), false)
+	}
+}
+
 func TestUndoWithTheCancelledContextIsNotLost(t *testing.T) {
 	e := newFakeEngine(t, func(ctx Context) (string, error) {
 		_ = Do(ctx, "a", noop, Undo(func(context.Context, *Void) error { return context.Cause(ctx) }))
