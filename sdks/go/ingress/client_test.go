@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -218,6 +219,14 @@ func TestFailureKeepsItsCausesAndData(t *testing.T) {
 	}
 	if !errors.Is(err, hf.NewError("inner")) || !errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		t.Errorf("the causes of %#v are wrong", err)
+	}
+}
+
+func TestErrorOmitsTheAwakeableID(t *testing.T) {
+	url, _ := serve(t, disconnect)
+	_, err := ingress.Awakeable[int](connect(t, url), "sign_1secret").Resolve(t.Context(), 1)
+	if ingress.ErrorCode(err) != ingress.CodeUnreachable || strings.Contains(fmt.Sprint(err, errors.Unwrap(err)), "secret") {
+		t.Errorf("got %v", err)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"slices"
 
 	"holdfast"
@@ -89,5 +90,11 @@ func (a *AwakeableClient[T]) Reject(ctx context.Context, reason string) (accepte
 
 func (a *AwakeableClient[T]) complete(ctx context.Context, verb string, body any) (bool, error) {
 	response, err := fetch[struct{ Status string }](ctx, a.client, post(body, "restate", "awakeables", a.id, verb))
+	// The error of net/http quotes the URL, which would put the secret ID into logs.
+	if e, ok := err.(*Error); ok {
+		if cause, ok := e.cause.(*url.Error); ok {
+			e.Message, e.cause = cause.Err.Error(), cause.Err
+		}
+	}
 	return response.Status == "accepted", err
 }
