@@ -37,8 +37,8 @@
 //   - Everything else, including the input of a call that was accepted before the type changed, ignores unknown fields.
 //     You can therefore add and remove fields. If a field's type no longer matches, the invocation pauses.
 //
-// Integers keep every digit, and a number inside an any is a [encoding/json.Number]. A TypeScript handler rounds an
-// integer above 2^53 in its input, so send it such IDs with the tag json:",string". From TypeScript, a Date is decoded as
+// Integers keep every digit, and a number inside an any is a [encoding/json.Number]. TypeScript receives an
+// integer beyond 2^53 as a bigint, and a smaller one as a number. From TypeScript, a Date is decoded as
 // a [time.Time], a bigint as an integer, bytes as a []byte, a Map as a map, and a Set as a slice.
 //
 // # Errors

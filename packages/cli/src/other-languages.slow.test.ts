@@ -3,19 +3,25 @@ import assert from "node:assert/strict";
 import { it } from "node:test";
 
 import { connect } from "@holdfast/client";
-import { parseExactJson, stringifyExactJson } from "@holdfast/protocol";
-import { event, handler, serve, service } from "@holdfast/sdk";
+import { decodeValue, parseExactJson, stringifyMarkedJson } from "@holdfast/protocol";
+import { event, handler, serve, service, workflow } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 
+import { errorFromResponse } from "../../client/src/errors.ts";
+import { DEFAULT_VALUE_CODEC } from "../../client/src/value-codec.ts";
+import { failureResponse } from "../../server/src/base/bodies/failure-response.ts";
 import { servePartitions } from "../../server/src/hosts/standalone/testing/partitions.ts";
 import { parseEndpointManifest } from "../../server/src/runtime/invoker/discovery.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 const ID = "9223372036854775807";
 const ORDER = `{"id":${ID},"count":2}`;
+/** The second integer has the digits that JavaScript writes for the number 2^60, but a different value. */
+const MARKED_IDS = `[${ID}\t,1152921504606847000\t,2]`;
+const EXACT_IDS = [BigInt(ID), 1152921504606847000n, 2];
 
 const exactCodec = {
-  encode: (value) => Buffer.from(stringifyExactJson(value) ?? ""),
+  encode: (value) => Buffer.from(stringifyMarkedJson(value) ?? ""),
   decode: (bytes) => (bytes.length === 0 ? undefined : parseExactJson(Buffer.from(bytes).toString())),
 };
 
@@ -24,13 +30,18 @@ async function start(t) {
   const receive = async (_ctx, input) => void received.push(JSON.stringify(input));
   const orders = service("orders", {
     load: async () => parseExactJson(ORDER),
+    ids: async () => parseExactJson(MARKED_IDS),
     paid: handler({ on: [event("paid"), event("shared")] }, receive),
   });
   const shop = service("shop", {
     load: (ctx) => ctx.call(orders.load),
+    ids: (ctx) => ctx.call(orders.ids),
+    echo: async (_ctx, input) => input,
     shared: handler({ on: [event("shared")] }, async () => {}),
   });
-  const served = await servePartitions(t, [shop], { "partitions.count": 2 });
+  const served = await servePartitions(t, [shop, workflow("flow", async () => {})], {
+    "partitions.count": 2,
+  });
   const endpoint = await serve({
     services: [orders],
     codec: exactCodec,
@@ -59,10 +70,23 @@ async function start(t) {
   };
 }
 
-it("gives a TypeScript client and a TypeScript handler a large integer in a result as a bigint", async (t) => {
+it("gives TypeScript a marked integer as a bigint in results, inputs, errors and promises", async (t) => {
+  const { client, orders, shop, post } = await start(t);
+  assert.deepEqual(await client.call(orders.ids), EXACT_IDS);
+  assert.deepEqual(await client.call(shop.ids), EXACT_IDS);
+  assert.deepEqual(decodeValue(await (await post("/shop/echo", MARKED_IDS)).bytes()), EXACT_IDS);
+  const failure = { code: 400, message: "failed" };
+  const { json } = failureResponse(Buffer.from(MARKED_IDS), { failure, hasData: true });
+  const error = await errorFromResponse(new Response(json, { status: 400 }), DEFAULT_VALUE_CODEC.parse);
+  assert.deepEqual(error.data, EXACT_IDS);
+  const resolved = await post("/restate/promises/flow/a/ids/resolve", MARKED_IDS);
+  assert.deepEqual(decodeValue(await resolved.bytes()).value, EXACT_IDS);
+});
+
+it("gives TypeScript an unmarked integer in a result as a number, as earlier releases did", async (t) => {
   const { client, orders, shop, run } = await start(t);
-  assert.deepEqual(await client.call(orders.load), { id: BigInt(ID), count: 2 });
-  assert.deepEqual(await client.call(shop.load), { id: BigInt(ID), count: 2 });
+  assert.deepEqual(await client.call(orders.load), { id: Number(ID), count: 2 });
+  assert.deepEqual(await client.call(shop.load), { id: Number(ID), count: 2 });
   assert.match((await run("call", "orders/load")).stdout, new RegExp(`"id": ?${ID}`));
 });
 

@@ -1,5 +1,5 @@
 import {
-  decodeResultValue,
+  decodeValue,
   IngressHeader,
   MarkedError,
   brandErrorClasses,
@@ -147,10 +147,7 @@ export function parseErrorBody(
 }
 
 /** Decodes a value whose stored form is embedded in other JSON. */
-export function decodeValueInJson(
-  stored: unknown,
-  decode: ClientCodec["decode"] = decodeResultValue,
-): unknown {
+export function decodeValueInJson(stored: unknown, decode: ClientCodec["decode"] = decodeValue): unknown {
   return decode(new TextEncoder().encode(JSON.stringify(stored)));
 }
 

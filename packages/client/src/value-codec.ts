@@ -1,11 +1,11 @@
 /** The two forms in which a client takes and returns values. See the `exactValues` option of `connect`. */
 import {
-  decodeResultValue,
+  decodeValue,
   encodeValue,
   parseExactJson,
   toScheduleJson,
   stringifyExactJson,
-  tagLossyIntegers,
+  tagMarkedIntegers,
   ValueDecodeError,
 } from "@holdfast/protocol";
 
@@ -19,9 +19,9 @@ export interface ClientCodec {
 }
 
 export const DEFAULT_VALUE_CODEC: ClientCodec = {
-  parse: (text) => JSON.parse(tagLossyIntegers(text)) as unknown,
+  parse: (text) => JSON.parse(tagMarkedIntegers(text)) as unknown,
   encode: encodeValue,
-  decode: decodeResultValue,
+  decode: decodeValue,
   scheduleJson: toScheduleJson,
 };
 

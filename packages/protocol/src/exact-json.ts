@@ -6,7 +6,7 @@
 
 import { findLossyInteger } from "./json-precision-loss.ts";
 import { ValueDecodeError } from "./value-error.ts";
-import { BUFFER_JSON_PREFIX } from "./value-type-markers.ts";
+import { BUFFER_JSON_PREFIX, EXACT_INTEGER_MARK } from "./value-type-markers.ts";
 
 /** A number with its source text. Its type is "object", so code that walks a value must test for it first. */
 export type ExactJsonNumber = { readonly rawJSON: string };
@@ -19,6 +19,10 @@ const { rawJSON, isRawJSON } = JSON as {
 
 /** The parsed objects that had `BUFFER_JSON_PREFIX`, which is whitespace and would otherwise be lost. */
 const buffers = new WeakSet<object>();
+/** The parsed numbers that had `EXACT_INTEGER_MARK`. */
+const markedIntegers = new WeakSet<object>();
+
+const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
 
 export function isRawJsonNumber(value: unknown): value is ExactJsonNumber {
   return isRawJSON?.(value) === true;
@@ -37,7 +41,8 @@ export function parseExactJson(text: string): unknown {
 
 /** Returns true if `JSON.parse` would lose a part of the values in `text`. */
 export function needsExactParsing(text: string): boolean {
-  for (const [source] of scanNumbers(text)) if (String(Number(source)) !== source) return true;
+  for (const { 0: source, index } of scanNumbers(text))
+    if (String(Number(source)) !== source || isMarkedInteger(text, source, index)) return true;
   return text.includes(BUFFER_JSON_PREFIX);
 }
 
@@ -54,6 +59,22 @@ export function stringifyExactJson(value: unknown, indent?: number): string {
   let index = 0;
   return text.replaceAll(/[{,]\s*"\$bytes": ?"/g, (start) =>
     isBuffer[index++] === true && start.startsWith("{") ? BUFFER_JSON_PREFIX : start,
+  );
+}
+
+/** Like `stringifyExactJson`, but an integer keeps its mark. Use it for values that a handler or client will decode. */
+export function stringifyMarkedJson(value: unknown): string {
+  const text = stringifyExactJson(value);
+  if (value === undefined || !/\d{16}/.test(text)) return text;
+  // The replacer visits the numbers in the order of the text. A number that is not finite is written as null.
+  const isMarked: boolean[] = [];
+  JSON.stringify(value, (_key, item: unknown) => {
+    if (isRawJsonNumber(item) || Number.isFinite(item)) isMarked.push(markedIntegers.has(item as object));
+    return item;
+  });
+  let at = 0;
+  return replaceNumbers(text, (source) =>
+    isMarked[at++] === true ? source + EXACT_INTEGER_MARK : undefined,
   );
 }
 
@@ -95,13 +116,46 @@ export function normalizeJsonNumber(number: ExactJsonNumber): ExactJsonNumber | 
 export function tagLossyIntegers(text: string): string {
   if (!/\d{16}/.test(text)) return text;
   const encoder = new TextEncoder();
-  let [tagged, end] = ["", 0];
+  return replaceNumbers(text, (source) =>
+    LONG_INTEGER.test(source) && findLossyInteger(encoder.encode(source)) !== undefined
+      ? bigintJson(source)
+      : undefined,
+  );
+}
+
+/** Rewrites each integer that has `EXACT_INTEGER_MARK` as a `$bigint` object. Invalid JSON remains invalid. */
+export function tagMarkedIntegers(text: string): string {
+  if (!text.includes(EXACT_INTEGER_MARK)) return text;
+  return replaceNumbers(text, (source, index) =>
+    isMarkedInteger(text, source, index) ? bigintJson(source) : undefined,
+  );
+}
+
+function isMarkedInteger(text: string, source: string, index: number): boolean {
+  return (
+    text[index + source.length] === EXACT_INTEGER_MARK &&
+    LONG_INTEGER.test(source) &&
+    !Number.isSafeInteger(Number(source))
+  );
+}
+
+function bigintJson(digits: string): string {
+  return `{"$bigint":"${digits}"}`;
+}
+
+/** `replace` returns undefined to keep a number. */
+function replaceNumbers(
+  text: string,
+  replace: (source: string, index: number) => string | undefined,
+): string {
+  let [result, end] = ["", 0];
   for (const { 0: source, index } of scanNumbers(text)) {
-    if (!/^-?[1-9]\d{15,}$/.test(source) || findLossyInteger(encoder.encode(source)) === undefined) continue;
-    tagged += `${text.slice(end, index)}{"$bigint":"${source}"}`;
+    const replacement = replace(source, index);
+    if (replacement === undefined) continue;
+    result += text.slice(end, index) + replacement;
     end = index + source.length;
   }
-  return tagged + text.slice(end);
+  return result + text.slice(end);
 }
 
 function* scanNumbers(text: string): Generator<RegExpExecArray> {
@@ -141,6 +195,10 @@ function parseValid(text: string): unknown {
     } else if (source === '"') {
       token.lastIndex = endOfString(text, index);
       items.push(JSON.parse(text.slice(index, token.lastIndex)));
+    } else if (rawJSON !== undefined && isMarkedInteger(text, source, index)) {
+      const integer = rawJSON(source);
+      markedIntegers.add(integer);
+      items.push(integer);
     } else items.push(parseLiteral(source));
   }
   return items[0];

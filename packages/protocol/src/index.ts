@@ -259,7 +259,7 @@ export {
   isReservedName,
   SERVICE_NAME_PATTERN,
 } from "./name-patterns.ts";
-export { decodeResultValue, decodeValue } from "./value-decoder.ts";
+export { decodeValue } from "./value-decoder.ts";
 export { encodeValue } from "./value-encoder.ts";
 export { nearestErrorClass, registeredErrorClass, registerErrorClass } from "./error-class-registry.ts";
 export { UnstorableValueError, ValueDecodeError } from "./value-error.ts";
@@ -352,6 +352,8 @@ export {
   unsafeJsonNumbers,
   parseExactJson,
   tagLossyIntegers,
+  tagMarkedIntegers,
+  stringifyMarkedJson,
   stringifyExactJson,
 } from "./exact-json.ts";
 export { eventTakesLargeNumbers, findLossyInteger, precisionLossMessage } from "./json-precision-loss.ts";

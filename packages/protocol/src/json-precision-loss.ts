@@ -1,5 +1,7 @@
 /** Finds integers in JSON that lose digits as JavaScript numbers, such as the 64-bit ids of other languages. */
 
+import { EXACT_INTEGER_MARK } from "./value-type-markers.ts";
+
 const [QUOTE, BACKSLASH, PLUS, MINUS, POINT, ZERO, NINE, LETTER_E] = [
   0x22, 0x5c, 0x2b, 0x2d, 0x2e, 0x30, 0x39, 0x65,
 ];
@@ -15,9 +17,9 @@ const LENGTH_MAX = 320;
 /**
  * Returns the first integer in `json` whose digits would change if JavaScript parsed and serialized it. Numbers that
  * JavaScript wrote are never reported. Numbers with a fraction or an exponent are also ignored, because that notation is
- * approximate anyway.
+ * approximate anyway. With `skipMarked`, so are the integers that `decodeValue` reads as a bigint.
  */
-export function findLossyInteger(json: Uint8Array): string | undefined {
+export function findLossyInteger(json: Uint8Array, skipMarked = false): string | undefined {
   if (!hasLongDigitRun(json)) return undefined;
   for (let at = 0; at < json.length; at++) {
     const code = json[at] ?? 0;
@@ -27,6 +29,7 @@ export function findLossyInteger(json: Uint8Array): string | undefined {
       const start = at;
       while (isInNumber(json[at + 1] ?? 0)) at++;
       if (at + 1 - start < DIGITS_MIN) continue;
+      if (skipMarked && json[at + 1] === EXACT_INTEGER_MARK.charCodeAt(0)) continue;
       const text = String.fromCharCode(...json.subarray(start, Math.min(at + 1, start + LENGTH_MAX)));
       if (/^-?\d+$/.test(text) && significant(text) !== significant(Number(text).toExponential()))
         return text;

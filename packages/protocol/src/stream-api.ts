@@ -1,7 +1,7 @@
 /** The API for reading streams, which the HTTP client, the embedded engine and the test engine share. */
 import type { Duration } from "./duration.ts";
 import type { StreamEvent, StreamRef } from "./streams.ts";
-import { decodeResultValue } from "./value-decoder.ts";
+import { decodeValue } from "./value-decoder.ts";
 
 /** How often the server sends a comment on an idle connection, in milliseconds. */
 export const STREAM_HEARTBEAT_MS = 15_000;
@@ -72,7 +72,7 @@ export function decodeStreamEvent<Item>(
   if (event.type !== "item") return event;
   const value =
     codec === undefined
-      ? decodeResultValue(event.value)
+      ? decodeValue(event.value)
       : codec.decode(event.value, { kind: "stream", name, ...(scope ? { scope } : {}) });
   return { ...event, value: value as Item };
 }

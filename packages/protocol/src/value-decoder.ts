@@ -2,8 +2,7 @@
 
 import { decodeBase64 } from "./base64url.ts";
 import { registeredErrorClass } from "./error-class-registry.ts";
-import { tagLossyIntegers } from "./exact-json.ts";
-import { findLossyInteger } from "./json-precision-loss.ts";
+import { tagMarkedIntegers } from "./exact-json.ts";
 import { VALUE_DEPTH_MAX } from "./value-encoder.ts";
 import { ValueDecodeError } from "./value-error.ts";
 import { BUFFER_JSON_PREFIX, BYTES_JSON_PREFIX } from "./value-type-markers.ts";
@@ -19,23 +18,11 @@ const SHORT_BYTES_MAX = 12;
  * (`{"$ref":…}`, `{"$set":{"status":"paid"}}`).
  */
 export function decodeValue(bytes: Uint8Array): unknown {
-  return decode(bytes, false);
-}
-
-/**
- * Like `decodeValue`, but an integer that a number would round becomes a bigint. Use it for what a handler has produced,
- * because the handler may be written in a language with 64-bit integers. `encodeValue` never writes such an integer.
- */
-export function decodeResultValue(bytes: Uint8Array): unknown {
-  return decode(bytes, findLossyInteger(bytes) !== undefined);
-}
-
-function decode(bytes: Uint8Array, hasLossyIntegers: boolean): unknown {
   if (bytes.length === 0) return undefined;
   let parsed: unknown;
   let isTagged: boolean;
   try {
-    const text = hasLossyIntegers ? tagLossyIntegers(decodeText(bytes)) : decodeText(bytes);
+    const text = tagMarkedIntegers(decodeText(bytes));
     // Search for "$" first. A one-character search is several times faster than a two-character one, and usually finds
     // nothing.
     isTagged = text.includes("$") && text.includes('"$');

@@ -1,5 +1,5 @@
 /**
- * Defines two marks that were added to the stored form of values after the first Holdfast release. That release ignores the
+ * Defines the marks that were added to the stored form of values after the first Holdfast release. That release ignores the
  * marks when it reads a value, so newer handlers can call handlers that still run on that release. A replay must also ignore
  * the marks when it compares values that the first release recorded.
  */
@@ -10,6 +10,12 @@
  */
 export const BUFFER_JSON_PREFIX = '{ "$bytes":"';
 export const BYTES_JSON_PREFIX = '{"$bytes":"';
+
+/**
+ * Follows an integer beyond 2^53 that must not be rounded. Handlers with 64-bit integers write it, and `encodeValue` never
+ * does. It is whitespace, so every other reader sees plain JSON.
+ */
+export const EXACT_INTEGER_MARK = "\t";
 
 /**
  * Returns the JSON field that records an error's class. The field is written first, and only if the error's name differs

@@ -84,7 +84,7 @@ function warnOfRoundedInput(
 ): void {
   // A custom codec may preserve every digit.
   if (isReplaying || environment.codec.decode !== decodeValue || warnedHandlers.has(handler)) return;
-  const rounded = findLossyInteger(input);
+  const rounded = findLossyInteger(input, true);
   if (rounded === undefined) return;
   warnedHandlers.add(handler);
   context.log.warn(`${precisionLossMessage("The input", rounded)} This is logged once for each handler.`);

@@ -11,7 +11,7 @@
  */
 import { createCipheriv, createDecipheriv, createHmac, randomBytes } from "node:crypto";
 
-import { decodeResultValue, decodeValue, encodeValue, warnOfUnknownOptions } from "@holdfast/protocol";
+import { decodeValue, encodeValue, warnOfUnknownOptions } from "@holdfast/protocol";
 
 import { PauseError, UnencryptedValueError } from "../errors.ts";
 import type { AesGcmCodecOptions } from "../node-options.ts";
@@ -83,8 +83,7 @@ class AesGcmCodec implements ValueCodec {
   decode(bytes: Uint8Array, place: ValuePlace): unknown {
     const envelope = readEnvelope(bytes);
     if (envelope === undefined) {
-      if (this.#plain.has(place.kind))
-        return (place.kind === "output" || place.kind === "stream" ? decodeResultValue : decodeValue)(bytes);
+      if (this.#plain.has(place.kind)) return decodeValue(bytes);
       throw new UnencryptedValueError(
         `${locationName(place)} is not encrypted, but this handler accepts only encrypted values. ` +
           `To accept it from callers without a key, pass acceptPlain: ["${place.kind}"] to aesGcmCodec.`,

@@ -6,7 +6,7 @@ import {
   STEP_NEEDS_UNDO_KEY,
   toProtocolError,
   CANCEL_REASON_KEY,
-  decodeResultValue,
+  decodeValue,
   encodeValue,
   ErrorBehavior,
   errorMessage,
@@ -196,7 +196,7 @@ function encodeCause(cause: unknown): Uint8Array {
 }
 
 function decodeText(text: string): unknown {
-  return decodeResultValue(encoder.encode(text));
+  return decodeValue(encoder.encode(text));
 }
 
 function define(error: Error, key: string, value: unknown, enumerable = false): void {

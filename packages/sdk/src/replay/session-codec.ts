@@ -1,6 +1,5 @@
 /** Encodes and decodes the values of one session, passing each value's location to the codec. */
 import {
-  decodeResultValue,
   decodeValue,
   findLossyInteger,
   precisionLossMessage,
@@ -66,10 +65,8 @@ export class SessionSerde {
   decode(bytes: Uint8Array, location: ValuePlace): unknown {
     const { codec } = this.#environment;
     try {
-      if (codec.decode === decodeValue && location.kind !== "step") {
-        if (location.kind === "output") return decodeResultValue(bytes);
+      if (codec.decode === decodeValue && location.kind !== "step")
         this.#warnOfRounding(bytes, location.kind);
-      }
       return codec.decode(bytes, location);
     } catch (error) {
       if (error instanceof ValueDecodeError && COMES_FROM_OTHERS.has(location.kind)) {
@@ -86,7 +83,7 @@ export class SessionSerde {
 
   /** Like an input, a value from another writer is still used, because the handler may never read the integer. */
   #warnOfRounding(bytes: Uint8Array, kind: string): void {
-    const rounded = findLossyInteger(bytes);
+    const rounded = findLossyInteger(bytes, true);
     if (rounded === undefined) return;
     const [start, environment] = [this.#start, this.#environment];
     const subject = `${start.service}/${start.handler}/${kind}`;

@@ -115,10 +115,13 @@ func Encode(v any) ([]byte, error) {
 			data, err = marshal(json.RawMessage(data))
 		}
 	}
+	if err == nil {
+		data, err = escapeTags(data)
+	}
 	if err != nil {
 		return nil, err
 	}
-	return escapeTags(data)
+	return markIntegers(data, rv), nil
 }
 
 // Decode reads a stored value. It ignores unknown fields. Missing fields, and empty data, give zero values.

@@ -46,11 +46,31 @@ func TestDecodesTaggedValues(t *testing.T) {
 }
 
 func TestIntegersStayExact(t *testing.T) {
-	expectEncoded(t, []any{int64(math.MinInt64), uint64(math.MaxUint64)}, `[-9223372036854775808,18446744073709551615]`)
+	expectEncoded(t, []any{int64(math.MinInt64), uint64(math.MaxUint64)}, "[-9223372036854775808\t,18446744073709551615\t]")
 	expectDecoded(t, `9007199254740993`, int64(9007199254740993))
 	expectDecoded[any](t, `[9007199254740993,{"$bigint":"9007199254740995"}]`, []any{json.Number("9007199254740993"), json.Number("9007199254740995")})
 	// big.Int has pointer methods, which apply only to an addressable value.
 	expectEncoded(t, struct{ N big.Int }{*big.NewInt(5)}, `{"N":5}`)
+}
+
+type cyclic struct {
+	ID   int64
+	Self *cyclic
+}
+
+func (c cyclic) MarshalJSON() ([]byte, error) { return json.Marshal(c.ID) }
+
+func TestMarksOnlyLargeIntegers(t *testing.T) {
+	expectEncoded(t, []int64{1<<53 - 1, 1 << 53, -1 << 53}, "[9007199254740991,9007199254740992\t,-9007199254740992\t]")
+	// These digits are also the shortest form of the float 2^60.
+	expectEncoded(t, map[string]any{"id": &[]uint64{1152921504606847000}}, "{\"id\":[1152921504606847000\t]}")
+	expectEncoded(t, []any{float64(1 << 60), 1e20, json.Number("100000000000000000000"), 1e21, true},
+		`[1152921504606847000,100000000000000000000,100000000000000000000,1e+21,true]`)
+	expectEncoded(t, json.RawMessage(`["\"9007199254740993\\",0.12345678901234567890,9007199254740993]`),
+		`["\"9007199254740993\\",0.12345678901234567890,9007199254740993`+"\t]")
+	loop := &cyclic{ID: 1e18}
+	loop.Self = loop
+	expectEncoded(t, loop, "1000000000000000000\t")
 }
 
 func TestDataThatLooksLikeATagSurvives(t *testing.T) {

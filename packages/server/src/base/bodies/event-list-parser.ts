@@ -7,7 +7,7 @@ import {
   isRawJsonNumber,
   unsafeJsonNumbers,
   requireValidEvent,
-  stringifyExactJson,
+  stringifyMarkedJson,
   rethrowWithEventIndex,
 } from "@holdfast/protocol";
 
@@ -68,7 +68,7 @@ function eventOf(entry: unknown, { depthMax, scope: outer }: EventListParseOptio
       throw invalidEventError('"base64" must be padded Base64, and cannot be combined with "payload"');
     return { name, key, id, scope, value: new Uint8Array(value) };
   }
-  const text = payload === undefined ? "" : stringifyExactJson(payload);
+  const text = payload === undefined ? "" : stringifyMarkedJson(payload);
   const value = new TextEncoder().encode(text);
   checkInput(value, undefined, { what: { service: "events", handler: name }, certain: undefined }, depthMax);
   const [oversized] = unsafeJsonNumbers(text);

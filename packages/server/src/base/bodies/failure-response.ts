@@ -6,6 +6,7 @@ import {
   type Failure,
   HoldfastError,
   parseExactJson,
+  stringifyMarkedJson,
   type ErrorBody,
   toCancellationDetails,
 } from "@holdfast/protocol";
@@ -44,7 +45,7 @@ export function failureResponse(
     source: "invocation",
   };
   const { code, error, source } = problem;
-  return { code, error, source, json: Buffer.from(JSON.stringify(problem)) };
+  return { code, error, source, json: Buffer.from(stringifyMarkedJson(problem)) };
 }
 
 /** Returns the failure's code if it is an HTTP error status, and 500 otherwise. */

@@ -3,7 +3,7 @@
  * depends on the number of values, and so does its memory, so no thread parses a request that has too many.
  */
 
-import { HoldfastError, unsafeJsonNumbers, stringifyExactJson } from "@holdfast/protocol";
+import { HoldfastError, unsafeJsonNumbers, stringifyMarkedJson } from "@holdfast/protocol";
 
 import { decodeJsonBody, invalidRequest, parseBody, parseRequestJson } from "../http/json-request.ts";
 import { tryDecodeUtf8, countJsonValues } from "../strict-json.ts";
@@ -68,6 +68,6 @@ export function extractValue(
 export type InspectedUserJson = { readonly json: Uint8Array; readonly oversized: readonly string[] };
 
 export function toEncodedValue(value: unknown): InspectedUserJson {
-  const text = stringifyExactJson(value);
+  const text = stringifyMarkedJson(value);
   return { json: new TextEncoder().encode(text), oversized: unsafeJsonNumbers(text) };
 }

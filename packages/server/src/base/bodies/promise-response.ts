@@ -4,6 +4,7 @@ import {
   HoldfastError,
   isSameJson,
   parseExactJson,
+  stringifyMarkedJson,
   toErrorBody,
   type ErrorSource,
   type PromiseState,
@@ -55,11 +56,11 @@ export function promiseResponse(
   const state = promiseState(values, stored);
   if (report.kind === "already" && !isSameJson(state, promiseState(values, given))) {
     const error = new HoldfastError("promise-already-completed", { ...report.names, existing: state });
-    return { isConflict: true, json: Buffer.from(JSON.stringify(toErrorBody(error, report.source))) };
+    return { isConflict: true, json: Buffer.from(stringifyMarkedJson(toErrorBody(error, report.source))) };
   }
   const body: PromiseState | SettlePromiseResponse =
     report.kind === "state" ? state : { settled: report.kind, ...state };
-  return { isConflict: false, json: Buffer.from(JSON.stringify(body)) };
+  return { isConflict: false, json: Buffer.from(stringifyMarkedJson(body)) };
 }
 
 function promiseState(values: Uint8Array, result: PackedResult | undefined): PromiseState {

@@ -1,7 +1,7 @@
 /** Parses the requests that change the state of an object or workflow. */
 
 import { BinaryReader, BinaryWriter } from "@holdfast/engine";
-import { isJsonObject, unsafeJsonNumbers, stringifyExactJson } from "@holdfast/protocol";
+import { isJsonObject, unsafeJsonNumbers, stringifyMarkedJson } from "@holdfast/protocol";
 
 import {
   asCount,
@@ -118,7 +118,7 @@ function encode(value: unknown): Uint8Array {
   if (isRawWrapper(value)) {
     return Buffer.from(text(value[RAW_STATE_JSON_KEY], RAW_STATE_JSON_KEY), "base64");
   }
-  return Buffer.from(stringifyExactJson(value));
+  return Buffer.from(stringifyMarkedJson(value));
 }
 
 /** Parses bytes given as a list of numbers or as a string. */

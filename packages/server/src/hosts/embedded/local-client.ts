@@ -7,7 +7,7 @@ import {
   type HandlerArgsOf,
   CANCEL_STREAM_OPTION_KEYS,
   type CancelStreamOptions,
-  decodeResultValue,
+  decodeValue,
   durationOptionToString,
   type EmitResponse,
   type EmitResult,
@@ -567,7 +567,7 @@ export class LocalClient {
     // The result may not be durable yet. An empty proposal resolves once it is.
     else await this.#engine.propose({ kind: "timers-fired", keys: [] });
     if (result.kind === "failure") throw new InvocationFailedError(id, result.failure);
-    return result.kind === "value" ? decodeResultValue(result.value) : undefined;
+    return result.kind === "value" ? decodeValue(result.value) : undefined;
   }
 
   #completion(id: string): Promise<Result> {
@@ -636,7 +636,7 @@ export class InvocationFailedError extends Error {
     this.abandonedSteps = readAbandonedSteps(failure);
     this.invocationId = invocationId;
     this.errorName = metadata.get("holdfast.name") ?? "TerminalError";
-    this.data = data === undefined ? undefined : decodeResultValue(new TextEncoder().encode(data));
+    this.data = data === undefined ? undefined : decodeValue(new TextEncoder().encode(data));
   }
 }
 

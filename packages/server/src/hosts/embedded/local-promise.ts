@@ -1,7 +1,7 @@
 /** Reads and settles the durable promises of an in-process engine. */
 
 import { declaredPromises, toObjectRowKey, type ObjectRef } from "@holdfast/engine";
-import { decodeResultValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
+import { decodeValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
 
 import { checkEncodedInput } from "../../base/index.ts";
 import { workflowPromiseSchema } from "../../ingress/index.ts";
@@ -40,7 +40,7 @@ export class LocalPromise<Input = unknown> {
     const result = row?.promises.get(this.#address.name)?.result;
     if (result === undefined) return undefined;
     if (result.kind === "failure") return { failure: result.failure };
-    return { value: result.kind === "value" ? decodeResultValue(result.value) : undefined };
+    return { value: result.kind === "value" ? decodeValue(result.value) : undefined };
   }
 
   async #settle(result: Result): Promise<boolean> {
