@@ -1,5 +1,6 @@
 /** Adapts a fetch handler to frameworks that use Node's request and response objects. */
 import type { IncomingMessage, ServerResponse } from "node:http";
+import type { Http2ServerResponse } from "node:http2";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import type { ReadableStream as NodeReadableStream } from "node:stream/web";
@@ -25,13 +26,17 @@ export function toNodeHandler(handle: (request: Request) => Promise<Response>): 
     // The node:http2 types have all the members that are used here.
     const [request, response] = [nodeRequest as AppRequest, nodeResponse as ServerResponse];
     const { status, headers, body } = await handleRequest(request, handle);
+    // A closed connection must cancel the body. The pipeline does not notice a connection that closed before it started.
+    if (response.destroyed || (nodeResponse as Partial<Http2ServerResponse>).stream?.destroyed === true) {
+      await body?.cancel().catch(() => {});
+      return;
+    }
     response.writeHead(status, Object.fromEntries(headers));
     if (body === null) {
       response.end();
       return;
     }
     const source = Readable.fromWeb(body as NodeReadableStream);
-    // A closed connection must cancel the body. The pipeline does not do so if the connection closed before it started.
     await pipeline(source, response).catch(() => source.destroy());
   };
 }
