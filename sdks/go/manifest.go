@@ -24,6 +24,7 @@ type endpointManifest struct {
 	Release           string            `json:"release,omitempty"`
 	ExactIntegers     bool              `json:"exactIntegers"`
 	Judges            bool              `json:"judges"`
+	ReadsTestTime     bool              `json:"readsTestTime"`
 	SignalsToNewest   bool              `json:"signalsToNewest"`
 	TellsAwaited      bool              `json:"tellsAwaited"`
 	KeepsKeys         bool              `json:"keepsKeys"`
@@ -37,7 +38,7 @@ type endpointManifest struct {
 func newEndpointManifest(release string, needsTrace bool) endpointManifest {
 	return endpointManifest{
 		Wires: []string{"native"}, SDK: sdkName, Runtime: "go/" + strings.TrimPrefix(runtime.Version(), "go"),
-		Release: release, NeedsTrace: needsTrace, ExactIntegers: true, Judges: true,
+		Release: release, NeedsTrace: needsTrace, ExactIntegers: true, Judges: true, ReadsTestTime: true,
 		SignalsToNewest: true, TellsAwaited: true, KeepsKeys: true, TakesPassed: true, TakesFailures: true, TakesKeptCommands: true,
 	}
 }

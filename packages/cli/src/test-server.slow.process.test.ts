@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, readdirSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { test } from "node:test";
@@ -10,6 +11,7 @@ import { setTimeout as wait } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { connect } from "@holdfast/client";
+import { MANIFEST_MEDIA_TYPE } from "@holdfast/protocol";
 import { handler, serve, service } from "@holdfast/sdk";
 import { loadConfig, settings, startServer } from "@holdfast/server";
 import { VirtualClock } from "@holdfast/server/internals";
@@ -174,4 +176,20 @@ test("startServer does not accept a test clock", async (t) => {
   const server = await startServer({ config, onLog: () => {}, testClock: new VirtualClock(1) });
   t.after(() => server.close());
   assert.notEqual(server.engine.now(), 1);
+});
+
+test("a deployment whose SDK does not read the test clock is rejected", async (t) => {
+  const { client } = await start(t, ["test-server"]);
+  const services = [{ name: "app", kind: "service", handlers: [{ name: "run", kind: "plain" }] }];
+  const manifest = { wires: ["native"], sdk: "other/1", runtime: "other/1", services };
+  const endpoint = createServer((_request, response) =>
+    response.writeHead(200, { "content-type": MANIFEST_MEDIA_TYPE }).end(JSON.stringify(manifest)),
+  ).listen(0, "127.0.0.1");
+  t.after(() => endpoint.close());
+  await once(endpoint, "listening");
+  const url = `http://127.0.0.1:${endpoint.address().port}`;
+  const register = () => client.admin.deployments.register({ url, dryRun: true });
+  await assert.rejects(register(), { code: "deployment-incompatible" });
+  manifest.readsTestTime = true;
+  await register();
 });

@@ -140,6 +140,7 @@ function withoutCapabilities(tables: Tables, manifest: EndpointManifest): object
       needsTrace: undefined,
       takesFailures: undefined,
       takesKeptCommands: undefined,
+      readsTestTime: undefined,
     }),
   };
 }

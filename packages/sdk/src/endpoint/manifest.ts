@@ -24,6 +24,7 @@ export function endpointManifest(
     takesFailures: true,
     takesKeptCommands: true,
     judges: true,
+    readsTestTime: true,
     ...(interceptors?.[0] === undefined ? {} : { needsTrace: true }),
     services: checkFailureHandlers(manifestsWithFormerNames(definitions.map(serviceManifest))),
   };

@@ -376,14 +376,19 @@ export class Engine implements EngineAccess {
     const resolved = restateVersionMax === undefined ? options : { restateVersionMax, ...options };
     const sign = (): Readonly<Record<string, string>> => this.#signDiscovery(url, headers);
     const found = discoverManifest(url, headers, this.#addresses, { sign, ...resolved });
-    return found.then((manifest) => this.#withValidSchedules(url, manifest));
+    return found.then((manifest) => this.#requireUsable(url, manifest));
   }
 
   /**
-   * Validates the manifest's declared schedules. This is separate from `checkManifest` because it needs the tables:
-   * schedules that are already registered are accepted.
+   * Runs the checks that depend on this engine, unlike those of `checkManifest`. For example, schedules that are already
+   * registered are accepted.
    */
-  #withValidSchedules(url: string, manifest: EndpointManifest): EndpointManifest {
+  #requireUsable(url: string, manifest: EndpointManifest): EndpointManifest {
+    if (this.#options.testClock !== undefined && manifest.readsTestTime !== true)
+      throw incompatibleError(
+        url,
+        "its SDK does not read the clock of a test server. Use a current Holdfast SDK, or test with holdfast serve",
+      );
     const rejection = scheduleLintError(this.tables, manifest.services);
     if (rejection !== undefined) throw incompatibleError(url, rejection);
     return manifest;
@@ -538,7 +543,7 @@ export class Engine implements EngineAccess {
       kind: "register-deployment",
       id: this.#ids.forDeployment(),
       url,
-      manifest: this.#withValidSchedules(url, checkManifest(url, endpoint.manifest)),
+      manifest: this.#requireUsable(url, checkManifest(url, endpoint.manifest)),
       metadata: {},
       headers: {},
       // Force the registration, because the program's code has already changed. Calls to a removed handler fail with an
