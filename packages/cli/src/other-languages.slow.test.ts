@@ -6,6 +6,7 @@ import { connect } from "@holdfast/client";
 import { decodeValue, parseExactJson, stringifyMarkedJson } from "@holdfast/protocol";
 import { event, handler, serve, service, workflow } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
+import { z } from "zod";
 
 import { errorFromResponse } from "../../client/src/errors.ts";
 import { DEFAULT_VALUE_CODEC } from "../../client/src/value-codec.ts";
@@ -39,9 +40,8 @@ async function start(t) {
     echo: async (_ctx, input) => input,
     shared: handler({ on: [event("shared")] }, async () => {}),
   });
-  const served = await servePartitions(t, [shop, workflow("flow", async () => {})], {
-    "partitions.count": 2,
-  });
+  const flow = workflow("flow", { promises: { ids: z.unknown() } }, async () => {});
+  const served = await servePartitions(t, [shop, flow], { "partitions.count": 2 });
   const endpoint = await serve({
     services: [orders],
     codec: exactCodec,
@@ -80,7 +80,11 @@ it("gives TypeScript a marked integer as a bigint in results, inputs, errors and
   const error = await errorFromResponse(new Response(json, { status: 400 }), DEFAULT_VALUE_CODEC.parse);
   assert.deepEqual(error.data, EXACT_IDS);
   const resolved = await post("/restate/promises/flow/a/ids/resolve", MARKED_IDS);
-  assert.deepEqual(decodeValue(await resolved.bytes()).value, EXACT_IDS);
+  assert.deepEqual(decodeValue(await resolved.bytes()), {
+    settled: "now",
+    status: "resolved",
+    value: EXACT_IDS,
+  });
 });
 
 it("gives TypeScript an unmarked integer in a result as a number, as earlier releases did", async (t) => {

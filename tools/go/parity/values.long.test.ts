@@ -13,7 +13,7 @@ test("values and errors cross between the languages", { skip: lacksGo, timeout: 
     assert.deepEqual((await deployment.ingress("/go-values/callPeer")).body, {
       result: "2026-01-02T03:04:05.678Z [0 255 7] map[a:1] [x] 9007199254740993",
       input:
-        "{ bytes: 'AP8H', date: '2026-01-02T03:04:05.678Z', large: '9007199254740993', map: { a: 1 }, set: [ 'x' ] }",
+        "{ bytes: 'AP8H', date: '2026-01-02T03:04:05.678Z', large: 9007199254740993n, map: { a: 1 }, set: [ 'x' ] }",
       noInput: "undefined",
       noResult: "<nil>",
       failure: "DeclinedError 402 declined map[account:9007199254740993]",

@@ -18,12 +18,6 @@ type sample struct {
 	Large int64          `json:"large"`
 }
 
-// outgoing is a sample for a TypeScript handler, which needs a large integer as a string.
-type outgoing struct {
-	sample
-	Large int64 `json:"large,string"`
-}
-
 var errDeclined = hf.NewError("card-declined").WithStatus(402)
 
 func valueDefinitions() []hf.Definition {
@@ -56,7 +50,7 @@ func callPeer(ctx hf.Context, none hf.Void) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	input, err := hf.NewHandler[outgoing, string]("ts-values", "describe").Call(ctx, outgoing{s, s.Large})
+	input, err := hf.NewHandler[sample, string]("ts-values", "describe").Call(ctx, s)
 	if err != nil {
 		return nil, err
 	}
