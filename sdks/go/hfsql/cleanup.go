@@ -15,6 +15,8 @@ const (
 	// IDs with this prefix (1 in 256) trigger the deletion of old open tickets.
 	sweepPrefix     = "00"
 	idsPerStatement = 500
+	// maxPending bounds the tickets that are kept after a failed deletion, which is permanent without the privilege.
+	maxPending = 20 * idsPerStatement
 	// backgroundTimeout limits a deletion. Its errors are ignored, because a leftover row is harmless.
 	backgroundTimeout = time.Minute
 )
@@ -46,7 +48,7 @@ func (db *DB) release(recorded string, hasResult bool) <-chan struct{} {
 }
 
 // deleteRecorded deletes the tickets that are pending when the previous round has ended. After a failure, they stay
-// pending for the next round.
+// pending for the next round, unless there are too many.
 func (db *DB) deleteRecorded(ctx context.Context) {
 	db.roundMu.Lock()
 	defer db.roundMu.Unlock()
@@ -62,7 +64,7 @@ func (db *DB) deleteRecorded(ctx context.Context) {
 	}
 	for table, tickets := range byTable {
 		for batch := range slices.Chunk(tickets, idsPerStatement) {
-			if _, err := db.pool.ExecContext(ctx, db.deleteStatement(table, batch)); err != nil {
+			if _, err := db.pool.ExecContext(ctx, db.deleteStatement(table, batch)); err != nil && len(pending) <= maxPending {
 				break
 			}
 			db.mu.Lock()
