@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net/http"
 	"regexp"
+	"strings"
 
 	hf "holdfast"
 	"holdfast/internal/sqlbridge"
@@ -65,17 +66,18 @@ func (t *transaction) execute(ctx context.Context, e sqlbridge.Execution) (resul
 
 func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result []byte, err error) {
 	err = t.inTransaction(ctx, func(tx *sql.Tx) (bool, error) {
-		g := &gate{transaction: t, tx: tx, ticket: t.db.ticket(e.Ticket), mark: ticketState(takenPrefix + newUUID())}
-		state, err := g.ticket.take(ctx, tx, g.mark)
+		ticket, mark := t.db.ticket(e.Ticket), takenPrefix+newUUID()
+		state, err := ticket.take(ctx, tx, ticketState(mark))
 		switch {
 		case err != nil:
 			return false, err
 		case state == stateGone:
 			return false, errTicketUsed
-		case state != g.mark:
+		case !strings.HasPrefix(string(state), mark):
 			result, err = t.committedResult(state)
 			return false, err
 		}
+		g := &gate{transaction: t, tx: tx, ticket: ticket, mark: state}
 		if result, err = t.callUnlessSkipped(ctx, e, g); err != nil {
 			return false, err
 		}
@@ -83,7 +85,7 @@ func (t *transaction) commit(ctx context.Context, e sqlbridge.Execution) (result
 		if err != nil && g.lastErr != nil {
 			err = fmt.Errorf("transaction %q cannot commit after a failed statement (%w): %w", t.name, g.lastErr, err)
 		} else if err == nil && !isStored {
-			err = g.rolledBackError()
+			err = g.endedEarlyError()
 		}
 		return err == nil, err
 	})
@@ -131,7 +133,7 @@ func (t *transaction) inTransaction(ctx context.Context, fn func(*sql.Tx) (commi
 		return err
 	}
 	defer conn.Close()
-	isReusable := t.db.dialect != MySQL
+	isReusable := t.db.dialect != MySQL // Only a connection with autocommit turned on may return to the pool.
 	defer func() {
 		if !isReusable {
 			_ = conn.Raw(func(any) error { return driver.ErrBadConn }) // Closes the connection.

@@ -113,23 +113,27 @@ func (g *gate) checkMark(ctx context.Context) {
 	if g.mark == "" || g.closed != nil {
 		return
 	}
-	if state, err := g.ticket.lock(ctx, g.tx); err == nil && state != g.mark {
-		g.closed = g.rolledBackError()
+	if isHeld, err := g.ticket.isHeld(ctx, g.tx, g.mark); err == nil && !isHeld {
+		g.closed = g.endedEarlyError()
 	}
 }
 
-func (g *gate) rolledBackError() error {
+func (g *gate) endedEarlyError() error {
 	if g.db.dialect == MySQL {
 		cause := cmp.Or(g.lastErr, errors.New("its function ignored the error of a statement, or sent ROLLBACK"))
 		return fmt.Errorf("the database rolled back transaction %q: %w", g.name, cause)
 	}
-	return hf.Pause(fmt.Errorf("transaction %q was rolled back before its function returned, so later statements may have been "+
-		"committed individually. The function must not ROLLBACK. Check the data before you resume the invocation", g.name))
+	return hf.Pause(fmt.Errorf("transaction %q ended before its function returned, so some statements may have been "+
+		"committed without its result. The function must not COMMIT or ROLLBACK. Check the data before you resume the invocation", g.name))
 }
 
 func (g *gate) ExecContext(ctx context.Context, query string, args ...any) (result sql.Result, err error) {
 	err = g.send(ctx, query, func() error {
 		result, err = g.tx.ExecContext(ctx, query, args...)
+		// One of several statements can end the transaction, after which PostgreSQL would commit each later one.
+		if g.db.dialect == Postgres && strings.Contains(strings.TrimRight(query, "; \t\r\n"), ";") {
+			g.checkMark(ctx)
+		}
 		return err
 	})
 	return result, err

@@ -176,10 +176,11 @@ func (t ticket) lock(ctx context.Context, tx *sql.Tx) (ticketState, error) {
 // which causes serialization failures between unrelated transactions.
 const upsert = "INSERT INTO %s AS old_row (id, created_ms, result) VALUES (%s, 0, '" + string(stateGone) + "') ON CONFLICT (id) DO UPDATE "
 
-// take marks an open ticket, waiting while another transaction holds it. It returns mark if tx now holds the ticket.
+// take marks an open ticket, waiting while another transaction holds it. The state begins with mark if tx now holds
+// the ticket. PostgreSQL appends the transaction's ID, because the mark alone would survive a COMMIT by the function.
 func (t ticket) take(ctx context.Context, tx *sql.Tx, mark ticketState) (ticketState, error) {
 	if t.dialect == Postgres {
-		return t.queryState(ctx, tx, upsert+"SET result = coalesce(old_row.result, %s) RETURNING result", string(mark))
+		return t.queryState(ctx, tx, upsert+"SET result = coalesce(old_row.result, %s::text || '/' || txid_current()) RETURNING result", string(mark))
 	}
 	if ok, err := t.exec(ctx, tx, "UPDATE %[1]s SET result = %[3]s WHERE id = %[2]s AND result IS NULL", mark); ok || err != nil {
 		return mark, err
@@ -187,11 +188,23 @@ func (t ticket) take(ctx context.Context, tx *sql.Tx, mark ticketState) (ticketS
 	return t.lock(ctx, tx)
 }
 
-// store returns false if the row no longer has the mark, which means that the transaction was rolled back.
+// isHeld reports whether the connection is still in the transaction that took the ticket.
+func (t ticket) isHeld(ctx context.Context, tx *sql.Tx, mark ticketState) (bool, error) {
+	if t.dialect == Postgres {
+		var id string
+		err := tx.QueryRowContext(ctx, "SELECT txid_current()::text").Scan(&id)
+		return strings.HasSuffix(string(mark), "/"+id), err
+	}
+	state, err := t.lock(ctx, tx)
+	return state == mark, err
+}
+
+// store returns false if the transaction that took the ticket has ended.
 func (t ticket) store(ctx context.Context, tx *sql.Tx, mark ticketState, result []byte) (bool, error) {
 	committed := committedPrefix + base64.StdEncoding.EncodeToString(result)
 	if t.dialect == Postgres {
-		state, err := t.queryState(ctx, tx, upsert+"SET result = %s WHERE old_row.result = %s RETURNING left(result, 1)", committed, string(mark))
+		state, err := t.queryState(ctx, tx, upsert+"SET result = %s WHERE old_row.result = %s "+
+			"AND split_part(old_row.result, '/', 2) = txid_current()::text RETURNING left(result, 1)", committed, string(mark))
 		return state.isCommitted(), err
 	}
 	return t.exec(ctx, tx, "UPDATE %[1]s SET result = %[3]s WHERE id = %[2]s AND result = %[4]s", committed, mark)

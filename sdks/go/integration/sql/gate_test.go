@@ -2,9 +2,13 @@ package sql_test
 
 import (
 	"context"
+	"database/sql"
 	"errors"
+	"io"
+	"runtime"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	hf "holdfast"
 	"holdfast/hfsql"
@@ -15,6 +19,8 @@ var gateTests = map[string]func(*testing.T, *fixture){
 	"handled error":       testHandledError,
 	"transaction control": testTransactionControl,
 	"hidden commit":       testHiddenCommit,
+	"several statements":  testSeveralStatements,
+	"pool settings":       testPoolSettings,
 }
 
 // Each way to meet a deadlock ignores its error. The function then sends another statement.
@@ -148,7 +154,23 @@ func testHiddenCommit(t *testing.T, f *fixture) {
 		})
 	}))
 	f.wantEffects(t, "before")
-	if f.dialect != hfsql.MySQL {
+	if f.dialect == hfsql.Postgres {
+		// The function succeeds, and the second string leaves another transaction open.
+		for label, hidden := range map[string]string{"a": commit, "b": "SELECT 1; COMMIT AND CHAIN", "c": "/* /* */ */ COMMIT"} {
+			t.Run(label, func(t *testing.T) {
+				f.awaitPause(t, f.start(t, func(ctx hf.Context) (int64, error) {
+					return 0, hfsql.Do(ctx, f.db, "hide", func(ctx context.Context, tx hfsql.Tx) error {
+						tx.ExecContext(ctx, effect(t.Name(), "before"))
+						// Only storing the result detects a commit in a single statement.
+						if tx.ExecContext(ctx, hidden); label != "c" {
+							tx.ExecContext(ctx, effect(t.Name(), "after"))
+						}
+						return nil
+					})
+				}))
+				f.wantEffects(t, "before")
+			})
+		}
 		return
 	}
 	// The rollback stands for an ignored deadlock. Success would hide that a statement is missing.
@@ -162,4 +184,72 @@ func testHiddenCommit(t *testing.T, f *fixture) {
 		})
 	}))
 	f.wantEffects(t, "before")
+}
+
+// A string with several statements is allowed while the transaction stays open.
+func testSeveralStatements(t *testing.T, f *fixture) {
+	if f.dialect == hfsql.MySQL {
+		return // The driver rejects such strings by default.
+	}
+	wantResult(t, f.start(t, func(ctx hf.Context) (int64, error) {
+		return 0, hfsql.Do(ctx, f.db, "several", func(ctx context.Context, tx hfsql.Tx) error {
+			_, err := tx.ExecContext(ctx, effect(t.Name(), "a")+"; SAVEPOINT s; RESET ALL; "+effect(t.Name(), "b"))
+			return err
+		}, hf.RetryPolicy{MaxAttempts: 1})
+	}), 0)
+	f.wantEffects(t, "a, b")
+}
+
+// However a transaction ends, the pool's only connection must afterwards commit a statement automatically.
+func testPoolSettings(t *testing.T, f *fixture) {
+	for name, end := range map[string]func(context.Context, hfsql.Tx) error{
+		"success": func(context.Context, hfsql.Tx) error { return nil },
+		"error":   func(context.Context, hfsql.Tx) error { return io.EOF },
+		"panic":   func(context.Context, hfsql.Tx) error { panic("defect") },
+		"Goexit":  func(context.Context, hfsql.Tx) error { runtime.Goexit(); return nil },
+		"timeout": func(ctx context.Context, _ hfsql.Tx) error { <-ctx.Done(); return nil },
+		"cancelled statement": func(ctx context.Context, tx hfsql.Tx) error {
+			ctx, cancel := context.WithCancel(ctx)
+			defer cancel()
+			return errors.Join(must(tx.QueryContext(ctx, "SELECT 1 UNION SELECT 2")).Err(), context.Canceled)
+		},
+		"failed commit": func(context.Context, hfsql.Tx) error { return nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			// The real driver keeps its connection after a cancellation, which the one with hooks does not.
+			pool := must(sql.Open(map[hfsql.Dialect]string{hfsql.MySQL: "mysql", hfsql.Postgres: "pgx"}[f.dialect], f.dsn))
+			if name == "failed commit" {
+				pool.Close()
+				pool = openPool(f.dialect, f.dsn)
+			}
+			defer pool.Close()
+			pool.SetMaxOpenConns(1)
+			db, options := hfsql.New(pool, f.dialect), []hf.StepOption{hf.RetryPolicy{}}
+			if name == "timeout" {
+				options = append(options, hf.Timeout(time.Second))
+			}
+			var calls, commits atomic.Int32
+			entered := make(chan struct{})
+			invocation := f.start(t, func(ctx hf.Context) (int64, error) {
+				ctx = withCommitHook(ctx, func(commit func() error) error {
+					if commits.Add(1) == 1 {
+						return io.ErrUnexpectedEOF // The transaction is still open.
+					}
+					return commit()
+				})
+				return 0, hfsql.Do(ctx, db, "end", func(ctx context.Context, tx hfsql.Tx) error {
+					if calls.Add(1) > 1 {
+						return nil
+					}
+					close(entered)
+					return end(ctx, tx)
+				}, options...)
+			})
+			// The insert waits for the connection that the first execution holds.
+			<-entered
+			must(pool.Exec(effect(t.Name(), "outside")))
+			f.wantEffects(t, "outside")
+			wantResult(t, invocation, 0)
+		})
+	}
 }

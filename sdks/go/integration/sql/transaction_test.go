@@ -357,14 +357,14 @@ func testSweep(t *testing.T, f *fixture) {
 	must(f.pool.Exec(fmt.Sprintf("INSERT INTO holdfast_transactions VALUES ('%[1]s1', %[2]d, NULL), ('%[1]s2', %[2]d, NULL), "+
 		"('%[1]s3', %[2]d, '=MQ=='), ('%[1]s4', %[3]d, NULL)", id, old, now.Add(-29*24*time.Hour).UnixMilli())))
 	seeded := "holdfast_transactions WHERE id LIKE '" + id + "%'"
-	for f.count(seeded) == 4 {
+	for round := 0; f.count(seeded) == 4; round++ {
 		wantResult(t, f.start(t, func(ctx hf.Context) (_ int64, err error) {
 			for i := 0; i < 20 && err == nil; i++ {
 				err = hfsql.Do(ctx, db, "nothing", func(context.Context, hfsql.Tx) error { return nil })
 			}
 			return 0, err
 		}), 0)
-		if time.Since(now) > hangLimit {
+		if round == 300 { // With 6,000 tickets, the chance of no sweep is below 1e-10.
 			t.Fatal("no sweep has deleted a row")
 		}
 	}
