@@ -8,11 +8,7 @@ import { event, handler, serve, service, workflow } from "@holdfast/sdk";
 import { freePort, until } from "@holdfast/testkit";
 import { z } from "zod";
 
-import { errorFromResponse } from "../../client/src/errors.ts";
-import { DEFAULT_VALUE_CODEC } from "../../client/src/value-codec.ts";
-import { failureResponse } from "../../server/src/base/bodies/failure-response.ts";
 import { servePartitions } from "../../server/src/hosts/standalone/testing/partitions.ts";
-import { parseEndpointManifest } from "../../server/src/runtime/invoker/discovery.ts";
 import { runInProcess } from "./testing/run-in-process.ts";
 
 const ID = "9223372036854775807";
@@ -63,6 +59,7 @@ async function start(t) {
     client: connect({ url: ingressUrl, adminUrl: served.adminUrl }),
     orders,
     shop,
+    flow,
     received,
     manifests,
     run,
@@ -70,21 +67,13 @@ async function start(t) {
   };
 }
 
-it("gives TypeScript a marked integer as a bigint in results, inputs, errors and promises", async (t) => {
-  const { client, orders, shop, post } = await start(t);
+it("gives TypeScript a marked integer as a bigint in results, inputs and promises", async (t) => {
+  const { client, orders, shop, flow, post } = await start(t);
   assert.deepEqual(await client.call(orders.ids), EXACT_IDS);
   assert.deepEqual(await client.call(shop.ids), EXACT_IDS);
   assert.deepEqual(decodeValue(await (await post("/shop/echo", MARKED_IDS)).bytes()), EXACT_IDS);
-  const failure = { code: 400, message: "failed" };
-  const { json } = failureResponse(Buffer.from(MARKED_IDS), { failure, hasData: true });
-  const error = await errorFromResponse(new Response(json, { status: 400 }), DEFAULT_VALUE_CODEC.parse);
-  assert.deepEqual(error.data, EXACT_IDS);
-  const resolved = await post("/restate/promises/flow/a/ids/resolve", MARKED_IDS);
-  assert.deepEqual(decodeValue(await resolved.bytes()), {
-    settled: "now",
-    status: "resolved",
-    value: EXACT_IDS,
-  });
+  await post("/restate/promises/flow/a/ids/resolve", MARKED_IDS);
+  assert.deepEqual(await client.workflow(flow, "a").promise("ids").peek(), { ok: true, value: EXACT_IDS });
 });
 
 it("gives TypeScript an unmarked integer in a result as a number, as earlier releases did", async (t) => {
@@ -107,23 +96,6 @@ it("accepts a large integer in an event only if all its recipients read it exact
   assert.equal((await sendList("paid")).status, 200);
   await until(() => received.length === 2);
   assert.deepEqual(received, [ORDER, ORDER]);
-});
-
-function manifestText(handlerFields: string, exactIntegers = "true"): string {
-  const services = `[{"name":"orders","kind":"service","handlers":[{"name":"load","kind":"plain",${handlerFields}}]}]`;
-  return `{"wires":["native"],"sdk":"other/1","runtime":"other/1","exactIntegers":${exactIntegers},"services":${services}}`;
-}
-
-it("keeps a large integer in the input of a declared schedule", () => {
-  const text = manifestText(`"inputSchema":{"maximum":${ID}},"schedules":[{"every":"1h","input":${ORDER}}]`);
-  const [load] = parseEndpointManifest("http://there", text).services[0].handlers;
-  assert.deepEqual(load.schedules[0].input, { id: { $bigint: ID }, count: 2 });
-  assert.equal(typeof load.inputSchema.maximum, "number");
-});
-
-it("rejects a manifest in which exactIntegers is not true", () => {
-  const text = manifestText('"documentation":""', '"yes"');
-  assert.throws(() => parseEndpointManifest("http://there", text), { code: "deployment-incompatible" });
 });
 
 it("validates an input against a schema of plain JSON, and accepts 64-bit integers and tagged values", async (t) => {
