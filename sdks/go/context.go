@@ -43,6 +43,7 @@ type InvocationInfo struct {
 	Headers        map[string]string // with lowercase names
 	Schedule       string            // the schedule that started the invocation, if any
 	Due            time.Time         // when that schedule was due
+	Events         []EventInfo       // the events that started the invocation, in the order of the input
 }
 
 var (
@@ -105,11 +106,22 @@ func (c *handlerContext) Value(key any) any {
 func (c *handlerContext) Invocation() InvocationInfo {
 	start, headers := c.session.start, c.session.headers()
 	due, _ := time.Parse(time.RFC3339, headers["x-holdfast-due"])
+	events, _, _ := parseEvents(c.session.inputHeader(eventsHeader)) // A handler starts only with a valid header.
 	return InvocationInfo{
 		ID: start.InvocationID, Service: start.Service, Handler: start.Handler, Key: start.Key,
 		Scope: start.Scope, LimitKey: start.LimitKey, IdempotencyKey: start.IdempotencyKey,
 		Attempt: int(start.Attempt), Headers: headers, Schedule: headers["x-holdfast-schedule"], Due: due,
+		Events: events,
 	}
+}
+
+func (s *session) inputHeader(name string) string {
+	for _, header := range s.input.Headers {
+		if header.Key == name {
+			return header.Value
+		}
+	}
+	return ""
 }
 
 // headers omits those that describe the input, because a callee that received one would misread its own.

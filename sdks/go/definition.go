@@ -79,6 +79,8 @@ func applyHandlerOptions[Option HandlerOption](o *handlerOptions, options []Opti
 type handlerInput struct {
 	value         []byte
 	failureHeader string // the value of x-holdfast-failure, or ""
+	eventsHeader  string // the value of x-holdfast-events, or ""
+	isVerified    bool   // the request passed webhook verification
 	acceptedBy    string // the fingerprint of the handler when the server accepted the call
 	hasStarted    bool   // the journal has more entries than the input
 }
@@ -86,11 +88,24 @@ type handlerInput struct {
 // decodeInput validates a new call, and fails it with a terminal error if it is invalid. Input that an earlier attempt
 // or another input type has accepted is stored data: unknown fields are ignored, and a mismatch pauses the invocation.
 func (h *handler) decodeInput(in handlerInput) (any, error) {
+	// An invocation that was already running when the verifier was added continues.
+	if h.verifier != nil && !in.isVerified && !in.hasStarted {
+		return nil, errUnverified
+	}
 	if in.failureHeader != "" {
 		return h.decodeFailedInvocation(in)
 	}
 	isNew := !in.hasStarted && in.acceptedBy == h.fingerprint
-	input, err := h.decode(in.value, isNew)
+	decode := h.decode
+	switch events, lengths, err := parseEvents(in.eventsHeader); {
+	case err != nil:
+		return nil, usageErrorf("cannot read the description of the starting events: %w", err)
+	case lengths != nil:
+		return h.decodeBatch(in.value, lengths, isNew)
+	case events != nil && h.batch.Size != 0:
+		decode = h.decodeBatchOfOne
+	}
+	input, err := decode(in.value, isNew)
 	if err == nil {
 		return input, nil
 	}

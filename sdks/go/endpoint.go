@@ -173,10 +173,12 @@ func (b *endpointBuilder) buildService(name string, handlers []*handler) []servi
 // addHandler adds h to every name of its service, under each of its own names.
 func (b *endpointBuilder) addHandler(h *handler, services []serviceManifest) {
 	current := h.manifest()
+	current.retainDeliveries(services[0].manifestOptions)
 	if h.target.Kind == KindRun && len(h.renamedFrom) > 0 {
 		h.problemf("a workflow cannot be renamed, because its state is stored under its name; keep the former definition instead")
 	}
 	former := current
+	former.On = nil
 	former.Schedules, former.Documentation = nil, fmt.Sprintf("The former name of %s.", h.target)
 	position := len(services[0].Handlers)
 	for i := range services {

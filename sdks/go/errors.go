@@ -176,7 +176,8 @@ func Pause(err error) error {
 type pauseError struct {
 	err error
 	// incompatible is set if the code does not match what is recorded.
-	incompatible bool
+	incompatible  bool
+	invalidEvents []wire.InvalidEvent // of the input batch
 }
 
 func (e *pauseError) Error() string { return e.err.Error() }

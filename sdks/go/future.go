@@ -14,6 +14,7 @@ type operation struct {
 	command *wire.Command // nil for an awakeable or a named signal
 	key     resultKey
 	signal  *signalQueue // set for a named signal, which has no key
+	event   *eventWait   // set, with signal, for an event
 	step    *step
 	err     error // set if the operation never started
 
@@ -38,7 +39,13 @@ type notification struct {
 // next returns the result that the operation has or would consume, unless a cancellation precedes it.
 func (op *operation) next() (notification, bool) {
 	n := op.result
-	if n.position == 0 && op.signal != nil && len(op.signal.unconsumed) > 0 {
+	switch {
+	case n.position != 0:
+	case op.event != nil:
+		if request := op.event.request; request != nil {
+			n = request.result
+		}
+	case op.signal != nil && len(op.signal.unconsumed) > 0:
 		n = op.signal.unconsumed[0]
 	}
 	return n, n.position != 0 && !(op.isInterrupted() && n.position > op.session.cancelPosition)
@@ -50,6 +57,8 @@ func (op *operation) String() string {
 	switch {
 	case op.command != nil:
 		return describeCommand(op.command)
+	case op.event != nil:
+		return op.signal.name
 	case op.signal != nil:
 		return "signal " + strconv.Quote(op.signal.name)
 	}
@@ -146,7 +155,11 @@ func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error
 		if cause != nil && !s.isReplaying() {
 			s.warn(fmt.Sprintf("rejecting the value of %s: %v", op, cause))
 		}
-		return value, &Error{Status: 400, Code: codeInputInvalid, Message: "invalid value for " + op.String()}
+		code := codeInputInvalid
+		if op.event != nil {
+			code = codePayloadInvalid
+		}
+		return value, &Error{Status: 400, Code: code, Message: "invalid value for " + op.String()}
 	case cause != nil:
 		return value, c.fail(fmt.Errorf("the value of %s, which earlier code accepted: %w", op, cause))
 	}
@@ -210,6 +223,7 @@ func (c *handlerContext) await(ops ...*operation) (int, error) {
 		if op.session != s && op.err == nil {
 			return 0, c.fail(usageErrorf("this Future belongs to another invocation or attempt. Keep futures in local variables"))
 		}
+		op.requestEvent()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -268,16 +282,22 @@ func (s *session) await(ops []*operation) (first int, ok bool) {
 
 // receive records that the handler now knows a result.
 func (s *session) receive(op *operation, n notification) {
+	source := op
 	if op.result.position == 0 {
-		op.result, op.key.id = n, op.signal.consume()
+		if op.event != nil {
+			source = op.event.request
+			s.consumeEvent(op)
+		} else {
+			op.result, op.key.id = n, op.signal.consume()
+		}
 		s.usage.consumed(op.signal)
 	}
 	if n.position <= s.cursor {
 		return
 	}
 	s.cursor, s.hasReceived, s.lastResult = n.position, true, 0
-	if op.command != nil {
-		s.lastResult = op.key.id
+	if source.command != nil {
+		s.lastResult = source.key.id
 	}
 	if s.cancelPosition != 0 && n.position > s.cancelPosition {
 		s.stop()

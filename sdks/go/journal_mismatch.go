@@ -38,6 +38,16 @@ func compareCommands(recorded, now *wire.Command) (difference string, ok bool) {
 	text("handler", recorded.Target.Handler, now.Target.Handler)
 	text("key", recorded.Target.Key, now.Target.Key)
 	text("key", recorded.Key, now.Key)
+	if a, b := recorded.Stream, now.Stream; b != nil {
+		text("stream", a.Key, b.Key)
+		text("scope", a.Scope, b.Scope)
+	}
+	if a, b := recorded.Event, now.Event; b != nil {
+		text("event", a.Name, b.Name)
+		text("key", a.Key, b.Key)
+		text("scope", a.Scope, b.Scope)
+		text("event ID", recorded.ID, now.ID)
+	}
 	text("target", recorded.ID, now.ID)
 	text("signal", recorded.SignalName, now.SignalName)
 	number("signal", recorded.SignalIndex, now.SignalIndex)
@@ -117,6 +127,7 @@ var commandVerbs = map[wire.Type]string{
 	wire.TypeClearState: "state.clear", wire.TypeClearAllState: "state.clearAll",
 	wire.TypeSendSignal: "sendSignal", wire.TypeAttachInvocation: "attach", wire.TypeReschedule: "reschedule",
 	wire.TypeCompleteAwakeable: "resolveAwakeable", wire.TypeEndCalls: "fail", wire.TypeOutput: "return",
+	wire.TypeWriteStream: "stream.write", wire.TypeEmitEvent: "emit", wire.TypeRequestEvent: "waitFor",
 }
 
 // describeCommand returns a text such as `run "migrate"`.
@@ -127,6 +138,10 @@ func describeCommand(c *wire.Command) string {
 		return verb + " " + c.Target.Service + "/" + c.Target.Key + "/" + c.Target.Handler
 	case c.Target.Service != "":
 		return verb + " " + c.Target.Service + "/" + c.Target.Handler
+	case c.Stream != nil:
+		return verb + " " + strconv.Quote(c.Stream.Key)
+	case c.Event != nil:
+		return verb + " " + c.Event.Name + " " + strconv.Quote(c.Event.Key)
 	case c.Type == wire.TypeSendSignal:
 		return verb + " " + cmp.Or(c.SignalName, "cancel") + " to " + c.ID
 	case c.ID != "":

@@ -20,12 +20,12 @@ import (
 
 // A programOp is one operation of a handler in the format of sdks/protocol/README.md.
 type programOp struct {
-	Op, Name, As, Role, Undo, Behavior, Value string
-	Executions, Of                            []string
-	Attempts                                  int
-	Ms                                        *int
-	Catch                                     bool
-	Program                                   []programOp
+	Op, Name, As, Role, Undo, Behavior, Value, Stream string
+	Executions, Of                                    []string
+	Attempts                                          int
+	Ms                                                *int
+	Catch                                             bool
+	Program                                           []programOp
 }
 
 var (
@@ -110,6 +110,16 @@ func (p *programRun) start(ctx Context, op programOp) (result string, future Awa
 		var keys []string
 		keys, err = StateKeys(ctx)
 		result = strings.Join(keys, ",")
+	case "write":
+		err = NewStream[string](op.Name, StreamRetention(time.Hour), KeepFailed(true)).Write(ctx, op.Value)
+	case "emit":
+		err = NewEvent[string](op.Name, nil).Emit(ctx, op.Value, EventKey("k"))
+	case "event":
+		var options []WaitOption
+		if op.Ms != nil {
+			options = append(options, LookBack(time.Duration(*op.Ms)*time.Millisecond))
+		}
+		future = NewEvent[string](op.Name, nil).Future(ctx, "k", options...)
 	case "uuid":
 		result = UUID(ctx)
 	case "since":
@@ -157,6 +167,11 @@ func (p *programRun) step(ctx Context, op programOp) *Future[string] {
 	behaviors := op.Executions
 	return Go(ctx, op.Name, func(ctx context.Context) (string, error) {
 		p.executed(op.Name + " " + IdempotencyKey(ctx))
+		if op.Stream != "" {
+			if err := NewStream[string](op.Stream).Write(ctx, fmt.Sprint(op.Name, " ", StepAttempt(ctx))); err != nil {
+				return "", err
+			}
+		}
 		behavior := ""
 		if len(behaviors) > 0 {
 			behavior = behaviors[min(StepAttempt(ctx), len(behaviors))-1]

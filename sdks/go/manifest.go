@@ -50,6 +50,7 @@ func (m endpointManifest) negotiatedFields() []string {
 		for _, h := range service.Handlers {
 			used["timeoutMs"] = used["timeoutMs"] || h.TimeoutMs != 0
 			used["onFailure"] = used["onFailure"] || h.OnFailure != Target{}
+			used["cancelOn"] = used["cancelOn"] || h.CancelOn != nil
 			used["renamedFrom"] = used["renamedFrom"] || h.RenamedFrom != nil
 		}
 	}
@@ -91,6 +92,8 @@ type handlerManifest struct {
 	Name string      `json:"name"`
 	Kind HandlerKind `json:"kind"`
 	manifestOptions
+	subscriptionManifest
+	webhookManifest
 	TimeoutMs    int64                      `json:"timeoutMs,omitempty"`
 	OnFailure    Target                     `json:"onFailure,omitzero"`
 	RenamedFrom  []string                   `json:"renamedFrom,omitempty"`
@@ -123,6 +126,7 @@ func (h *handler) manifest() handlerManifest {
 	m := handlerManifest{
 		Name: h.target.Handler, Kind: h.target.Kind, manifestOptions: h.manifestOptions,
 		TimeoutMs: wholeMilliseconds(h.timeout), OnFailure: h.onFailure, Tags: h.tagsManifest(),
+		subscriptionManifest: h.subscriptionManifest(), webhookManifest: h.webhookManifest(),
 	}
 	if input := h.describe("input", h.inputType); input != nil {
 		m.InputSchema = input.Render(schema.Input)

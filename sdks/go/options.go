@@ -21,6 +21,8 @@ type ServiceOption interface {
 
 type handlerOptions struct {
 	manifestOptions
+	subscription
+	webhookOptions
 	timeout     time.Duration
 	onFailure   Target
 	renamedFrom []string

@@ -3,6 +3,7 @@ package holdfast
 import (
 	"context"
 	"log/slog"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -61,6 +62,7 @@ type session struct {
 	state       stateCache
 	random      *seededRandom
 	releases    []<-chan struct{} // of transaction tickets
+	topics      map[string]*eventTopic
 
 	mu   sync.Mutex
 	wake sync.Cond
@@ -83,6 +85,9 @@ func (r *runner) newSession(start *wire.Start, out transport.Sender) *session {
 
 // Open implements [transport.Runner].
 func (r *runner) Open(start *wire.Start, entries []wire.Message, out transport.Sender) transport.Session {
+	if name, ok := strings.CutSuffix(start.Handler, verifySuffix); ok && start.IsReplayCheck {
+		return r.openVerification(start, name, entries[0].(*wire.Command), out)
+	}
 	if start.IsReplayCheck {
 		return r.openCheck(start, entries, out)
 	}

@@ -47,7 +47,7 @@ func describeError(err error) (f *fault) {
 func (f *fault) attemptError() *wire.Error {
 	message := &wire.Error{Code: wire.CodeHandlerError, Message: f.message, Stacktrace: f.stack}
 	if f.pause != nil {
-		message.Behavior = wire.BehaviorPause
+		message.Behavior, message.InvalidEvents = wire.BehaviorPause, f.pause.invalidEvents
 		if f.pause.incompatible {
 			message.Code = wire.CodeIncompatible
 		}

@@ -50,8 +50,13 @@ func (s *session) runHandler(values context.Context) {
 func (s *session) callHandler(ctx Context) ([]byte, error) {
 	stored := handlerInput{value: s.input.Value, acceptedBy: s.start.AcceptedInput.Value, hasStarted: s.hasStarted}
 	for _, header := range s.input.Headers {
-		if header.Key == failureInfoHeader {
+		switch header.Key {
+		case failureInfoHeader:
 			stored.failureHeader = header.Value
+		case eventsHeader:
+			stored.eventsHeader = header.Value
+		case verifiedHeader:
+			stored.isVerified = true
 		}
 	}
 	input, err := s.handler.decodeInput(stored)

@@ -151,6 +151,10 @@ func awaitedSet(ops []*operation) wire.Awaited {
 	set := wire.Awaited{Signals: []uint32{wire.CancelSignalIndex}}
 	for _, op := range ops {
 		switch {
+		case op.event != nil:
+			if request := op.event.request; request != nil && !slices.Contains(set.Completions, request.key.id) {
+				set.Completions = append(set.Completions, request.key.id)
+			}
 		case op.signal != nil:
 			if !slices.Contains(set.NamedSignals, op.signal.name) {
 				set.NamedSignals = append(set.NamedSignals, op.signal.name)

@@ -27,6 +27,8 @@ type execution struct {
 	fencingToken uint64
 	stopTimeout  time.Duration
 	isExempt     bool
+	scope        string
+	output       atomic.Pointer[stepOutput]
 
 	// The step that receives the result. Its session's lock guards prior and ownedIn.
 	owner   atomic.Pointer[step]
@@ -60,6 +62,7 @@ func newExecution(st *step, fencingToken uint64) *execution {
 		values: st.values, invocation: s.invocationKey(), group: s.executionGroup(), completionID: st.op.key.id,
 		name: st.name, keptKey: st.keptKey, attempt: st.failures + 1, fencingToken: fencingToken,
 		stopTimeout: cmp.Or(st.stopTimeout, 10*time.Second), isExempt: st.op.isExempt, returned: make(chan struct{}),
+		scope: s.start.Scope,
 	}
 	if st.undo != nil {
 		e.stopTimeout = cmp.Or(st.stopTimeout, 30*time.Second)
@@ -113,6 +116,9 @@ func (e *execution) hasReturned() bool {
 func (e *execution) run(s *session, fn func(context.Context) (any, error), isIntercepted, isUndo bool) {
 	err := errGoexit
 	defer func() {
+		if invalidWrite := e.closeOutput(); invalidWrite != nil {
+			err = invalidWrite
+		}
 		if err != nil {
 			e.fault = describeError(err)
 		}
@@ -282,6 +288,10 @@ func (o *orphans) adopt(st *step) *execution {
 	for _, e := range o.byInvocation[st.session.start.InvocationID] {
 		// If a crash lost the step's command, its completion ID can now belong to another step.
 		if e.isOf(st) && e.name == st.name && !e.isAborted {
+			if !e.rewindOutput() {
+				o.abortLocked(e, errOutputWithdrawn, e.stopTimeout)
+				return nil
+			}
 			o.remove(e)
 			return e
 		}

@@ -197,6 +197,7 @@ func (st *step) start() {
 			st.prior = e.prior
 		}
 		st.own(e)
+		st.sendOutput(false)
 		st.checkExecution(e)
 		return
 	}
@@ -256,12 +257,16 @@ func (st *step) checkExecution(e *execution) {
 	if st.execution != e {
 		return
 	}
-	hasReturned := e.hasReturned()
+	hasReturned, hasTimedOut := e.hasReturned(), errors.Is(e.Err(), context.DeadlineExceeded)
+	// A stream can keep the output of a failed execution, whose last lines usually explain the failure.
+	if hasReturned || hasTimedOut {
+		st.sendOutput(true)
+	}
 	switch {
 	case hasReturned && e.fault == nil:
 		st.execution = nil
 		st.propose(wire.ValueResult(e.value))
-	case errors.Is(e.Err(), context.DeadlineExceeded) && !(hasReturned && e.fault.pause != nil):
+	case hasTimedOut && !(hasReturned && e.fault.pause != nil):
 		// Even a terminal error may only report the timeout, so it does not prove that the step had no effect.
 		// The timeout says when an execution may be replaced, so the retry waits at most that long again.
 		st.release(context.DeadlineExceeded, st.timeout)
@@ -425,6 +430,9 @@ func (st *step) recorded() {
 
 // drop aborts the step's executions, including those that earlier attempts left.
 func (st *step) drop(cause error) {
+	if errors.Is(cause, context.Canceled) && st.sendOutput(true) {
+		st.session.send(&wire.StepStopped{CompletionID: st.op.key.id})
+	}
 	st.setState(stepDone)
 	st.release(cause, math.MaxInt64)
 	st.session.runner.abortOrphans(st.session, cause, func(e *execution) bool { return e.isOf(st) })

@@ -2,6 +2,7 @@ package ingress
 
 import (
 	"context"
+	"net/http"
 	"time"
 
 	"holdfast"
@@ -26,7 +27,11 @@ func Object[I, O any](c *Client, handler *holdfast.KeyedHandler[I, O], key strin
 }
 
 func (h *HandlerClient[I, O]) request(verb string, input I) *request {
-	return post(input, append(h.client.scopedPath(verb), h.address...)...)
+	path := append(h.client.scopedPath(verb), h.address...)
+	if body, ok := any(&input).(*holdfast.Raw); ok {
+		return &request{method: http.MethodPost, path: path, body: *body, header: http.Header{"Content-Type": {"application/octet-stream"}}}
+	}
+	return post(input, path...)
 }
 
 // Call starts an invocation and waits for its result, also while the invocation is being retried or is paused.

@@ -23,6 +23,8 @@ const (
 	CodePromiseAlreadyCompleted = "promise-already-completed"
 	CodeOutputNotReady          = "output-not-ready"
 	CodeOverloaded              = "overloaded"
+	CodeSignatureInvalid        = "signature-invalid"
+	CodeStreamTrimmed           = "stream-trimmed"
 	CodeOutcomeUnknown          = "outcome-unknown"
 )
 

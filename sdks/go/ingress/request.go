@@ -132,7 +132,8 @@ func mayHaveStarted(e *Error) bool {
 	return e.Code != "not-ready" && e.Code != "shutting-down"
 }
 
-func (c *Client) send(ctx context.Context, address, token string, r *request) ([]byte, error) {
+// open returns the response before its body has been read.
+func (c *Client) open(ctx context.Context, address, token string, r *request) (*http.Response, error) {
 	request, err := http.NewRequestWithContext(ctx, r.method, address, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, invalidRequest("%v", err)
@@ -147,13 +148,25 @@ func (c *Client) send(ctx context.Context, address, token string, r *request) ([
 		request.Header[strings.ToLower("X-Idempotency-Key")] = values
 	}
 	response, err := c.http.Do(request)
-	var body []byte
-	if err == nil {
-		defer response.Body.Close()
-		body, err = io.ReadAll(response.Body)
-	}
 	if err != nil {
-		return nil, &Error{Code: CodeUnreachable, Message: err.Error(), Hint: "Check the URL, and that the server is running.", cause: err}
+		return nil, unreachable(err)
+	}
+	return response, nil
+}
+
+func unreachable(err error) *Error {
+	return &Error{Code: CodeUnreachable, Message: err.Error(), Hint: "Check the URL, and that the server is running.", cause: err}
+}
+
+func (c *Client) send(ctx context.Context, address, token string, r *request) ([]byte, error) {
+	response, err := c.open(ctx, address, token, r)
+	if err != nil {
+		return nil, err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err != nil {
+		return nil, unreachable(err)
 	}
 	if response.StatusCode/100 != 2 {
 		return nil, errorFromResponse(response, body)

@@ -30,6 +30,8 @@ type attempt struct {
 	waiting []byte      // frames that wait for credit
 	ended   bool        // no more messages are accepted
 	held    bool        // the final Error may not be sent yet
+
+	writable chan struct{} // see Writable; the connection's mutex guards it
 }
 
 // receive handles a frame of this session after its Start.
@@ -156,6 +158,7 @@ func (a *attempt) drop(cause *AbortError, notifyServer bool) {
 		session, a.cause = a.session, cause
 	}
 	a.ended, a.waiting = true, nil
+	a.notifyWritable()
 	c.remove(a)
 	c.mu.Unlock()
 	a.abort(session, cause)
@@ -182,6 +185,24 @@ func (a *attempt) Send(messages ...wire.Message) bool {
 		}
 	}
 	return queued
+}
+
+// Writable implements [FlowController].
+func (a *attempt) Writable() <-chan struct{} {
+	a.conn.mu.Lock()
+	defer a.conn.mu.Unlock()
+	if a.writable == nil && len(a.waiting) > 0 && !a.ended {
+		a.writable = make(chan struct{})
+	}
+	return a.writable
+}
+
+// notifyWritable requires the connection's mutex.
+func (a *attempt) notifyWritable() {
+	if a.writable != nil && (len(a.waiting) == 0 || a.ended) {
+		close(a.writable)
+		a.writable = nil
+	}
 }
 
 // enqueue reports whether it has queued all messages, and whether it has held an Error for releaseError.
@@ -253,6 +274,7 @@ func (a *attempt) releaseError() {
 // flush sends the waiting frames that the credit permits, and removes the session after its last frame. The caller
 // holds the connection's mutex.
 func (a *attempt) flush() {
+	defer a.notifyWritable()
 	c := a.conn
 	for len(a.waiting) > 0 && a.credit > 0 {
 		size := wire.FrameSize(a.waiting)

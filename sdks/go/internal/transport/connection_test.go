@@ -171,6 +171,21 @@ func TestCreditStallsOnlyItsSession(t *testing.T) {
 	p.expect(1, &wire.End{})
 }
 
+func TestWritableFollowsCredit(t *testing.T) {
+	for _, release := range []wire.Message{&wire.Credit{Bytes: wire.InitialCredit}, &wire.CloseSession{Reason: "killed"}} {
+		p := newFixture(t, Config{}).connect()
+		s := p.open(1)
+		flow := s.Sender.(FlowController)
+		equal(t, flow.Writable() == nil, true)
+		s.Send(output(make([]byte, wire.InitialCredit)), output([]byte("1")))
+		writable := flow.Writable()
+		equal(t, writable != nil, true)
+		p.send(1, release)
+		<-writable
+		equal(t, flow.Writable() == nil, true)
+	}
+}
+
 func TestCreditIsReturnedBeforeTheJournalIsComplete(t *testing.T) {
 	p := newFixture(t, Config{}).connect()
 	start, large := startMessage(1, "run"), input(make([]byte, wire.InitialCredit))

@@ -49,6 +49,13 @@ type Sender interface {
 	Send(messages ...wire.Message) bool
 }
 
+// FlowController is a [Sender] that can tell when the server does not keep up.
+type FlowController interface {
+	// Writable returns nil if no message waits for credit. Otherwise, it returns a channel that closes once none
+	// does, or the attempt has ended.
+	Writable() <-chan struct{}
+}
+
 // AbortCode classifies an [AbortError].
 type AbortCode uint8
 

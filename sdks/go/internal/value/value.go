@@ -57,7 +57,7 @@ func infoOf(t reflect.Type) *typeInfo {
 			info.codec = codec
 		}
 	}
-	if info.codec == nil && t != reflect.TypeFor[Void]() {
+	if info.codec == nil && t != reflect.TypeFor[Void]() && t != reflect.TypeFor[Raw]() {
 		info.schema, info.err = schema.For(t)
 	}
 	types.Store(t, info)
@@ -90,7 +90,9 @@ func Schema(t reflect.Type) (*schema.Schema, error) {
 
 // Encode returns the JSON of v, or no bytes for Void.
 func Encode(v any) ([]byte, error) {
-	switch v.(type) {
+	switch v := v.(type) {
+	case Raw:
+		return encodeRaw(v), nil
 	case Void:
 		return []byte{}, nil
 	case nil:
@@ -135,6 +137,10 @@ func decode[T any](data []byte, strict bool) (T, error) {
 	t := reflect.TypeFor[T]()
 	if t == reflect.TypeFor[Void]() {
 		return zero, nil
+	}
+	if t == reflect.TypeFor[Raw]() {
+		raw, err := decodeRaw(data)
+		return any(raw).(T), err
 	}
 	info := infoOf(t)
 	if info.err != nil {

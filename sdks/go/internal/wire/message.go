@@ -112,6 +112,7 @@ const (
 	CodeJournalMismatch   = 570
 	CodeProtocolViolation = 571
 	CodeReplayVerdict     = 572
+	CodeWebhookVerdict    = 573
 	CodeIncompatible      = 690
 )
 

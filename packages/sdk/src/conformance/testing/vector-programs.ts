@@ -2,6 +2,7 @@
 import type { HandlerEndpoint } from "@holdfast/protocol";
 
 import type { Context, NamedPromise, OpenState, RunOptions, StepContext } from "../../context.ts";
+import { event } from "../../definition/event.ts";
 import { inProcessEndpoint } from "../../endpoint/in-process.ts";
 import { PauseError, TerminalError } from "../../errors.ts";
 import { OrphanedExecutions } from "../../replay/step-executions.ts";
@@ -20,6 +21,7 @@ export type Operation = {
   readonly catch?: boolean;
   readonly executions?: readonly Behavior[];
   readonly attempts?: number;
+  readonly stream?: string;
   readonly undo?: Behavior;
   readonly role?: "repeatable" | "at-most-once";
   readonly behavior?: Behavior;
@@ -106,6 +108,12 @@ class Interpreter {
         return context.state.clear(name);
       case "keys":
         return context.state.keys().then((keys) => keys.join(","));
+      case "write":
+        return context.stream(name, { retention: "1h", keepFailed: true }).write(value);
+      case "emit":
+        return context.emit(event(name), value, { key: "k" });
+      case "event":
+        return context.waitFor(event(name), "k", ms === undefined ? {} : { lookBack: `${ms}ms` });
       case "uuid":
         return context.uuid();
       case "since":
@@ -127,7 +135,7 @@ class Interpreter {
 
   #step(
     context: Context,
-    { name = "", executions = ["ok"], attempts, undo, role }: Operation,
+    { name = "", executions = ["ok"], attempts, undo, role, stream }: Operation,
   ): Promise<string> {
     const options: RunOptions<string> = {
       ...(attempts !== undefined && { retry: { attempts, initial: "1ms", factor: 2 } }),
@@ -142,6 +150,7 @@ class Interpreter {
     };
     const run = async (step: StepContext): Promise<string> => {
       this.#onExecution(`${name} ${step.idempotencyKey}`);
+      if (stream !== undefined) step.stream(stream).write(`${name} ${step.attempt}`);
       await execute(executions[step.attempt - 1] ?? executions.at(-1) ?? "ok", step);
       return `${name} done`;
     };
