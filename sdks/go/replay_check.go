@@ -186,6 +186,7 @@ func (c *replayCheck) blocked(ops []*operation) {
 			return
 		}
 		switch command := op.command; {
+		case op.event != nil: // Its request is a command, which the replay has compared.
 		case op.signal != nil:
 			waits = append(waits, "signal:"+op.signal.name)
 		case command == nil:
@@ -215,7 +216,7 @@ func (c *replayCheck) blocked(ops []*operation) {
 		return
 	}
 	o.End, o.IsPartial = "wait", !isAtStep
-	if isAtStep || slices.ContainsFunc(ops, func(op *operation) bool { return !op.isExternal() }) {
+	if isAtStep || slices.ContainsFunc(ops, func(op *operation) bool { return !op.isExternal() || op.event != nil }) {
 		o.End = "step"
 	}
 	c.end(nil)
