@@ -47,7 +47,7 @@ func (e *Event[T]) Key(payload T) string {
 	return e.key(payload)
 }
 
-// InScope returns a reference that emits and awaits the event in a scope, or outside all scopes for "". By default, an
+// InScope returns a reference that emits and awaits the event in a scope. By default, an
 // event has the scope of the invocation or client that uses it.
 func (e *Event[T]) InScope(scope string) *Event[T] {
 	scoped := *e

@@ -66,7 +66,7 @@ func (s *Stream[T]) Sub(key string) *Stream[T] {
 	return &sub
 }
 
-// InScope returns the stream of this name in a scope, or outside all scopes for "". By default, a stream has the
+// InScope returns the stream of this name in a scope. By default, a stream has the
 // scope of the invocation or client that uses it.
 func (s *Stream[T]) InScope(scope string) *Stream[T] {
 	scoped := *s
@@ -157,7 +157,7 @@ func resolveScope(scope wire.Opt[string], defaultScope string) (string, error) {
 	if !scope.Set {
 		return defaultScope, nil
 	}
-	if scope.Value != "" && !scopePattern.MatchString(scope.Value) {
+	if !scopePattern.MatchString(scope.Value) {
 		return "", errors.New(`a scope must have 1 to 36 letters, digits, "_", "." or "-"`)
 	}
 	return scope.Value, nil
