@@ -17,7 +17,6 @@ import (
 
 func init() {
 	sqlbridge.Run = runTransaction
-	sqlbridge.ParseSendOptions = parseSendOptions
 	sqlbridge.IsPause = func(err error) bool {
 		_, _, pause := classify(err)
 		return pause != nil
@@ -234,15 +233,4 @@ func (s *session) awaitTicketReleases() {
 			return
 		}
 	}
-}
-
-func parseSendOptions(target any, key string, options any) (sqlbridge.SendOptions, error) {
-	c, err := configureCall(target.(Target), key, options.([]CallOption))
-	if err == nil && c.headers != nil {
-		err = errors.New("an outbox row cannot have headers. Put the data in the input")
-	}
-	return sqlbridge.SendOptions{
-		Delay: c.delay.Value, Scope: c.target.Scope, LimitKey: c.target.LimitKey,
-		IdempotencyKey: c.target.IdempotencyKey, Queue: c.queueing(),
-	}, err
 }

@@ -54,6 +54,20 @@ func Submit[I, O any](ctx context.Context, outbox Outbox, workflow *hf.Workflow[
 	return outbox.send(ctx, workflow.Target(), key, input, options)
 }
 
+// SendEvent sends an event if the transaction commits. The event has a scope only if its reference has one, also
+// inside a handler.
+func SendEvent[T any](ctx context.Context, outbox Outbox, event *hf.Event[T], payload T, options ...hf.EmitOption) error {
+	scope, _ := event.Scope()
+	key, columns, err := sqlbridge.ParseEmitOptions(event.Name(), scope, event.Key(payload), options)
+	if err == nil {
+		err = outbox.insert(ctx, "event:"+event.Name(), key, payload, columns)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the event %q to the outbox: %w", event.Name(), err)
+	}
+	return nil
+}
+
 func (o Outbox) send(ctx context.Context, target hf.Target, key string, input any, options []hf.CallOption) error {
 	columns, err := sqlbridge.ParseSendOptions(target, key, options)
 	if err == nil {
@@ -70,7 +84,7 @@ func (o Outbox) insert(ctx context.Context, handler, key string, input any, colu
 	case o.tx == nil:
 		return errors.New("the outbox has no transaction. Create it with DB.Outbox")
 	case id != "" && strings.TrimSpace(id) == "":
-		return errors.New("the server ignores a blank idempotency key. Omit it, or pass one that identifies this call")
+		return errors.New("the server ignores a blank idempotency key or event ID. Omit it, or pass one that identifies this row")
 	}
 	data, err := value.Encode(input)
 	if err != nil {

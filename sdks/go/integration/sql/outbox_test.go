@@ -25,6 +25,8 @@ var (
 	notify  = hf.NewHandler[order, hf.Void]("mail", "notify")
 	reserve = hf.NewObjectHandler[order, hf.Void]("stock", "reserve")
 	fulfil  = hf.NewWorkflow[order, hf.Void]("fulfil")
+	audit   = hf.NewObjectHandler[order, hf.Void]("audit", "placed")
+	placed  = hf.NewEvent("order.placed", func(order) string { return "shop" })
 )
 
 func (f *fixture) outboxHandlers() []hf.Definition {
@@ -33,7 +35,7 @@ func (f *fixture) outboxHandlers() []hf.Definition {
 		_, err := hfsql.Run(ctx, f.db, "record", write(o.Test, fmt.Sprintf("%s/%s %d", invocation.Service, invocation.Key, o.ID), 0))
 		return hf.Void{}, err
 	}
-	return []hf.Definition{notify.Handle(record), reserve.Handle(record), fulfil.Handle(record)}
+	return []hf.Definition{notify.Handle(record), reserve.Handle(record), fulfil.Handle(record), audit.Handle(record, hf.On(placed))}
 }
 
 func testOutbox(t *testing.T, f *fixture) {
@@ -46,6 +48,7 @@ func testOutbox(t *testing.T, f *fixture) {
 	for range 2 {
 		check(hfsql.Send(ctx, f.db.Outbox(tx), notify, order{t.Name(), 2}, hf.WithIdempotencyKey("order-2"), hf.Delay(time.Microsecond)))
 		check(hfsql.Submit(ctx, f.db.Outbox(tx), fulfil, "é", order{t.Name(), large}))
+		check(hfsql.SendEvent(ctx, f.db.Outbox(tx), placed, order{t.Name(), large}, hf.EventID("placed-2")))
 	}
 	check(tx.Commit())
 	wantResult(t, f.start(t, func(ctx hf.Context) (int64, error) {
@@ -58,19 +61,20 @@ func testOutbox(t *testing.T, f *fixture) {
 		if f.pool.QueryRow("SELECT error FROM holdfast_outbox WHERE error <> ''").Scan(&reason) == nil {
 			t.Fatalf("the server rejected a row: %s", reason)
 		}
-		return f.count("holdfast_outbox") == 0 && f.count("effects WHERE test = '"+t.Name()+"'") >= 3
+		return f.count("holdfast_outbox") == 0 && f.count("effects WHERE test = '"+t.Name()+"'") >= 4
 	})
-	f.wantEffects(t, fmt.Sprintf("fulfil/é %d, mail/ 2, stock/lamp 3", large))
+	f.wantEffects(t, fmt.Sprintf("audit/shop %d, fulfil/é %[1]d, mail/ 2, stock/lamp 3", large))
 }
 
 func testOutboxColumns(t *testing.T, f *fixture) {
 	must(f.pool.Exec("CREATE TABLE jobs AS SELECT handler, object_key, input, delay, scope, limit_key, idempotency_key, queue FROM holdfast_outbox WHERE false"))
 	ctx, outbox := t.Context(), f.db.Outbox(f.pool).WithTable("jobs")
 	for name, err := range map[string]error{
-		"an empty key": hfsql.Submit(ctx, outbox, fulfil, "", order{}),
-		"a header":     hfsql.Send(ctx, outbox, notify, order{}, hf.Header("a", "b")),
-		"a blank ID":   hfsql.Send(ctx, outbox, notify, order{}, hf.WithIdempotencyKey(" ")),
-		"no outbox":    hfsql.Send(ctx, hfsql.Outbox{}, notify, order{}),
+		"an empty key":      hfsql.Submit(ctx, outbox, fulfil, "", order{}),
+		"a header":          hfsql.Send(ctx, outbox, notify, order{}, hf.Header("a", "b")),
+		"a blank ID":        hfsql.Send(ctx, outbox, notify, order{}, hf.WithIdempotencyKey(" ")),
+		"an empty event ID": hfsql.SendEvent(ctx, outbox, placed, order{}, hf.EventID("")),
+		"no outbox":         hfsql.Send(ctx, hfsql.Outbox{}, notify, order{}),
 	} {
 		if err == nil {
 			t.Errorf("%s was accepted", name)
