@@ -4,8 +4,10 @@ import { it } from "node:test";
 
 const read = (path: string) => readFileSync(new URL(path, import.meta.url), "utf8");
 
-it("the code in docs/start/go.md matches the example", () => {
-  const [program, test, ...others] = [...read("../../docs/start/go.md").matchAll(/^```go\n([^]*?)^```/gm)];
+it("the code in docs/guides/restate-go-sdk.md matches the example", () => {
+  const [program, test, ...others] = [
+    ...read("../../docs/guides/restate-go-sdk.md").matchAll(/^```go\n([^]*?)^```/gm),
+  ];
   assert.equal(program[1], read("../go/main.go"));
   assert.equal(test[1], read("../go/main_test.go"));
   assert.deepEqual(others, []);

@@ -10,7 +10,7 @@ const RELEASED =
   `backup.md cli.md cluster.md configuration.md decisions/protocol-values.md errors.md errors.md#service-not-found go.md
   http.md http.md#change-the-secret-of-ids http.md#who-did-what http.md#who-may-what metrics.md on-call.md operations.md packaging.md
   proxies.md reliability.md replicas.md restate-admin.md schedules.md sdk.md sql.md test-harnesses.md transactions.md slipway/api.md
-  slipway/commands.md slipway/connectors.md slipway/kubernetes.md slipway/mysql.md`
+  slipway/commands.md slipway/connectors.md slipway/kubernetes.md slipway/mysql.md start/go.md`
     .split(/\s+/)
     .map((link) => `docs/${link}`);
 

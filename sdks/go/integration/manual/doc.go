@@ -1,0 +1,2 @@
+// Package manual holds the Go code of the manual outside the tutorial, so that it is compiled.
+package manual
