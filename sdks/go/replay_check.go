@@ -186,7 +186,11 @@ func (c *replayCheck) blocked(ops []*operation) {
 			return
 		}
 		switch command := op.command; {
-		case op.event != nil: // Its request is a command, which the replay has compared.
+		case op.event != nil:
+			// The replay has compared a recorded request.
+			if request := op.event.request; request != nil && request.key.id > c.lastRecordedID {
+				waits = append(waits, "event:"+op.signal.name)
+			}
 		case op.signal != nil:
 			waits = append(waits, "signal:"+op.signal.name)
 		case command == nil:
@@ -216,7 +220,7 @@ func (c *replayCheck) blocked(ops []*operation) {
 		return
 	}
 	o.End, o.IsPartial = "wait", !isAtStep
-	if isAtStep || slices.ContainsFunc(ops, func(op *operation) bool { return !op.isExternal() || op.event != nil }) {
+	if isAtStep || slices.ContainsFunc(ops, func(op *operation) bool { return !op.isExternal() }) {
 		o.End = "step"
 	}
 	c.end(nil)

@@ -7,12 +7,15 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"reflect"
 	"runtime"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
+	"holdfast/internal/sqlbridge"
 	"holdfast/internal/wire"
 )
 
@@ -54,6 +57,15 @@ func promiseOp(ctx Context) error { return errorOf(checkPromise.Get(ctx)) }
 func awakeableOp(ctx Context) error {
 	_, future := NewAwakeable[int](ctx)
 	return errorOf(future.Get(ctx))
+}
+func eventOp(name, key string) checkOp {
+	return func(ctx Context) error { return errorOf(NewEvent[int](name, nil).Get(ctx, key)) }
+}
+func emitOp(key string) checkOp {
+	return func(ctx Context) error { return NewEvent[int]("paid", nil).Emit(ctx, 1, EventKey(key)) }
+}
+func writeOp(key string) checkOp {
+	return func(ctx Context) error { return NewStream[int]("log").Sub(key).Write(ctx, 1) }
 }
 func timedSignalOp(d time.Duration) checkOp {
 	return func(ctx Context) error { return errorOf(Select(ctx, checkSignal.Future(ctx), After(ctx, d))) }
@@ -119,6 +131,8 @@ func TestReplayCheckVerdicts(t *testing.T) {
 		{"a promise", ops{a, promiseOp}, ops{a, promiseOp, b}, nil, "goes-on"},
 		{"a signal", ops{a, signalOp}, ops{a, signalOp, b}, nil, "goes-on"},
 		{"an awakeable", ops{a, awakeableOp}, ops{a, awakeableOp}, nil, "goes-on"},
+		{"an event", ops{eventOp("paid", "secret")}, ops{eventOp("paid", "secret"), a}, nil, "goes-on"},
+		{"a later event", ops{day}, ops{day, eventOp("paid", "secret")}, nil, "goes-on baseline"},
 		{"a call", ops{callOp(1)}, ops{callOp(1)}, nil, "goes-on"},
 		{"a changed timeout", ops{timedSignalOp(time.Hour)}, ops{timedSignalOp(9 * time.Hour), terminal}, nil, "goes-on"},
 		{"a sleep", ops{day}, ops{day, a}, nil, "goes-on"},
@@ -135,6 +149,9 @@ func TestReplayCheckVerdicts(t *testing.T) {
 		{"an early return", ops{a, day}, ops{a}, nil, "stops removed `sleep`"},
 		{"an inserted wait", ops{a, day}, ops{signalOp, a, day}, nil, "stops removed `a`"},
 		{"other arguments", ops{callOp(1)}, ops{callOp(2)}, nil, "stops other-arguments `call account/charge`"},
+		{"another event", ops{eventOp("paid", "secret")}, ops{eventOp("sent", "secret")}, nil, "stops replaced `waitFor paid`"},
+		{"another event key", ops{emitOp("secret"), day}, ops{emitOp("secret 2"), day}, nil, "stops other-arguments `emit paid`"},
+		{"another stream", ops{writeOp("secret"), day}, ops{writeOp("secret 2"), day}, nil, "stops other-arguments `stream.write`"},
 		{"other UUIDs", ops{uuid, day}, ops{uuid, uuid, day}, nil, "stops other-values `sleep`"},
 		{"a removed undo", ops{undone, day}, ops{a, day}, nil, "cannot-tell undo-removed `a`"},
 		{"another result type", ops{a, day}, ops{textStep, day}, nil, "stops schema"},
@@ -142,6 +159,7 @@ func TestReplayCheckVerdicts(t *testing.T) {
 
 		{"a renamed signal", ops{signalOp}, ops{otherSignal}, nil, "stops other-wait"},
 		{"a promise instead of an awakeable", ops{awakeableOp}, ops{promiseOp}, nil, "stops other-wait"},
+		{"an event instead of a signal", ops{signalOp}, ops{eventOp("paid", "secret")}, nil, "stops other-wait"},
 		{"a step before the wait", ops{signalOp}, ops{a, signalOp}, nil, "cannot-tell other-wait"},
 		{"a removed wait", ops{signalOp}, nil, nil, "cannot-tell other-wait"},
 		{"a wait that the server does not know", ops{signalOp}, ops{signalOp}, running, "cannot-tell no-baseline baseline"},
@@ -183,7 +201,7 @@ func TestReplayCheckVerdicts(t *testing.T) {
 				t.Errorf("got %q, want %q: %+v", got, test.want, v)
 			}
 			if strings.Contains(v.Reason+v.Edit, "secret") {
-				t.Errorf("the finding contains the key of a call: %+v", v)
+				t.Errorf("the finding contains a key: %+v", v)
 			}
 		})
 	}
@@ -226,6 +244,48 @@ func TestReplayCheckExecutesNothing(t *testing.T) {
 		}, last}, interceptor)
 		if v.Outlook == nil || log.Len() > 0 {
 			t.Errorf("verdict %+v, log %q", v, log.String())
+		}
+	}
+}
+
+// The check runs on every prefix of a journal with transactions, their undos and stream items.
+func TestReplayCheckUsesNoDatabaseOrStream(t *testing.T) {
+	setCheckTimeout(t, hangLimit)
+	program := func(use func()) []checkOp {
+		describe := func(name string) *sqlbridge.Transaction {
+			return &sqlbridge.Transaction{
+				Name: name, ResultType: reflect.TypeFor[Void](),
+				Issue: func(context.Context) (string, error) { use(); return strings.Repeat("a", 36), nil },
+				Execute: func(ctx context.Context, _ sqlbridge.Execution) ([]byte, error) {
+					use()
+					return []byte{}, NewStream[int]("log").Write(ctx, 1)
+				},
+				Release: func(string, bool) <-chan struct{} {
+					use()
+					done := make(chan struct{})
+					close(done)
+					return done
+				},
+			}
+		}
+		debit, read := describe("debit"), describe("read")
+		debit.Undo, read.IsReadOnly = describe("undo debit"), true
+		run := func(transaction *sqlbridge.Transaction) checkOp {
+			return func(ctx Context) error { return sqlbridge.Run(ctx, transaction, func([]byte) error { return nil }) }
+		}
+		return []checkOp{run(debit), writeOp("k"), run(read), emitOp("k"), failOp(Terminal(errors.New("no")))}
+	}
+	var uses atomic.Int32
+	e := recordCheckCase(t)
+	e.runner = newFakeEngine(t, handlerOf(program(func() { uses.Add(1) })...)).runner
+	if e.open().failure(); uses.Load() != 7 {
+		t.Fatalf("the real attempt used the database %d times", uses.Load())
+	}
+	journal := e.journal
+	for length := 1; length < len(journal); length++ {
+		e.journal = journal[:length]
+		if v := e.check(program(func() { t.Errorf("the check of %d entries used the database", length) })); v.Outlook == nil {
+			t.Errorf("the check of %d entries found a difference: %+v", length, v)
 		}
 	}
 }

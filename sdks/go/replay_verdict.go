@@ -107,8 +107,13 @@ func (f *checkFailure) finding() *verdict {
 
 // labelCommand omits keys and IDs, which differ between invocations.
 func labelCommand(c *wire.Command) string {
-	if c.Type == wire.TypeRun {
+	switch {
+	case c.Type == wire.TypeRun:
 		return "`" + c.Name + "`"
+	case c.Event != nil:
+		return "`" + commandVerbs[c.Type] + " " + c.Event.Name + "`"
+	case c.Stream != nil: // Its name can include the key of Stream.Sub.
+		return "`" + commandVerbs[c.Type] + "`"
 	}
 	general := *c
 	general.Target.Key, general.ID = "", ""
@@ -220,10 +225,14 @@ func (c *replayCheck) evaluateLookAhead() *verdict {
 // lostWait describes a wait of a suspended invocation that the new code lacks. gained indexes a new wait, or is -1.
 func (c *replayCheck) lostWait(lost string, gained int) *verdict {
 	describe := func(wait, awakeable string) string {
-		if kind, name, _ := strings.Cut(wait, ":"); kind != "awakeable" {
+		switch kind, name, _ := strings.Cut(wait, ":"); kind {
+		case "awakeable":
+			return awakeable
+		case "event": // Its name includes the key.
+			return "an event"
+		default:
 			return fmt.Sprintf("the %s %q", kind, name)
 		}
-		return awakeable
 	}
 	o, fact := &c.outlook, "the invocation is waiting for "+describe(lost, "an awakeable")+", but the new code "
 	edit := "Keep the old wait for in-flight invocations, and guard the new one: " + sinceGuard
