@@ -28,6 +28,7 @@ type AnyEvent interface {
 	Scope() (scope string, ok bool)
 	payloadType() reflect.Type
 	decodePayload(data []byte, strict bool) (reflect.Value, error)
+	emitCommand(defaultScope string, payload any, options []EmitOption) (*wire.Command, error)
 }
 
 // NewEvent returns a reference to an event. key derives the event's key from its payload, and is nil for an event
@@ -47,8 +48,8 @@ func (e *Event[T]) Key(payload T) string {
 	return e.key(payload)
 }
 
-// InScope returns a reference that emits and awaits the event in a scope. By default, an
-// event has the scope of the invocation or client that uses it.
+// InScope returns a reference that emits and awaits the event in a scope. By default, an event has the scope of the
+// invocation or client that uses it.
 func (e *Event[T]) InScope(scope string) *Event[T] {
 	scoped := *e
 	scoped.scope = wire.Some(scope)
@@ -102,22 +103,11 @@ func (e *Event[T]) Emit(ctx Context, payload T, options ...EmitOption) error {
 	if err != nil {
 		return err
 	}
-	var config emitConfig
-	for _, option := range options {
-		option(&config)
-	}
-	if !config.key.Set {
-		config.key.Value = e.Key(payload)
-	}
-	query, err := e.query(c.session.start.Scope, config.key.Value)
-	command := &wire.Command{Type: wire.TypeEmitEvent, Event: &query, ID: config.id.Value}
+	command, err := e.emitCommand(c.session.start.Scope, payload, options)
 	if err == nil {
 		command.Value, err = encodeValue(payload)
 	}
-	switch {
-	case config.id.Set && (command.ID == "" || !isStorableName(command.ID)):
-		err = fmt.Errorf("the ID must have 1 to %d characters of valid UTF-8", maxNameLength)
-	case len(command.Value) > maxEventBytes:
+	if len(command.Value) > maxEventBytes {
 		err = fmt.Errorf("the payload has %d bytes, but the limit is %d. Store large data elsewhere, and send its address", len(command.Value), maxEventBytes)
 	}
 	if err != nil {
@@ -125,4 +115,21 @@ func (e *Event[T]) Emit(ctx Context, payload T, options ...EmitOption) error {
 	}
 	_, err = c.issue(command)
 	return err
+}
+
+// emitCommand validates the address and the ID of an event. It returns a command without a value, even with an error.
+func (e *Event[T]) emitCommand(defaultScope string, payload any, options []EmitOption) (*wire.Command, error) {
+	var config emitConfig
+	for _, option := range options {
+		option(&config)
+	}
+	if !config.key.Set {
+		typed, _ := payload.(T) // A nil interface gives the zero value.
+		config.key.Value = e.Key(typed)
+	}
+	query, err := e.query(defaultScope, config.key.Value)
+	if id := config.id; id.Set && (id.Value == "" || !isStorableName(id.Value)) {
+		err = fmt.Errorf("the ID must have 1 to %d characters of valid UTF-8", maxNameLength)
+	}
+	return &wire.Command{Type: wire.TypeEmitEvent, Event: &query, ID: config.id.Value}, err
 }

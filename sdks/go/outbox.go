@@ -2,10 +2,8 @@ package holdfast
 
 import (
 	"errors"
-	"fmt"
 
 	"holdfast/internal/sqlbridge"
-	"holdfast/internal/wire"
 )
 
 // This file converts options to the columns of package hfsql's outbox rows.
@@ -25,14 +23,7 @@ func parseSendOptions(target any, key string, options any) (sqlbridge.SendOption
 	}, err
 }
 
-func parseEmitOptions(name, scope, defaultKey string, options any) (string, sqlbridge.SendOptions, error) {
-	config := emitConfig{key: wire.Some(defaultKey)}
-	for _, option := range options.([]EmitOption) {
-		option(&config)
-	}
-	query, err := NewEvent[Void](name, nil).InScope(scope).query("", config.key.Value)
-	if id := config.id; id.Set && (id.Value == "" || !isStorableName(id.Value)) {
-		err = fmt.Errorf("the ID must have 1 to %d characters of valid UTF-8", maxNameLength)
-	}
-	return query.Key, sqlbridge.SendOptions{Scope: scope, IdempotencyKey: config.id.Value}, err
+func parseEmitOptions(event, payload, options any) (string, sqlbridge.SendOptions, error) {
+	command, err := event.(AnyEvent).emitCommand("", payload, options.([]EmitOption))
+	return command.Event.Key, sqlbridge.SendOptions{Scope: command.Event.Scope, IdempotencyKey: command.ID}, err
 }

@@ -57,8 +57,7 @@ func Submit[I, O any](ctx context.Context, outbox Outbox, workflow *hf.Workflow[
 // SendEvent sends an event if the transaction commits. The event has a scope only if its reference has one, also
 // inside a handler.
 func SendEvent[T any](ctx context.Context, outbox Outbox, event *hf.Event[T], payload T, options ...hf.EmitOption) error {
-	scope, _ := event.Scope()
-	key, columns, err := sqlbridge.ParseEmitOptions(event.Name(), scope, event.Key(payload), options)
+	key, columns, err := sqlbridge.ParseEmitOptions(event, payload, options)
 	if err == nil {
 		err = outbox.insert(ctx, "event:"+event.Name(), key, payload, columns)
 	}

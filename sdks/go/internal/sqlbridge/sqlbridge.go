@@ -67,6 +67,6 @@ var (
 	RejectedOption func(err error) any
 	// ParseSendOptions takes a holdfast.Target and a []holdfast.CallOption.
 	ParseSendOptions func(target any, key string, options any) (SendOptions, error)
-	// ParseEmitOptions takes a []holdfast.EmitOption. It returns the event's key, and its ID as the idempotency key.
-	ParseEmitOptions func(name, scope, defaultKey string, options any) (key string, _ SendOptions, _ error)
+	// ParseEmitOptions takes a *holdfast.Event, its payload and a []holdfast.EmitOption. It also returns the key.
+	ParseEmitOptions func(event, payload, options any) (key string, _ SendOptions, _ error)
 )
