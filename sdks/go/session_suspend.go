@@ -71,7 +71,8 @@ func (s *session) decide() {
 	case isBusy || len(s.awaited) == 0:
 	case retried != nil:
 		delay := retried.retryAt.Sub(s.now())
-		if isRequested || s.start.TestTime != 0 || delay >= longWait && len(s.awaitedBesidesSteps()) == 0 {
+		// A test server's clock stands still, so only a retry without a delay can happen in this attempt.
+		if isRequested || s.start.TestTime != 0 && delay > 0 || delay >= longWait && len(s.awaitedBesidesSteps()) == 0 {
 			s.endForStep(retried, wire.Some(delay))
 		}
 	case isRequested || !slices.ContainsFunc(s.awaited, s.mayCompleteSoon):

@@ -497,3 +497,17 @@ func TestTerminalErrorAfterATimeoutIsUndone(t *testing.T) {
 	e.open().failure()
 	expectEqual(t, undone.Load(), true)
 }
+
+func TestRetryWithoutDelayNeedsNoAdvanceOfATestClock(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		return Run(ctx, "flaky", func(ctx context.Context) (string, error) {
+			// Each retry races with the handler's decision to end the attempt.
+			if StepAttempt(ctx) < 200 {
+				return "", RetryAfter(errors.New("unavailable"), 0)
+			}
+			return "done", nil
+		}, RetryPolicy{})
+	})
+	e.start.TestTime = 1
+	e.open().expectOutput("done")
+}
