@@ -470,6 +470,21 @@ func TestReplayRejectsTheSameWaitsAfterAStepWatchedTheContext(t *testing.T) {
 	expectEqual(t, e.open().failure().CancelReason, CancelRequest)
 }
 
+func TestTerminalErrorAtTheDeadlineIsUndone(t *testing.T) {
+	for range 10 {
+		e := newFakeEngine(t, func(ctx Context) (string, error) {
+			return Run(ctx, "a", func(ctx context.Context) (string, error) {
+				// Like a socket, this reaches the deadline without waiting for the context's own timer.
+				for deadline, _ := ctx.Deadline(); time.Now().Before(deadline); {
+				}
+				return "", Terminal(errors.New("i/o timeout"))
+			}, Timeout(2*time.Millisecond), RetryPolicy{MaxAttempts: 1}, Undo(func(context.Context, *string) error { return nil }))
+		})
+		e.open().failure()
+		expectCommands(t, e, `run "a"`, `run "`+undoPrefix+`a"`, "return")
+	}
+}
+
 func TestTerminalErrorAfterATimeoutIsUndone(t *testing.T) {
 	var undone atomic.Bool
 	started := make(chan struct{}, 2)

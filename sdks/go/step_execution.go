@@ -121,6 +121,10 @@ func (e *execution) run(s *session, fn func(context.Context) (any, error), isInt
 		}
 		if err != nil {
 			e.fault = describeError(err)
+			// A socket or a remote server can report the deadline before the context's timer has fired.
+			if deadline, ok := e.Deadline(); ok && !time.Now().Before(deadline) {
+				<-e.Done()
+			}
 		}
 		close(e.returned)
 		e.notifyOwner()
