@@ -118,16 +118,29 @@ func TestCancellationAfterASkippedCleanupDoesNotLoseIt(t *testing.T) {
 	expectCommands(t, e, `run "unlock"`, "return")
 }
 
-func TestMismatchExplainsACleanupBeforeARetry(t *testing.T) {
-	e := newFakeEngine(t, func(ctx Context) (string, error) {
-		defer Cleanup(ctx, unlock)
-		if ctx.Invocation().Attempt == 1 {
-			return "", errors.New("retried")
-		}
-		return "", Do(ctx, "work", noop)
-	})
-	e.open().attemptError()
-	m := e.open().attemptError()
-	expectEqual(t, m.Code, wire.CodeJournalMismatch)
-	expectEqual(t, strings.Contains(m.Message, "Use Defer"), true)
+func TestMismatchExplainsADeferStatementBeforeARetry(t *testing.T) {
+	cleanUp := func(ctx Context) error { return Cleanup(ctx, unlock) }
+	work := func(ctx Context) error { return Do(ctx, "work", noop) }
+	wait := func(ctx Context) error { _, err := testSignal.Get(ctx); return err }
+	for name, c := range map[string]struct{ deferred, next func(Context) error }{
+		"cleanup":                  {cleanUp, work},
+		"step":                     {unlock, work},
+		"step, and a wait":         {unlock, wait},
+		"cleanup, and another one": {cleanUp, func(ctx Context) error { return Cleanup(ctx, work) }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e := newFakeEngine(t, func(ctx Context) (string, error) {
+				defer c.deferred(ctx)
+				if ctx.Invocation().Attempt == 1 {
+					return "", errors.New("retried")
+				}
+				return "", c.next(ctx)
+			})
+			e.open().attemptError()
+			m := e.open().attemptError()
+			expectEqual(t, m.Code, wire.CodeJournalMismatch)
+			expectEqual(t, strings.Contains(m.Message, "Use Defer"), true)
+			expectCommands(t, e, `run "unlock"`)
+		})
+	}
 }

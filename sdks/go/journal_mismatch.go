@@ -174,9 +174,6 @@ func (s *session) failMismatch(command *wire.Command, waitsFor, difference strin
 			cause = "the code has changed: " + is + " was inserted before " + was + ", or has replaced it."
 		}
 	}
-	if recorded.IsCleanup && recorded.CancelsBefore.Value == 0 && index <= s.interruptedCommands && (command == nil || !command.IsCleanup) {
-		cause = "an earlier attempt ran this Cleanup, and then failed with an error that is retried. Use Defer, which waits for the final outcome."
-	}
 	var text strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&text, format+"\n", args...) }
 	id, recordedOn := start.InvocationID, cmp.Or(start.RecordedOn, start.Deployment)
@@ -188,7 +185,9 @@ func (s *session) failMismatch(command *wire.Command, waitsFor, difference strin
 	line("Recorded on deployment %s, running on %s.\nLikely cause: %s", recordedOn, start.Deployment, cause)
 	if recordedOn == start.Deployment {
 		line("If the code has not changed, the handler depends on something that is not recorded, such as a clock, a random number, " +
-			"the order of a map or a global variable.\nSuggested fixes:")
+			"the order of a map or a global variable.")
+		// The journal does not say whether a deferred function issued a command.
+		line("If a defer statement issued the recorded command, it ran before a retry. Use Defer instead, and restart this invocation.\nSuggested fixes:")
 		line("  1. Restore the previous code. The invocation resumes on its next attempt, but invocations that started on the current code can then fail with the same mismatch")
 		line("  2. Change the code to issue the recorded command at this point again. If the invocation is paused, run: holdfast invocations resume %s", id)
 	} else {
