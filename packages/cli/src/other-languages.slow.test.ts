@@ -14,7 +14,7 @@ import { runInProcess } from "./testing/run-in-process.ts";
 const ID = "9223372036854775807";
 const ORDER = `{"id":${ID},"count":2}`;
 /** The second integer has the digits that JavaScript writes for the number 2^60, but a different value. */
-const MARKED_IDS = `[${ID}\t,1152921504606847000\t,2]`;
+const MARKED_IDS = `[${ID}\t \t  \t,1152921504606847000\t \t  \t,2]`;
 const EXACT_IDS = [BigInt(ID), 1152921504606847000n, 2];
 
 const exactCodec = {

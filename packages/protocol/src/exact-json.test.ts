@@ -14,7 +14,7 @@ import {
 import { decodeValue } from "./value-decoder.ts";
 
 const MARKED =
-  '{"a":[1.0,9007199254740993\t,1152921504606847000,"2",-1152921504606847000\t],"b":9007199254740993}';
+  '{"a":[1.0,9007199254740993\t \t  \t,1152921504606847000,"2",-1152921504606847000\t \t  \t],"b":9007199254740993}';
 
 it("decodes an integer as a bigint only if it is large and has the mark", () => {
   const decode = (text: string) => decodeValue(Buffer.from(text));
@@ -22,12 +22,24 @@ it("decodes an integer as a bigint only if it is large and has the mark", () => 
     a: [1, 9007199254740993n, 2 ** 60, "2", -1152921504606847000n],
     b: 2 ** 53,
   });
-  assert.deepEqual(decode("[\t9007199254740993,9007199254740991\t,1e20\t]"), [2 ** 53, 2 ** 53 - 1, 1e20]);
+  assert.deepEqual(decode("[\t9007199254740993,9007199254740991\t \t  \t,1e20\t \t  \t]"), [
+    2 ** 53,
+    2 ** 53 - 1,
+    1e20,
+  ]);
+});
+
+it("does not mistake indentation for the mark", () => {
+  const value = { a: { b: { id: 2 ** 60 } } };
+  for (const indent of ["\t", "\t ", " \t", "\t  "]) {
+    const text = JSON.stringify(value, undefined, indent).replaceAll("\n", "");
+    assert.deepEqual(decodeValue(Buffer.from(text)), value);
+  }
 });
 
 it("keeps the marks of integers for a decoder, and omits them for display", () => {
   assert.equal(stringifyMarkedJson([NaN, 1, parseExactJson(MARKED)]), `[null,1,${MARKED}]`);
-  assert.equal(stringifyExactJson(parseExactJson(MARKED)), MARKED.replaceAll("\t", ""));
+  assert.equal(stringifyExactJson(parseExactJson(MARKED)), MARKED.replaceAll("\t \t  \t", ""));
 });
 
 it("tags only the integers that parsing would round", () => {

@@ -133,7 +133,7 @@ export function tagMarkedIntegers(text: string): string {
 
 function isMarkedInteger(text: string, source: string, index: number): boolean {
   return (
-    text[index + source.length] === EXACT_INTEGER_MARK &&
+    text.startsWith(EXACT_INTEGER_MARK, index + source.length) &&
     LONG_INTEGER.test(source) &&
     !Number.isSafeInteger(Number(source))
   );

@@ -29,7 +29,7 @@ export function findLossyInteger(json: Uint8Array, skipMarked = false): string |
       const start = at;
       while (isInNumber(json[at + 1] ?? 0)) at++;
       if (at + 1 - start < DIGITS_MIN) continue;
-      if (skipMarked && json[at + 1] === EXACT_INTEGER_MARK.charCodeAt(0)) continue;
+      if (skipMarked && hasMark(json, at + 1)) continue;
       const text = String.fromCharCode(...json.subarray(start, Math.min(at + 1, start + LENGTH_MAX)));
       if (/^-?\d+$/.test(text) && significant(text) !== significant(Number(text).toExponential()))
         return text;
@@ -89,4 +89,8 @@ function significant(number: string): string {
   let end = digits.length;
   while (digits[end - 1] === "0") end--;
   return digits.slice(0, end);
+}
+
+function hasMark(json: Uint8Array, at: number): boolean {
+  return String.fromCharCode(...json.subarray(at, at + EXACT_INTEGER_MARK.length)) === EXACT_INTEGER_MARK;
 }

@@ -13,9 +13,10 @@ export const BYTES_JSON_PREFIX = '{"$bytes":"';
 
 /**
  * Follows an integer beyond 2^53 that must not be rounded. Handlers with 64-bit integers write it, and `encodeValue` never
- * does. It is whitespace, so every other reader sees plain JSON.
+ * does. It is whitespace, so every other reader sees plain JSON. It must not occur by accident: a single tab would, in
+ * indented JSON whose line breaks were removed, as `curl --data @file` does.
  */
-export const EXACT_INTEGER_MARK = "\t";
+export const EXACT_INTEGER_MARK = "\t \t  \t";
 
 /**
  * Returns the JSON field that records an error's class. The field is written first, and only if the error's name differs

@@ -57,7 +57,7 @@ func TestRequest(t *testing.T) {
 	url, _ := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		body, _ := io.ReadAll(r.Body)
 		got := fmt.Sprintln(r.RequestURI, r.Header["Authorization"], r.Header["Idempotency-Key"], r.Header["X-Holdfast-Queue"], string(body))
-		want := "/base/restate/scope/acme/send/counter/..%2Fa%20%3F%23%25%C3%A9/add?delay=1501ms [Bearer t] [k] [priority=3, group=a%2Cb] 9007199254740993\t\n"
+		want := "/base/restate/scope/acme/send/counter/..%2Fa%20%3F%23%25%C3%A9/add?delay=1501ms [Bearer t] [k] [priority=3, group=a%2Cb] 9007199254740993\t \t  \t\n"
 		if got != want {
 			t.Errorf("got %s", got)
 		}

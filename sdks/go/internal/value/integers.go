@@ -8,7 +8,7 @@ import (
 const (
 	// exactIntegerMark follows an integer that the TypeScript SDK must read as a bigint. It is whitespace, so every
 	// other reader sees plain JSON.
-	exactIntegerMark = '\t'
+	exactIntegerMark = "\t \t  \t"
 	maxSafeInteger   = 1<<53 - 1
 	minUnsafeDigits  = 16
 )
@@ -51,7 +51,7 @@ func markIntegers(data []byte, v reflect.Value) []byte {
 				continue
 			}
 		}
-		marked = append(append(marked, data[copied:i]...), exactIntegerMark)
+		marked = append(append(marked, data[copied:i]...), exactIntegerMark...)
 		copied = i
 	}
 	if marked == nil {

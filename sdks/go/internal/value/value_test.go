@@ -46,7 +46,7 @@ func TestDecodesTaggedValues(t *testing.T) {
 }
 
 func TestIntegersStayExact(t *testing.T) {
-	expectEncoded(t, []any{int64(math.MinInt64), uint64(math.MaxUint64)}, "[-9223372036854775808\t,18446744073709551615\t]")
+	expectEncoded(t, []any{int64(math.MinInt64), uint64(math.MaxUint64)}, "[-9223372036854775808\t \t  \t,18446744073709551615\t \t  \t]")
 	expectDecoded(t, `9007199254740993`, int64(9007199254740993))
 	expectDecoded[any](t, `[9007199254740993,{"$bigint":"9007199254740995"}]`, []any{json.Number("9007199254740993"), json.Number("9007199254740995")})
 	// big.Int has pointer methods, which apply only to an addressable value.
@@ -61,16 +61,16 @@ type cyclic struct {
 func (c cyclic) MarshalJSON() ([]byte, error) { return json.Marshal(c.ID) }
 
 func TestMarksOnlyLargeIntegers(t *testing.T) {
-	expectEncoded(t, []int64{1<<53 - 1, 1 << 53, -1 << 53}, "[9007199254740991,9007199254740992\t,-9007199254740992\t]")
+	expectEncoded(t, []int64{1<<53 - 1, 1 << 53, -1 << 53}, "[9007199254740991,9007199254740992\t \t  \t,-9007199254740992\t \t  \t]")
 	// These digits are also the shortest form of the float 2^60.
-	expectEncoded(t, map[string]any{"id": &[]uint64{1152921504606847000}}, "{\"id\":[1152921504606847000\t]}")
+	expectEncoded(t, map[string]any{"id": &[]uint64{1152921504606847000}}, "{\"id\":[1152921504606847000\t \t  \t]}")
 	expectEncoded(t, []any{float64(1 << 60), 1e20, json.Number("100000000000000000000"), 1e21, true},
 		`[1152921504606847000,100000000000000000000,100000000000000000000,1e+21,true]`)
 	expectEncoded(t, json.RawMessage(`["\"9007199254740993\\",0.12345678901234567890,9007199254740993]`),
-		`["\"9007199254740993\\",0.12345678901234567890,9007199254740993`+"\t]")
+		`["\"9007199254740993\\",0.12345678901234567890,9007199254740993`+"\t \t  \t]")
 	loop := &cyclic{ID: 1e18}
 	loop.Self = loop
-	expectEncoded(t, loop, "1000000000000000000\t")
+	expectEncoded(t, loop, "1000000000000000000\t \t  \t")
 }
 
 func TestDataThatLooksLikeATagSurvives(t *testing.T) {

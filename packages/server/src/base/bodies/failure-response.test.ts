@@ -7,6 +7,6 @@ import { failureResponse } from "./failure-response.ts";
 
 it("keeps the mark of an exact integer in the data of an error", () => {
   const failure = { code: 400, message: "failed" };
-  const { json } = failureResponse(Buffer.from("[9007199254740993\t,2]"), { failure, hasData: true });
+  const { json } = failureResponse(Buffer.from("[9007199254740993\t \t  \t,2]"), { failure, hasData: true });
   assert.deepEqual(decodeValue(json).details.data, [9007199254740993n, 2]);
 });
