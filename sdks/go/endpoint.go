@@ -141,8 +141,11 @@ func (b *endpointBuilder) buildService(name string, handlers []*handler) []servi
 		b.problemf(name, "%w", problem)
 	}
 	kind := handlers[0].serviceKind
-	if kind == kindWorkflow && !slices.ContainsFunc(handlers, func(h *handler) bool { return h.target.Kind == KindRun }) {
+	isMain := func(h *handler) bool { return h.target.Kind == KindRun }
+	if first := slices.IndexFunc(handlers, isMain); first < 0 && kind == kindWorkflow {
 		b.problemf(name, "the workflow has no main handler; add the definition of its NewWorkflow reference")
+	} else if slices.ContainsFunc(handlers[first+1:], isMain) {
+		b.problemf(name, "the workflow has more than one main handler; use NewWorkflowHandler for the others")
 	}
 	if kind != kindService && len(options.renamedFrom) > 0 {
 		b.problemf(name, "the %s cannot be renamed, because its state is stored under its name; keep the former definition instead", kind)

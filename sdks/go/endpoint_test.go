@@ -50,6 +50,7 @@ func TestEndpointReportsEachProblem(t *testing.T) {
 		"not a valid handler name":        {voidHandler("s", "a-b")},
 		"is reserved":                     {voidHandler("Holdfast", "h")},
 		"use one kind of reference":       {voidHandler("o", "a"), object.Handle(returnZero)},
+		"more than one main handler":      {NewWorkflow[Void, Void]("w").Handle(returnZero), NewWorkflow[Void, Void]("w").WithHandlerName("Run").Handle(returnZero)},
 		"has no main handler":             {NewWorkflowHandler[Void, Void]("w", "h").Handle(returnZero)},
 		"x: Service names a service":      {voidHandler("s", "h"), Service("x")},
 		"s: Service is used twice":        {voidHandler("s", "h"), Service("s"), Service("s")},

@@ -87,6 +87,12 @@ func NewWorkflow[I, O any](name string) *Workflow[I, O] {
 	return &Workflow[I, O]{Target{name, "run", KindRun}}
 }
 
+// WithHandlerName returns a reference whose main handler has this name instead of "run". Use it for a workflow that
+// another SDK serves or has served, such as Restate's, in which the name is "Run".
+func (w *Workflow[I, O]) WithHandlerName(name string) *Workflow[I, O] {
+	return &Workflow[I, O]{Target{w.target.Service, name, KindRun}}
+}
+
 // Name returns the name of the workflow.
 func (w *Workflow[I, O]) Name() string { return w.target.Service }
 
