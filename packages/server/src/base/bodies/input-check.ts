@@ -134,10 +134,23 @@ function createValidator(schema: object, stopsEarly: boolean): Validator | undef
 /** Returns the innermost locations that do not match. */
 function describe(errors: readonly OutputUnit[]): readonly SchemaProblem[] {
   const innermost = errors.filter(({ keyword }) => !SUMMARIES.has(keyword) && keyword !== "false");
-  const reported = innermost.length > 0 ? innermost : errors;
-  return reported
+  const specific = [...innermost, ...unknownFields(errors)];
+  return (specific.length > 0 ? specific : errors)
     .slice(0, PROBLEMS_MAX)
     .map(({ instanceLocation, error }) => ({ at: instanceLocation.replace(/^#/, ""), message: error }));
+}
+
+/** The library also reports a declared field as additional if its value is invalid. That field then has an error of its own. */
+function unknownFields(errors: readonly OutputUnit[]): readonly OutputUnit[] {
+  const invalid = new Set(
+    errors.filter(({ keyword }) => keyword !== "false").map((unit) => unit.instanceLocation),
+  );
+  return errors
+    .filter(
+      ({ keyword }, index) => keyword === "false" && errors[index - 1]?.keyword === "additionalProperties",
+    )
+    .filter(({ instanceLocation }) => !invalid.has(instanceLocation))
+    .map((unit) => ({ ...unit, error: "Unknown field. Check its spelling and case." }));
 }
 
 function contentTypeMismatch({ what }: InputCheckSpec, contentType: string): HoldfastError {
