@@ -31,7 +31,7 @@ func TestClientAgainstTheServer(t *testing.T) {
 		decline     = hf.NewHandler[order, hf.Void]("orders", "decline")
 		report      = hf.NewHandler[hf.FailedInvocation[order], hf.Void]("orders", "report")
 		key         = hf.NewObjectHandler[hf.Void, string]("keys", "send")
-		wait        = hf.NewWorkflow[hf.Void, order]("wait")
+		wait        = hf.NewWorkflow[hf.Void, order]("wait").WithHandlerName("Run")
 		approval    = hf.NewPromise[order]("approval")
 		errDeclined = hf.NewError("declined").WithStatus(402)
 	)
@@ -90,6 +90,12 @@ func TestClientAgainstTheServer(t *testing.T) {
 	expect("output", ingress.ErrorCode(err) == ingress.CodeOutputNotReady, err)
 	err = ingress.Promise(client, wait, "a/1", hf.NewPromise[object]("approval")).Resolve(ctx, object{"di": 1})
 	expect("invalid promise value", errors.Is(err, hf.ErrInputInvalid), err)
+	for _, at := range []string{"tomorrow", "2030-02-30T00:00:00Z", "2030-01-01T00:00:00", "2030-01-01 00:00:00Z", "2030-12-31T23:59:60Z"} {
+		err = ingress.Promise(client, wait, "a/1", hf.NewPromise[object]("approval")).Resolve(ctx, object{"at": at})
+		expect("malformed time", errors.Is(err, hf.ErrInputInvalid), at, err)
+	}
+	_, err = ingress.Service(client, echo).Call(ctx, order{At: time.Date(2028, 2, 29, 23, 59, 59, 1, time.FixedZone("", -9000))})
+	expect("time with a fraction and a zone", err == nil, err)
 	promise := ingress.Promise(client, wait, "a/1", approval)
 	for range 2 {
 		err = promise.Resolve(ctx, order{ID: math.MaxUint64})

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/netip"
 	"reflect"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -128,6 +129,9 @@ func conforms(root, schema, value any) bool {
 		case "type":
 			types := strings.Fields(strings.Trim(fmt.Sprint(argument), "[]"))
 			ok = slices.Contains(types, typeOf(value)) || isNumber && number(value).IsInt() && slices.Contains(types, "integer")
+		case "pattern":
+			text, isString := value.(string)
+			ok = !isString || regexp.MustCompile(argument.(string)).MatchString(text)
 		case "minimum":
 			ok = !isNumber || number(value).Cmp(number(argument)) >= 0
 		case "maximum":

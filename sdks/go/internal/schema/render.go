@@ -12,11 +12,14 @@ type Purpose int
 const (
 	// Input documents what a caller may send. Every field is optional, and unknown fields are not allowed.
 	Input Purpose = iota
-	// Validation is Input without "format", which the server would enforce by other rules than Go's.
+	// Validation is Input for the server, whose "date-time" format needs [timePattern] to be as strict as Go.
 	Validation
 	// Output documents what the encoder writes. Fields that it always writes are required. A later release may add fields.
 	Output
 )
+
+// timePattern requires an uppercase T and a complete time zone, and excludes leap seconds.
+const timePattern = `T[0-9:]{6}[0-5][0-9.]+(Z|[+-][0-9]{2}:[0-9]{2})$`
 
 // Render returns the JSON Schema (2020-12). Properties are in declaration order, which is the order of the console's forms.
 func (s *Schema) Render(purpose Purpose) json.RawMessage {
@@ -70,7 +73,8 @@ func (r *renderer) inline(s *Schema) object {
 			out = append(out, member{name, value})
 		}
 	}
-	add(s.format != "" && r.purpose != Validation, "format", s.format)
+	add(s.format != "", "format", s.format)
+	add(s.format == "date-time" && r.purpose == Validation, "pattern", timePattern)
 	add(s.base64, "contentEncoding", "base64")
 	add(s.min != nil, "minimum", s.min)
 	add(s.max != nil, "maximum", s.max)

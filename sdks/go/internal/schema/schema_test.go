@@ -110,11 +110,11 @@ func TestRender(t *testing.T) {
 		{[2]bool{}, Input, `{"type":"array","minItems":2,"maxItems":2,"items":{"type":"boolean"}}`},
 		{map[int]any{}, Input, `{"type":["object","null"],"additionalProperties":{}}`},
 		{time.Time{}, Input, `{"type":"string","format":"date-time"}`},
-		{time.Time{}, Validation, `{"type":"string"}`},
+		{time.Time{}, Validation, validatedTime},
 		{netip.Addr{}, Input, `{"type":"string"}`},
 		{&big.Int{}, Input, `{}`},
 		{annotated{}, Input, `{}`},
-		{tags{}, Validation, tagsProperties + `"Struct":{"type":"object","properties":{},"additionalProperties":false},"Zero":{"type":"string"},"Quoted":{"type":["string","null"]}},"additionalProperties":false}`},
+		{tags{}, Validation, tagsProperties + `"Struct":{"type":"object","properties":{},"additionalProperties":false},"Zero":` + validatedTime + `,"Quoted":{"type":["string","null"]}},"additionalProperties":false}`},
 		{tags{}, Output, tagsProperties + `"Struct":{"type":"object","properties":{}},"Zero":{"type":"string","format":"date-time"},"Quoted":{"type":["string","null"]}},"required":["z","-","Struct","Quoted"]}`},
 		{embedding{}, Output, `{"type":"object","properties":{"ID":{"type":"integer"},"Tagged":{"type":"integer"},"Extra":{"type":"string"},"Shadow":{"type":"number"}},"required":["ID","Tagged","Shadow"]}`},
 		{forest{}, Input, `{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"},"$defs":{"type1":{"type":["object","null"],"additionalProperties":{"$ref":"#/$defs/type1"}}}}`},
@@ -170,3 +170,5 @@ func TestValidate(t *testing.T) {
 		}
 	}
 }
+
+const validatedTime = `{"type":"string","format":"date-time","pattern":"` + timePattern + `"}`

@@ -35,7 +35,8 @@ func (s *Schema) AllowsAnything() bool { return s.jsonType == "" && s.ref == nil
 
 // Validate checks a value that was parsed with UseNumber. It finds what encoding/json would silently accept: unknown
 // fields, names in the wrong case, misplaced nulls and arrays of the wrong length. It leaves the range of numbers to
-// the decoder. Together, the two reject everything that the rendered schema rejects.
+// the decoder. Together, the two reject everything that the rendered schema rejects, except for a few times that Go
+// accepts although RFC 3339 does not.
 func (s *Schema) Validate(value any) *Mismatch {
 	switch {
 	case s.AllowsAnything() || value == nil && s.nullable:

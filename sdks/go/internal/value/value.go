@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"reflect"
+	"regexp"
 	"sync"
 
 	"holdfast/internal/schema"
@@ -168,11 +169,23 @@ func decode[T any](data []byte, strict bool) (T, error) {
 		result = reflect.New(t.Elem()).Interface().(T)
 		err = info.codec.Unmarshal(data, result)
 	}
+	if _, isMismatch := err.(*json.UnmarshalTypeError); isMismatch && info.codec == nil {
+		// JSON Schema counts 1.0 as an integer, so the server has accepted it.
+		if whole := zeroFraction.ReplaceAll(data, []byte("$1$2")); len(whole) < len(data) {
+			var second T
+			if unmarshal(whole, &second) == nil {
+				return second, nil
+			}
+		}
+	}
 	if err != nil {
 		return zero, err
 	}
 	return result, nil
 }
+
+// zeroFraction matches a string, or a fraction of zeros and the character after it.
+var zeroFraction = regexp.MustCompile(`("(?:[^"\\]|\\.)*")|\.0+([^0-9eE]|$)`)
 
 func marshal(v any) ([]byte, error) {
 	var buffer bytes.Buffer

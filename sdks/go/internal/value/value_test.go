@@ -53,6 +53,19 @@ func TestIntegersStayExact(t *testing.T) {
 	expectEncoded(t, struct{ N big.Int }{*big.NewInt(5)}, `{"N":5}`)
 }
 
+func TestIntegerMayHaveAZeroFraction(t *testing.T) {
+	type item struct {
+		Count int
+		Price float64
+		Label string
+	}
+	expectDecoded(t, `1.0`, 1)
+	expectDecoded(t, `{"Label":"\"v1.0 ","Price":1.05,"Count":-20.00}`, item{-20, 1.05, `"v1.0 `})
+	if got, err := Decode[int]([]byte(`1.05`)); err == nil {
+		t.Errorf("1.05 was decoded as %d", got)
+	}
+}
+
 type cyclic struct {
 	ID   int64
 	Self *cyclic
