@@ -31,13 +31,6 @@ func Decode(t Type, body []byte) (Message, error) {
 	return m, nil
 }
 
-// DecodeListSlice decodes the value in the completion of [TypeReadList].
-func DecodeListSlice(value []byte) (*ListSlice, error) {
-	slice := new(ListSlice)
-	_, err := run(codec{decoding: true, buf: value}, slice)
-	return slice, err
-}
-
 // DecodeReceivedEvent decodes the value in the completion of [TypeRequestEvent].
 func DecodeReceivedEvent(value []byte) (*ReceivedEvent, error) {
 	event := new(ReceivedEvent)

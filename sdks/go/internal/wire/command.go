@@ -46,17 +46,14 @@ type Meta struct {
 	WaitsBeforeCancel uint32
 	Positions         []Pair
 	Undoes            uint32 // the completion ID of the step that this step reverses
-	Cancellation      uint32 // 0, CancellationOnce or CancellationStrict
+	Cancellation      uint32 // the cancellation rule, or 0
 	IsCleanup         bool
 	Role              Opt[uint32] // one of the Role constants
 	IsKept            bool
 }
 
-// Values of [Meta.Cancellation].
-const (
-	CancellationOnce   = 1
-	CancellationStrict = 2
-)
+// CancellationStrict is the only value of [Meta.Cancellation] that this SDK writes.
+const CancellationStrict = 2
 
 // Values of [Meta.Role].
 const (
@@ -109,18 +106,6 @@ type EventQuery struct {
 	After         uint64 // the position of the last event received, or 0 to begin at LookBackMs
 	LookBackMs    uint64
 	ReportsExpiry Opt[bool]
-}
-
-// ListSlice is the value in the completion of [TypeReadList].
-type ListSlice struct {
-	List       uint64 // 0 if the list does not exist
-	Length     uint64
-	From       uint64
-	To         uint64
-	CachedTo   uint64
-	CachedHash uint64
-	Items      [][]byte // the last items of the range; the others are in the cache
-	Hash       uint64
 }
 
 // ReceivedEvent is the value in the completion of [TypeRequestEvent].

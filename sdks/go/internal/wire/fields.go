@@ -203,17 +203,6 @@ func (m *EventQuery) queryFields(c *codec) {
 	c.uint64(5, &m.LookBackMs)
 }
 
-func (m *ListSlice) fields(c *codec) {
-	c.uint64(1, &m.List)
-	c.uint64(2, &m.Length)
-	c.uint64(3, &m.From)
-	c.uint64(4, &m.To)
-	c.uint64(5, &m.CachedTo)
-	c.uint64(6, &m.CachedHash)
-	c.items(7, &m.Items)
-	c.uint64(8, &m.Hash)
-}
-
 func (m *ReceivedEvent) fields(c *codec) {
 	c.uint64(1, &m.Position)
 	c.string(2, &m.ID)

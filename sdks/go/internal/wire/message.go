@@ -157,12 +157,6 @@ type RunAttemptFailed struct {
 	NextDelayMs  uint64
 }
 
-// Values of [SuspendRequest.Early].
-const (
-	SuspendIfBlocked   = 1
-	SuspendProvisional = 2
-)
-
 // SuspendRequest asks an attempt to finish its running work and then suspend.
 type SuspendRequest struct {
 	Drains bool   // the attempt must not start any more steps

@@ -114,13 +114,10 @@ func TestFrameVectors(t *testing.T) {
 		})
 	}
 	for _, v := range vectors.Values {
-		var value interface{ fields(*codec) }
-		var err error
 		if v.Type == "ListSlice" {
-			value, err = DecodeListSlice(v.Body)
-		} else {
-			value, err = DecodeReceivedEvent(v.Body)
+			continue // This SDK has no lists.
 		}
+		value, err := DecodeReceivedEvent(v.Body)
 		compareFields(t, v.Fields, reflect.ValueOf(value))
 		if got, _ := run(codec{}, value); err != nil || !bytes.Equal(got, v.Body) {
 			t.Errorf("%s: %x, %v", v.Name, got, err)
