@@ -35,6 +35,7 @@ const RELEASED: Array<[Function, unknown[], string]> = [
     [],
     "The handler suspended for what its journal held from the beginning, or for what it never asked for",
   ],
+  [messages.oneWaySendText, [], "ctx.send"],
   [messages.cancelRequestedText, [], "Cancel was requested"],
   [
     messages.cancelRepeatedText,
