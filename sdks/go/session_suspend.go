@@ -71,8 +71,12 @@ func (s *session) decide() {
 	case isBusy || len(s.awaited) == 0:
 	case retried != nil:
 		delay := retried.retryAt.Sub(s.now())
-		// A test server's clock stands still, so only a retry without a delay can happen in this attempt.
-		if isRequested || s.start.TestTime != 0 && delay > 0 || delay >= longWait && len(s.awaitedBesidesSteps()) == 0 {
+		endsAttempt := isRequested || delay >= longWait && len(s.awaitedBesidesSteps()) == 0
+		if s.start.TestTime != 0 {
+			// A test server's clock stands still, so exactly the retries without a delay happen in this attempt.
+			endsAttempt = delay > 0 || s.isDraining
+		}
+		if endsAttempt {
 			s.endForStep(retried, wire.Some(delay))
 		}
 	case isRequested || !slices.ContainsFunc(s.awaited, s.mayCompleteSoon):

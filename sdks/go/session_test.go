@@ -526,3 +526,20 @@ func TestRetryWithoutDelayNeedsNoAdvanceOfATestClock(t *testing.T) {
 	e.start.TestTime = 1
 	e.open().expectOutput("done")
 }
+
+// A test server requests a suspension as soon as it can, and a new attempt would need an advance of its clock.
+func TestImmediateRetryOnATestServerStaysInTheAttempt(t *testing.T) {
+	requested := make(chan struct{})
+	e := newFakeEngine(t, func(ctx Context) (string, error) {
+		return Run(ctx, "a", func(ctx context.Context) (string, error) {
+			if <-requested; StepAttempt(ctx) < 100 {
+				return "", RetryAfter(errors.New("busy"), 0)
+			}
+			return "done", nil
+		}, RetryPolicy{})
+	})
+	e.start.TestTime = 1
+	e.open().session.Receive(&wire.SuspendRequest{})
+	close(requested)
+	e.expectOutput("done")
+}
