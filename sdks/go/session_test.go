@@ -527,8 +527,8 @@ func TestRetryWithoutDelayNeedsNoAdvanceOfATestClock(t *testing.T) {
 	e.open().expectOutput("done")
 }
 
-// A test server requests a suspension as soon as it can, and a new attempt would need an advance of its clock.
-func TestImmediateRetryOnATestServerStaysInTheAttempt(t *testing.T) {
+// A new attempt would need an advance of the clock, so a suspension request must not end this one.
+func TestRetryWithoutDelayIgnoresASuspensionRequestOfATestServer(t *testing.T) {
 	requested := make(chan struct{})
 	e := newFakeEngine(t, func(ctx Context) (string, error) {
 		return Run(ctx, "a", func(ctx context.Context) (string, error) {
