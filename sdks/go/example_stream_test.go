@@ -4,19 +4,20 @@ import (
 	"context"
 	"fmt"
 	"log"
-	"os/exec"
 	"strings"
 	"time"
 
 	hf "holdfast"
+	"holdfast/hfexec"
 	"holdfast/ingress"
 )
 
 // A workflow that streams the output of a command, and a client that follows it.
 func ExampleStreamWriter() {
 	var (
-		build     = hf.NewWorkflow[string, hf.Void]("build")
-		buildLogs = hf.NewStream[string]("build", hf.StreamRetention(30*24*time.Hour))
+		build = hf.NewWorkflow[string, hf.Void]("build")
+		// Without KeepFailed, the output of a failed build would be withdrawn.
+		buildLogs = hf.NewStream[string]("build", hf.KeepFailed(true), hf.StreamRetention(30*24*time.Hour))
 	)
 	_, err := hf.NewEndpoint(build.Handle(func(ctx hf.Context, target string) (hf.Void, error) {
 		buildLog := buildLogs.Sub(ctx.Invocation().Key)
@@ -24,7 +25,8 @@ func ExampleStreamWriter() {
 			return hf.Void{}, err
 		}
 		return hf.Void{}, hf.Do(ctx, "compile", func(ctx context.Context) error {
-			command := exec.CommandContext(ctx, "make", "--", target)
+			// With exec.CommandContext, the child processes of make would block the step after a cancellation.
+			command := hfexec.Command(ctx, "make", "--", target)
 			command.Stdout = hf.StreamWriter(ctx, buildLog)
 			command.Stderr = command.Stdout
 			return command.Run()
@@ -38,7 +40,7 @@ func ExampleStreamWriter() {
 			if err != nil {
 				log.Fatal(err)
 			}
-			text.Apply(event) // This removes the output of an execution that is retried.
+			text.Apply(event)
 		}
 		fmt.Print(strings.Join(text.Values(), ""))
 	}

@@ -13,7 +13,9 @@ const maxTextBytes = 16 << 10
 
 // StreamWriter returns a writer that appends text to a stream from the step whose context is ctx, as [Stream.Write]
 // does. It is safe for concurrent use, so it can be both Stdout and Stderr of an [os/exec.Cmd]. It needs no flush or
-// close, and fails once the step's function has returned or its context is done.
+// close, and fails once the step's function has returned or its context is done. Create a command with
+// [holdfast/hfexec.Command], so that its child processes cannot block the step after a cancellation. To keep the
+// output of a step that fails, give the stream [KeepFailed].
 //
 // Items are pieces of text, not lines, so readers concatenate them. A character that is split across writes stays
 // intact, and each byte that is not valid UTF-8 becomes U+FFFD.

@@ -87,7 +87,7 @@ test("the Go tutorial works as written", { skip: lacksGo || lacksMariadb() }, as
   handlers = await startHandlers(program);
   server = await startServer();
   assert.match(await run(attach), /"shop-v2 is live"/);
-  assert.equal((await run(first[2].replaceAll("v1", "v2"))).match(/layer 1$/gm).length, 1);
+  assert.equal((await run(first[2].replaceAll("v1", "v2"))).match(/layer 1$/gm).length, 2);
   const deletions = async () => (await run(list)).match(/inv_\w+/g);
   const [oldDeletion, ...others] = await deletions();
   assert.deepEqual(others, []);

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"io"
 	"time"
 
 	hf "holdfast"
@@ -11,6 +12,9 @@ import (
 var (
 	Deploy   = hf.NewWorkflow[Release, string]("deploy")
 	Approval = hf.NewPromise[bool]("approval")
+
+	// Without KeepFailed, the output of a failed build would be withdrawn from the stream.
+	BuildLog = hf.NewStream[string]("build", hf.KeepFailed(true))
 
 	ErrDenied  = hf.NewError("approval-denied")
 	ErrExpired = hf.NewError("approval-expired")
@@ -25,7 +29,7 @@ type Release struct {
 // Platform is the system that builds and runs images. A step that is interrupted by a crash runs
 // again, so each method must be safe to repeat.
 type Platform interface {
-	Build(ctx context.Context, image string) error
+	Build(ctx context.Context, image string, output io.Writer) error
 	Delete(ctx context.Context, image string) error
 	Start(ctx context.Context, image string) error
 }
@@ -42,11 +46,12 @@ func (a *App) Definitions() []hf.Definition {
 
 func (a *App) deploy(ctx hf.Context, release Release) (string, error) {
 	image := release.App + ":" + release.Revision
+	buildLog := BuildLog.Sub(ctx.Invocation().Key)
 
 	// Side effects belong in steps. A failed step is retried, and a completed step never runs again.
 	// If the workflow fails or is cancelled later, Holdfast runs the undo function.
 	err := hf.Do(ctx, "build", func(ctx context.Context) error {
-		return a.Platform.Build(ctx, image)
+		return a.Platform.Build(ctx, image, hf.StreamWriter(ctx, buildLog))
 	}, hf.Undo(func(ctx context.Context, _ *hf.Void) error {
 		return a.Platform.Delete(ctx, image)
 	}))

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"io"
 	"slices"
 	"sync"
 	"testing"
@@ -11,6 +12,9 @@ import (
 	"holdfast/hftest"
 	"holdfast/ingress"
 )
+
+// Keep this test. It reports code that behaves differently after a crash, such as steps in a loop over a map.
+func TestHandlersAreDeterministic(t *testing.T) { hftest.Vet(t) }
 
 func TestApprovedReleaseStarts(t *testing.T) {
 	platform := new(fakePlatform)
@@ -48,7 +52,7 @@ type fakePlatform struct {
 	calls []string
 }
 
-func (p *fakePlatform) Build(_ context.Context, image string) error {
+func (p *fakePlatform) Build(_ context.Context, image string, _ io.Writer) error {
 	return p.record("build " + image)
 }
 func (p *fakePlatform) Delete(_ context.Context, image string) error {

@@ -4,6 +4,8 @@ package main
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -39,9 +41,12 @@ func serve() error {
 // logPlatform only logs what it is asked to do. Replace it with calls to your own systems.
 type logPlatform struct{}
 
-func (logPlatform) Build(ctx context.Context, image string) error {
+// To run a command here, create it with Command from holdfast/hfexec, and set its Stdout to output.
+// With exec.CommandContext, a child process can outlive a cancellation and block the undo.
+func (logPlatform) Build(ctx context.Context, image string, output io.Writer) error {
 	slog.InfoContext(ctx, "building", "image", image)
-	return nil
+	_, err := fmt.Fprintln(output, "built", image)
+	return err
 }
 
 func (logPlatform) Delete(ctx context.Context, image string) error {

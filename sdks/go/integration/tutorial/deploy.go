@@ -10,7 +10,7 @@ import (
 var (
 	Deploy      = hf.NewWorkflow[Release, string]("deploy")
 	Upload      = hf.NewPromise[string]("upload")
-	BuildLog    = hf.NewStream[string]("build")
+	BuildLog    = hf.NewStream[string]("build", hf.KeepFailed(true))
 	ErrNoUpload = hf.NewError("upload-expired")
 )
 

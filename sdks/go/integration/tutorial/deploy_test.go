@@ -19,6 +19,8 @@ func (p testPlatform) Delete(_ context.Context, image string) error {
 	return nil
 }
 
+func TestHandlersAreDeterministic(t *testing.T) { hftest.Vet(t) }
+
 func TestRollbackCancelsDeletion(t *testing.T) {
 	deleted := make(chan string, 10)
 	app := &App{Platform: testPlatform{deleted: deleted}}
