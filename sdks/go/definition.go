@@ -35,7 +35,7 @@ type handler struct {
 	inputType, outputType reflect.Type
 	// fingerprint changes with the schema of the input. The server stores it with each call that it accepts.
 	fingerprint string
-	decode      func(data []byte, strict bool) (any, error)
+	decode      func(data []byte, mode value.Mode) (any, error)
 	// call runs the user's function with the result of decodeInput, and encodes its output.
 	call func(ctx Context, input any) ([]byte, error)
 }
@@ -43,11 +43,8 @@ type handler struct {
 func define[I, O any](target Target, kind serviceKind, fn func(Context, I) (O, error), options []HandlerOption) Definition {
 	return definitionFunc(func(b *endpointBuilder) {
 		h := &handler{target: target, serviceKind: kind, inputType: reflect.TypeFor[I](), outputType: reflect.TypeFor[O]()}
-		h.decode = func(data []byte, strict bool) (any, error) {
-			if strict {
-				return value.DecodeStrict[I](data)
-			}
-			return value.Decode[I](data)
+		h.decode = func(data []byte, mode value.Mode) (any, error) {
+			return value.DecodeAs[I](data, mode)
 		}
 		h.call = func(ctx Context, input any) ([]byte, error) {
 			typed, _ := input.(I) // The assertion fails only for a nil interface.
@@ -86,7 +83,7 @@ type handlerInput struct {
 }
 
 // decodeInput validates a new call, and fails it with a terminal error if it is invalid. Input that an earlier attempt
-// or another input type has accepted is stored data: unknown fields are ignored, and a mismatch pauses the invocation.
+// or another input type has accepted is stored data: a mismatch or a possibly renamed field pauses the invocation.
 func (h *handler) decodeInput(in handlerInput) (any, error) {
 	// An invocation that was already running when the verifier was added continues.
 	if h.verifier != nil && !in.isVerified && !in.hasStarted {
@@ -95,21 +92,26 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 	if in.failureHeader != "" {
 		return h.decodeFailedInvocation(in)
 	}
-	isNew := !in.hasStarted && in.acceptedBy == h.fingerprint
+	mode := value.Strict
+	if in.acceptedBy != h.fingerprint && in.acceptedBy != "" {
+		mode = value.Recorded
+	} else if in.hasStarted || in.acceptedBy != h.fingerprint {
+		mode = value.Lenient
+	}
 	decode := h.decode
 	switch events, lengths, err := parseEvents(in.eventsHeader); {
 	case err != nil:
 		return nil, usageErrorf("cannot read the description of the starting events: %w", err)
 	case lengths != nil:
-		return h.decodeBatch(in.value, lengths, isNew)
+		return h.decodeBatch(in.value, lengths, mode)
 	case events != nil && h.batch.Size != 0:
 		decode = h.decodeBatchOfOne
 	}
-	input, err := decode(in.value, isNew)
+	input, err := decode(in.value, mode)
 	if err == nil {
 		return input, nil
 	}
-	if !isNew {
+	if mode != value.Strict {
 		err = fmt.Errorf("cannot decode the recorded input of %s as %s; restore the type, or restart the invocation with an edited input: %w", h.target, h.inputType, err)
 		return nil, &pauseError{err: err, incompatible: true}
 	}

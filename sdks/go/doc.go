@@ -35,7 +35,10 @@
 //     if it has an unknown field, a name in the wrong case, or null for a type that cannot be nil. Deploy a handler that
 //     has a new field before the callers that send it.
 //   - Everything else, including the input of a call that was accepted before the type changed, ignores unknown fields.
-//     You can therefore add and remove fields. If a field's type no longer matches, the invocation pauses.
+//     You can therefore add or remove fields. If a field's type no longer matches, the invocation pauses.
+//   - A step's result, state, or an input that was accepted before the type changed also pauses the invocation if one
+//     object has both an unknown field and a missing one, because the field may have been renamed. Keep the old field
+//     in the struct while stored values have it. A field that omitempty or a caller left out counts as missing.
 //
 // Integers keep every digit, and a number inside an any is a [encoding/json.Number]. TypeScript receives an
 // integer beyond 2^53 as a bigint, and a smaller one as a number. From TypeScript, a Date is decoded as

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"holdfast/internal/value"
 )
 
 type manifestOrder struct {
@@ -174,7 +176,7 @@ func TestFailureHandlerInput(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 	data, _ := encodeValue(got)
-	if stored, err := decodeValue[FailedInvocation[manifestOrder]](data); err != nil || !reflect.DeepEqual(stored, got) {
+	if stored, err := value.Decode[FailedInvocation[manifestOrder]](data); err != nil || !reflect.DeepEqual(stored, got) {
 		t.Errorf("got %+v, %v", stored, err)
 	}
 }
@@ -205,11 +207,11 @@ func TestRegisteredCodec(t *testing.T) {
 	)
 	validEndpoint(t, NewHandler[*opaqueMessage, *opaqueMessage]("s", "h").Handle(returnZero))
 	data, _ := encodeValue(&opaqueMessage{`{"a": 1}`})
-	if got, err := decodeValue[*opaqueMessage](data); err != nil || got.json != `{"a":1}` {
+	if got, err := value.Decode[*opaqueMessage](data); err != nil || got.json != `{"a":1}` {
 		t.Errorf("got %v, %v", got, err)
 	}
 	data, _ = encodeValue((*opaqueMessage)(nil))
-	if got, err := decodeValue[*opaqueMessage](data); err != nil || got != nil {
+	if got, err := value.Decode[*opaqueMessage](data); err != nil || got != nil {
 		t.Errorf("got %v, %v", got, err)
 	}
 	if _, err := encodeValue(&opaqueMessage{"not JSON"}); err == nil {

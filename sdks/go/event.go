@@ -27,7 +27,7 @@ type AnyEvent interface {
 	Name() string
 	Scope() (scope string, ok bool)
 	payloadType() reflect.Type
-	decodePayload(data []byte, strict bool) (reflect.Value, error)
+	decodePayload(data []byte, mode value.Mode) (reflect.Value, error)
 	emitCommand(defaultScope string, payload any, options []EmitOption) (*wire.Command, error)
 }
 
@@ -61,12 +61,8 @@ func (e *Event[T]) Scope() (scope string, ok bool) { return e.scope.Value, e.sco
 
 func (e *Event[T]) payloadType() reflect.Type { return reflect.TypeFor[T]() }
 
-func (e *Event[T]) decodePayload(data []byte, strict bool) (reflect.Value, error) {
-	decode := value.Decode[T]
-	if strict {
-		decode = value.DecodeStrict[T]
-	}
-	payload, err := decode(data)
+func (e *Event[T]) decodePayload(data []byte, mode value.Mode) (reflect.Value, error) {
+	payload, err := value.DecodeAs[T](data, mode)
 	return reflect.ValueOf(&payload).Elem(), err
 }
 

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -141,7 +142,7 @@ func splitBatch(input []byte, lengths []int) (payloads []json.RawMessage, err er
 }
 
 // decodeBatch names the invalid events of a new batch in its error, so that the server fails only those.
-func (h *handler) decodeBatch(input []byte, lengths []int, isNew bool) (any, error) {
+func (h *handler) decodeBatch(input []byte, lengths []int, mode value.Mode) (any, error) {
 	if h.batch.Size == 0 {
 		return nil, &pauseError{err: fmt.Errorf("the input is a batch of events, but %s no longer has the option Batch; restore it", h.target), incompatible: true}
 	}
@@ -152,7 +153,7 @@ func (h *handler) decodeBatch(input []byte, lengths []int, isNew bool) (any, err
 	batch := reflect.MakeSlice(h.inputType, 0, len(payloads))
 	var invalid []wire.InvalidEvent
 	for i, data := range payloads {
-		payload, err := h.on[0].decodePayload(data, isNew)
+		payload, err := h.on[0].decodePayload(data, mode)
 		if batch = reflect.Append(batch, payload); err != nil {
 			invalid = append(invalid, wire.InvalidEvent{Index: uint64(i), Message: fmt.Sprintf("invalid input for %s: %.400v", h.target, err)})
 		}
@@ -162,14 +163,14 @@ func (h *handler) decodeBatch(input []byte, lengths []int, isNew bool) (any, err
 	}
 	pause := &pauseError{incompatible: true, err: fmt.Errorf("cannot decode %d of the %d events in the batch. If the invocation pauses, correct the "+
 		"type and resume it, or kill it and restart it with only the valid events. Cause: %s", len(invalid), len(payloads), invalid[0].Message)}
-	if isNew {
+	if mode == value.Strict {
 		pause.invalidEvents = invalid
 	}
 	return nil, pause
 }
 
 // decodeBatchOfOne reads an event that was accepted before the handler took batches.
-func (h *handler) decodeBatchOfOne(data []byte, strict bool) (any, error) {
-	payload, err := h.on[0].decodePayload(data, strict)
+func (h *handler) decodeBatchOfOne(data []byte, mode value.Mode) (any, error) {
+	payload, err := h.on[0].decodePayload(data, mode)
 	return reflect.Append(reflect.Zero(h.inputType), payload).Interface(), err
 }

@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
+	"strings"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -103,13 +105,24 @@ func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) 
 		if op.isExternal() {
 			return decodeExternal[T](c, op)
 		}
-		decoded, err := decodeValue[T](op.result.Value)
+		decoded, err := decodeValue[T](op.result.Value, op.decodeMode())
 		if err != nil {
 			return value, c.fail(fmt.Errorf("the result of %s: %w", op, err))
 		}
 		return decoded, nil
 	}
 	return value, nil
+}
+
+// decodeMode looks for renamed fields only in what the service's own earlier code can have written. The values of
+// other services and clients can have both extra and omitted fields.
+func (op *operation) decodeMode() value.Mode {
+	switch c := op.command; {
+	case op.step != nil && op.step.isResultOwn: // The same type has just written it.
+	case c != nil && (c.Type == wire.TypeRun || c.Type == wire.TypeGetEagerState || c.Type == wire.TypeGetLazyState):
+		return value.Recorded
+	}
+	return value.Lenient
 }
 
 func (op *operation) failure() error {
@@ -128,10 +141,10 @@ func (op *operation) isExternal() bool {
 }
 
 // decodeExternal returns a terminal error for a value of the wrong type, so that a client cannot block the
-// invocation. A note records the decision, because later code may accept other values.
+// invocation. A note records the decision and its reason, because later code may accept other values.
 func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error) {
 	s := c.session
-	decoded, cause := decodeValue[T](op.result.Value)
+	decoded, cause := decodeValue[T](op.result.Value, op.decodeMode())
 	s.mu.Lock()
 	if cause == nil && len(s.notes) == 0 {
 		s.mu.Unlock()
@@ -141,10 +154,10 @@ func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error
 	if op.signal != nil {
 		subject += " " + op.signal.name
 	}
-	_, isInvalid := s.notes[subject]
+	reason, isInvalid := s.notes[subject]
 	if !isInvalid && cause != nil && s.peek() == nil {
-		s.addNote(subject, "", true)
-		isInvalid = true
+		reason, isInvalid = strings.ToValidUTF8(fmt.Sprintf(": %.500s", errors.Unwrap(errors.Unwrap(cause))), "?"), true
+		s.addNote(subject, reason, true)
 		if s.check != nil {
 			s.check.recordRejection(op, cause)
 		}
@@ -159,7 +172,7 @@ func decodeExternal[T any](c *handlerContext, op *operation) (value T, err error
 		if op.event != nil {
 			code = codePayloadInvalid
 		}
-		return value, &Error{Status: 400, Code: code, Message: "invalid value for " + op.String()}
+		return value, &Error{Status: 400, Code: code, Message: "invalid value for " + op.String() + reason}
 	case cause != nil:
 		return value, c.fail(fmt.Errorf("the value of %s, which earlier code accepted: %w", op, cause))
 	}

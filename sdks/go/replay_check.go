@@ -102,6 +102,7 @@ func (c *replayCheck) Send(messages ...wire.Message) bool {
 		switch m := message.(type) {
 		case *wire.Error: // A misuse, such as an operation in another goroutine.
 			c.finding = newCheckFailure(describeError(Pause(errors.New(m.Message))), "").finding()
+			c.finding.Edit = "Correct this use of the SDK, which also stops new invocations"
 		case *wire.Command:
 			c.hasNewSleep = c.hasNewSleep || m.Type == wire.TypeSleep
 			if c.newCommands++; c.newCommands > maxCheckCommands && m.Type != wire.TypeOutput {

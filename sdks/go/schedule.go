@@ -92,7 +92,7 @@ func (s Schedule) manifest(h *handler) (m scheduleManifest, err error) {
 	}
 	if s.Input != nil {
 		if m.Input, err = value.Encode(s.Input); err == nil {
-			_, err = h.decode(m.Input, true)
+			_, err = h.decode(m.Input, value.Strict)
 		}
 		if err != nil {
 			return m, fmt.Errorf("its Input is not a valid %s: %w", h.inputType, err)

@@ -8,6 +8,7 @@ import (
 	"runtime"
 	"time"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -53,7 +54,8 @@ func startStep[T any](ctx Context, c *handlerContext, name string, fn func(conte
 	// A result that cannot be stored is better found before the step has had its effect.
 	err := errors.Join(st.configure(options), checkType[T]())
 	if undo := st.undo; err == nil && undo != nil && undo.resultType != reflect.TypeFor[T]() {
-		err = fmt.Errorf("it returns %v, so its undo function must take *%[1]v instead of *%v", reflect.TypeFor[T](), undo.resultType)
+		err = fmt.Errorf("it returns %v, so its undo function must take *%[1]v instead of *%v",
+			value.TypeName(reflect.TypeFor[T]()), value.TypeName(undo.resultType))
 	}
 	if err != nil {
 		return &operation{err: c.fail(usageErrorf("%s: %v", st.label(), err))}

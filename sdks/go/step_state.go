@@ -60,6 +60,8 @@ type step struct {
 	failedAt  time.Time
 	retryAt   time.Time
 	timer     *time.Timer
+
+	isResultOwn bool // the recorded result is this attempt's proposal
 }
 
 // stepTable holds the steps of an attempt.
@@ -414,6 +416,7 @@ func (s *session) acknowledge(completionID uint32) {
 		s.fence, s.fenceTokens, s.fenceWitness = s.fence+1, 0, nil
 	}
 	s.position++
+	op.step.isResultOwn = true
 	s.settle(op.key, notification{op.step.proposal, s.position})
 }
 

@@ -7,6 +7,7 @@ import (
 	"reflect"
 	"slices"
 
+	"holdfast/internal/value"
 	"holdfast/internal/wire"
 )
 
@@ -25,7 +26,7 @@ func Undo[T any](fn func(ctx context.Context, result *T) error, options ...StepO
 		if recorded.position == 0 || recorded.Kind == wire.ResultFailure {
 			return fn(ctx, nil)
 		}
-		result, err := decodeValue[T](recorded.Value)
+		result, err := decodeValue[T](recorded.Value, value.Recorded)
 		if err != nil {
 			return fmt.Errorf("the result of the step: %w", err)
 		}

@@ -46,8 +46,8 @@ func encodeValue(v any) ([]byte, error) {
 }
 
 // decodeValue reads a recorded value. Its error pauses the invocation, which can resume on code with a matching type.
-func decodeValue[T any](data []byte) (T, error) {
-	result, err := value.Decode[T](data)
+func decodeValue[T any](data []byte, mode value.Mode) (T, error) {
+	result, err := value.DecodeAs[T](data, mode)
 	if err != nil {
 		err = fmt.Errorf("cannot decode the recorded value as %s: %w", reflect.TypeFor[T](), err)
 		return result, &pauseError{err: err, incompatible: true}

@@ -47,7 +47,7 @@ func Run[T any](ctx hf.Context, db *DB, name string, fn func(ctx context.Context
 		description.Err = errors.New("it needs a DB from hfsql.New and a function")
 	}
 	err = sqlbridge.Run(ctx, description, func(data []byte) (err error) {
-		result, err = value.Decode[T](data)
+		result, err = value.DecodeAs[T](data, value.Recorded)
 		return err
 	})
 	return result, err
@@ -99,10 +99,10 @@ func Undo[T any](fn func(ctx context.Context, tx Tx, result T) error, options ..
 		case t.undo != nil || t.isUndo || fn == nil:
 			return errors.New("a transaction can have one undo function, and an undo cannot have any")
 		case undone != t.resultType:
-			return fmt.Errorf("it returns %v, so its undo function must take %[1]v instead of %v", t.resultType, undone)
+			return fmt.Errorf("it returns %v, so its undo function must take %[1]v instead of %v", value.TypeName(t.resultType), value.TypeName(undone))
 		}
 		t.undo = &undoOption{options: options, fn: func(ctx context.Context, tx Tx, undone []byte) (any, error) {
-			result, err := value.Decode[T](undone)
+			result, err := value.DecodeAs[T](undone, value.Recorded)
 			if err != nil {
 				return nil, hf.Pause(fmt.Errorf("cannot decode the result of transaction %q as %v: %w", t.name, t.resultType, err))
 			}

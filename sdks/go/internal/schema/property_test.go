@@ -132,6 +132,10 @@ func conforms(root, schema, value any) bool {
 		case "pattern":
 			text, isString := value.(string)
 			ok = !isString || regexp.MustCompile(argument.(string)).MatchString(text)
+		case "propertyNames":
+			for name := range members {
+				ok = ok && conforms(root, argument, name)
+			}
 		case "minimum":
 			ok = !isNumber || number(value).Cmp(number(argument)) >= 0
 		case "maximum":

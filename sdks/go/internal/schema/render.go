@@ -12,7 +12,7 @@ type Purpose int
 const (
 	// Input documents what a caller may send. Every field is optional, and unknown fields are not allowed.
 	Input Purpose = iota
-	// Validation is Input for the server, whose "date-time" format needs [timePattern] to be as strict as Go.
+	// Validation is Input for the server, which needs patterns to reject the times, bytes and map keys that Go rejects.
 	Validation
 	// Output documents what the encoder writes. Fields that it always writes are required. A later release may add fields.
 	Output
@@ -20,6 +20,12 @@ const (
 
 // timePattern requires an uppercase T and a complete time zone, and excludes leap seconds.
 const timePattern = `T[0-9:]{6}[0-5][0-9.]+(Z|[+-][0-9]{2}:[0-9]{2})$`
+
+// These patterns match everything that Go accepts. They leave the length of base64 and the range of keys to the decoder.
+const (
+	base64Pattern  = `^[A-Za-z0-9+/\r\n]*(=[=\r\n]*)?$`
+	integerPattern = `^[+-]?[0-9]+$`
+)
 
 // Render returns the JSON Schema (2020-12). Properties are in declaration order, which is the order of the console's forms.
 func (s *Schema) Render(purpose Purpose) json.RawMessage {
@@ -76,6 +82,8 @@ func (r *renderer) inline(s *Schema) object {
 	add(s.format != "", "format", s.format)
 	add(s.format == "date-time" && r.purpose == Validation, "pattern", timePattern)
 	add(s.base64, "contentEncoding", "base64")
+	add(s.base64 && r.purpose == Validation, "pattern", base64Pattern)
+	add(s.integerKeys && r.purpose == Validation, "propertyNames", object{{"pattern", integerPattern}})
 	add(s.min != nil, "minimum", s.min)
 	add(s.max != nil, "maximum", s.max)
 	add(s.length != nil, "minItems", s.length)

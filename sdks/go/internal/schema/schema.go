@@ -12,14 +12,15 @@ import (
 
 // Schema describes the JSON form of a type. The zero Schema allows any value. A recursive type gives a cyclic graph.
 type Schema struct {
-	jsonType   string // "" for any value
-	nullable   bool
-	format     string
-	base64     bool
-	min, max   *int64
-	length     *int    // of a Go array
-	elem       *Schema // of an array, slice or map; nil for a struct
-	properties []property
+	jsonType    string // "" for any value
+	nullable    bool
+	format      string
+	base64      bool
+	integerKeys bool // of a map
+	min, max    *int64
+	length      *int    // of a Go array
+	elem        *Schema // of an array, slice or map; nil for a struct
+	properties  []property
 	// ref is set instead of jsonType for a pointer to a type that was still being described.
 	ref *Schema
 	// recursive is set if the schema contains itself, and must therefore be rendered under "$defs".
@@ -132,6 +133,7 @@ func (b builder) fill(s *Schema, t reflect.Type, addressable bool) (err error) {
 			return fmt.Errorf("the keys of %s cannot be encoded as JSON; use strings, integers or a type with MarshalText and UnmarshalText", t)
 		}
 		s.jsonType, s.nullable = "object", true
+		s.integerKeys = scalarType(key.Kind()) == "integer" && !reflect.PointerTo(key).Implements(textUnmarshaler)
 		s.elem, err = b.describe(t.Elem(), false)
 	case reflect.Struct:
 		return b.fillStruct(s, t, addressable)

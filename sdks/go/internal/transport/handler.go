@@ -63,6 +63,8 @@ type Handler struct {
 	connections map[*connection]struct{}
 	terms       terms
 	closing     bool
+
+	rejectionLoggedAt time.Time
 }
 
 // NewHandler validates config and applies its defaults.
@@ -120,7 +122,7 @@ func (h *Handler) health(w http.ResponseWriter) {
 func (h *Handler) discover(w http.ResponseWriter, r *http.Request) {
 	if h.verifier != nil {
 		if _, err := h.verifier.verify(r, time.Now()); err != nil {
-			rejectUnauthorized(w, err)
+			h.rejectUnauthorized(w, r, err)
 			return
 		}
 	}
@@ -162,7 +164,7 @@ func (h *Handler) upgrade(w http.ResponseWriter, r *http.Request) {
 		var share string
 		var err error
 		if share, key, err = h.authenticate(c, r); err != nil {
-			rejectUnauthorized(w, err)
+			h.rejectUnauthorized(w, r, err)
 			return
 		}
 		response += headerChannel + ": " + share + "\r\n"
@@ -306,6 +308,17 @@ func reject(w http.ResponseWriter, status int, message string) {
 	respond(w, status, "application/json", body)
 }
 
-func rejectUnauthorized(w http.ResponseWriter, reason error) {
+// rejectUnauthorized logs at most once a minute, because any client can cause it.
+func (h *Handler) rejectUnauthorized(w http.ResponseWriter, r *http.Request, reason error) {
+	h.mu.Lock()
+	mustLog := time.Since(h.rejectionLoggedAt) >= time.Minute
+	if mustLog {
+		h.rejectionLoggedAt = time.Now()
+	}
+	h.mu.Unlock()
+	if mustLog {
+		h.config.logger().Warn("holdfast: rejected a request without a valid signature; further rejections are not logged for a minute",
+			"from", r.RemoteAddr, "error", reason)
+	}
 	reject(w, http.StatusUnauthorized, "this endpoint accepts requests only from servers whose key is in IdentityKeys: "+reason.Error())
 }

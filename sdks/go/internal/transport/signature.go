@@ -80,7 +80,7 @@ func newVerifier(keys, authorities []string) (*verifier, error) {
 		key, err := base64URL.DecodeString(encoded)
 		if !hasPrefix || err != nil || len(key) != ed25519.PublicKeySize || base64URL.EncodeToString(key) != encoded {
 			return nil, fmt.Errorf("IdentityKeys contains %.80q, which is not a server's public key. "+
-				"A key starts with %s. To print it, run `holdfast version --server`", text, keyPrefix)
+				"Run `holdfast version --server`, and use the %s… key after \"signs as\", not the one for Restate's SDKs", text, keyPrefix)
 		}
 		v.keys[text] = key
 	}

@@ -13,7 +13,9 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"log/slog"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"strconv"
 	"strings"
@@ -199,5 +201,19 @@ func TestSignatureVectors(t *testing.T) {
 		if got, err := read(v.Stream); err != errRecordInvalid || !strings.HasPrefix(payloads, hex.EncodeToString(got)) {
 			t.Errorf("%s: %x, %v", v.Name, got, err)
 		}
+	}
+}
+
+func TestRejectionsAreLoggedOncePerMinute(t *testing.T) {
+	var log strings.Builder
+	h := &Handler{config: Config{Logger: slog.New(slog.NewTextHandler(&log, nil))}, verifier: &verifier{}}
+	request := func() { h.discover(httptest.NewRecorder(), httptest.NewRequest("GET", "/discover", nil)) }
+	request()
+	h.rejectionLoggedAt = h.rejectionLoggedAt.Add(time.Hour) // A slow machine must not end the interval.
+	request()
+	h.rejectionLoggedAt = time.Now().Add(-time.Minute)
+	request()
+	if got := strings.Count(log.String(), errUnsigned.Error()); got != 2 {
+		t.Errorf("%d of 3 rejections were logged, want 2:\n%s", got, &log)
 	}
 }

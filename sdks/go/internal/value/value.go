@@ -16,6 +16,14 @@ import (
 // Void is the absence of a value. It is encoded as zero bytes.
 type Void struct{}
 
+// TypeName returns the name of t as users write it.
+func TypeName(t reflect.Type) string {
+	if t == reflect.TypeFor[Void]() {
+		return "hf.Void"
+	}
+	return t.String()
+}
+
 // Codec replaces encoding/json for the types that are assignable to Type.
 type Codec struct {
 	Type      reflect.Type
@@ -127,13 +135,27 @@ func Encode(v any) ([]byte, error) {
 	return markIntegers(data, rv), nil
 }
 
-// Decode reads a stored value. It ignores unknown fields. Missing fields, and empty data, give zero values.
-func Decode[T any](data []byte) (T, error) { return decode[T](data, false) }
+// Mode selects what decoding checks besides the types of the fields.
+type Mode int
 
-// DecodeStrict is like Decode, but first validates the value against the schema of T.
-func DecodeStrict[T any](data []byte) (T, error) { return decode[T](data, true) }
+const (
+	// Lenient ignores unknown fields. Missing fields, and empty data, give zero values.
+	Lenient Mode = iota
+	// Recorded is for a value that an earlier version of the type may have written or accepted. It is like Lenient,
+	// but rejects a value in which a field may have been renamed.
+	Recorded
+	// Strict validates the value against the schema of the type.
+	Strict
+)
 
-func decode[T any](data []byte, strict bool) (T, error) {
+// Decode reads a value in the mode [Lenient].
+func Decode[T any](data []byte) (T, error) { return DecodeAs[T](data, Lenient) }
+
+// DecodeStrict reads a value in the mode [Strict].
+func DecodeStrict[T any](data []byte) (T, error) { return DecodeAs[T](data, Strict) }
+
+// DecodeAs reads a value.
+func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	var zero, result T
 	t := reflect.TypeFor[T]()
 	if t == reflect.TypeFor[Void]() {
@@ -151,7 +173,7 @@ func decode[T any](data []byte, strict bool) (T, error) {
 	if err != nil || len(data) == 0 {
 		return zero, err
 	}
-	if strict && !info.schema.AllowsAnything() {
+	if mode == Strict && !info.schema.AllowsAnything() {
 		var tree any
 		if err := unmarshal(data, &tree); err != nil {
 			return zero, err
@@ -174,12 +196,17 @@ func decode[T any](data []byte, strict bool) (T, error) {
 		if whole := zeroFraction.ReplaceAll(data, []byte("$1$2")); len(whole) < len(data) {
 			var second T
 			if unmarshal(whole, &second) == nil {
-				return second, nil
+				result, err = second, nil
 			}
 		}
 	}
 	if err != nil {
 		return zero, err
+	}
+	if mode == Recorded && !info.schema.AllowsAnything() {
+		if mismatch := info.schema.FindRename(data); mismatch != nil {
+			return zero, mismatch
+		}
 	}
 	return result, nil
 }

@@ -1,0 +1,99 @@
+package holdfast
+
+import (
+	"context"
+	"errors"
+	"strings"
+	"testing"
+	"time"
+
+	"holdfast/internal/wire"
+)
+
+type (
+	oldImage struct {
+		Digest string `json:"digest"`
+	}
+	renamedImage struct {
+		SHA string `json:"sha"`
+	}
+	migratedImage struct {
+		oldImage
+		renamedImage
+	}
+)
+
+func buildOp[T any](result T) checkOp {
+	return func(ctx Context) error {
+		return errorOf(Run(ctx, "build", func(context.Context) (T, error) { return result, nil }))
+	}
+}
+
+func expectRenamePause(t *testing.T, e *fakeEngine) {
+	t.Helper()
+	m := e.open().attemptError()
+	if m.Code != wire.CodeIncompatible || m.Behavior != wire.BehaviorPause || !strings.Contains(m.Message, `"digest"`) || !strings.Contains(m.Message, `"sha"`) {
+		t.Errorf("the attempt ended with %+v", m)
+	}
+}
+
+func TestRenamedFieldOfStepResult(t *testing.T) {
+	setCheckTimeout(t, hangLimit)
+	day := sleepOp(24 * time.Hour)
+	e := recordCheckCase(t, buildOp(oldImage{"abc"}), day)
+	v := e.check([]checkOp{buildOp(renamedImage{}), day})
+	expectEqual(t, v.Kind+" "+v.Cause, "stops schema")
+	expectEqual(t, e.check([]checkOp{buildOp(migratedImage{}), day}).Kind, "goes-on")
+	expectEqual(t, e.check([]checkOp{buildOp(struct{}{}), day}).Kind, "goes-on")
+
+	next := newFakeEngine(t, handlerOf(buildOp(renamedImage{}), day))
+	next.journal = e.journal
+	expectRenamePause(t, next)
+}
+
+func TestRenamedFieldOfState(t *testing.T) {
+	e := newFakeEngine(t, handlerOf(func(ctx Context) error {
+		return errors.Join(NewState[oldImage]("image").Set(ctx, oldImage{"abc"}), errorOf(NewState[renamedImage]("image").Get(ctx)))
+	}))
+	expectRenamePause(t, e)
+}
+
+func TestRenamedFieldOfInput(t *testing.T) {
+	var b endpointBuilder
+	NewHandler[renamedImage, Void]("images", "publish").Handle(func(Context, renamedImage) (Void, error) { return Void{}, nil }).(definitionFunc)(&b)
+	h := b.handlers[0]
+	h.fingerprint = "current"
+	for acceptedBy, wantPause := range map[string]bool{"earlier": true, "current": false, "": false} {
+		_, err := h.decodeInput(handlerInput{value: []byte(`{"digest":"abc"}`), acceptedBy: acceptedBy, hasStarted: true})
+		var pause *pauseError
+		expectEqual(t, errors.As(err, &pause), wantPause)
+	}
+}
+
+func TestSignalMayHaveExtraAndOmittedFields(t *testing.T) {
+	e := newFakeEngine(t, handlerOf(func(ctx Context) error { return errorOf(NewSignal[renamedImage]("built").Get(ctx)) }))
+	e.open().signal("built", `{"digest":"abc"}`)
+	e.expectOutput("done")
+}
+
+func TestReasonOfInvalidValueIsRecorded(t *testing.T) {
+	e := newFakeEngine(t, func(ctx Context) (string, error) { return errorOf(checkSignal.Get(ctx)).Error(), nil })
+	e.open().signal("approval", `"yes"`)
+	first := string(e.output().Value)
+	expectEqual(t, strings.Contains(first, "cannot unmarshal string"), true)
+
+	next := newFakeEngine(t, func(ctx Context) (string, error) { return errorOf(NewSignal[string]("approval").Get(ctx)).Error(), nil })
+	next.journal = e.journal[:len(e.journal)-1]
+	expectEqual(t, string(next.open().output().Value), first)
+}
+
+func TestCheckDoesNotSuggestSinceForMisuse(t *testing.T) {
+	setCheckTimeout(t, hangLimit)
+	v := recordCheckCase(t, sleepOp(time.Hour)).check([]checkOp{func(ctx Context) error {
+		errs := make(chan error)
+		go func() { errs <- Sleep(ctx, time.Hour) }()
+		return <-errs
+	}})
+	expectEqual(t, v.Kind, "stops")
+	expectEqual(t, strings.Contains(v.Edit, "Since"), false)
+}
