@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+	"time"
 )
 
 // openPipe returns a pipe that is closed at the end of the test, which also ends a child that reads it.
@@ -53,4 +54,58 @@ func TestSurvivingChildDoesNotBlock(t *testing.T) {
 	if err := command.Run(); !errors.Is(err, exec.ErrWaitDelay) {
 		t.Errorf("got %v, want %v", err, exec.ErrWaitDelay)
 	}
+}
+
+// expectClosed waits until every process that has the other end of the pipe has exited.
+func expectClosed(t *testing.T, output *os.File) {
+	t.Helper()
+	if err := output.SetReadDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := io.ReadAll(output); err != nil {
+		t.Errorf("a child is still running: %v", err)
+	}
+}
+
+func TestEndOfContextKillsChildrenOfExitedCommands(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	input, _ := openPipe(t)
+	output, writer := openPipe(t)
+	for range 2 {
+		command := Command(ctx, "sh", "-c", "cat <&3 &")
+		command.ExtraFiles, command.Stdout = []*os.File{input}, writer
+		if err := command.Run(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	writer.Close()
+	cancel()
+	expectClosed(t, output)
+}
+
+func TestDeathOfProcessKillsChildren(t *testing.T) {
+	const variable = "HFEXEC_TEST_HANDLER"
+	if os.Getenv(variable) != "" {
+		command := Command(t.Context(), "sh", "-c", "(echo; cat); echo done")
+		command.Stdin, command.Stdout = os.Stdin, os.Stdout
+		t.Fatal("the command has exited:", command.Run())
+	}
+	input, _ := openPipe(t)
+	output, writer := openPipe(t)
+	handler := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	handler.Env = append(os.Environ(), variable+"=1")
+	handler.Stdin, handler.Stdout = input, writer
+	if err := handler.Start(); err != nil {
+		t.Fatal(err)
+	}
+	writer.Close()
+	if _, err := output.Read(make([]byte, 1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := handler.Process.Kill(); err != nil {
+		t.Fatal(err)
+	}
+	_ = handler.Wait()
+	expectClosed(t, output)
 }

@@ -2,7 +2,10 @@
 
 package hfexec
 
-import "os/exec"
+import (
+	"context"
+	"os/exec"
+)
 
-// killGroupOnCancel does nothing, because this system has no process groups that a signal can kill.
-func killGroupOnCancel(*exec.Cmd) {}
+// joinGroup does nothing, because this system has no process groups that a signal can kill.
+func joinGroup(context.Context, *exec.Cmd) {}
