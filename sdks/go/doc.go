@@ -38,7 +38,8 @@
 //     You can therefore add or remove fields. If a field's type no longer matches, the invocation pauses.
 //   - A step's result, state, or an input that was accepted before the type changed also pauses the invocation if one
 //     object has both an unknown field and a missing one, because the field may have been renamed. Keep the old field
-//     in the struct while stored values have it. A field that omitempty or a caller left out counts as missing.
+//     in the struct while stored values have it. A field with omitempty or omitzero never counts as missing, so its
+//     rename is not detected.
 //
 // Integers keep every digit, and a number inside an any is a [encoding/json.Number]. TypeScript receives an
 // integer beyond 2^53 as a bigint, and a smaller one as a number. From TypeScript, a Date is decoded as

@@ -23,9 +23,9 @@ type (
 	}
 )
 
-func buildOp[T any](result T) checkOp {
+func buildOp[T any](result T, options ...StepOption) checkOp {
 	return func(ctx Context) error {
-		return errorOf(Run(ctx, "build", func(context.Context) (T, error) { return result, nil }))
+		return errorOf(Run(ctx, "build", func(context.Context) (T, error) { return result, nil }, options...))
 	}
 }
 
@@ -49,6 +49,29 @@ func TestRenamedFieldOfStepResult(t *testing.T) {
 	next := newFakeEngine(t, handlerOf(buildOp(renamedImage{}), day))
 	next.journal = e.journal
 	expectRenamePause(t, next)
+}
+
+func TestUndoWaitsForTheRenamedFieldOfItsResult(t *testing.T) {
+	undone := make(chan string, 2)
+	e := newFakeEngine(t, handlerOf(buildOp(oldImage{"abc"}, Undo(func(context.Context, *oldImage) error { return nil })), signalOp))
+	e.open().session.Receive(&wire.SuspendRequest{})
+	e.until(wire.TypeSuspension)
+	e.cancel()
+
+	renamed := newFakeEngine(t, handlerOf(buildOp(renamedImage{}, Undo(func(_ context.Context, image *renamedImage) error {
+		undone <- image.SHA
+		return nil
+	})), signalOp))
+	renamed.journal, renamed.start = e.journal, e.start
+	expectRenamePause(t, renamed)
+
+	migrated := newFakeEngine(t, handlerOf(buildOp(migratedImage{}, Undo(func(_ context.Context, image *migratedImage) error {
+		undone <- image.Digest
+		return nil
+	})), signalOp))
+	migrated.journal, migrated.start = renamed.journal, renamed.start
+	expectEqual(t, migrated.open().failure().CancelReason, CancelRequest)
+	expectEqual(t, receiveFrom(t, undone), "abc")
 }
 
 func TestRenamedFieldOfState(t *testing.T) {

@@ -7,9 +7,11 @@ import (
 	"strconv"
 )
 
-// FindRename looks for an object that has a field that its struct lacks, and lacks a field that the struct has. The
-// value does not show whether the field was renamed, in which case decoding would silently lose it. A value that the
-// same type wrote has no unknown field, so it always passes.
+// FindRename looks for an object that has a field that its struct lacks, and lacks a field that the struct always
+// writes. The value does not show whether the field was renamed, in which case decoding would silently lose it.
+//
+// A value always passes if the same type wrote it, or a type that only has more or only has fewer fields. Code that is
+// draining or was rolled back depends on that, because it reads the state that a newer release has written.
 //
 // data must be valid JSON. It is scanned without allocations, because every read of state passes through here.
 func (s *Schema) FindRename(data []byte) *Mismatch {
@@ -60,14 +62,14 @@ func (s *Schema) findRenameInObject(data []byte) (rest []byte, m *Mismatch) {
 			return nil, m.under(string(name))
 		}
 	}
-	if unknown == nil || !slices.Contains(present, false) {
-		return skipSeparators(rest[1:]), nil
-	}
 	var missing []string
 	for i, p := range s.properties {
-		if !present[i] {
+		if unknown != nil && !present[i] && !p.optional {
 			missing = append(missing, p.name)
 		}
+	}
+	if missing == nil {
+		return skipSeparators(rest[1:]), nil
 	}
 	return nil, mismatchf("the value has the field %.100q, which the type lacks, and lacks the type's fields %q, so a field may "+
 		"have been renamed. Keep %.100[1]q in the struct while stored values have it, and read it if the new field is empty", unknown, missing)

@@ -51,6 +51,21 @@ func TestRecordedRejectsPossibleRenames(t *testing.T) {
 	}
 }
 
+// After a rollback, unchanged code reads the state of a release that has added a field.
+func TestRecordedAcceptsAnAddedFieldWithOmittedOnes(t *testing.T) {
+	type extendedImage struct {
+		image
+		Size int `json:"size"`
+	}
+	data, err := Encode(extendedImage{image{SHA: "a"}, 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, err := DecodeAs[image](data, Recorded); err != nil || got.SHA != "a" {
+		t.Errorf("%s was decoded as %+v, %v", data, got, err)
+	}
+}
+
 func TestRecordedAcceptsWhatTheTypeWrote(t *testing.T) {
 	data, err := Encode(image{Layers: []image{{Extra: int64(1) << 60}, {SHA: `\"{`}}, ByName: map[string]image{"\n": {}}, Base: &image{}})
 	if err != nil {
