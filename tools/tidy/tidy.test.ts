@@ -487,6 +487,11 @@ describe("page-paths", () => {
     });
   });
 
+  it("ignores a code span that looks like a link, but not a link whose text is code", () => {
+    accepts(rule, { "README.md": "`Get[T](gone)`" });
+    rejects(rule, { "README.md": "[`Get`](gone)" }, "README.md:1");
+  });
+
   it("rejects files, headings and quoted paths that do not exist", () => {
     rejects(
       rule,

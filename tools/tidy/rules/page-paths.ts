@@ -10,6 +10,7 @@ const LINK = /\]\((?![a-z]+:)([^)\s#]*)(?:#([^)\s]+))?\)/g;
 const QUOTED_PATH =
   /`((?:apps|bench|fault-tests|docs|examples|fuzz|interop|packages|sdks|tools|\w+\/src)\/[\w./-]*)`/g;
 const CODE_BLOCK = /^ *```.*?^ *```/gms;
+const CODE_SPAN = /`[^`\n]*`/g;
 
 /** `paths` lists all files in the repository, including those that no rule reads. */
 export function pagePaths(paths: readonly string[]): Rule {
@@ -23,7 +24,8 @@ export function pagePaths(paths: readonly string[]): Rule {
       return files.flatMap((file) => {
         const text = withoutCodeBlocks(file.text);
         const findings: Finding[] = [];
-        for (const { index, 0: link, 1: path = "", 2: heading } of text.matchAll(LINK)) {
+        const prose = text.replaceAll(CODE_SPAN, (span) => " ".repeat(span.length));
+        for (const { index, 0: link, 1: path = "", 2: heading } of prose.matchAll(LINK)) {
           const target = path === "" ? file.path : posix.join(posix.dirname(file.path), path);
           const hasHeading = heading === undefined || headings.get(target)?.has(heading) !== false;
           if (!exists(target) || !hasHeading)
