@@ -160,7 +160,7 @@ export const AREAS: readonly Area[] = [
   { name: "harnesses", minutes: 1, paths: ["bench/", "fuzz/", "packages/testkit/"], dependsOn: [] },
   {
     name: "go-sdk",
-    minutes: 6,
+    minutes: 9,
     paths: [
       "sdks/",
       "tools/go/",
