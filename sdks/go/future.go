@@ -207,7 +207,7 @@ func Select(ctx Context, futures ...Awaitable) (Awaitable, error) {
 }
 
 // Wait waits until every future has a result, and returns their failures, joined in the order of the arguments.
-// A cancellation ends the wait at once.
+// A cancellation ends the wait immediately.
 func Wait[F Awaitable](ctx Context, futures ...F) error {
 	c, err := enter(ctx, "Wait")
 	if err != nil {
@@ -279,7 +279,7 @@ func (s *session) await(ops []*operation) (first int, ok bool) {
 			s.receive(ops[first], earliest)
 			return first, true
 		case s.peek() != nil:
-			// The first execution went on to the next command, so this wait cannot have been pending.
+			// The first execution continued with the next command, so this wait cannot have been pending.
 			s.failMismatch(nil, ops[0].String(), "")
 		case s.check != nil:
 			s.check.blocked(ops)

@@ -141,7 +141,7 @@ func (s *session) awaitedBesidesSteps() []*operation {
 	return slices.DeleteFunc(slices.Clone(s.awaited), func(op *operation) bool { return op.step != nil })
 }
 
-// handOver starts the next attempt at once and without a failure, by suspending on a completion ID that is not
+// handOver starts the next attempt immediately and without a failure, by suspending on a completion ID that is not
 // pending. The server rejects that if the attempt has added nothing to the journal.
 func (s *session) handOver() {
 	var last wire.Message = &wire.CloseSession{Reason: "this process is shutting down"}
