@@ -141,6 +141,14 @@ async function canaries({ schema }: Kysely<unknown>): Promise<void> {
   await schema.alterTable("deployment").addColumn("skips_canary", FLAG, zero).execute();
 }
 
+async function namedRecords({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("named_record")
+    .addColumn("name", NAME, key)
+    .addColumn("value", LONG_TEXT, required)
+    .execute();
+}
+
 function addColumn(
   table: string,
   name: string,
@@ -166,6 +174,7 @@ export const sqlMigrations: Readonly<Record<string, Migration>> = {
   "0013-given-name": addColumn("environment", "given_name", NAME),
   "0014-stored-tags": { up: storedTags },
   "0015-canaries": { up: canaries },
+  "0016-named-records": { up: namedRecords },
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

@@ -41,6 +41,7 @@ export interface SlipwayTables {
   readonly audit: AuditDbTable;
   readonly upload: SourceUploadTable;
   readonly token: TokenTable;
+  readonly namedRecord: NamedRecordTable;
 }
 
 export interface ProjectTable {
@@ -280,4 +281,10 @@ export interface SourceUploadTable {
   readonly tokenId: string | null;
   readonly createdAt: EpochMs;
   readonly expiresAt: EpochMs;
+}
+
+/** See `named-records.ts`. */
+export interface NamedRecordTable {
+  readonly name: string;
+  value: JsonColumn;
 }
