@@ -20,6 +20,7 @@ import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { parseK8sClusterSettings, type K8sClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
 import { PUBLIC_URL_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
+import { REPLICA_SETTINGS } from "./replicas/settings.ts";
 import { readSecretFiles, SECRET_FILE_SETTINGS, type StartupSecrets } from "./secret-files.ts";
 import {
   integerSetting,
@@ -38,6 +39,10 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly dataDirectory: string;
   /** The MySQL address. If undefined, Slipway uses a SQLite file in the data directory. */
   readonly database: MysqlAddress | undefined;
+  /** The database with the engine's log. If set, this process is a replica, and the data directory is only a cache. */
+  readonly sharedLog: MysqlAddress | undefined;
+  /** The host at which other replicas reach this replica's API. */
+  readonly advertiseHost: string | undefined;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeNetworkSettings;
@@ -88,7 +93,7 @@ export interface BackupConfig {
   readonly keep: number;
 }
 
-/** The built-in regions, which always exist. */
+/** The built-in regions of a single Slipway. */
 const REGIONS: readonly string[] = ["fra", "iad"];
 const REGION_NAME = /^[a-z][a-z0-9-]{0,30}$/;
 const PORT_MAX = 65_535;
@@ -162,6 +167,7 @@ export const SLIPWAY_SETTINGS = {
     "--database URL",
     "MySQL or MariaDB database: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
   ),
+  ...REPLICA_SETTINGS,
   registry: textSetting(
     "--registry NAME",
     "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",
@@ -276,8 +282,13 @@ function settingReader(input: SettingFlags, environment: EnvVars): SettingReader
 export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd: string): Config {
   const value = settingReader(input, environment);
   const rows = readDatabaseConfig(input, environment, cwd);
+  const sharedLog = mysqlAddress("--shared-log", value("sharedLog"), userWorkingDirectory(environment, cwd));
+  // Replicas have no built-in regions.
+  const regions = value("regions").filter((name) => sharedLog === undefined || !REGIONS.includes(name));
   return {
     ...rows,
+    sharedLog,
+    advertiseHost: value("advertiseHost"),
     sampleDirectory: SAMPLE_APP_DIR,
     edgePort: value("edgePort"),
     edge: edgeConfig(value, userWorkingDirectory(environment, cwd)),
@@ -287,7 +298,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     applications: parseKind("--applications", value("applications")),
     healthTimeoutMs: 1_000 * value("healthTimeout"),
     lingerMs: 1_000 * (value("linger") ?? Number.POSITIVE_INFINITY),
-    regions: value("regions"),
+    regions,
     ...readPublicAddress((name) => input[name] ?? environment[SLIPWAY_SETTINGS[name].variable]),
     ...readSecretFiles(value, userWorkingDirectory(environment, cwd), rows.dataDirectory),
     instancesMax: value("instancesMax"),
@@ -295,7 +306,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     ...registryConfig(value, userWorkingDirectory(environment, cwd)),
     ...readBuckets(input, environment, cwd),
     containers: containersConfig(value, environment),
-    kubernetes: clustersConfig(value("kubernetes"), value("regions"), userWorkingDirectory(environment, cwd)),
+    kubernetes: clustersConfig(value("kubernetes"), regions, userWorkingDirectory(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -332,9 +343,11 @@ export type DatabaseConfig = Pick<Config, "dataDirectory" | "database">;
 export function readDatabaseConfig(input: SettingFlags, environment: EnvVars, cwd: string): DatabaseConfig {
   const dataDirectory = resolveDataDir(input, environment, cwd);
   const url = settingReader(input, environment)("database");
-  const read = (text: string): MysqlAddress =>
-    parseSlipwayMysqlUrl(text, userWorkingDirectory(environment, cwd));
-  return { dataDirectory, database: url === undefined ? undefined : checked("--database", () => read(url)) };
+  return { dataDirectory, database: mysqlAddress("--database", url, userWorkingDirectory(environment, cwd)) };
+}
+
+function mysqlAddress(flag: string, url: string | undefined, from: string): MysqlAddress | undefined {
+  return url === undefined ? undefined : checked(flag, () => parseSlipwayMysqlUrl(url, from));
 }
 
 function parseKind(flag: string, input = "all"): "all" | "images" {

@@ -2,17 +2,17 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { DiskBuildCaches } from "../builders/disk-build-caches.ts";
-import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builder.ts";
+import type { SlipwayDb } from "../database/database.ts";
 import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { ImageResolver } from "../images/image-service.ts";
 import type { PullSpecProvider } from "../model/interfaces/images.ts";
+import type { Leadership } from "../model/interfaces/leadership.ts";
 import { LOCAL_DOMAIN } from "../model/public-hosts.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
 import { startEdge } from "../proxy/open-edge.ts";
 import type { RoutePublisher } from "../proxy/route-publisher.ts";
 import type { ContainerManager } from "../runtimes/containers/containers.ts";
 import type { AppDirManager } from "../runtimes/files/app-folders.ts";
-import type { KubernetesRegion, KubernetesRegionOptions } from "../runtimes/kubernetes/kubernetes-region.ts";
 import { openLocalRegions } from "../runtimes/local/open-regions.ts";
 import { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
 import { AppSourceProvider } from "../sources/app-source-provider.ts";
@@ -22,6 +22,8 @@ import { DesiredStatePublisher } from "../workflows/desired-state.ts";
 import type { Config } from "./config.ts";
 import { openSlipwayDb, type DbOutageOptions } from "./database/open-database.ts";
 import { openArtifactStores, type ArtifactStores } from "./open-artifact-stores.ts";
+import { openBuilder } from "./open-builder.ts";
+import { openClusters } from "./open-clusters.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 
 export interface PlatformCallbacks extends DbOutageOptions {
@@ -41,26 +43,22 @@ export interface PlatformDeps
   /** The directory with one log subdirectory per deployment. */
   readonly deploymentsDirectory: string;
   readonly dataDirectory: string;
+  readonly leadership: Leadership | undefined;
 }
 
-function openBuilder(
-  { dataDirectory: owner, environment, npm }: Config,
-  events: PlatformCallbacks,
-  parts: Pick<LocalBuilderOptions, "store" | "workDirectory" | "caches"> & { readonly images: ImageResolver },
-): LocalBuilder {
-  return new LocalBuilder({
-    ...parts,
-    images: parts.images.canRun ? parts.images : undefined,
-    logPath: (deployment) => join(owner, "deployments", deployment, "build.log"),
-    onOutput: events.onBuildOutput,
-    owner,
-    environment,
-    npm,
-  });
+/** The parts that a replica opens when it takes over. A single Slipway finds them through its data directory. */
+export interface LeaderParts {
+  readonly database: SlipwayDb;
+  readonly secrets: KeyFileSecretCipher;
+  readonly leadership: Leadership;
 }
 
 /** Opens all parts of the machine, each in its own location in the data directory. */
-export async function openPlatformDeps(config: Config, events: PlatformCallbacks): Promise<PlatformDeps> {
+export async function openPlatformDeps(
+  config: Config,
+  events: PlatformCallbacks,
+  leader?: LeaderParts,
+): Promise<PlatformDeps> {
   const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
   const clock = slipwaySystemClock;
   const deploymentsDirectory = join(owner, "deployments");
@@ -68,8 +66,9 @@ export async function openPlatformDeps(config: Config, events: PlatformCallbacks
   await rm(workDirectory, { recursive: true, force: true });
   await mkdir(workDirectory, { recursive: true });
 
-  const database = await openSlipwayDb(config, events);
-  const secrets = KeyFileSecretCipher.open(join(owner, "secrets.key"), config.secretsKey);
+  const leadership = leader?.leadership;
+  const database = leader?.database ?? (await openSlipwayDb(config, events));
+  const secrets = leader?.secrets ?? KeyFileSecretCipher.open(join(owner, "secrets.key"), config.secretsKey);
   const stores = await openArtifactStores(config, secrets, events.onWarning);
   const { store, objects } = stores;
   const hasClusters = config.kubernetes.length > 0;
@@ -90,10 +89,10 @@ export async function openPlatformDeps(config: Config, events: PlatformCallbacks
     containers: await openContainers(config, images),
   });
   const caches = new DiskBuildCaches(join(owner, "cache"));
-  const builder = openBuilder(config, events, { store, workDirectory, caches, images });
-  const { onWarning } = events;
-  const identity = secrets.derive("kubernetes");
-  const regions = [...local, ...(await openClusters(config, { identity, images, logPath, onWarning }))];
+  const { onWarning, onBuildOutput } = events;
+  const shared = { database, leadership, identity: secrets.derive("kubernetes"), images, logPath, onWarning };
+  const builder = await openBuilder(config, { ...shared, stores, workDirectory, caches, onBuildOutput });
+  const regions = [...local, ...(await openClusters(config, shared))];
   const proxy = startEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
   const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
   const { edge } = proxy;
@@ -118,6 +117,7 @@ export async function openPlatformDeps(config: Config, events: PlatformCallbacks
   return {
     ...own,
     ...stores,
+    leadership,
     hasBucket: config.store !== undefined,
     folders,
     images,
@@ -129,20 +129,6 @@ export async function openPlatformDeps(config: Config, events: PlatformCallbacks
     deploymentsDirectory,
     dataDirectory: owner,
   };
-}
-
-async function openClusters(
-  { kubernetes, dataDirectory, environment, healthTimeoutMs }: Config,
-  parts: Pick<KubernetesRegionOptions, "identity" | "images" | "logPath" | "onWarning">,
-): Promise<readonly KubernetesRegion[]> {
-  if (kubernetes.length === 0) return [];
-  const module = await import("../runtimes/kubernetes/kubernetes-region.ts");
-  const shared = { ...parts, environment, healthTimeoutMs, peers: () => regions };
-  const regions: readonly KubernetesRegion[] = kubernetes.map(({ name, ...settings }) => {
-    const memory = join(dataDirectory, "kubernetes", `${name}.json`);
-    return new module.KubernetesRegion(name, { ...shared, ...settings, memory });
-  });
-  return regions;
 }
 
 async function openContainers(

@@ -1,0 +1,51 @@
+import { isIPv6 } from "node:net";
+
+import type { Config } from "../config.ts";
+import { textSetting, UsageError } from "../setting-spec.ts";
+
+export const REPLICA_SETTINGS = {
+  sharedLog: textSetting(
+    "--shared-log URL",
+    "run as one of several replicas, with the workflow log in this second MySQL or MariaDB database; default: a single server",
+  ),
+  advertiseHost: textSetting(
+    "--advertise-host ADDRESS",
+    "IP address or host name at which other replicas reach this replica's API; default: the value of --api-host",
+  ),
+} as const;
+
+type RequiredSetting = "sharedLog" | "database" | "secretsKey" | "apiHost" | "advertiseHost";
+export type ReplicaConfig = Config & { readonly [Name in RequiredSetting]: NonNullable<Config[Name]> };
+
+/** Throws one `UsageError` that lists every setting that would tie the installation to one machine. */
+export function requireReplicaConfig(config: Config): ReplicaConfig {
+  const { database, sharedLog, kubernetes, apiHost, advertiseHost = apiHost } = config;
+  const isSameDatabase = (["host", "port", "database"] as const).every(
+    (key) => database?.[key] === sharedLog?.[key],
+  );
+  const requirements: readonly (readonly [isMet: boolean, text: string])[] = [
+    [database !== undefined && !isSameDatabase, "--database, with a different database than --shared-log"],
+    [config.store !== undefined, "--store, a bucket for sources and logs"],
+    [config.registry !== undefined, "--registry, an external registry for images"],
+    [config.secretsKey !== undefined, "--secrets-key-file, with the same key for every replica"],
+    [apiHost !== undefined, "--api-host, because replicas forward requests to each other"],
+    [
+      advertiseHost === undefined || isReachableHost(advertiseHost),
+      "--advertise-host, with this replica's own IP address or host name, and no port",
+    ],
+    [
+      kubernetes.length > 0 && kubernetes.every(({ edge }) => edge === "replicated"),
+      '--kubernetes, with "edge": "replicated" in every region',
+    ],
+    [config.regions.length === 0, "no --regions, because local regions run on one machine"],
+    [config.containers === undefined, "no --containers, because they run on one machine"],
+    [config.edge.tlsPort === undefined, "no --tls-port, because the edge replicas serve all traffic"],
+  ];
+  const unmet = requirements.filter(([isMet]) => !isMet).map(([, text]) => `\n  ${text}`);
+  if (unmet.length > 0) throw new UsageError(`--shared-log requires:${unmet.join("")}`);
+  return { ...config, advertiseHost } as ReplicaConfig;
+}
+
+function isReachableHost(host: string): boolean {
+  return host !== "0.0.0.0" && host !== "::" && (isIPv6(host) || /^[\w.-]+$/.test(host));
+}
