@@ -5,9 +5,12 @@ package hfexec
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"os"
 	"os/exec"
+	"runtime"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -89,6 +92,12 @@ func TestDeathOfProcessKillsChildren(t *testing.T) {
 	if os.Getenv(variable) != "" {
 		command := Command(t.Context(), "sh", "-c", "(echo; cat); echo done")
 		command.Stdin, command.Stdout = os.Stdin, os.Stdout
+		// The supervisor must survive signals to its group from the start.
+		for _, signal := range []syscall.Signal{syscall.SIGTERM, syscall.SIGUSR1} {
+			if err := syscall.Kill(-command.SysProcAttr.Pgid, signal); err != nil {
+				panic(err)
+			}
+		}
 		t.Fatal("the command has exited:", command.Run())
 	}
 	input, _ := openPipe(t)
@@ -108,4 +117,15 @@ func TestDeathOfProcessKillsChildren(t *testing.T) {
 	}
 	_ = handler.Wait()
 	expectClosed(t, output)
+}
+
+func TestSupervisorInheritsNoEnvironment(t *testing.T) {
+	if runtime.GOOS != "linux" {
+		t.Skip("the test needs /proc")
+	}
+	t.Setenv("TMOUT", "1")
+	environment, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", Command(t.Context(), "true").SysProcAttr.Pgid))
+	if err != nil || len(environment) != 0 {
+		t.Errorf("the environment has %d bytes, %v", len(environment), err)
+	}
 }

@@ -13,8 +13,9 @@ import (
 )
 
 // supervisorScript kills its process group once its input ends. The kernel closes that pipe if this process dies, so a
-// command does not run alongside the retry of its step. The trap protects it from a command that signals the group.
-const supervisorScript = "trap '' HUP INT QUIT TERM; read line; kill -s KILL 0"
+// command does not run alongside the retry of its step. The trap protects it from a command that signals the group,
+// and the empty line reports that the trap is set.
+const supervisorScript = "trap '' HUP INT QUIT TERM USR1 USR2 ALRM PIPE; echo; read line; kill -s KILL 0"
 
 // A group is a process group whose leader is a supervisor.
 type group struct {
@@ -51,7 +52,12 @@ func groupOf(ctx context.Context) (*group, error) {
 	}
 	supervisor := exec.Command("/bin/sh", "-c", supervisorScript)
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	supervisor.Env = []string{}                       // With TMOUT, the read would time out in bash, and kill running commands.
 	if _, err := supervisor.StdinPipe(); err != nil { // The pipe stays open until Wait.
+		return nil, err
+	}
+	ready, err := supervisor.StdoutPipe()
+	if err != nil {
 		return nil, err
 	}
 	if err := supervisor.Start(); err != nil {
@@ -63,6 +69,10 @@ func groupOf(ctx context.Context) (*group, error) {
 		_ = syscall.Kill(-g.id, syscall.SIGKILL)
 		_ = supervisor.Wait()
 	})
+	if _, err := ready.Read(make([]byte, 1)); err != nil {
+		g.kill()
+		return nil, fmt.Errorf("its supervisor did not start: %w", err)
+	}
 	groups[ctx.Done()] = g
 	context.AfterFunc(ctx, func() {
 		groupsMu.Lock()
