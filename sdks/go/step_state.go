@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"holdfast/internal/transport"
 	"holdfast/internal/wire"
 )
 
@@ -402,7 +403,8 @@ func (st *step) propose(result wire.Result) {
 	if s.fenceWitness == nil {
 		s.fenceWitness = st
 	}
-	s.send(&wire.ProposeRunCompletion{CompletionID: st.op.key.id, Result: result})
+	proposal := wire.ProposeRunCompletion{CompletionID: st.op.key.id, Result: result}
+	s.send(&transport.StepResult{ProposeRunCompletion: proposal, StepName: st.name})
 }
 
 // acknowledge gives a proposed result the position that it has in a replay.

@@ -223,6 +223,9 @@ func (a *attempt) enqueue(messages []wire.Message) (queued, failed, draining boo
 		before := len(*buf)
 		var err error
 		if *buf, err = wire.AppendFrame(*buf, a.number, m, c.config.MaxFrameBytes); err != nil {
+			if proposal, ok := m.(*StepResult); ok {
+				err = fmt.Errorf("the result of step %.200q cannot be stored: %w", proposal.StepName, err)
+			}
 			a.pause(err)
 			return false, false, c.draining
 		}

@@ -49,6 +49,12 @@ type Sender interface {
 	Send(messages ...wire.Message) bool
 }
 
+// StepResult is encoded as its proposal. If that cannot be sent, the error names the step.
+type StepResult struct {
+	wire.ProposeRunCompletion
+	StepName string
+}
+
 // FlowController is a [Sender] that can tell when the server does not keep up.
 type FlowController interface {
 	// Writable returns nil if no message waits for credit. Otherwise, it returns a channel that closes once none
