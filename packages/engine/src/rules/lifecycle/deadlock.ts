@@ -9,7 +9,6 @@ import type { DeadlockSearchRow, DeadlockCandidate } from "../../deferred-task-r
 import type { Invocation } from "../../rows.ts";
 import { DEADLOCK_MESSAGE_NAMES_MAX, type ApplySettings } from "../../settings.ts";
 import type { Tables } from "../../tables/tables.ts";
-import { STATE_MACHINE_VERSION } from "../../versions.ts";
 import {
   advanceWaitSearch,
   findWaitChain,
@@ -63,12 +62,12 @@ export function findDeadlock(
 type Member = Pick<Invocation, "id" | "target" | "status">;
 type Members = { get(id: string): Member | undefined };
 
-/** `chain` leads from the target to the caller. The state machine must pass `settings`, because they select the wording. */
+/** `chain` leads from the target to the caller. `settings` select the wording. */
 export function deadlockFailure(
   members: Members,
   chain: readonly string[],
   kind: DeadlockCandidate["kind"],
-  settings: Pick<ApplySettings, "edition"> = { edition: STATE_MACHINE_VERSION },
+  settings: Pick<ApplySettings, "edition">,
 ): Failure {
   const target = must(members.get(chain[0] ?? ""), "deadlock target");
   const verb = kind === "call" ? "calls" : "attaches to";

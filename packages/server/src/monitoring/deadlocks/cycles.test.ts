@@ -23,8 +23,11 @@ function deadlock(close: "call" | "attach") {
 
 it("fails the call that closed the cycle, wherever the search entered it", () => {
   const { all, ids, cycle, statuses } = deadlock("call");
-  const record = breakDeadlockRecord(cycle);
-  assert.deepEqual(breakDeadlockRecord([...cycle.slice(2), ...cycle.slice(0, 2)]), record);
+  const record = breakDeadlockRecord(cycle, all.at(0).tables.settings);
+  assert.deepEqual(
+    breakDeadlockRecord([...cycle.slice(2), ...cycle.slice(0, 2)], all.at(0).tables.settings),
+    record,
+  );
   all.at(0).must(record);
   all.settle();
   assert.deepEqual(statuses(), ["running", "queued", "running", "completed"]);
@@ -35,9 +38,12 @@ it("fails the call that closed the cycle, wherever the search entered it", () =>
 it("fails an attach once, keeps its target, and does not confirm the cycle while the failure is in transit", () => {
   const { all, ids, cycle, isConfirmed, statuses } = deadlock("attach");
   assert.equal(isConfirmed(), true);
-  all.at(0).must(breakDeadlockRecord(cycle));
+  all.at(0).must(breakDeadlockRecord(cycle, all.at(0).tables.settings));
   assert.deepEqual([isConfirmed(), all.row(ids[2]).open.size], [false, 1]);
-  assert.equal(all.at(0).apply(breakDeadlockRecord(cycle)).outcome.detail.unchanged, true);
+  assert.equal(
+    all.at(0).apply(breakDeadlockRecord(cycle, all.at(0).tables.settings)).outcome.detail.unchanged,
+    true,
+  );
   all.settle();
   assert.deepEqual([statuses(), all.row(ids[2]).open.size], [["running", "queued", "running"], 0]);
 });
@@ -46,13 +52,16 @@ it("neither confirms nor breaks a cycle whose lock was released after it was rea
   const { all, ids, cycle, isConfirmed } = deadlock("call");
   all.attempt(ids[0]).return("done");
   assert.equal(isConfirmed(), false);
-  assert.equal(all.at(0).apply(breakDeadlockRecord(cycle)).outcome.detail.unchanged, true);
+  assert.equal(
+    all.at(0).apply(breakDeadlockRecord(cycle, all.at(0).tables.settings)).outcome.detail.unchanged,
+    true,
+  );
 });
 
 it("releases a cancelled call instead of failing another one", () => {
   const { all, ids, cycle, statuses } = deadlock("call");
   const edges = cycle[0].edges.map((edge) => ({ ...edge, isCancelled: true }));
-  all.at(1).must(breakDeadlockRecord(cycle.with(0, { ...cycle[0], edges })));
+  all.at(1).must(breakDeadlockRecord(cycle.with(0, { ...cycle[0], edges }), all.at(0).tables.settings));
   all.settle();
   assert.deepEqual([statuses(), all.row(ids[0]).open.size], [["running", "queued", "running", "queued"], 0]);
 });

@@ -94,7 +94,10 @@ export function isWaitEdgeCurrent(tables: Tables, edge: WaitEdge): boolean {
 }
 
 /** Returns the record that breaks a cycle. Clock skew can change which call fails, but not whether one does. */
-export function breakDeadlockRecord(cycle: readonly DeadlockMember[]): BreakDeadlockRecord {
+export function breakDeadlockRecord(
+  cycle: readonly DeadlockMember[],
+  settings: Tables["settings"],
+): BreakDeadlockRecord {
   const members = new Map(cycle.map((member) => [member.id, member]));
   const calls = deadlockEdges(cycle).filter((edge) => edge.kind !== "lock");
   const targetOf = ({ target }: CallEdge): DeadlockMember => must(members.get(target), "member of a cycle");
@@ -113,7 +116,7 @@ export function breakDeadlockRecord(cycle: readonly DeadlockMember[]): BreakDead
     kind: "break-deadlock",
     wait: { kind, caller, completionId, target, isCreated: isCreated(victim) },
     next: must(chain[1], "second member of a cycle"),
-    ...(!victim.isCancelled && { failure: deadlockFailure(members, chain, kind) }),
+    ...(!victim.isCancelled && { failure: deadlockFailure(members, chain, kind, settings) }),
   };
 }
 

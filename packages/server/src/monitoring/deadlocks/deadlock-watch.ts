@@ -147,7 +147,7 @@ export class DeadlockWatch {
       Array.from(owners, (owner) => tryPartitionJob(engine, owner, CONFIRM, edges)),
     );
     if (!confirmations.every(Boolean) || this.#closing.signal.aborted) return false;
-    const record = breakDeadlockRecord(cycle);
+    const record = breakDeadlockRecord(cycle, engine.tables.settings);
     return (
       (await tryPartitionJob(engine, invocationPartition(engine, record.wait.target), BREAK, record)) === true
     );
