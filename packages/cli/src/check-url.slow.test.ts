@@ -81,18 +81,13 @@ test("check URL reports like a check of a file, and registers nothing", async (t
   assert.equal((await client.admin.deployments.list()).length, 1);
 });
 
-test("an SDK that states that it has no look-ahead is not called too old", async (t) => {
+test("a verdict without a look-ahead is reported as coming from an older SDK", async (t) => {
   const { run, text } = await setUp(t);
-  const url = await serveWithVerdict(t, { kind: "goes-on", hasNoLookAhead: true });
+  const url = await serveWithVerdict(t, { kind: "goes-on" });
   const report = await text("check", url);
   assert.match(report, /1 compatible, 0 incompatible, 1 unknown/);
-  assert.match(
-    report,
-    /does not cover: all code after the end of the journal.*values that completed steps have used/,
-  );
-  assert.doesNotMatch(report, /too old|Upgrade/);
+  assert.match(report, /too old/);
   assert.equal((await run("check", url, "--strict")).code, 1);
-  assert.match(await text("check", await serveWithVerdict(t, { kind: "goes-on" })), /too old/);
 });
 
 test("check URL fails without verdicts, and rejects options that apply only to a file", async (t) => {

@@ -35,14 +35,6 @@ export const MISSING_EVENTS_FINDING: ReplayFinding = {
   edit: "A check receives at most 1 MiB of events for each invocation. An export has only the events that the current code waits for",
 };
 
-const NO_LOOK_AHEAD_FINDING: ReplayFinding = {
-  kind: "cannot-tell",
-  cause: "sdk",
-  reason:
-    "the journal matches, but the SDK has no look-ahead, so what the new code waits for or does next was not checked",
-  edit: "Verify that the new code accepts the same input and waits for the same signals and awakeables, or keep the current deployment until it has drained",
-};
-
 /** Converts a verdict on the current code to a baseline. Returns undefined if the verdict is not usable. */
 export function toReplayBaseline(verdict: Verdict): ReplayBaseline | undefined {
   if (verdict.outlook !== undefined || verdict.kind === "goes-on") return verdict.outlook;
@@ -65,9 +57,7 @@ export function finalVerdict(
   subject: Pick<ReplayCheckSubject, "schedule" | "isAtCommand"> = {},
 ): Verdict {
   if (verdict.kind === "goes-on" && verdict.outlook === undefined) {
-    const unknown = verdict.hasNoLookAhead
-      ? NO_LOOK_AHEAD_FINDING
-      : olderSdkFinding("check beyond the end of the journal");
+    const unknown = olderSdkFinding("check beyond the end of the journal");
     return { ...(subject.isAtCommand ? verdict : unknown), replays: true };
   }
   const isSchedule = subject.schedule !== undefined;

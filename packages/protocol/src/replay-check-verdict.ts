@@ -27,8 +27,6 @@ export type Verdict = (ReplayFinding | { readonly kind: "goes-on" }) & {
   readonly failsAlready?: true;
   /** The current code was needed for a comparison but did not respond, so a later check may give a different verdict. */
   readonly isProvisional?: true;
-  /** The SDK states that it has no look-ahead, so the absence of `outlook` does not mean that the SDK is outdated. */
-  readonly hasNoLookAhead?: true;
   /**
    * The journal replayed without a mismatch, but the SDK did not look ahead. The verdict is unknown unless the
    * subject has `isAtCommand`.
@@ -109,8 +107,7 @@ export function parseReplayVerdict(message: SdkMessage): Verdict {
     ...(Array.isArray(since) && since.every(isAnswer) ? { since } : {}),
     ...(isLookAheadResult(outlook) ? { outlook } : {}),
   };
-  if (kind === "goes-on")
-    return { kind, ...answers, ...(fields["hasNoLookAhead"] === true && { hasNoLookAhead: true }) };
+  if (kind === "goes-on") return { kind, ...answers };
   if ((kind !== "stops" && kind !== "cannot-tell") || typeof cause !== "string" || typeof reason !== "string")
     return noResponseFinding("its response is not a verdict");
   const texts = ["at", "place", "reason", "edit", "detail"].flatMap((name) => {

@@ -135,9 +135,6 @@ const NOT_CHECKED: readonly string[] = [
   "code that reads external state between steps",
 ];
 
-const NOT_CHECKED_WITHOUT_LOOK_AHEAD =
-  "all code after the end of the journal, because the SDK has no look-ahead";
-
 type Subject = Pick<ReplayCheckSubject, "service" | "handler" | "schedule">;
 
 type FindingGroup = Finding & {
@@ -149,7 +146,6 @@ type FindingGroup = Finding & {
 export class VerdictAggregator {
   #compatible = 0;
   #upToWait = 0;
-  #hasNoLookAhead = false;
   readonly #alreadyFailing = { count: 0, invocations: [] as CheckedInvocation[] };
   readonly #groups = new Map<string, FindingGroup>();
   readonly #otherServices = new Map<string, number>();
@@ -162,10 +158,9 @@ export class VerdictAggregator {
   }
 
   #addCompatible(invocation: CheckedInvocation, verdict: Verdict): void {
-    const { outlook, failsAlready, replays, hasNoLookAhead } = verdict;
+    const { outlook, failsAlready, replays } = verdict;
     this.#compatible += 1;
-    if (hasNoLookAhead === true) this.#hasNoLookAhead = true;
-    else if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
+    if (outlook?.isPartial === true || replays === true) this.#upToWait += 1;
     if (failsAlready === true && (this.#alreadyFailing.count += 1) <= LISTED_MAX)
       this.#alreadyFailing.invocations.push(invocation);
   }
@@ -197,7 +192,6 @@ export class VerdictAggregator {
       groups.reduce((total, { kind, count }) => total + (kind === requested ? count : 0), 0);
     const [compatible, incompatible, unknown] = [this.#compatible, sum("stops"), sum("cannot-tell")];
     const schedules = this.#schedules.report();
-    const notChecked = this.#hasNoLookAhead ? [NOT_CHECKED_WITHOUT_LOOK_AHEAD, ...NOT_CHECKED] : NOT_CHECKED;
     return {
       total: compatible + incompatible + unknown,
       compatible,
@@ -208,7 +202,7 @@ export class VerdictAggregator {
       cannotTell: unknown,
       upToWait: this.#upToWait,
       valuesNotCompared: compatible,
-      ...(compatible + schedules.compatible > 0 && { notChecked }),
+      ...(compatible + schedules.compatible > 0 && { notChecked: NOT_CHECKED }),
       alreadyFailing: { ...this.#alreadyFailing },
       groups,
       otherServices: Object.fromEntries(this.#otherServices),
