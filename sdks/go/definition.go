@@ -83,7 +83,7 @@ type handlerInput struct {
 }
 
 // decodeInput validates a new call, and fails it with a terminal error if it is invalid. Input that an earlier attempt
-// or another input type has accepted is stored data: a mismatch or a possibly renamed field pauses the invocation.
+// or another input type has accepted is stored data: a mismatch or an unknown field pauses the invocation.
 func (h *handler) decodeInput(in handlerInput) (any, error) {
 	// An invocation that was already running when the verifier was added continues.
 	if h.verifier != nil && !in.isVerified && !in.hasStarted {
@@ -93,10 +93,8 @@ func (h *handler) decodeInput(in handlerInput) (any, error) {
 		return h.decodeFailedInvocation(in)
 	}
 	mode := value.Strict
-	if in.acceptedBy != h.fingerprint && in.acceptedBy != "" {
+	if in.hasStarted || in.acceptedBy != h.fingerprint {
 		mode = value.Recorded
-	} else if in.hasStarted || in.acceptedBy != h.fingerprint {
-		mode = value.Lenient
 	}
 	decode := h.decode
 	switch events, lengths, err := parseEvents(in.eventsHeader); {

@@ -29,17 +29,23 @@
 // no value, and [RegisterCodec] for another JSON encoder. A type whose values would be lost, such as a channel or a
 // struct without exported fields, is an error. [NewEndpoint] checks the types of inputs, results and declared promises.
 //
-// A missing field is always its zero value. New input is checked strictly, and recorded data is read leniently:
+// A missing field is always its zero value. The effect of an unknown field depends on the data:
 //
 //   - A new call, or a value for a declared promise that arrives through the ingress, is rejected with [ErrInputInvalid]
 //     if it has an unknown field, a name in the wrong case, or null for a type that cannot be nil. Deploy a handler that
 //     has a new field before the callers that send it.
-//   - Everything else, including the input of a call that was accepted before the type changed, ignores unknown fields.
-//     You can therefore add or remove fields. If a field's type no longer matches, the invocation pauses.
-//   - A step's result, state, or an input that was accepted before the type changed also pauses the invocation if one
-//     object has both an unknown field and a missing one, because the field may have been renamed. Keep the old field
-//     in the struct while stored values have it. A field with omitempty or omitzero never counts as missing, so its
-//     rename is not detected.
+//   - Decoding never drops recorded data: state, a step's result, or an input that was accepted before the type changed.
+//     An unknown field that is not null pauses the invocation, as does a field whose type no longer matches. This also
+//     applies to older code that reads newer state, so release a new omitzero field before the code that sets it.
+//   - The results of calls, and the values of promises, signals, awakeables and awaited events, can be read in part.
+//     Their unknown fields are ignored.
+//
+// To rename a field, keep its JSON name. To remove fields of recorded data, list their JSON names in a blank field:
+//
+//	type Image struct {
+//		_   struct{} `holdfast:"removed=digest,size"`
+//		Tag string   `json:"tag"`
+//	}
 //
 // Integers keep every digit, and a number inside an any is a [encoding/json.Number]. TypeScript receives an
 // integer beyond 2^53 as a bigint, and a smaller one as a number. From TypeScript, a Date is decoded as

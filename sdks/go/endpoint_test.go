@@ -138,7 +138,11 @@ func TestReleaseNamePrecedence(t *testing.T) {
 }
 
 func TestOnlyNewInputIsStrict(t *testing.T) {
-	e, _ := validEndpoint(t, NewHandler[manifestOrder, Void]("s", "h").Handle(returnZero))
+	type order struct {
+		_ struct{} `holdfast:"removed=removed"`
+		manifestOrder
+	}
+	e, _ := validEndpoint(t, NewHandler[order, Void]("s", "h").Handle(returnZero))
 	h := e.lookup("s", "h")
 	unknownField, wrongType := []byte(`{"id":1,"removed":2}`), []byte(`{"id":"1"}`)
 	for _, input := range [][]byte{unknownField, wrongType} {
@@ -148,7 +152,7 @@ func TestOnlyNewInputIsStrict(t *testing.T) {
 	}
 	for _, stored := range []handlerInput{{acceptedBy: "earlier"}, {acceptedBy: h.fingerprint, hasStarted: true}} {
 		stored.value = unknownField
-		if got, err := h.decodeInput(stored); err != nil || got != (manifestOrder{1}) {
+		if got, err := h.decodeInput(stored); err != nil || got != (order{manifestOrder: manifestOrder{1}}) {
 			t.Errorf("got %v, %v", got, err)
 		}
 		stored.value = wrongType

@@ -114,8 +114,8 @@ func decodeResult[T any](c *handlerContext, op *operation) (value T, err error) 
 	return value, nil
 }
 
-// decodeMode looks for renamed fields only in what the service's own earlier code can have written. The values of
-// other services and clients can have both extra and omitted fields.
+// decodeMode requires a complete read of what the service's own code has written. A handler may read the values of
+// other services and clients in part.
 func (op *operation) decodeMode() value.Mode {
 	switch c := op.command; {
 	case op.step != nil && op.step.isResultOwn: // The same type has just written it.

@@ -15,7 +15,10 @@ type (
 		Digest string `json:"digest"`
 	}
 	renamedImage struct {
-		SHA string `json:"sha"`
+		SHA string `json:"sha,omitempty"`
+	}
+	reducedImage struct {
+		_ struct{} `holdfast:"removed=digest"`
 	}
 	migratedImage struct {
 		oldImage
@@ -32,7 +35,7 @@ func buildOp[T any](result T, options ...StepOption) checkOp {
 func expectRenamePause(t *testing.T, e *fakeEngine) {
 	t.Helper()
 	m := e.open().attemptError()
-	if m.Code != wire.CodeIncompatible || m.Behavior != wire.BehaviorPause || !strings.Contains(m.Message, `"digest"`) || !strings.Contains(m.Message, `"sha"`) {
+	if m.Code != wire.CodeIncompatible || m.Behavior != wire.BehaviorPause || !strings.Contains(m.Message, `"digest"`) || !strings.Contains(m.Message, `holdfast:"removed=digest"`) {
 		t.Errorf("the attempt ended with %+v", m)
 	}
 }
@@ -44,7 +47,8 @@ func TestRenamedFieldOfStepResult(t *testing.T) {
 	v := e.check([]checkOp{buildOp(renamedImage{}), day})
 	expectEqual(t, v.Kind+" "+v.Cause, "stops schema")
 	expectEqual(t, e.check([]checkOp{buildOp(migratedImage{}), day}).Kind, "goes-on")
-	expectEqual(t, e.check([]checkOp{buildOp(struct{}{}), day}).Kind, "goes-on")
+	expectEqual(t, e.check([]checkOp{buildOp(struct{}{}), day}).Kind, "stops")
+	expectEqual(t, e.check([]checkOp{buildOp(reducedImage{}), day}).Kind, "goes-on")
 
 	next := newFakeEngine(t, handlerOf(buildOp(renamedImage{}), day))
 	next.journal = e.journal
@@ -86,10 +90,10 @@ func TestRenamedFieldOfInput(t *testing.T) {
 	NewHandler[renamedImage, Void]("images", "publish").Handle(func(Context, renamedImage) (Void, error) { return Void{}, nil }).(definitionFunc)(&b)
 	h := b.handlers[0]
 	h.fingerprint = "current"
-	for acceptedBy, wantPause := range map[string]bool{"earlier": true, "current": false, "": false} {
+	for _, acceptedBy := range []string{"earlier", "current", ""} {
 		_, err := h.decodeInput(handlerInput{value: []byte(`{"digest":"abc"}`), acceptedBy: acceptedBy, hasStarted: true})
 		var pause *pauseError
-		expectEqual(t, errors.As(err, &pause), wantPause)
+		expectEqual(t, errors.As(err, &pause), true)
 	}
 }
 

@@ -90,6 +90,27 @@ func collectFields(t reflect.Type, index []int, enclosing []reflect.Type, option
 	return fields, nil
 }
 
+// collectRemoved adds the names that the last struct of enclosing, and the structs that it inlines, declare as removed.
+func collectRemoved(removed map[string]bool, enclosing []reflect.Type) {
+	t := enclosing[len(enclosing)-1]
+	for i := range t.NumField() {
+		f := t.Field(i)
+		if names, ok := strings.CutPrefix(f.Tag.Get("holdfast"), "removed="); ok {
+			for name := range strings.SplitSeq(names, ",") {
+				removed[name] = true
+			}
+		}
+		base := f.Type
+		if base.Kind() == reflect.Pointer {
+			base = base.Elem()
+		}
+		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
+		if f.Anonymous && name == "" && base.Kind() == reflect.Struct && !slices.Contains(enclosing, base) {
+			collectRemoved(removed, append(slices.Clip(enclosing), base))
+		}
+	}
+}
+
 func errUnexportedPointer(outer, embedded reflect.Type) error {
 	return fmt.Errorf("%s embeds a pointer to the unexported struct %s, which encoding/json cannot decode; embed it by value", outer, embedded)
 }

@@ -21,6 +21,7 @@ type Schema struct {
 	length      *int    // of a Go array
 	elem        *Schema // of an array, slice or map; nil for a struct
 	properties  []property
+	removed     map[string]bool // the JSON names that a struct declares as removed
 	// ref is set instead of jsonType for a pointer to a type that was still being described.
 	ref *Schema
 	// recursive is set if the schema contains itself, and must therefore be rendered under "$defs".
@@ -156,7 +157,8 @@ func (b builder) fillStruct(s *Schema, t reflect.Type, addressable bool) error {
 	if len(fields) == 0 && holdsUnexportedData(t) {
 		return fmt.Errorf("%s has no exported fields, so its contents would be lost; export them, or implement json.Marshaler and json.Unmarshaler", t)
 	}
-	s.jsonType = "object"
+	s.jsonType, s.removed = "object", map[string]bool{}
+	collectRemoved(s.removed, []reflect.Type{t})
 	for _, f := range fields {
 		inner, err := b.describe(f.typ, addressable || throughPointer(t, f.index))
 		if err != nil {

@@ -141,10 +141,10 @@ type Mode int
 const (
 	// Lenient ignores unknown fields. Missing fields, and empty data, give zero values.
 	Lenient Mode = iota
-	// Recorded is for a value that an earlier version of the type may have written or accepted. It is like Lenient,
-	// but rejects a value in which a field may have been renamed.
+	// Recorded is for a value that another version of the type may have written or accepted. It is like Lenient,
+	// but rejects a value of which decoding would drop a part.
 	Recorded
-	// Strict validates the value against the schema of the type.
+	// Strict also validates the value against the schema of the type. A value that it accepts passes Recorded on replay.
 	Strict
 )
 
@@ -203,8 +203,8 @@ func DecodeAs[T any](data []byte, mode Mode) (T, error) {
 	if err != nil {
 		return zero, err
 	}
-	if mode == Recorded && !info.schema.AllowsAnything() {
-		if mismatch := info.schema.FindRename(data); mismatch != nil {
+	if mode != Lenient && !info.schema.AllowsAnything() {
+		if mismatch := info.schema.FindLoss(data); mismatch != nil {
 			return zero, mismatch
 		}
 	}

@@ -10,7 +10,14 @@ import (
 	"holdfast/internal/schema"
 )
 
+type formerFields struct {
+	_ struct{} `holdfast:"removed=owner"`
+}
+
 type image struct {
+	_ struct{} `holdfast:"removed=size,labels"`
+	formerFields
+	Pair   [2]int           `json:"pair,omitzero"`
 	SHA    string           `json:"sha"`
 	Layers []image          `json:"layers,omitempty"`
 	ByName map[string]image `json:"byName,omitempty"`
@@ -19,7 +26,7 @@ type image struct {
 	At     time.Time        `json:"at,omitzero"`
 }
 
-func TestRecordedRejectsPossibleRenames(t *testing.T) {
+func TestRecordedDropsNothing(t *testing.T) {
 	const all = `"layers":[],"byName":{},"base":null,"extra":1,"at":"2030-01-01T00:00:00Z"`
 	for data, wantPath := range map[string]string{ // "-" if the value decodes
 		`{"digest":"a"}`:                           "",
@@ -35,7 +42,15 @@ func TestRecordedRejectsPossibleRenames(t *testing.T) {
 		`{"digest":null}`:                          "-",
 		`{"digest":{"$undefined":true}}`:           "-",
 		`{"extra":{"digest":[{"a":"}"}]}}`:         "-",
-		`{"digest":"a","sha":"a",` + all + `}`:     "-",
+		`{"digest":"a","sha":"a",` + all + `}`:     "",
+		`{"sha":"a","parent":{"sha":"b"}}`:         "",
+		`{"sha":"a","signed":false}`:               "",
+		`{"sha":"a","SHA":"b"}`:                    "",
+		`{"pair":[1,2,3]}`:                         "pair",
+		`{"pair":[1,2]}`:                           "-",
+		`{"size":1,"labels":{"a":[1]},"owner":2}`:  "-",
+		`{"base":{"size":1}}`:                      "-",
+		`{"size":1,"digest":"a"}`:                  "",
 	} {
 		if _, err := Decode[image]([]byte(data)); err != nil {
 			t.Errorf("%s is rejected in the lenient mode: %v", data, err)
@@ -51,18 +66,22 @@ func TestRecordedRejectsPossibleRenames(t *testing.T) {
 	}
 }
 
-// After a rollback, unchanged code reads the state of a release that has added a field.
-func TestRecordedAcceptsAnAddedFieldWithOmittedOnes(t *testing.T) {
-	type extendedImage struct {
-		image
-		Size int `json:"size"`
+func TestRecordedRejectsAShortenedArray(t *testing.T) {
+	if got, err := DecodeAs[[1]int]([]byte(`[1,2]`), Recorded); err == nil {
+		t.Errorf("the value was decoded as %v", got)
 	}
-	data, err := Encode(extendedImage{image{SHA: "a"}, 1})
-	if err != nil {
-		t.Fatal(err)
+}
+
+// The replay would otherwise pause on an input that the first attempt has accepted.
+func TestRepeatedFieldIsNotValidInput(t *testing.T) {
+	if _, err := DecodeStrict[image]([]byte(`{"sha":"a","sha":"b"}`)); err == nil {
+		t.Error("a new value with a repeated field was accepted")
 	}
-	if got, err := DecodeAs[image](data, Recorded); err != nil || got.SHA != "a" {
-		t.Errorf("%s was decoded as %+v, %v", data, got, err)
+}
+
+func TestRemovedFieldIsNotValidInput(t *testing.T) {
+	if _, err := DecodeStrict[image]([]byte(`{"size":1}`)); err == nil {
+		t.Error("a new value with a removed field was accepted")
 	}
 }
 
@@ -76,7 +95,7 @@ func TestRecordedAcceptsWhatTheTypeWrote(t *testing.T) {
 	}
 	s, _ := schema.For(reflect.TypeFor[image]())
 	data = []byte(`{"sha":"a","base":{"sha":"b"},"layers":[{"sha":"c"}]}`)
-	if allocations := testing.AllocsPerRun(10, func() { _ = s.FindRename(data) }); allocations != 0 {
+	if allocations := testing.AllocsPerRun(10, func() { _ = s.FindLoss(data) }); allocations != 0 {
 		t.Errorf("the scan allocates %v times", allocations)
 	}
 }

@@ -7,42 +7,41 @@ import (
 	"strconv"
 )
 
-// FindRename looks for an object that has a field that its struct lacks, and lacks a field that the struct always
-// writes. The value does not show whether the field was renamed, in which case decoding would silently lose it.
-//
-// A value always passes if the same type wrote it, or a type that only has more or only has fewer fields. Code that is
-// draining or was rolled back depends on that, because it reads the state that a newer release has written.
+// FindLoss returns the first part of a value that decoding would drop, apart from null fields and fields that are
+// declared as removed. Zero values count as data, because a pointer distinguishes them from an absent field.
 //
 // data must be valid JSON. It is scanned without allocations, because every read of state passes through here.
-func (s *Schema) FindRename(data []byte) *Mismatch {
-	if bytes.IndexByte(data, '{') < 0 {
+func (s *Schema) FindLoss(data []byte) *Mismatch {
+	if !bytes.ContainsAny(data, "{[") {
 		return nil
 	}
-	_, mismatch := s.findRename(skipSeparators(data))
+	_, mismatch := s.findLoss(skipSeparators(data))
 	return mismatch
 }
 
-// findRename scans the value at the start of data, and returns the data after it.
-func (s *Schema) findRename(data []byte) (rest []byte, m *Mismatch) {
+// findLoss scans the value at the start of data, and returns the data after it.
+func (s *Schema) findLoss(data []byte) (rest []byte, m *Mismatch) {
 	switch {
 	case s.ref != nil:
-		return s.ref.findRename(data)
+		return s.ref.findLoss(data)
 	case s.jsonType == "array" && data[0] == '[':
 		rest = skipSeparators(data[1:])
 		for i := 0; rest[0] != ']'; i++ {
-			if rest, m = s.elem.findRename(rest); m != nil {
+			if s.length != nil && i == *s.length {
+				return nil, mismatchf("the type holds only %d items, so the others would be lost", i)
+			}
+			if rest, m = s.elem.findLoss(rest); m != nil {
 				return nil, m.under(strconv.Itoa(i))
 			}
 		}
 		return skipSeparators(rest[1:]), nil
 	case s.jsonType == "object" && data[0] == '{':
-		return s.findRenameInObject(data)
+		return s.findLossInObject(data)
 	}
 	return skipValue(data), nil
 }
 
-func (s *Schema) findRenameInObject(data []byte) (rest []byte, m *Mismatch) {
-	var unknown []byte
+func (s *Schema) findLossInObject(data []byte) (rest []byte, m *Mismatch) {
 	present := append(make([]bool, 0, 64), make([]bool, len(s.properties))...)
 	rest = skipSeparators(data[1:])
 	for position := 0; rest[0] != '}'; position++ {
@@ -50,29 +49,22 @@ func (s *Schema) findRenameInObject(data []byte) (rest []byte, m *Mismatch) {
 		name, rest = readName(rest)
 		member := s.elem
 		if i := s.propertyIndex(name, position); i >= 0 {
+			if present[i] {
+				return nil, mismatchf("the field %.100q would overwrite another one, because both are decoded into %q", name, s.properties[i].name)
+			}
 			member, present[i] = s.properties[i].schema, true
 		}
 		if member == nil {
-			// A null holds nothing that could be lost.
-			if unknown == nil && rest[0] != 'n' {
-				unknown = name
+			if rest[0] != 'n' && !s.removed[string(name)] {
+				return nil, mismatchf("the type has no field %.100q, so its value would be lost. Add a field with this JSON name, "+
+					"or discard the value by adding _ struct{} `holdfast:\"removed=%.100[1]s\"` to the struct", name)
 			}
 			rest = skipValue(rest)
-		} else if rest, m = member.findRename(rest); m != nil {
+		} else if rest, m = member.findLoss(rest); m != nil {
 			return nil, m.under(string(name))
 		}
 	}
-	var missing []string
-	for i, p := range s.properties {
-		if unknown != nil && !present[i] && !p.optional {
-			missing = append(missing, p.name)
-		}
-	}
-	if missing == nil {
-		return skipSeparators(rest[1:]), nil
-	}
-	return nil, mismatchf("the value has the field %.100q, which the type lacks, and lacks the type's fields %q, so a field may "+
-		"have been renamed. Keep %.100[1]q in the struct while stored values have it, and read it if the new field is empty", unknown, missing)
+	return skipSeparators(rest[1:]), nil
 }
 
 // propertyIndex matches a name as encoding/json does, or returns -1. likely is the index to try first.
