@@ -125,6 +125,8 @@ export interface AppBuilder {
   build(request: BuildRequest, signal: AbortSignal): Promise<BuildResult>;
   /** Returns the build's position in the queue, or undefined if it is not waiting. */
   placeOf(deployment: string): BuildQueuePosition | undefined;
+  /** Stops the builder's background work. Builds that run outside this machine continue. */
+  close?(): void;
 }
 
 /**

@@ -178,9 +178,22 @@ export class S3Bucket {
   }
 
   /** Returns a presigned URL that accepts a PUT of exactly `bytes` bytes, for `seconds` or until the credentials expire. */
-  async presignPut(key: string, bytes: number, seconds: number): Promise<string> {
-    const request = { method: "PUT", key, query: { "X-Amz-Expires": String(seconds) } } as const;
-    const headers = { "content-length": String(bytes) };
+  presignPut(key: string, bytes: number, seconds: number): Promise<string> {
+    return this.#presign("PUT", key, seconds, { "content-length": String(bytes) });
+  }
+
+  /** Returns a presigned URL that downloads the object, for `seconds` or until the credentials expire. */
+  presignGet(key: string, seconds: number): Promise<string> {
+    return this.#presign("GET", key, seconds, {});
+  }
+
+  async #presign(
+    method: "GET" | "PUT",
+    key: string,
+    seconds: number,
+    headers: Record<string, string>,
+  ): Promise<string> {
+    const request = { method, key, query: { "X-Amz-Expires": String(seconds) } };
     const signer = new AwsV4Signer({ ...this.#toSign(request), headers, signQuery: true, allHeaders: true });
     return (await signer.sign()).url.href;
   }
