@@ -73,7 +73,7 @@ function toKey(path: string, content: Buffer, externalKey: Uint8Array | undefine
   );
 }
 
-function keyFingerprint(key: Uint8Array): string {
+export function keyFingerprint(key: Uint8Array): string {
   return createHmac("sha256", key).update("key fingerprint").digest("hex");
 }
 

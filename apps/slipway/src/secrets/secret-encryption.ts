@@ -19,7 +19,7 @@ export class KeyFileSecretCipher implements SecretCipher {
   readonly #key: Uint8Array;
   readonly #salt: string;
 
-  private constructor({ key, salt }: SecretsEncryptionKey) {
+  constructor({ key, salt }: SecretsEncryptionKey) {
     this.#key = key;
     this.#salt = salt;
   }

@@ -16,6 +16,8 @@ export interface MysqlAddress {
   readonly tls: (typeof TLS_MODES)[number];
   /** PEM certificates to trust instead of the default certificate authorities. */
   readonly ca?: string;
+  /** The absolute path from which `ca` was read. */
+  readonly caFile?: string;
 }
 
 const TLS_MODES = ["verified", "unverified", "off"] as const;
@@ -56,7 +58,7 @@ export function parseSlipwayMysqlUrl(text: string, folder: string): MysqlAddress
     password: secret?.replace(/\r?\n$/, "") ?? decoded(password),
     database: decoded(database),
     tls,
-    ...(ca === undefined ? {} : { ca }),
+    ...(ca === undefined ? {} : { ca, caFile: resolve(folder, options.get("ca") ?? "") }),
   };
 }
 
@@ -67,6 +69,14 @@ export function isLoopback(host: string): boolean {
 /** Formats the address without the password and options. */
 export function formatMysqlAddress({ user, host, port, database }: MysqlAddress): string {
   return `mysql://${user}@${host.includes(":") ? `[${host}]` : host}:${port}/${database}`;
+}
+
+/** Returns the address as the engine expects it for a shared log. The result contains the password. */
+export function toSharedLogUrl(address: MysqlAddress): string {
+  const { tls, caFile } = address;
+  const user = [address.user, address.password].map(encodeURIComponent).join(":");
+  const options = new URLSearchParams({ tls, ...(caFile === undefined ? {} : { ca: caFile }) });
+  return `${formatMysqlAddress({ ...address, user, database: encodeURIComponent(address.database) })}?${options.toString()}`;
 }
 
 /** Decodes percent-encoding. Returns the text unchanged if its encoding is invalid. */

@@ -18,6 +18,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { errorSummary } from "../../model/error-messages.ts";
 import { dbRejectedError, type DatabaseError } from "../database-error.ts";
 import type { MysqlAddress } from "./address.ts";
+import type { LeaderFence } from "./leader-fence.ts";
 import {
   DB_OWNER_TABLE,
   lockMysqlOwnership,
@@ -46,13 +47,15 @@ export interface SqlStatement {
 export interface MysqlOptions {
   readonly address: MysqlAddress;
   readonly owner: DatabaseOwner;
+  /** Set if this process is the leader of a replicated installation. */
+  readonly fence?: LeaderFence;
   /**
    * Called on the first connection with the database's transaction count. The callback should throw if the data directory
    * does not match the database.
    */
-  readonly onOpen?: (changes: number) => void;
+  readonly onOpen?: (changes: number) => Promise<void> | void;
   /** Called with the transaction count after each commit, before the commit is acknowledged. */
-  readonly onCommit?: (changes: number) => void;
+  readonly onCommit?: (changes: number) => Promise<void> | void;
   /**
    * Called with the error after each failed attempt, and without an argument once an attempt succeeds. If omitted, the first
    * failure is thrown.
@@ -128,7 +131,7 @@ export class ReconnectingMysqlClient {
       }).finally(() => (this.#isCommitting = false));
       this.#changes += 1;
       this.#keep(writes);
-      this.#options.onCommit?.(this.#changes);
+      await this.#options.onCommit?.(this.#changes);
     }
     this.#writes = undefined;
   }
@@ -201,13 +204,14 @@ export class ReconnectingMysqlClient {
 
   /** Opens a new session and restores the state that the previous session had. */
   async #connect(): Promise<MysqlSession> {
-    const { address, owner, idleMs, onOpen } = this.#options;
+    const { address, owner, fence, idleMs, onOpen } = this.#options;
     const session = (this.#session = new MysqlSession(address, idleMs));
     await session.begin();
     const mayClaim = owner.mayClaim && this.#opened === undefined;
-    const ownerRow = await lockMysqlOwnership(session, { ...owner, mayClaim }, this.#run);
+    const ownerRow = await (fence?.lock(session) ??
+      lockMysqlOwnership(session, { ...owner, mayClaim }, this.#run));
     if (this.#opened === undefined) {
-      onOpen?.(ownerRow.changes);
+      await onOpen?.(ownerRow.changes);
       this.#opened = ownerRow;
       this.#changes = ownerRow.changes;
     }
@@ -238,9 +242,11 @@ export class ReconnectingMysqlClient {
   }
 
   async #count(session: MysqlSession, changes: number): Promise<void> {
+    const { owner, fence } = this.#options;
+    const isLeader = fence === undefined ? "" : ` and epoch = ${fence.epoch}`;
     const { affected } = await session.run(
-      `update ${DB_OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?`,
-      [changes, this.#run, this.#options.owner.place, changes - 1],
+      `update ${DB_OWNER_TABLE} set changes = ?, writer = ?, place = ? where changes = ?${isLeader}`,
+      [changes, this.#run, owner.place, changes - 1],
     );
     // A proxy may have silently moved the session to another server.
     if (affected !== 1) throw dbRejectedError("The database contents differ from what Slipway last wrote.");

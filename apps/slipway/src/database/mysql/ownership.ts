@@ -9,6 +9,10 @@ import { dbRejectedError } from "../database-error.ts";
 import { MYSQL_IDLE_S, type MysqlSession } from "./session.ts";
 
 export const DB_OWNER_TABLE = "slipway_owner";
+/** The table whose single row describes a replicated installation and its leader. */
+export const DB_REPLICAS_TABLE = "slipway_replicas";
+export const CREATE_OWNER_TABLE = `create table if not exists ${DB_OWNER_TABLE} (one integer primary key, id varchar(80) not null,
+  place text not null, changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`;
 /** The owner ID of a database whose rows have been moved elsewhere. Any data directory may claim such a database. */
 export const NO_DATABASE_OWNER = "";
 const LOCK_WAIT_S = 2;
@@ -36,12 +40,11 @@ export async function lockMysqlOwnership(
   owner: DatabaseOwner,
   run: string,
 ): Promise<DatabaseOwnerRow> {
-  const { name, earlier } = await session.row("select database() as name, is_used_lock(?) as earlier", [run]);
+  const { earlier } = await session.row("select is_used_lock(?) as earlier", [run]);
   // The server may not have noticed that the client abandoned the earlier session. Ignore errors, because that session may
   // have just ended.
   if (typeof earlier === "number") await session.run(`kill ${earlier}`).catch(() => undefined);
-  // Lock names are server-wide and limited to 64 characters.
-  const lock = `slipway-${createHash("sha256").update(String(name)).digest("base64url")}`;
+  const lock = await ownershipLockName(session);
   const { own } = await session.row("select get_lock(?, ?) as own", [run, LOCK_WAIT_S]);
   const { shared } = await session.row("select get_lock(?, ?) as shared", [
     lock,
@@ -55,6 +58,12 @@ export async function lockMysqlOwnership(
     );
   }
   return ownerRow ?? claim(session, owner, run);
+}
+
+/** Lock names are server-wide and limited to 64 characters. */
+export async function ownershipLockName(session: MysqlSession): Promise<string> {
+  const { name } = await session.row("select database() as name");
+  return `slipway-${createHash("sha256").update(String(name)).digest("base64url")}`;
 }
 
 /** Reads the owner row without changing anything. Returns undefined if the database is unclaimed and `owner` may claim it. */
@@ -71,6 +80,14 @@ export async function readDatabaseOwnerRow(
   const row = tables.length === 0 ? {} : await session.row(`select * from ${DB_OWNER_TABLE}`);
   const { id = NO_DATABASE_OWNER, place, changes, writer } = row;
   if (id === owner.id) return { changes: Number(changes), writer: String(writer) };
+  if (
+    tables.includes(DB_REPLICAS_TABLE) &&
+    (await session.row(`select id from ${DB_REPLICAS_TABLE}`))["id"] === id
+  )
+    throw dbRejectedError(
+      "The database belongs to a replicated installation.",
+      "To run one of its replicas, specify --shared-log. Otherwise, use a separate database.",
+    );
   if (id !== NO_DATABASE_OWNER) {
     throw dbRejectedError(
       "The database belongs to another data directory.",
@@ -90,10 +107,10 @@ async function claim(
   { id, place }: DatabaseOwner,
   run: string,
 ): Promise<DatabaseOwnerRow> {
+  await session.run(CREATE_OWNER_TABLE);
   await session.run(
-    `create table if not exists ${DB_OWNER_TABLE} (one integer primary key, id varchar(80) not null, place text not null,
-      changes bigint not null, writer varchar(80) not null) engine = InnoDB character set utf8mb4`,
+    `replace into ${DB_OWNER_TABLE} (one, id, place, changes, writer) values (1, ?, ?, 0, ?)`,
+    [id, place, run],
   );
-  await session.run(`replace into ${DB_OWNER_TABLE} values (1, ?, ?, 0, ?)`, [id, place, run]);
   return { changes: 0, writer: run };
 }

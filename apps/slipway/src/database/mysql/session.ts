@@ -73,6 +73,10 @@ export class MysqlSession {
     return this.#version;
   }
 
+  get isLost(): boolean {
+    return this.#loss !== undefined;
+  }
+
   /** Resolves when the user is authenticated and the server accepts writes. */
   async begin(): Promise<void> {
     await this.run(SETTINGS);

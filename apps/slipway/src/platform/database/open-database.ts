@@ -88,7 +88,7 @@ export async function openMysql(options: MysqlOptions, availability?: DbAvailabi
 }
 
 /** Returns the outage callback. It reports each reason only once. */
-function outageReporter(
+export function outageReporter(
   address: MysqlAddress,
   availability: DbAvailability,
   { onWarning, onDatabase }: DbOutageOptions,

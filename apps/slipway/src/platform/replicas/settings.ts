@@ -1,7 +1,7 @@
 import { isIPv6 } from "node:net";
 
 import type { Config } from "../config.ts";
-import { textSetting, UsageError } from "../setting-spec.ts";
+import { integerSetting, textSetting, UsageError } from "../setting-spec.ts";
 
 export const REPLICA_SETTINGS = {
   sharedLog: textSetting(
@@ -11,6 +11,14 @@ export const REPLICA_SETTINGS = {
   advertiseHost: textSetting(
     "--advertise-host ADDRESS",
     "IP address or host name at which other replicas reach this replica's API; default: the value of --api-host",
+  ),
+  peerPort: integerSetting(
+    "--peer-port N",
+    "port for the leader election between replicas; 0 for any free port",
+    {
+      standard: 0,
+      max: 65_535,
+    },
   ),
 } as const;
 
