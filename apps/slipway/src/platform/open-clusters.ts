@@ -1,5 +1,3 @@
-import { join } from "node:path";
-
 import type { SlipwayDb } from "../database/database.ts";
 import type { Leadership } from "../model/interfaces/leadership.ts";
 import type { KubernetesRegion, KubernetesRegionOptions } from "../runtimes/kubernetes/kubernetes-region.ts";
@@ -7,7 +5,7 @@ import type { Config } from "./config.ts";
 
 export interface ClusterParts extends Pick<
   KubernetesRegionOptions,
-  "identity" | "images" | "logPath" | "onWarning"
+  "identity" | "images" | "logPath" | "logArchive" | "onWarning"
 > {
   readonly database: SlipwayDb;
   readonly leadership: Leadership | undefined;
@@ -15,14 +13,17 @@ export interface ClusterParts extends Pick<
 
 export async function openClusters(
   { kubernetes, dataDirectory, environment, healthTimeoutMs }: Config,
-  parts: ClusterParts,
+  { database, ...parts }: ClusterParts,
 ): Promise<readonly KubernetesRegion[]> {
   if (kubernetes.length === 0) return [];
   const module = await import("../runtimes/kubernetes/kubernetes-region.ts");
+  const { RegionStateStore } = await import("../runtimes/kubernetes/region-state.ts");
+  const regions: KubernetesRegion[] = [];
   const shared = { ...parts, environment, healthTimeoutMs, peers: () => regions };
-  const regions: readonly KubernetesRegion[] = kubernetes.map(({ name, ...settings }) => {
-    const memory = join(dataDirectory, "kubernetes", `${name}.json`);
-    return new module.KubernetesRegion(name, { ...shared, ...settings, memory });
-  });
+  const location = { database, dataDirectory: parts.leadership === undefined ? dataDirectory : undefined };
+  for (const { name, ...settings } of kubernetes) {
+    const state = await RegionStateStore.open({ ...location, region: name });
+    regions.push(new module.KubernetesRegion(name, { ...shared, ...settings, state }));
+  }
   return regions;
 }

@@ -5,6 +5,7 @@ import { AcmeCertificateClient, type AcmeSettings } from "./certificates/acme-ce
 import { CertificateRenewer } from "./certificates/certificate-renewer.ts";
 import type { EdgeListenConfig } from "./edge-listener.ts";
 import { EdgeProcess } from "./edge-process.ts";
+import { EdgeProxyServer } from "./edge-proxy-server.ts";
 import { MultiRegionEdge, type EdgeRegion } from "./multi-region-edge.ts";
 import { RoutePublisher } from "./route-publisher.ts";
 
@@ -23,15 +24,28 @@ export interface EdgeDeps {
   readonly dataDirectory: string;
   /** How long the edge proxy keeps running without Slipway, in milliseconds. */
   readonly lingerMs: number;
+  /** True with replicas. Their edge proxy serves no application, so it needs neither a process nor files. */
+  readonly isInProcess?: boolean;
   readonly regions: readonly EdgeRegion[];
   readonly onWarning: (message: string) => void;
 }
 
-/** Sets up the edge proxy, which runs in its own process, and the renewal of its certificates if it listens for TLS. */
-export function startEdge({ config, clock, dataDirectory, lingerMs, regions, onWarning }: EdgeDeps) {
+/** Sets up the edge proxy, which usually runs in its own process, and the renewal of its certificates if it listens for TLS. */
+export function startEdge({
+  config,
+  clock,
+  dataDirectory,
+  lingerMs,
+  isInProcess = false,
+  regions,
+  onWarning,
+}: EdgeDeps) {
   const { authority, certificateFolder, ...settings } = config;
   const Server = regions.some((region) => region.edge !== undefined) ? MultiRegionEdge : RoutePublisher;
-  const edge = new Server(regions, new EdgeProcess({ dataDirectory, lingerMs, onWarning }), settings);
+  const listener = isInProcess
+    ? new EdgeProxyServer(onWarning)
+    : new EdgeProcess({ dataDirectory, lingerMs, onWarning });
+  const edge = new Server(regions, listener, settings);
   if (settings.tlsPort === undefined) return { edge, certificates: undefined };
   const folder = join(dataDirectory, "certificates");
   const setChallenge: RoutePublisher["setChallenge"] = (token, response) =>

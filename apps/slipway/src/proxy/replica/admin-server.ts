@@ -8,6 +8,7 @@ import type { EdgeResponse } from "../../model/interfaces/edge.ts";
 import {
   EDGE_UP_TO_DATE_HEADER,
   EDGE_ADMIN_TOKEN_HEADER,
+  EDGE_EPOCH_HEADER,
   type EdgeReplicaReport,
   type EdgeSyncRequest,
   type SmokeTestRequest,
@@ -27,6 +28,8 @@ export interface EdgeAdminBackend {
   readonly isCurrent: boolean;
   /** Undefined until the replica has routes. */
   readonly passHash: string | undefined;
+  /** The epoch of the current routes. It can decrease, because a restored installation rewrites the routes. */
+  readonly epoch: number | undefined;
   sync(request: EdgeSyncRequest): Promise<EdgeReplicaReport>;
   visit(request: SmokeTestRequest, signal: AbortSignal): Promise<EdgeResponse>;
 }
@@ -58,6 +61,9 @@ async function handle(
   if (!(Number(request.headers["content-length"]) <= BODY_BYTES_MAX))
     return respond(response, 413, { message: "the request must have a Content-Length of at most 1 MiB" });
   const body = await json(request);
+  // A former leader would cancel its successor's drains, and take its traffic samples.
+  if (Number(request.headers[EDGE_EPOCH_HEADER] ?? Infinity) < (target.epoch ?? 0))
+    return respond(response, 409, { message: "its routes were written by a later leader" });
   if (route === "POST /sync") return respond(response, 200, await target.sync(body as EdgeSyncRequest));
   // Send the headers now, because a visit can take longer than Slipway waits for them.
   response.writeHead(200, JSON_TYPE).flushHeaders();

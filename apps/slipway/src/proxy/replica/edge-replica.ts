@@ -101,6 +101,10 @@ export class EdgeReplica implements EdgeAdminBackend {
     return this.isReady && this.#view.isCurrent;
   }
 
+  get epoch(): number | undefined {
+    return this.#view.routes?.epoch;
+  }
+
   get passHash(): string | undefined {
     return this.#view.routes?.passHash;
   }

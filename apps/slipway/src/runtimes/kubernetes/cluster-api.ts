@@ -4,9 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { WebSocket, type ClientOptions } from "ws";
 
+import type { Leadership } from "../../model/interfaces/leadership.ts";
 import { outboundRequest, withOutboundAgent } from "../../network/outbound-request.ts";
 import type { K8sConfigLoader } from "./connection-config.ts";
-import { FIELD_MANAGER, type K8sObject } from "./resource-kinds.ts";
+import { FIELD_MANAGER, K8S_LABELS, type K8sObject } from "./resource-kinds.ts";
 
 /** The idle timeout while waiting for a response from the API server, in milliseconds. */
 const IDLE_MS = 20_000;
@@ -20,6 +21,11 @@ const PAGE_ITEMS = 500;
 const RETRY_WAIT_MS_MAX = 10_000;
 const RETRY_AFTER_MS_MAX = 600_000;
 const ATTEMPTS_MAX = 4;
+/** The attempts of a conditional write. Controllers update the status of a new object several times in quick succession. */
+const CONDITIONAL_ATTEMPTS_MAX = 10;
+const TAKEOVER_CONCURRENCY = 8;
+/** No object has this resource version. A server-side apply with it can create an object, but cannot change one. */
+const CREATE_ONLY_VERSION = "1";
 
 /** An error response from the API server. Any other error means that the server did not respond. */
 export class ApiError extends Error {
@@ -49,6 +55,8 @@ export interface K8sApiRequest {
   readonly headers?: Readonly<Record<string, string>>;
   /** If true, the body of a PATCH is a merge patch instead of a server-side apply. */
   readonly isMerge?: boolean;
+  /** True if the API server only forwards the request to a pod, which must reject a former leader itself. */
+  readonly isProxied?: boolean;
   /** The idle timeout in milliseconds, or 0 for none. */
   readonly idleMs?: number;
   readonly signal?: AbortSignal;
@@ -60,14 +68,26 @@ export interface K8sObjectList {
   readonly items: readonly K8sObject[];
 }
 
-/** A client for a cluster's API server. Its error messages are user-facing and omit the final period. */
+type Preconditions = Pick<K8sObject["metadata"], "uid" | "resourceVersion">;
+
+/**
+ * A client for a cluster's API server. Its error messages are user-facing and omit the final period.
+ *
+ * With `leadership`, every write reads the object, then confirms leadership, and then requires the resource version that it
+ * read. That version predates any successor's `takeOver`, so a delayed write either precedes the takeover or fails. Epochs
+ * are never compared, so a restored installation can take over objects with a higher one. For creation, see `asInactive`.
+ */
 export class K8sApiClient {
+  readonly leadership: Leadership | undefined;
+  /** The collections for which `takeOver` has completed. */
+  readonly #takenOver = new Set<string>();
   readonly #source: K8sConfigLoader;
   readonly #closing: AbortSignal;
   /** The latest response with `Retry-After`. No request is sent before `until`, a `performance.now()` time. */
   #throttle: { readonly until: number; readonly error: ApiError } | undefined = undefined;
 
-  constructor(source: K8sConfigLoader, closing: AbortSignal) {
+  constructor(source: K8sConfigLoader, closing: AbortSignal, leadership?: Leadership) {
+    this.leadership = leadership;
     this.#source = source;
     this.#closing = closing;
   }
@@ -103,7 +123,41 @@ export class K8sApiClient {
   }
 
   async stream(path: string, call: K8sApiRequest = {}): Promise<IncomingMessage> {
-    return (await this.#send(path, call)).response;
+    const { method = "GET", query, isProxied = false } = call;
+    const isWrite = method !== "GET" && query?.["dryRun"] === undefined && !isProxied;
+    const leadership = isWrite ? this.leadership : undefined;
+    return (await (leadership ? this.#sendFenced(path, call, leadership) : this.#send(path, call))).response;
+  }
+
+  /**
+   * Changes the resource version of each selected object, so that a predecessor's delayed writes fail. Must complete before
+   * the caller relies on the state of those objects. Does nothing without `leadership`, or after it has succeeded once.
+   */
+  async takeOver(path: string, labelSelector: string, onWarning?: (message: string) => void): Promise<void> {
+    const key = `${path}?${labelSelector}`;
+    if (this.leadership === undefined || this.#takenOver.has(key)) return;
+    const epoch = String(this.leadership.epoch);
+    const { items } = await this.list(path, `${labelSelector},${K8S_LABELS.epoch}!=${epoch}`);
+    // Slipway writes to a controller's pod only to complete a deletion that is overdue.
+    const isControlledPod = ({ metadata }: K8sObject): boolean =>
+      path.endsWith("/pods") && metadata.ownerReferences !== undefined;
+    const queue = items.filter((object) => !isControlledPod(object)).values();
+    const body = { metadata: { labels: { [K8S_LABELS.epoch]: epoch } } };
+    const labelObjects = async (): Promise<void> => {
+      for (const { metadata } of queue)
+        await this.call(`${path}/${metadata.name}`, { method: "PATCH", isMerge: true, body }).catch(
+          (error: unknown) => {
+            // A policy that rejects updates of one old object must not block the deployment that would replace it.
+            if (onWarning === undefined || !isK8sApiError(error, 400, 403, 422))
+              return ignoreK8sNotFound(error);
+            onWarning(
+              `the cluster rejected the label ${K8S_LABELS.epoch} on ${metadata.name}, so a delayed request of the previous leader could still change that object: ${error.message}`,
+            );
+          },
+        );
+    };
+    await Promise.all(Array.from({ length: TAKEOVER_CONCURRENCY }, labelObjects));
+    this.#takenOver.add(key);
   }
 
   async upgrade(path: string, call: K8sApiRequest, protocol: string): Promise<WebSocket> {
@@ -111,6 +165,43 @@ export class K8sApiClient {
     if (socket !== undefined) return socket;
     response.destroy();
     throw new Error("the API server did not accept the WebSocket upgrade");
+  }
+
+  async #sendFenced(path: string, call: K8sApiRequest, leadership: Leadership): Promise<Exchange> {
+    const field = call.method === "DELETE" ? "preconditions" : "metadata";
+    const given = (call.body as Partial<Record<typeof field, Preconditions>> | undefined)?.[field];
+    if (call.method === "POST" || given?.resourceVersion !== undefined) {
+      await leadership.confirm();
+      return this.#send(path, call);
+    }
+    const slash = path.lastIndexOf("/");
+    const name = decodeURIComponent(path.slice(slash + 1));
+    // A region's Role allows `list`, but not `get`.
+    const read = async (): Promise<Preconditions | undefined> =>
+      (await this.list(path.slice(0, slash), "", `metadata.name=${name}`)).items[0]?.metadata;
+    const isApply = call.method === "PATCH" && call.isMerge !== true;
+    let current = await read();
+    for (let attempt = 0; attempt < CONDITIONAL_ATTEMPTS_MAX; attempt++) {
+      if (current === undefined && !isApply) throw new ApiError(404, `${name} does not exist`);
+      if (given?.uid !== undefined && given.uid !== current?.uid)
+        throw new ApiError(409, `${name} has been deleted or replaced`);
+      await leadership.confirm();
+      // The UID keeps a server-side apply from recreating a deleted object.
+      const { uid, resourceVersion = CREATE_ONLY_VERSION } = current ?? {};
+      try {
+        return await this.#send(path, {
+          ...call,
+          body: { ...call.body, [field]: { ...given, uid, resourceVersion } },
+        });
+      } catch (error) {
+        if (!isK8sApiError(error, 409)) throw error;
+        const previous = current;
+        current = await read();
+        // If the object is unchanged, the conflict is with another field manager.
+        if (current?.resourceVersion === previous?.resourceVersion) throw error;
+      }
+    }
+    throw new Error(`${name} changed during each attempt to write it`);
   }
 
   /** Retries a request that the API server rejects with `Retry-After`. With `protocol`, the request opens a WebSocket. */

@@ -8,7 +8,9 @@ import { describe, it } from "node:test";
 
 import { TemporaryDirectory, until } from "@holdfast/testkit";
 
+import { openSqliteDialect, SlipwayDb } from "../../database/database.ts";
 import { KubernetesRegion } from "./kubernetes-region.ts";
+import { RegionStateStore } from "./region-state.ts";
 
 const FULL = [403, { message: 'pods "web" is forbidden: exceeded quota: team, requested: pods=1' }];
 const specOf = (deployment, more) => ({
@@ -45,12 +47,13 @@ async function open(t, options) {
     kubeconfig,
     JSON.stringify({ clusters, contexts: [{ name: "eu", context: { cluster: "eu" } }] }),
   );
+  const database = await SlipwayDb.open(openSqliteDialect(":memory:"));
   const region = new KubernetesRegion("eu", {
     namespace: "apps",
     kubeconfig,
     identity: root,
     images: { pullOf: async (reference) => ({ reference }) },
-    memory: join(root, "memory.json"),
+    state: await RegionStateStore.open({ database, region: "eu", dataDirectory: root }),
     logPath: () => join(root, "log"),
     environment: {},
     healthTimeoutMs: 60_000,

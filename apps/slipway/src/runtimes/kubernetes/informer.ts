@@ -15,6 +15,9 @@ export interface K8sInformerOptions {
   readonly path: string;
   readonly labelSelector: string;
   readonly fieldSelector?: string;
+  /** True if Slipway writes these objects. A new leader then takes them over before it lists them. */
+  readonly isOwned?: boolean;
+  readonly onWarning?: ((message: string) => void) | undefined;
   readonly onChange: () => void;
   /** The objects that Slipway last saw before it restarted. */
   readonly known?: readonly K8sObject[];
@@ -41,9 +44,10 @@ export class K8sInformer {
 
   /** Lists and watches the objects until `signal` aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { api, path, labelSelector, fieldSelector, onChange } = this.#options;
+    const { api, path, labelSelector, fieldSelector, isOwned = false, onWarning, onChange } = this.#options;
     for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
+        if (isOwned && api.leadership !== undefined) await api.takeOver(path, labelSelector, onWarning);
         const list = await api.list(path, labelSelector, fieldSelector);
         this.objects = byName(list.items);
         this.isCurrent = true;

@@ -4,6 +4,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { TerminalError } from "@holdfast/sdk";
 
 import type { PullSpecProvider } from "../../model/interfaces/images.ts";
+import type { Leadership } from "../../model/interfaces/leadership.ts";
+import type { LogArchive } from "../../model/interfaces/log-archive.ts";
 import type {
   HostPort,
   PreflightPrograms,
@@ -22,6 +24,7 @@ import { imageRequiredError } from "../../model/run-plan.ts";
 import { workerLabel, workerLogName } from "../../model/workers.ts";
 import { readLogTail } from "../local/log-reader.ts";
 import { STOP_GRACE_MS } from "../local/open-regions.ts";
+import { isInactive } from "./activation.ts";
 import { PodCapacityPlanner } from "./capacity.ts";
 import { K8sApiClient } from "./cluster-api.ts";
 import type { K8sClusterSettings } from "./cluster-settings.ts";
@@ -49,6 +52,7 @@ import { k8sJobFailure } from "./pod-interruptions.ts";
 import { PodLogCollector } from "./pod-logs.ts";
 import { failingProbe } from "./probes.ts";
 import { K8sReconciler } from "./reconciler.ts";
+import type { RegionStateStore } from "./region-state.ts";
 import { K8sReleaseCommandJobs } from "./release-command-jobs.ts";
 import {
   k8sAnnotation,
@@ -60,7 +64,6 @@ import {
 import { k8sRolloutSettings } from "./rollout-settings.ts";
 import { startPodCommand } from "./run-in-pod.ts";
 import { podExitReason, lastAppExit, releaseCommandWaitText } from "./start-blockers.ts";
-import { RegionStateFile } from "./state-file.ts";
 import { PodWaitTimer, commandPodWaitReason, podsWaitReason, type PodWaitReason } from "./wait-reasons.ts";
 import { WorkerReadinessTracker } from "./worker-readiness.ts";
 
@@ -69,8 +72,10 @@ export interface KubernetesRegionOptions extends Omit<K8sClusterSettings, "name"
   /** See `Site`. */
   readonly identity: string;
   readonly images: PullSpecProvider;
-  /** The file that stores the region's `Memory`. */
-  readonly memory: string;
+  readonly state: RegionStateStore;
+  /** Undefined without replicas. */
+  readonly leadership?: Leadership | undefined;
+  readonly logArchive?: LogArchive | undefined;
   readonly logPath: (name: string, deployment: string) => string;
   /** Slipway's own environment variables, for a kubeconfig's `exec` plugin. */
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -101,7 +106,6 @@ export class KubernetesRegion implements Region {
   readonly #site: K8sRegionConfig;
   readonly #firstApply = Promise.withResolvers<void>();
   readonly #closing = new AbortController();
-  readonly #memory: RegionStateFile;
   readonly #namespace: K8sNamespaceCache;
   readonly #reconciler: K8sReconciler;
   readonly #instances: PodHealthTracker;
@@ -137,12 +141,22 @@ export class KubernetesRegion implements Region {
     this.name = name;
     this.#options = options;
     const site = (this.#site = { region: name, identity, graceMs: STOP_GRACE_MS });
-    this.#memory = new RegionStateFile(options.memory);
-    const { pods, instances, logs, placed, begun, releases, capacity } = this.#memory.read();
-    const api = new K8sApiClient(new K8sConfigLoader(options, environment, onWarning), this.#closing.signal);
+    const { pods, instances, logs, placed, begun, jobUids, releases, capacity } = options.state.read();
+    const api = new K8sApiClient(
+      new K8sConfigLoader(options, environment, onWarning),
+      this.#closing.signal,
+      options.leadership,
+    );
     const onChange = (): void => this.#changed();
     const selector = `${K8S_LABELS.owner}=${k8sOwnerLabelValue(site)}`;
-    const namespace = new K8sNamespaceCache({ api, name: options.namespace, selector, pods, onChange });
+    const namespace = new K8sNamespaceCache({
+      api,
+      name: options.namespace,
+      selector,
+      pods,
+      onChange,
+      onWarning: (message) => onWarning(`${name}: ${message}.`),
+    });
     this.#namespace = namespace;
     const isExclusive = options.edge === "replicated";
     const programs = (): readonly K8sWorkload[] => this.#programs;
@@ -159,21 +173,27 @@ export class KubernetesRegion implements Region {
       images,
       placed,
       begun,
+      jobUids,
       sizeOf: (program) => this.#capacity.sizeOf(program),
       isInUse: (deployment) => this.edge?.isInUse(deployment) === true,
       onWarning,
-      onAssigned: () => this.#saveState(),
+      saveState: () => this.#saveState(),
     });
     this.#instances = new PodHealthTracker(namespace, instances, () => this.#refresh());
-    this.#logs = new PodLogCollector(namespace, logs);
+    this.#logs = new PodLogCollector(namespace, logs, options.logArchive);
   }
 
   apply(desired: DesiredInstances): void {
     const { signal } = this.#closing;
     if (desired.generation <= (this.#desired?.generation ?? -1) || signal.aborted) return;
-    // None of the promises rejects.
-    if (this.#desired === undefined)
+    if (this.#desired === undefined) {
+      // A pod that began to stop under the previous leader is no longer an instance, but it may have more output.
+      for (const pod of this.#namespace.all("Pod"))
+        if (this.#options.logArchive !== undefined && labelValue(pod, "role") === "web")
+          this.#logs.copy(pod, this.#options.logPath(this.name, labelValue(pod, "deployment")));
+      // None of the promises rejects.
       void Promise.all([this.#namespace.run(signal), this.#tick(signal), this.edge?.run(signal)]);
+    }
     this.#desired = desired;
     this.#firstApply.resolve();
     this.#programs = desired.instances.map((spec) =>
@@ -327,6 +347,7 @@ export class KubernetesRegion implements Region {
         Date.now() > latest;
       if (pod !== undefined && appContainerStatus(pod)?.state?.terminated !== undefined)
         await this.#until(() => isLogDone(pod) || undefined, signal);
+      await this.#options.logArchive?.flush(this.#options.logPath(this.name, deployment));
       const whileOpen = AbortSignal.any([signal, this.#closing.signal]);
       const outcome = await this.#releases.confirm(program.name, reported, whileOpen);
       if (outcome.kind === "exited" && outcome.exitCode === 0) return;
@@ -425,11 +446,11 @@ export class KubernetesRegion implements Region {
   /** Closes the region and leaves its pods running. The next Slipway process deletes any remaining `slipway run` pods. */
   close(): Promise<void> {
     if (this.#closing.signal.aborted) return Promise.resolve();
-    this.#saveState();
+    this.#saveInBackground();
     this.#closing.abort();
     this.#logs.keep([]);
     for (const notify of this.#waiters) notify();
-    return Promise.resolve();
+    return this.#options.state.flush();
   }
 
   #webProgram(deployment: string): K8sWorkload | undefined {
@@ -465,10 +486,15 @@ export class KubernetesRegion implements Region {
     const isBeforeSwitch =
       role === "web" && this.#isAwaited(spec.deployment) && !this.#capacity.isLive(program);
     const blocker = rejection ?? (role === "web" ? this.edge?.blocker : undefined);
-    return podsWaitReason(this.#namespace, program, this.#currentInstances(program), blocker, {
+    const instances = this.#currentInstances(program);
+    const wait = podsWaitReason(this.#namespace, program, instances, blocker, {
       pods: this.#capacity.requiredPods(program),
       minReadyMs: isBeforeSwitch ? k8sRolloutSettings(this.#site, program).minReadyMs : 0,
     });
+    if (wait?.stage !== "health" && wait?.stage !== "startup") return wait;
+    // The time until the cluster detects a lost node must not count against the application's health timeout.
+    const node = instances.find(({ pod }) => pod.metadata.uid === wait.pod)?.pod.spec?.["nodeName"];
+    return this.edge?.isUnreachableOn(node) === true ? { ...wait, stage: "rollout" } : wait;
   }
 
   #newWaitTimer(): PodWaitTimer {
@@ -491,7 +517,8 @@ export class KubernetesRegion implements Region {
   /** True if the program must wait for another version's worker, or for an abandoned release command, to exit. */
   #isEarly({ role, name, spec }: K8sWorkload): boolean {
     if (role === "web" || role === "run" || spec.files === undefined) return false;
-    if (this.#namespace.get(role === "worker" ? "Deployment" : "Job", name) !== undefined) return false;
+    const existing = this.#namespace.get(role === "worker" ? "Deployment" : "Job", name);
+    if (existing !== undefined && !isInactive(existing)) return false;
     const going = [spec.deployment, ...(role === "release" ? (this.#desired?.releasing ?? []) : [])];
     const isBlocking = (pod: K8sObject): boolean =>
       labelValue(pod, "role") === role &&
@@ -507,9 +534,10 @@ export class KubernetesRegion implements Region {
     message: string,
     wait: Pick<PodWaitReason, "code" | "lastLines"> = { code: "region_unhealthy" },
   ): TerminalError {
+    const path = this.#options.logPath(this.name, deployment);
     const lastLines = wait.lastLines?.length
       ? wait.lastLines
-      : readLogTail(this.#options.logPath(this.name, deployment));
+      : readLogTail(this.#options.logArchive?.segments(path) ?? path);
     return new TerminalError(`${message}.`, {
       code: wait.code,
       status: 422,
@@ -547,7 +575,7 @@ export class KubernetesRegion implements Region {
       this.#workers.follow(this.#programs, Date.now());
       for (const notify of this.#waiters) notify();
       if (Date.now() - this.#passedAt > IDLE_MS) void this.#reconcile();
-      if (ticks % 4 === 0) this.#saveState();
+      if (ticks % 4 === 0) this.#saveInBackground();
       await sleep(TICK_MS, undefined, { signal }).catch(() => undefined);
     }
   }
@@ -597,7 +625,7 @@ export class KubernetesRegion implements Region {
     const displayed = JSON.stringify([this.list(), [...this.notes()], this.#namespace.failure]);
     if (displayed === this.#displayed) return;
     this.#displayed = displayed;
-    this.#saveState();
+    this.#saveInBackground();
     this.#warn();
     for (const listener of this.#listeners) listener();
   }
@@ -614,15 +642,21 @@ export class KubernetesRegion implements Region {
     this.#warned = warnings;
   }
 
-  #saveState(): void {
-    if (this.#closing.signal.aborted) return;
+  /** A later tick retries a failed save. The reconciler reports the failure if it delays a change. */
+  #saveInBackground(): void {
+    this.#saveState().catch(() => undefined);
+  }
+
+  async #saveState(): Promise<void> {
+    this.#closing.signal.throwIfAborted();
     const placed = [...this.#reconciler.placed];
-    this.#memory.write({
+    await this.#options.state.save({
       pods: this.#namespace.all("Pod"),
       instances: this.#instances.memory,
       logs: this.#logs.memory,
       placed,
       begun: Object.fromEntries(this.#reconciler.begun),
+      jobUids: Object.fromEntries(this.#reconciler.jobUids),
       releases: this.#releases.memory,
       capacity: this.#capacity.memory,
     });

@@ -18,6 +18,7 @@ export interface K8sNamespaceCacheOptions {
   /** The pods that Slipway last saw before it restarted. */
   readonly pods: readonly K8sObject[];
   readonly onChange: () => void;
+  readonly onWarning?: (message: string) => void;
 }
 
 export class K8sNamespaceCache {
@@ -28,11 +29,18 @@ export class K8sNamespaceCache {
   readonly doomed = new WeakSet<K8sObject>();
   readonly #informers: ReadonlyMap<ManagedK8sKind, K8sInformer>;
 
-  constructor({ api, name, selector, kinds = MANAGED_K8S_KINDS, pods, onChange }: K8sNamespaceCacheOptions) {
+  constructor({
+    api,
+    name,
+    selector,
+    kinds = MANAGED_K8S_KINDS,
+    pods,
+    ...callbacks
+  }: K8sNamespaceCacheOptions) {
     this.api = api;
     this.name = name;
     this.selector = selector;
-    const shared = { api, labelSelector: this.selector, onChange };
+    const shared = { api, labelSelector: this.selector, isOwned: true, ...callbacks };
     this.#informers = new Map(
       kinds.map((kind) => [
         kind,

@@ -11,6 +11,7 @@ import { appPort, type K8sWorkload } from "./desired-objects.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import { listPodEvents, podRestartCause } from "./pod-events.ts";
 import { areContainersReady, hasRestartingProbe, probesSuspectedOfKill } from "./probes.ts";
+import type { SavedPodInstance, SavedRegionState } from "./region-state.ts";
 import {
   k8sCondition,
   CONTAINER,
@@ -19,7 +20,6 @@ import {
   type ContainerExit,
 } from "./resource-kinds.ts";
 import { lastAppExit, podStartBlocker, type PodStartBlocker } from "./start-blockers.ts";
-import type { SavedPodInstance, SavedRegionState } from "./state-file.ts";
 
 /** The interval between health checks of a healthy pod, in milliseconds. Other pods are checked on every call to `check`. */
 const CHECK_MS = 2_000;

@@ -1,12 +1,13 @@
 import { text } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
 
+import type { LogArchive } from "../../model/interfaces/log-archive.ts";
 import { RotatingLog } from "../../processes/rotating-log.ts";
 import { readResponseLines } from "./cluster-api.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
+import type { SavedRegionState } from "./region-state.ts";
 import { CONTAINER, appContainerStatus, type K8sObject } from "./resource-kinds.ts";
 import { lastAppExit, type PodContainerRef } from "./start-blockers.ts";
-import type { SavedRegionState } from "./state-file.ts";
 
 const PAUSE_MS = 250;
 const PAUSE_MS_MAX = 8_000;
@@ -19,6 +20,7 @@ const TIME_BYTES_MAX = 40;
 const TAIL = { tailLines: 100, limitBytes: LINE_BYTES_MAX };
 
 interface Copy {
+  readonly uid: string;
   readonly path: string;
   readonly stop: AbortController;
   /** The timestamp of the last copied line. */
@@ -30,18 +32,22 @@ interface Copy {
 /** Copies pod output into the deployments' logs. After an interruption, copying resumes after the last copied line. */
 export class PodLogCollector {
   readonly #namespace: K8sNamespaceCache;
+  /** With replicas, the archive stores each position atomically with the lines before it. */
+  readonly #archive: LogArchive | undefined;
   readonly #remembered: Map<string, string>;
   /** Active copies by pod UID. */
   readonly #copies = new Map<string, Copy>();
   /** Log files by path. Several pods may write to the same file. */
   readonly #files = new Map<string, RotatingLog>();
 
-  constructor(namespace: K8sNamespaceCache, remembered: SavedRegionState["logs"]) {
+  constructor(namespace: K8sNamespaceCache, remembered: SavedRegionState["logs"], archive?: LogArchive) {
+    this.#archive = archive;
     this.#namespace = namespace;
     this.#remembered = new Map(Object.entries(remembered));
   }
 
   get memory(): SavedRegionState["logs"] {
+    if (this.#archive !== undefined) return Object.fromEntries(this.#remembered);
     return Object.fromEntries([
       ...this.#remembered,
       ...[...this.#copies].map(([uid, { cursor }]) => [uid, cursor] as const),
@@ -51,7 +57,13 @@ export class PodLogCollector {
   /** Copies the pod's log to `path` until the pod is gone. Idempotent. */
   copy({ metadata: { name, uid = "" } }: K8sObject, path: string): void {
     if (this.#copies.has(uid)) return;
-    const copy = { path, stop: new AbortController(), cursor: this.#remembered.get(uid) ?? "", whole: -1 };
+    const copy = {
+      uid,
+      path,
+      stop: new AbortController(),
+      cursor: this.#remembered.get(uid) ?? "",
+      whole: -1,
+    };
     this.#copies.set(uid, copy);
     if (!this.#files.has(path)) this.#files.set(path, new RotatingLog(path));
     void this.#run(name, copy); // `#run` handles its own errors.
@@ -95,16 +107,23 @@ export class PodLogCollector {
 
   async #run(name: string, copy: Copy): Promise<void> {
     const { signal } = copy.stop;
+    let isResumed = this.#archive === undefined;
     for (let pauseMs = PAUSE_MS; !signal.aborted;) {
       const pod = this.#namespace.get("Pod", name);
       const { state, restartCount = 0 } = appContainerStatus(pod) ?? {};
       const exit = pod && state?.running === undefined ? lastAppExit(pod) : undefined;
       try {
+        if (!isResumed) {
+          const position = await this.#archive?.position(copy.path, copy.uid);
+          if (position !== undefined) [copy.cursor, copy.whole] = JSON.parse(position) as [string, number];
+          isResumed = true;
+        }
         if (state?.running !== undefined || (exit !== undefined && copy.whole < restartCount))
           await this.#read(name, copy);
         if (exit !== undefined && copy.whole < restartCount) {
           copy.whole = restartCount;
           this.#files.get(copy.path)?.note(`${name}: ${exit.reason}`);
+          this.#recordPosition(copy);
         }
         pauseMs = PAUSE_MS;
       } catch {
@@ -141,6 +160,11 @@ export class PodLogCollector {
       this.#files
         .get(copy.path)
         ?.write(content.at(-1) === 10 ? content : Buffer.concat([content, Buffer.from("\n")]), at);
+      this.#recordPosition(copy);
     }
+  }
+
+  #recordPosition({ path, uid, cursor, whole }: Copy): void {
+    this.#archive?.setPosition(path, uid, JSON.stringify([cursor, whole]));
   }
 }

@@ -1,6 +1,7 @@
 import { errorSummary } from "../../model/error-messages.ts";
 import type { PullSpecProvider, ImagePullSpec } from "../../model/interfaces/images.ts";
 import { maskMissingK8sRefs, type K8sObjectReference } from "../../model/patch/kubernetes-references.ts";
+import { activate, asInactive, isInactive } from "./activation.ts";
 import { replicaCount, type WorkloadScale } from "./capacity.ts";
 import { ApiError, isK8sApiError } from "./cluster-api.ts";
 import {
@@ -12,6 +13,7 @@ import {
 import { findManualK8sChanges } from "./manual-changes.ts";
 import type { K8sNamespaceCache } from "./namespace-cache.ts";
 import { checkPatchRefGrants } from "./object-access-grants.ts";
+import type { SavedRegionState } from "./region-state.ts";
 import {
   MANAGED_K8S_KINDS,
   k8sAnnotation,
@@ -22,7 +24,6 @@ import {
   type ManagedK8sKind,
 } from "./resource-kinds.ts";
 import type { PodStartBlocker } from "./start-blockers.ts";
-import type { SavedRegionState } from "./state-file.ts";
 
 /** The delay before retrying a request that failed or whose effect has not been observed, in milliseconds. */
 const AGAIN_MS = 3_000;
@@ -59,11 +60,12 @@ export interface K8sReconcilerOptions {
   readonly images: PullSpecProvider;
   readonly placed: readonly string[];
   readonly begun: SavedRegionState["begun"];
+  readonly jobUids: SavedRegionState["jobUids"];
   readonly sizeOf: (program: K8sWorkload) => WorkloadScale;
   /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
   readonly isInUse?: (deployment: string) => boolean;
-  /** Called after `placed` grows, before any object is created. Also called after `begun` grows. */
-  readonly onAssigned: () => void;
+  /** Makes the region's state durable. The reconciler changes the cluster only after this has resolved. */
+  readonly saveState: () => Promise<void>;
   readonly onWarning: (message: string) => void;
 }
 
@@ -80,6 +82,7 @@ export class K8sReconciler {
   readonly placed: Set<string>;
   /** See `SavedRegionState`. */
   readonly begun: Map<string, string>;
+  readonly jobUids: Map<string, string>;
   /** Maps the description of each manual change to its deployment. */
   changes: ReadonlyMap<string, string> = new Map();
   failure: string | undefined = undefined;
@@ -98,6 +101,7 @@ export class K8sReconciler {
     this.#options = options;
     this.placed = new Set(options.placed);
     this.begun = new Map(Object.entries(options.begun));
+    this.jobUids = new Map(Object.entries(options.jobUids));
   }
 
   /** Returns true if a command's Job or pod was created and no longer exists. It is never recreated. */
@@ -106,11 +110,15 @@ export class K8sReconciler {
     const { namespace } = this.#options;
     const { at = Number.POSITIVE_INFINITY, wasThere = this.begun.has(name) } =
       this.#applied.get(`${kind} ${name}`) ?? {};
-    return (
-      namespace.isCurrent &&
-      namespace.get(kind, name) === undefined &&
-      (wasThere || Date.now() - at > OVERDUE_MS)
-    );
+    if (!namespace.isCurrent) return false;
+    const existing = namespace.get(kind, name);
+    return existing === undefined ? wasThere || Date.now() - at > OVERDUE_MS : this.#isDuplicateJob(existing);
+  }
+
+  /** Returns true if a delayed request has recreated a Job that may already have run. */
+  #isDuplicateJob(object: K8sObject): boolean {
+    const { name, uid } = object.metadata;
+    return isInactive(object) && this.begun.has(name) && this.jobUids.get(name) !== uid;
   }
 
   /** Runs one reconciliation pass. Passes must not overlap. Does nothing if the view of the namespace is stale. */
@@ -150,6 +158,7 @@ export class K8sReconciler {
       for (const key of this.#applied.keys()) if (!keys.has(key)) this.#applied.delete(key);
     for (const [name, deployment] of this.begun)
       if (!names.has(name) && !releasing.has(deployment)) this.begun.delete(name);
+    for (const name of this.jobUids.keys()) if (!this.begun.has(name)) this.jobUids.delete(name);
     for (const name of this.rejections.keys()) if (!names.has(name)) this.rejections.delete(name);
     for (const [image, { at }] of this.#pulls) if (Date.now() - at > PULL_MS) this.#pulls.delete(image);
     try {
@@ -164,7 +173,7 @@ export class K8sReconciler {
     program: K8sWorkload,
     isEarly: boolean,
   ): Promise<readonly DesiredK8sObject[] | undefined> {
-    const { site, onAssigned, namespace } = this.#options;
+    const { site, saveState, namespace } = this.#options;
     const { name, spec } = program;
     let objects: readonly DesiredK8sObject[] | undefined;
     try {
@@ -173,16 +182,23 @@ export class K8sReconciler {
       objects = buildK8sManifests(site, program, pull).map((object) => withK8sReplicaCount(object, size));
       const due = objects.filter((object) => this.#isDue(object));
       const resizes = objects.flatMap((object) => this.#planResize(object, size) ?? []);
-      const isDone = due.length + resizes.length === 0;
+      const inactive = objects.flatMap(({ kind, metadata }) => {
+        const existing = namespace.get(kind, metadata.name);
+        return existing && isInactive(existing) && !this.#isDuplicateJob(existing)
+          ? [{ kind, existing }]
+          : [];
+      });
+      const isDone = due.length + resizes.length + inactive.length === 0;
       if (isDone) this.rejections.delete(name);
       const isPausing = Date.now() - (this.rejections.get(name)?.at ?? 0) < AGAIN_MS;
       if (isDone || isEarly || isPausing || !namespace.isCurrent) return objects;
       const makesPods = due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod");
       const absent = makesPods ? await this.#requireGrants(program) : [];
       this.placed.add(spec.deployment);
-      onAssigned();
+      await saveState();
       for (const resize of resizes) await resize();
       for (const object of due) await this.#apply(maskMissingK8sRefs(object, absent));
+      for (const { kind, existing } of inactive) await this.#activate(kind, existing);
       this.rejections.delete(name);
     } catch (error) {
       const rejection =
@@ -236,28 +252,46 @@ export class K8sReconciler {
     const existing = namespace.get(kind, metadata.name);
     // An existing Deployment keeps its replicas, which an autoscaler or an operator may have set.
     const replicas = existing?.spec?.["replicas"];
-    const object = replicas === undefined ? desired : { ...desired, spec: { ...desired.spec, replicas } };
-    const send = (): Promise<unknown> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
+    let object = replicas === undefined ? desired : { ...desired, spec: { ...desired.spec, replicas } };
+    // A Job needs both steps even on a single server, because it must be recorded before it runs.
+    if (kind === "Job" || namespace.api.leadership !== undefined) {
+      const uid = existing?.metadata.uid;
+      object = uid === undefined ? asInactive(object) : { ...object, metadata: { ...metadata, uid } };
+    }
+    const send = (): Promise<K8sObject> => namespace.api.apply(namespace.pathOf(kind, metadata.name), object);
     if (kind === "Job") {
       // Dry-run the pod first, because a Job does not report that its pod was rejected, for example by a quota.
       const template = desired.spec?.["template"] as K8sObject;
       const body = { ...template, metadata: { ...template.metadata, name: metadata.name } };
       await namespace.api.call(namespace.pathOf("Pod"), { method: "POST", query: { dryRun: "All" }, body });
     }
-    await namespace
+    const stored = await namespace
       .creatingIfMissing(send, (message) => onWarning(`${site.region}: ${message}`))
       .catch((error: unknown) => {
         // Ignore a conflict on an existing object. It indicates a manual change, which `findManualK8sChanges` reports.
         if (!isK8sApiError(error, 409) || existing === undefined) throw error;
+        return undefined;
       });
     if (existing === undefined && this.#applied.get(key)?.wasThere === true)
       onWarning(
         `${site.region}: the ${key} was deleted outside Slipway. Slipway recreated it, because it is still required.`,
       );
     this.#applied.set(key, { at: Date.now(), wasThere: false });
-    if (kind !== "Job") return;
-    this.begun.set(metadata.name, labelValue(desired, "deployment"));
-    this.#options.onAssigned();
+    if (stored !== undefined && isInactive(stored)) await this.#activate(kind, stored);
+  }
+
+  /** After a crash at any point, the next process finds the inactive object and repeats this method. */
+  async #activate(kind: ManagedK8sKind, object: K8sObject): Promise<void> {
+    const { namespace, saveState } = this.#options;
+    const { name, uid = "" } = object.metadata;
+    if (kind === "Job") {
+      this.begun.set(name, labelValue(object, "deployment"));
+      this.jobUids.set(name, uid);
+      await saveState();
+    }
+    await activate(namespace.api, namespace.pathOf(kind, name), kind, object).catch((error: unknown) => {
+      if (!isK8sApiError(error, 404, 409)) throw error;
+    });
   }
 
   /** Throws if a grant is missing. Returns the optional objects that do not exist. */
@@ -307,6 +341,8 @@ export class K8sReconciler {
     if (Date.now() - (this.#deleted.get(object) ?? 0) < AGAIN_MS) return;
     // Skip pods that have an owner. They are deleted along with the owner, which would otherwise replace them.
     if (kind === "Pod" && !isOverdue && object.metadata.ownerReferences !== undefined) return;
+    // The object may be the only other evidence of a version's size, or of a release command's result.
+    if (kind === "Deployment" || kind === "Job") await this.#options.saveState();
     if (kind === "Deployment") for (const pod of namespace.listPods(name)) namespace.doomed.add(pod);
     const body = {
       preconditions: { uid },

@@ -42,6 +42,8 @@ export const K8S_LABELS = {
   program: "slipway/program",
   /** "web", "worker", "release" or "run". */
   role: "slipway/role",
+  /** The epoch of the last leader that took over the object. Never part of a pod template. */
+  epoch: "slipway/epoch",
 } as const;
 
 export const K8S_ANNOTATIONS = {
@@ -53,6 +55,8 @@ export const K8S_ANNOTATIONS = {
   environment: "slipway/environment",
   /** An autoscaler's temporarily raised minimum replica count. Set until its version receives traffic. */
   reserved: "slipway/reserved",
+  /** Marks a workload that Slipway has created but not started. See `asInactive`. */
+  inactive: "slipway/inactive",
   /** The projects whose patches may refer to the object. Set by the cluster administrator. */
   grant: "slipway/for",
 } as const;

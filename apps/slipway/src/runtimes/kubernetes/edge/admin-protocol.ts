@@ -14,6 +14,8 @@ import { k8sCondition, k8sApiPath, type K8sObject } from "../resource-kinds.ts";
 export const EDGE_ADMIN_PORT = 8_001;
 /** Carries the token. The API server does not forward the `Authorization` header. */
 export const EDGE_ADMIN_TOKEN_HEADER = "x-slipway-pass";
+/** Carries the sender's epoch. A single server omits it. */
+export const EDGE_EPOCH_HEADER = "x-slipway-epoch";
 /** A replica that is current sets this response header to the name of its region. See `EdgeReplicaReport.isCurrent`. */
 export const EDGE_UP_TO_DATE_HEADER = "x-slipway-current";
 

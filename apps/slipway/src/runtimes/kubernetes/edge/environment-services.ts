@@ -62,7 +62,7 @@ export class K8sServiceReconciler {
     this.#owner = owner;
     const { api, selector: labelSelector } = namespace;
     const path = namespace.pathOf("Service");
-    this.mirror = new K8sInformer({ api, path, labelSelector, onChange: () => undefined });
+    this.mirror = new K8sInformer({ api, path, labelSelector, isOwned: true, onChange: () => undefined });
   }
 
   /** Runs a pass if one is due. `names` has the Service name of each host name. Never rejects. */

@@ -10,6 +10,7 @@ import {
   edgePodAdminPath,
   isPodReady,
   EDGE_ADMIN_TOKEN_HEADER,
+  EDGE_EPOCH_HEADER,
   edgeReplicasInformer,
   type EdgeDrainRequest,
   type EdgeReplicaReport,
@@ -89,8 +90,16 @@ export class EdgeReplicaPoller {
 
   call<Response>({ pod }: PolledEdgeReplica, path: string, call: K8sApiRequest): Promise<Response> {
     const { api, name } = this.#namespace;
-    const headers = { [EDGE_ADMIN_TOKEN_HEADER]: this.#pass };
-    return api.call(`${edgePodAdminPath(name, pod)}${path}`, { ...call, method: "POST", headers });
+    const headers = {
+      [EDGE_ADMIN_TOKEN_HEADER]: this.#pass,
+      ...(api.leadership && { [EDGE_EPOCH_HEADER]: String(api.leadership.epoch) }),
+    };
+    return api.call(`${edgePodAdminPath(name, pod)}${path}`, {
+      ...call,
+      method: "POST",
+      isProxied: true,
+      headers,
+    });
   }
 
   /** Returns the time of the host name's last request at any replica, including replicas that have exited since. */

@@ -94,6 +94,13 @@ export class ReplicatedEdge implements RegionEdgeReplicas {
     return replicas.mirror.isCurrent && replicas.active().every(responds);
   }
 
+  /** Returns true if a ready replica on the node does not respond. The cluster reports a lost node up to a minute later. */
+  isUnreachableOn(node: unknown): boolean {
+    const isUnreachable = ({ pod, failure }: PolledEdgeReplica): boolean =>
+      failure !== undefined && isPodReady(pod) && pod.spec?.["nodeName"] === node;
+    return node !== undefined && this.#replicas.active().some(isUnreachable);
+  }
+
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
   get blocker(): K8sApplyRejection | undefined {
     if (!this.isExclusive) return undefined;
@@ -150,16 +157,23 @@ export class ReplicatedEdge implements RegionEdgeReplicas {
     return this.#replicas.current().map(({ report }) => report?.health ?? {});
   }
 
+  /** Repeats the request on another replica if the first one stops responding, for example because its node is lost. */
   async visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeResponse> {
-    const replica = await this.#until(() => this.#replicas.current()[0], signal);
+    const replicas = this.#replicas;
     const body: SmokeTestRequest = { host, deployment, path };
-    const response = await this.#replicas.call<SmokeTestResponse>(replica, "/visit", {
-      body,
-      signal,
-      idleMs: 0,
-    });
-    if ("failure" in response) throw new Error(response.failure);
-    return response;
+    for (;;) {
+      const replica = await this.#until(() => replicas.current()[0], signal);
+      const done = new AbortController();
+      const attempt = AbortSignal.any([signal, done.signal]);
+      const isLost = (): boolean => replicas.current().length > 0 && !replicas.current().includes(replica);
+      const response = await Promise.race([
+        replicas.call<SmokeTestResponse>(replica, "/visit", { body, signal: attempt, idleMs: 0 }),
+        this.#until(() => (isLost() ? null : undefined), attempt),
+      ]).finally(() => done.abort());
+      if (response === null) continue;
+      if ("failure" in response) throw new Error(response.failure);
+      return response;
+    }
   }
 
   onWanted(listener: (host: string, deployment: string) => void): void {

@@ -35,6 +35,8 @@ export interface EdgeReplicaRoutes {
 export interface EdgeRoutesDocument extends EdgeReplicaRoutes {
   /** Increases with each write. */
   readonly version: number;
+  /** The epoch of the leader that wrote the document. Absent if a single server wrote it. */
+  readonly epoch?: number;
 }
 
 export function routesConfigMapName(region: string): string {
@@ -82,7 +84,7 @@ export function decodeRoutesConfigMap({ data, binaryData }: K8sObject): EdgeRout
   try {
     const compressed = Buffer.from(binaryData?.[COMPRESSED] ?? "", "base64");
     const json = data?.[PLAIN] ?? gunzipSync(compressed, { maxOutputLength: UNCOMPRESSED_BYTES_MAX });
-    const { format, version, passHash, hosts, programs } = JSON.parse(
+    const { format, version, epoch, passHash, hosts, programs } = JSON.parse(
       (json as string | Buffer).toString(),
     ) as EdgeRoutesDocument & { readonly format: unknown };
     const isValid =
@@ -91,7 +93,9 @@ export function decodeRoutesConfigMap({ data, binaryData }: K8sObject): EdgeRout
       typeof passHash === "string" &&
       hosts.every(([host, route]) => typeof host === "string" && Number.isInteger(route.port ?? 0)) &&
       programs.every(({ name, port }) => typeof name === "string" && Number.isInteger(port));
-    return isValid ? { version, passHash, hosts, programs } : undefined;
+    return isValid
+      ? { version, ...(epoch !== undefined && { epoch }), passHash, hosts, programs }
+      : undefined;
   } catch {
     return undefined; // The content is not JSON, or does not have the expected structure.
   }

@@ -96,7 +96,10 @@ export class RoutesConfigMapWriter {
       );
     const found = existing && decodeRoutesConfigMap(existing);
     const previous = found ?? this.stored;
+    const { leadership } = namespace.api;
     const routes = {
+      // A new epoch forces a write, after which the predecessor's delayed writes fail.
+      ...(leadership && { epoch: leadership.epoch }),
       passHash,
       hosts: assignPortsToHostNames(hosts, services, previous?.hosts ?? []),
       programs,

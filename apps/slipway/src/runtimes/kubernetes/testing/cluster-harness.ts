@@ -7,11 +7,14 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { KubernetesCluster } from "../../../../test-servers/kubernetes-cluster.ts";
 import { KubernetesNode } from "../../../../test-servers/kubernetes-node.ts";
+import { openSqliteDialect, SlipwayDb } from "../../../database/database.ts";
 import { REGISTRY_LOGIN, startRegistry } from "../../../testing/docker-registry.ts";
 import { makeImage, pushImage } from "../../../testing/synthetic-images.ts";
 import { HOST } from "../../local/testing/region-harness.ts";
 import { KubernetesRegion, type KubernetesRegionOptions } from "../kubernetes-region.ts";
+import { RegionStateStore } from "../region-state.ts";
 
+const database = await SlipwayDb.open(openSqliteDialect(":memory:"));
 const SOURCE = join(import.meta.dirname, "../../../testing/step-app/main.go");
 
 /**
@@ -44,18 +47,20 @@ export function openClusterHarness(
   const namespace = `apps-${randomBytes(4).toString("hex")}`;
   const warnings: string[] = [];
   const logOf = (deployment: string, name = "fra"): string => join(root, deployment, `${name}.log`);
-  function openRegion(): KubernetesRegion {
+  const state = new RegionStateStore({ database, region: namespace, dataDirectory: root }, []);
+  function openRegion(overrides: Partial<KubernetesRegionOptions> = {}): KubernetesRegion {
     const region = new KubernetesRegion("fra", {
       namespace,
       kubeconfig: cluster.kubeconfig,
       identity: root,
       images: { pullOf: (reference) => Promise.resolve({ reference, credentials: REGISTRY_LOGIN }) },
-      memory: join(root, "memory.json"),
+      state,
       logPath: (name, deployment) => logOf(deployment, name),
       environment: {},
       healthTimeoutMs: 120_000,
       onWarning: (message) => warnings.push(message),
       ...options,
+      ...overrides,
     });
     t.after(() => region.close());
     return region;
