@@ -13,7 +13,8 @@ import { freePort, TemporaryDirectory, until } from "@holdfast/testkit";
 
 import { childEnvironment } from "../processes/child-environment.ts";
 import { WatchdogGuardedProcess } from "../processes/process-with-watchdog.ts";
-import { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import type { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import { openTestTreeStore } from "../testing/tree-store.ts";
 import { inspectApp } from "./app-source.ts";
 import { DiskBuildCaches } from "./disk-build-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
@@ -28,7 +29,7 @@ describe("applications of many kinds build and serve requests", () => {
   let builder: LocalBuilder;
 
   before(async () => {
-    store = await BlobTreeStore.open(data.file("store"));
+    store = await openTestTreeStore(data.file("store"));
     builder = new LocalBuilder({
       store,
       workDirectory: data.make("work"),

@@ -2,7 +2,7 @@ import { appendFileSync, mkdirSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 
-import { AppLogTimesWriter } from "../processes/log-times.ts";
+import { AppLogTimesWriter, logTimesPath } from "../processes/log-times.ts";
 
 const LINE_CHARACTERS_MAX = 4_000;
 /** How many trailing lines are kept when the log is truncated, and how many of those appear in the failure message. */
@@ -84,6 +84,7 @@ export class BuildLog {
     this.#bytes = statSync(options.path, { throwIfNoEntry: false })?.size ?? 0;
     if (this.#bytes < options.bytesMax) return;
     rmSync(options.path);
+    rmSync(logTimesPath(options.path), { force: true });
     this.#bytes = 0;
   }
 

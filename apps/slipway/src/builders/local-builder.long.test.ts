@@ -8,7 +8,8 @@ import { until, TemporaryDirectory } from "@holdfast/testkit";
 
 import type { BuildRequest } from "../model/interfaces/builder.ts";
 import { findOwnedProcesses, killOrphans } from "../processes/orphans.ts";
-import { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import type { BlobTreeStore } from "../storage/blob-tree-store.ts";
+import { openTestTreeStore } from "../testing/tree-store.ts";
 import type { BuildLimits } from "./build-limits.ts";
 import { DiskBuildCaches } from "./disk-build-caches.ts";
 import { LocalBuilder } from "./local-builder.ts";
@@ -26,7 +27,7 @@ describe("the builder", () => {
     root = new TemporaryDirectory().path;
     mkdirSync(join(root, "work"));
     output.length = 0;
-    store = await BlobTreeStore.open(join(root, "store"));
+    store = await openTestTreeStore(join(root, "store"));
     builder = newBuilder();
   });
   afterEach(() => {

@@ -15,6 +15,7 @@ import { recordAudit } from "./audit.ts";
 import { replaceDbRows, findDifferingTable } from "./copy-rows.ts";
 import { SlipwayDb, openSqliteDialect } from "./database.ts";
 import { readEnvState } from "./environment-state.ts";
+import { deleteRecord, getRecord, listRecords, putRecord } from "./named-records.ts";
 
 /**
  * Defines the contract tests for a database. Each test gets an empty database. All databases use the same queries and
@@ -22,6 +23,21 @@ import { readEnvState } from "./environment-state.ts";
  */
 export function testDatabase(name: string, open: () => Promise<Dialect>): void {
   describe(name, () => {
+    it("stores large named records, and lists them by a literal prefix", async () => {
+      await using database = await SlipwayDb.open(await open());
+      const large = "é".repeat(1_000_000);
+      await database.change(async (change) => {
+        for (const key of ["a_/é", "a_/1", "a_/2", "ab/1", "A_/1", "a_0"]) await putRecord(change, key, 1);
+        await putRecord(change, "a_/1", large);
+        await deleteRecord(change, "a_/2");
+      });
+      assert.deepEqual(
+        (await listRecords(database.read, "a_/")).map((record) => record.name),
+        ["a_/1", "a_/é"],
+      );
+      assert.equal(await getRecord(database.read, "a_/1"), large);
+    });
+
     it("tracks deployments through their lifecycle and switches between them", async () => {
       await using world = await TestSlipway.open(await open());
       const first = await world.deploy();

@@ -149,6 +149,16 @@ async function namedRecords({ schema }: Kysely<unknown>): Promise<void> {
     .execute();
 }
 
+async function treeHolders({ schema }: Kysely<unknown>): Promise<void> {
+  await schema
+    .createTable("tree_holder")
+    .addColumn("tree", ID, required)
+    .addColumn("holder", NAME, required)
+    .addPrimaryKeyConstraint("tree_holder_key", ["tree", "holder"])
+    .execute();
+  await schema.createIndex("tree_holder_holder").on("tree_holder").columns(["holder"]).execute();
+}
+
 function addColumn(
   table: string,
   name: string,
@@ -175,6 +185,7 @@ export const sqlMigrations: Readonly<Record<string, Migration>> = {
   "0014-stored-tags": { up: storedTags },
   "0015-canaries": { up: canaries },
   "0016-named-records": { up: namedRecords },
+  "0017-tree-holders": { up: treeHolders },
 };
 
 async function createProjects({ schema }: Kysely<unknown>): Promise<void> {

@@ -42,6 +42,7 @@ export interface SlipwayTables {
   readonly upload: SourceUploadTable;
   readonly token: TokenTable;
   readonly namedRecord: NamedRecordTable;
+  readonly treeHolder: TreeHolderTable;
 }
 
 export interface ProjectTable {
@@ -281,6 +282,13 @@ export interface SourceUploadTable {
   readonly tokenId: string | null;
   readonly createdAt: EpochMs;
   readonly expiresAt: EpochMs;
+}
+
+/** A reference that keeps a source or an artifact from being deleted. */
+export interface TreeHolderTable {
+  /** The tree's SHA-256 hash in hexadecimal. */
+  readonly tree: string;
+  readonly holder: string;
 }
 
 /** See `named-records.ts`. */

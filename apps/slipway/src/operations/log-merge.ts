@@ -9,6 +9,7 @@ import {
   LOG_LINES_PER_TICK_MAX,
   type LogFileLine,
   type AppLogCursor,
+  type LogLocation,
 } from "../runtimes/local/log-reader.ts";
 
 /** A page ends once its lines have this many characters. */
@@ -18,8 +19,8 @@ const PAGE_CHARACTERS_MAX = 1024 * 1024;
 export type LogCursorBySource = ReadonlyMap<string, AppLogCursor>;
 
 export interface LogMergeOptions {
-  /** The path of each log, by source name. */
-  readonly paths: ReadonlyMap<string, string>;
+  /** The location of each log, by source name. */
+  readonly paths: ReadonlyMap<string, LogLocation>;
   /** Selects the lines that contain this text, ignoring case and terminal colors. "" selects all lines. */
   readonly search: string;
   readonly signal: AbortSignal;
@@ -37,7 +38,7 @@ export interface MergedLogPage {
 
 interface Reader {
   readonly source: string;
-  readonly path: string;
+  readonly path: LogLocation;
   /** Lines that were read but not used yet. The next one is last. */
   lines: LogFileLine[];
   /** The position for the next read. */

@@ -100,7 +100,7 @@ it("lists the existing logs, and rejects unknown sources and cursors", async (t)
   assert.deepEqual(await logs.read(all, 10), { entries: [], end: "*" });
   print(0, 3);
   write({ source: "build", text: "done" });
-  assert.deepEqual(logs.sources("shop-1"), [
+  assert.deepEqual(await logs.sources("shop-1"), [
     { name: "build", kind: "build" },
     { name: "fra", kind: "web", region: "fra", index: 0 },
     { name: "fra-1", kind: "web", region: "fra", index: 1 },

@@ -3,7 +3,8 @@ import { join } from "node:path";
 
 import type { SlipwayClock } from "../model/interfaces/clock.ts";
 import { ALL_LOGS_SOURCE, BUILD_LOG_ID, parseLogSource, type LogSource } from "../model/log-sources.ts";
-import { readAppLog, type AppLogCursor } from "../runtimes/local/log-reader.ts";
+import { readAppLog, type AppLogCursor, type LogLocation } from "../runtimes/local/log-reader.ts";
+import type { BlobLogArchive } from "../storage/blob-log-archive.ts";
 import { RefusedError } from "./dependencies.ts";
 import {
   mergeLogsAfter,
@@ -45,24 +46,28 @@ export interface DeploymentLogQuery {
   readonly signal: AbortSignal;
 }
 
+/** A directory with one subdirectory per deployment, or the archive of replicas. */
+export type DeploymentLogs = string | BlobLogArchive;
+
 export class DeploymentLogReader {
   readonly #directory: string;
+  readonly #archive: BlobLogArchive | undefined;
   readonly #regions: readonly string[];
   readonly #clock: SlipwayClock;
 
-  /** `directory` has one subdirectory per deployment. */
-  constructor(directory: string, regions: readonly string[], clock: SlipwayClock) {
-    this.#directory = directory;
+  constructor(logs: DeploymentLogs, regions: readonly string[], clock: SlipwayClock) {
+    this.#directory = typeof logs === "string" ? logs : logs.directory;
+    this.#archive = typeof logs === "string" ? undefined : logs;
     this.#regions = regions;
     this.#clock = clock;
   }
 
   /** Returns the logs that exist: the build log, then the web instances, then the workers. */
-  sources(deployment: string): readonly LogSource[] {
+  async sources(deployment: string): Promise<readonly LogSource[]> {
     const names = listFiles(join(this.#directory, deployment)).flatMap(
       (file) => /^(.+)\.log(?:\.1)?$/.exec(file)?.[1] ?? [],
     );
-    return [...new Set(names)]
+    return [...new Set([...names, ...((await this.#archive?.sources(deployment)) ?? [])])]
       .flatMap((name) => parseLogSource(name, this.#regions) ?? [])
       .toSorted(
         (one, other) =>
@@ -77,8 +82,10 @@ export class DeploymentLogReader {
     const positions = before === undefined ? undefined : parseCursor(source, before);
     const { lines, older, end } =
       source === ALL_LOGS_SOURCE || search !== ""
-        ? await readOlderMergedLogs(this.#selectLogs(selection), linesMax, positions)
-        : readOne(source, this.#logPath(deployment, source), linesMax, positions);
+        ? await readOlderMergedLogs(await this.#selectLogs(selection), linesMax, positions)
+        : readOne(source, await this.#locate(deployment, source), linesMax, positions);
+    // Store the lines before returning their cursor, so that the cursor has the same meaning after a failover.
+    await this.#archive?.flushDeployment(deployment);
     return {
       ...toPage(source, lines, end),
       ...(older.size === 0 ? {} : { older: formatCursor(source, older) }),
@@ -86,14 +93,14 @@ export class DeploymentLogReader {
   }
 
   /** Returns the cursor at the current end of one log, or undefined if the log does not exist. */
-  endOf(deployment: string, source: string): string | undefined {
-    const { end } = readAppLog(this.#logPath(deployment, source), 0);
+  async endOf(deployment: string, source: string): Promise<string | undefined> {
+    const { end } = readAppLog(await this.#locate(deployment, source), 0);
     return end && positionText(end);
   }
 
   /** Yields the lines after a cursor, or all lines without one, until the signal aborts. Throws immediately for bad input. */
   follow(selection: DeploymentLogQuery, after: string | undefined): AsyncGenerator<AppLogPage> {
-    this.#selectLogs(selection);
+    if (selection.source !== ALL_LOGS_SOURCE) this.#logPath(selection.deployment, selection.source);
     return this.#follow(selection, after === undefined ? new Map() : parseCursor(selection.source, after));
   }
 
@@ -101,19 +108,35 @@ export class DeploymentLogReader {
     const { source, signal } = selection;
     for (let positions = after; !signal.aborted;) {
       // List the logs on every pass, because instances may start later.
-      const { lines, end, hasMore } = await mergeLogsAfter(this.#selectLogs(selection), positions);
+      const { lines, end, hasMore } = await mergeLogsAfter(await this.#selectLogs(selection), positions);
       positions = end;
-      if (lines.length > 0) yield toPage(source, lines, end);
+      if (lines.length > 0) {
+        await this.#archive?.flushDeployment(selection.deployment);
+        yield toPage(source, lines, end);
+      }
       if (!hasMore) await this.#clock.sleep(POLL_MS, signal).catch(() => undefined);
     }
   }
 
-  #selectLogs({ deployment, source, search = "", signal }: DeploymentLogQuery): LogMergeOptions {
+  async #selectLogs({
+    deployment,
+    source,
+    search = "",
+    signal,
+  }: DeploymentLogQuery): Promise<LogMergeOptions> {
     const names =
       source === ALL_LOGS_SOURCE
-        ? this.sources(deployment).flatMap(({ name, kind }) => (kind === "build" ? [] : [name]))
+        ? (await this.sources(deployment)).flatMap(({ name, kind }) => (kind === "build" ? [] : [name]))
         : [source];
-    return { paths: new Map(names.map((name) => [name, this.#logPath(deployment, name)])), search, signal };
+    const paths = new Map<string, LogLocation>();
+    for (const name of names) paths.set(name, await this.#locate(deployment, name));
+    return { paths, search, signal };
+  }
+
+  async #locate(deployment: string, source: string): Promise<LogLocation> {
+    const path = this.#logPath(deployment, source);
+    await this.#archive?.download(path);
+    return this.#archive?.segments(path) ?? path;
   }
 
   #logPath(deployment: string, source: string): string {
@@ -134,7 +157,7 @@ function listFiles(directory: string): readonly string[] {
 }
 
 /** Reads one page of a single log. Unlike a merged page, it ends at the reader's size limit. */
-function readOne(source: string, path: string, linesMax: number, before: LogCursorBySource | undefined) {
+function readOne(source: string, path: LogLocation, linesMax: number, before: LogCursorBySource | undefined) {
   const { lines, older, end } = readAppLog(path, linesMax, before?.get(source));
   const positionsOf = (position: AppLogCursor | undefined): LogCursorBySource =>
     new Map(position && [[source, position]]);

@@ -8,7 +8,7 @@ import { DeploymentOperations, type StartedDeployment } from "./deployments.ts";
 import { CustomDomainOperations } from "./domains.ts";
 import { EnvOperations } from "./environments.ts";
 import { ProjectEventReader } from "./events.ts";
-import { DeploymentLogReader } from "./logs.ts";
+import { DeploymentLogReader, type DeploymentLogs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
 import { readSlipwayEntityCounts, type SlipwayRowCounts } from "./resource-counts.ts";
 import { SourceUploadOperations } from "./source-uploads.ts";
@@ -37,8 +37,11 @@ export class SlipwayOperations {
   /** Returns audit log entries, newest first. */
   readonly auditEntries: (page: AuditQuery) => Promise<readonly AuditEntryDto[]>;
 
-  /** `logs` has one subdirectory per deployment. */
-  constructor(deps: OperationDeps, logs: string, onDeployment?: (deployment: StartedDeployment) => void) {
+  constructor(
+    deps: OperationDeps,
+    logs: DeploymentLogs,
+    onDeployment?: (deployment: StartedDeployment) => void,
+  ) {
     this.presence = deps.database.presence;
     this.views = new SlipwayViewReader(deps);
     this.events = new ProjectEventReader(deps);

@@ -11,8 +11,8 @@ import type { UploadStore } from "../model/interfaces/object-store.ts";
 import { AppSourceProvider } from "../sources/app-source-provider.ts";
 import { GitRepositories } from "../sources/git-repositories.ts";
 import { packArchive } from "../storage/archive-file.ts";
-import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
+import { openTestTreeStore } from "../testing/tree-store.ts";
 import { SourceUploadOperations } from "./source-uploads.ts";
 
 /** Opens the object store under test. `put` uploads to a URL as a client would. */
@@ -31,7 +31,7 @@ export async function openWorld(open: OpenUploads) {
   const directory = new TemporaryDirectory();
   const { machine } = world;
   const { objects, blobs, put } = open(directory, machine);
-  const store = await BlobTreeStore.open(directory.file("store"), blobs);
+  const store = await openTestTreeStore(directory.file("store"), blobs);
   const { database, clock } = machine;
   const recorder = new SlipwayDbStepRecorder({ database, clock });
   const sources = new AppSourceProvider({

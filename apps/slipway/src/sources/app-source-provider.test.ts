@@ -5,8 +5,8 @@ import { it } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { TestSlipway } from "../testing/test-slipway.ts";
+import { openTestTreeStore } from "../testing/tree-store.ts";
 import { AppSourceProvider } from "./app-source-provider.ts";
 
 it("a directory's source excludes installed dependencies and Slipway's own data", async (t) => {
@@ -16,7 +16,7 @@ it("a directory's source excludes installed dependencies and Slipway's own data"
   for (const folder of ["node_modules/x", "data"]) mkdirSync(join(directory, folder), { recursive: true });
   writeFileSync(join(directory, "server.js"), "");
   writeFileSync(join(directory, "node_modules/x/index.js"), "");
-  const store = await BlobTreeStore.open(join(dataDirectory, "store"));
+  const store = await openTestTreeStore(join(dataDirectory, "store"));
   const { database, recorder } = world.machine;
   const sources = new AppSourceProvider({ database, recorder, store, dataDirectory });
 

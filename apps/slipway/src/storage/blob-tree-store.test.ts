@@ -17,9 +17,12 @@ import { gunzipSync } from "node:zlib";
 import { TerminalError } from "@holdfast/sdk";
 import { needsLinux, needsPosix, TemporaryDirectory } from "@holdfast/testkit";
 
+import { SlipwayDb, openSqliteDialect } from "../database/database.ts";
+import { openTestTreeStore } from "../testing/tree-store.ts";
 import { BlobTreeStore } from "./blob-tree-store.ts";
 import { encodeTarHeader } from "./tar-header.ts";
 import { unpackFileTree } from "./tar-reader.ts";
+import { importHolderFiles } from "./tree-holders.ts";
 import { ALL, testTrees, writeTree } from "./trees.contract.ts";
 
 /**
@@ -38,28 +41,45 @@ n7//3Dj/reL8T0K5raojZz/DMMzkuADBhCdAABwAAA==`,
 const RELEASED_DIGEST = "sha256:b561072e6fbee924728e46a30905d520d6dbf43fdfbb61db62d5e2ed41822792";
 
 testTrees("trees in a folder", async (directory) => ({
-  store: await BlobTreeStore.open(directory),
+  store: await openTestTreeStore(directory),
   count: async () => readdirSync(join(directory, "trees")).length,
 }));
 
 describe("the tree store", () => {
   let root = "";
+  let database: SlipwayDb;
   let store: BlobTreeStore;
   beforeEach(async () => {
     root = new TemporaryDirectory().path;
-    store = await BlobTreeStore.open(join(root, "store"));
+    database = await SlipwayDb.open(openSqliteDialect(":memory:"));
+    store = await BlobTreeStore.open(join(root, "store"), database);
   });
 
   const tree = (name, files) => writeTree(join(root, name), files);
   const trees = (): string[] => readdirSync(join(root, "store", "trees"));
 
-  it("deletes a released tree after Finder has visited the store", async () => {
-    const { digest } = await store.put(tree("source", { a: "a" }), "shop-1", ALL);
-    for (const path of ["", digest.slice("sha256:".length)])
-      writeFileSync(join(root, "store", "holders", path, ".DS_Store"), "");
-    await store.release("shop-1");
-    assert.deepEqual(trees(), []);
-  });
+  for (const crash of ["before the commit", "after the commit"]) {
+    it(`imports holder files, except those of Finder, after a crash ${crash}`, async () => {
+      const directory = join(root, "store");
+      const { digest } = await store.put(tree("source", { a: "a" }), "shop-1", ALL);
+      await database.change((change) => change.deleteFrom("treeHolder").execute());
+      tree(`store/holders/${digest.slice("sha256:".length)}`, {
+        "shop-1": "",
+        "shop-2": "",
+        ".DS_Store": "",
+      });
+      writeFileSync(join(directory, "holders", ".DS_Store"), "");
+      const crashing = { read: database.read, change: () => Promise.reject(new Error("killed")) };
+      if (crash === "after the commit") await importHolderFiles(directory, database);
+      else await assert.rejects(BlobTreeStore.open(directory, crashing as unknown as SlipwayDb), /killed/);
+
+      await (await BlobTreeStore.open(directory, database)).release("shop-1");
+      const restarted = await BlobTreeStore.open(directory, database);
+      await restarted.unpack(digest, join(root, "out"));
+      await restarted.release("shop-2");
+      assert.deepEqual(trees(), []);
+    });
+  }
 
   it(
     "preserves file and directory permissions, and keeps the stored data private",
@@ -181,8 +201,8 @@ describe("the tree store", () => {
     const store2 = join(root, "store");
     writeFileSync(join(store2, "incoming", "half"), "half a tree");
     writeFileSync(join(store2, "trees", `${"0".repeat(64)}.tar`), "held by nobody");
-    mkdirSync(join(store2, "holders", "1".repeat(64)));
-    const reopened = await BlobTreeStore.open(store2);
+    mkdirSync(join(store2, "holders", "1".repeat(64)), { recursive: true });
+    const reopened = await BlobTreeStore.open(store2, database);
     assert.deepEqual(readdirSync(join(store2, "incoming")), []);
     assert.deepEqual(trees(), [`${digest.slice("sha256:".length)}.tar`]);
     await reopened.unpack(digest, join(root, "out"));

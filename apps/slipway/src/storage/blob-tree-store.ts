@@ -1,10 +1,10 @@
 import { createHash, randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
-import { mkdir, readdir, rm, writeFile } from "node:fs/promises";
+import { mkdir, rm } from "node:fs/promises";
 import { dirname, join } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
+import type { SlipwayDb } from "../database/database.ts";
 import { StoreUnavailableError, type BlobStore } from "../model/interfaces/blobs.ts";
 import type {
   ExcludeFilter,
@@ -13,39 +13,42 @@ import type {
   FileTreeStore,
 } from "../model/interfaces/file-tree-store.ts";
 import { DIGEST_ALGORITHM, archiveDigest, packArchive, unpackArchive } from "./archive-file.ts";
-import { DS_STORE } from "./ds-store.ts";
 import { FolderBlobStore } from "./folder-blob-store.ts";
 import { diskFullError, isDiskFull } from "./free-space.ts";
 import { renameWithRetry } from "./rename-with-retry.ts";
 import { packFileTree } from "./tar-writer.ts";
+import { HOLDER_FILES_FOLDER, addTreeHolder, importHolderFiles } from "./tree-holders.ts";
 
 const SHORT_DIGITS = 12;
 
 /**
- * Stores trees as blobs. A directory tracks each tree's holders, which are the references that keep the tree from being
- * deleted:
- *
- * - `incoming/`: trees that are being written. Leftovers from a crash are deleted at the next start.
- * - `trees/<hex>.tar`: the key of a complete tree.
- * - `holders/<hex>/<holder>`: an empty file for each holder of a tree.
+ * Stores trees as blobs with the keys `trees/<hex>.tar`. The database tracks each tree's holders. Trees are packed in the
+ * directory's `incoming/`, where leftovers from a crash are deleted at the next start.
  */
 export class BlobTreeStore implements FileTreeStore {
   readonly #directory: string;
   readonly #blobs: BlobStore;
+  readonly #database: SlipwayDb;
+  /** Trees that have lost a holder and may need to be deleted. After a crash, `deleteUnheld` finds them. */
+  readonly #released = new Set<string>();
   /** Serializes adding and removing holders. Packing runs concurrently. */
   #lock: Promise<unknown> = Promise.resolve();
 
-  private constructor(directory: string, blobs: BlobStore) {
+  private constructor(directory: string, database: SlipwayDb, blobs: BlobStore) {
+    this.#database = database;
     this.#blobs = blobs;
     this.#directory = directory;
   }
 
   /** Opens the store and deletes leftovers from a crash. The caller must hold the lock on the enclosing directory. */
-  static async open(directory: string, blobs?: BlobStore): Promise<BlobTreeStore> {
+  static async open(directory: string, database: SlipwayDb, blobs?: BlobStore): Promise<BlobTreeStore> {
     const folder =
       blobs === undefined ? await FolderBlobStore.open(directory) : new FolderBlobStore(directory);
-    const store = new BlobTreeStore(directory, blobs ?? folder);
-    for (const name of ["incoming", "trees", "holders"]) await mkdir(store.#path(name), { recursive: true });
+    const store = new BlobTreeStore(directory, database, blobs ?? folder);
+    for (const name of ["incoming", "trees"]) await mkdir(store.#path(name), { recursive: true });
+    // The rows are committed before the files are removed, so a crash only repeats the import.
+    await importHolderFiles(directory, database);
+    await rm(store.#path(HOLDER_FILES_FOLDER), { recursive: true, force: true });
     await store.deleteUnheld(folder);
     return store;
   }
@@ -91,10 +94,7 @@ export class BlobTreeStore implements FileTreeStore {
   }
 
   #addHolder(hex: string, holder: string): Promise<void> {
-    return this.#withLock(async () => {
-      await mkdir(this.#path("holders", hex), { recursive: true });
-      await writeFile(this.#path("holders", hex, holder), "");
-    });
+    return this.#withLock(() => this.#database.change((change) => addTreeHolder(change, hex, holder)));
   }
 
   async unpack(digest: string, directory: string): Promise<void> {
@@ -137,22 +137,30 @@ export class BlobTreeStore implements FileTreeStore {
 
   async release(holder: string): Promise<void> {
     await this.#withLock(async () => {
-      const all = await listNames(this.#path("holders"));
-      for (const hex of all) await rm(this.#path("holders", hex, holder), { force: true });
+      await this.#database.change(async (change) => {
+        const rows = await change
+          .selectFrom("treeHolder")
+          .select("tree")
+          .where("holder", "=", holder)
+          .execute();
+        for (const { tree } of rows) this.#released.add(tree);
+        await change.deleteFrom("treeHolder").where("holder", "=", holder).execute();
+      });
       try {
-        for (const hex of all) await this.#deleteIfUnheld(hex, this.#blobs);
+        for (const hex of this.#released) {
+          await this.#deleteIfUnheld(hex, this.#blobs);
+          this.#released.delete(hex);
+        }
       } catch (error) {
-        // The tree's empty holders directory remains, so the next call to `release` deletes the tree.
+        // The next call to `release` deletes the remaining trees.
         if (!(error instanceof StoreUnavailableError)) throw error;
       }
     });
   }
 
   async #deleteIfUnheld(hex: string, blobs: BlobStore): Promise<void> {
-    const holders = this.#path("holders", hex);
-    if (existsSync(holders) && (await listNames(holders)).length > 0) return;
-    await blobs.delete(blobKey(hex));
-    await rm(holders, { recursive: true, force: true });
+    const holders = this.#database.read.selectFrom("treeHolder").select("holder").where("tree", "=", hex);
+    if ((await holders.limit(1).executeTakeFirst()) === undefined) await blobs.delete(blobKey(hex));
   }
 
   #withLock<Result>(work: () => Promise<Result>): Promise<Result> {
@@ -173,8 +181,8 @@ export function isArtifactStoreError(error: unknown): boolean {
   );
 }
 
-async function listNames(directory: string): Promise<readonly string[]> {
-  return (await readdir(directory)).filter((name) => name !== DS_STORE);
+export function treeBlobKey(digest: string): string {
+  return blobKey(digestHex(digest));
 }
 
 function blobKey(hex: string): string {

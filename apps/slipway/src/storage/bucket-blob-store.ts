@@ -10,19 +10,22 @@ import {
 } from "../model/interfaces/blobs.ts";
 import type { UploadUrlOptions, UploadStore } from "../model/interfaces/object-store.ts";
 import { validateBlobPrefix, validateBlobKey, verifyBlobStream } from "./blob-checks.ts";
+import { GENERATION_SEPARATOR, type DeletionFence } from "./deletion-fence.ts";
 import { readFileData } from "./folder-blob-store.ts";
-import { requireUploadSize, writeUpload } from "./folder-upload-store.ts";
+import { listUploadFiles, requireUploadSize, writeUpload } from "./folder-upload-store.ts";
 
 /**
  * Stores blobs in a bucket. Blobs written to `folder` before the bucket was configured stay there until they are deleted,
- * and are read locally.
+ * and are read locally. Replicas have no `folder`, and delete through a `fence`.
  */
 export class BucketBlobStore implements BlobStore {
   readonly #location: BucketLocation;
   readonly #prefixes: readonly string[];
-  readonly #folder: BlobStore;
+  readonly #folder: BlobStore | undefined;
+  readonly #fence: DeletionFence | undefined;
 
-  constructor(location: BucketLocation, folder: BlobStore) {
+  constructor(location: BucketLocation, folder?: BlobStore, fence?: DeletionFence) {
+    this.#fence = fence;
     this.#location = location;
     this.#prefixes = [location.own, ...location.inherited];
     this.#folder = folder;
@@ -39,15 +42,15 @@ export class BucketBlobStore implements BlobStore {
 
   async #write(key: string, content: AsyncIterable<Uint8Array>, bytes: number): Promise<void> {
     const { bucket, own } = this.#location;
-    await bucket.put(own + validateBlobKey(key), content, bytes).catch(throwStoreDown);
+    await bucket.put(own + this.#objectName(key), content, bytes).catch(throwStoreDown);
   }
 
   async get(key: string, range?: BlobRange): Promise<AsyncIterable<Uint8Array> | undefined> {
-    const near = await this.#folder.get(validateBlobKey(key), range);
+    const near = await this.#folder?.get(validateBlobKey(key), range);
     if (near !== undefined) return near;
     for (const prefix of this.#prefixes) {
       try {
-        return readContent(await this.#location.bucket.get(prefix + key, range));
+        return readContent(await this.#location.bucket.get(prefix + this.#objectName(key), range));
       } catch (error) {
         if (!(error instanceof S3Error) || error.code !== "NoSuchKey") throwStoreDown(error);
       }
@@ -56,26 +59,54 @@ export class BucketBlobStore implements BlobStore {
   }
 
   async sizeOf(key: string): Promise<number | undefined> {
-    let bytes = await this.#folder.sizeOf(validateBlobKey(key));
+    let bytes = await this.#folder?.sizeOf(validateBlobKey(key));
     for (const prefix of this.#prefixes)
-      bytes ??= await this.#location.bucket.sizeOf(prefix + key).catch(throwStoreDown);
+      bytes ??= await this.#location.bucket.sizeOf(prefix + this.#objectName(key)).catch(throwStoreDown);
     return bytes;
   }
 
   async list(folder: string): Promise<readonly string[]> {
-    const keys = new Set(await this.#folder.list(validateBlobPrefix(folder)));
+    validateBlobPrefix(folder);
+    const keys = new Set(await this.#folder?.list(folder));
     for (const prefix of this.#prefixes) {
       const found = await this.#location.bucket.list(prefix + folder).catch(throwStoreDown);
       // Some stores also list folder entries.
-      for (const key of found) if (!key.endsWith("/")) keys.add(key.slice(prefix.length));
+      for (const key of found)
+        if (!key.endsWith("/")) keys.add(key.slice(prefix.length).split(GENERATION_SEPARATOR)[0] ?? "");
     }
     return [...keys].toSorted();
   }
 
   async delete(key: string): Promise<void> {
     const { bucket, own } = this.#location;
-    await this.#folder.delete(validateBlobKey(key));
-    await bucket.remove(own + key).catch(throwStoreDown);
+    validateBlobKey(key);
+    await this.#folder?.delete(key);
+    const remove = (name: string): Promise<void> => bucket.remove(own + name).catch(throwStoreDown);
+    await (this.#fence === undefined ? remove(key) : this.#fence.delete(key, remove));
+  }
+
+  /** Uploads a blob that exists only in the folder. The local file remains. */
+  async copyToBucket(key: string): Promise<void> {
+    const { bucket, own } = this.#location;
+    const bytes = await this.#folder?.sizeOf(key);
+    if (bytes === undefined || (await bucket.sizeOf(own + key).catch(throwStoreDown)) === bytes) return;
+    const content = await this.#folder?.get(key);
+    if (content !== undefined) await this.#write(key, content, bytes);
+  }
+
+  /** Returns a URL that serves the blob for `seconds`, or undefined if the blob does not exist. */
+  async presign(key: string, seconds: number): Promise<string | undefined> {
+    const { bucket } = this.#location;
+    await this.copyToBucket(key);
+    for (const name of this.#prefixes.map((prefix) => prefix + this.#objectName(key)))
+      if ((await bucket.sizeOf(name).catch(throwStoreDown)) !== undefined)
+        return bucket.presignGet(name, seconds).catch(throwStoreDown);
+    return undefined;
+  }
+
+  #objectName(key: string): string {
+    validateBlobKey(key);
+    return this.#fence?.objectName(key) ?? key;
   }
 }
 
@@ -153,6 +184,19 @@ export class BucketUploadStore implements UploadStore {
   }
 
   #objectKey(key: string): string {
-    return `${this.#location.own}uploads/${key}`;
+    return uploadObjectKey(this.#location, key);
   }
+}
+
+/** Copies the complete uploads in a directory to the place where a `BucketUploadStore` finds them. Idempotent. */
+export async function copyUploadsToBucket(directory: string, location: BucketLocation): Promise<void> {
+  for (const { key, path } of await listUploadFiles(directory)) {
+    const [name, { size }] = [uploadObjectKey(location, key), await stat(path)];
+    if ((await location.bucket.sizeOf(name).catch(throwStoreDown)) !== size)
+      await location.bucket.put(name, readFileData(path), size).catch(throwStoreDown);
+  }
+}
+
+function uploadObjectKey({ own }: BucketLocation, key: string): string {
+  return `${own}uploads/${key}`;
 }

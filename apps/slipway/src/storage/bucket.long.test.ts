@@ -8,6 +8,7 @@ import { runInNewContext } from "node:vm";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { S3_MISSING, s3Program } from "../../test-servers/s3-server.ts";
+import { SlipwayDb, openSqliteDialect } from "../database/database.ts";
 import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { BlobTreeStore } from "./blob-tree-store.ts";
@@ -37,7 +38,8 @@ describe("with an S3 server", { skip: s3Program() === undefined && S3_MISSING },
   const treesAt = async (directory, location = harness.place()) => {
     const blobs = await blobsAt(location, directory);
     const count = async () => (await location.bucket.list(location.own)).length;
-    return { store: await BlobTreeStore.open(directory, blobs), count };
+    const database = await SlipwayDb.open(openSqliteDialect(`${directory}/slipway.db`));
+    return { store: await BlobTreeStore.open(directory, database, blobs), count };
   };
   afterEach(() => Object.assign(harness, { isBusy: false, onRequest: () => undefined }));
 

@@ -102,6 +102,15 @@ export class FolderObjectStore implements UploadStore {
   }
 }
 
+/** Lists the complete uploads in the directory of a `FolderObjectStore`. */
+export async function listUploadFiles(
+  directory: string,
+): Promise<readonly { readonly key: string; readonly path: string }[]> {
+  return ((await readdir(directory).catch(ignoreMissingFile)) ?? [])
+    .filter((name) => name.includes(SEPARATOR))
+    .map((name) => ({ key: name.slice(0, name.indexOf(SEPARATOR)), path: join(directory, name) }));
+}
+
 /** Writes an upload to a new file, enforcing the source size limit and the free space limit. */
 export async function writeUpload(part: string, content: AsyncIterable<Uint8Array>): Promise<BlobInfo> {
   const hash = createHash("sha256");

@@ -3,8 +3,8 @@ import { join } from "node:path";
 import { TemporaryDirectory } from "@holdfast/testkit";
 
 import { ImageResolver, type ImageServiceOptions } from "../images/image-service.ts";
-import { BlobTreeStore } from "../storage/blob-tree-store.ts";
 import { FolderBlobStore } from "../storage/folder-blob-store.ts";
+import { openTestTreeStore } from "./tree-store.ts";
 
 /** Opens a real `ImageResolver` on a new store, without registry credentials. */
 export async function openImages(
@@ -12,7 +12,7 @@ export async function openImages(
 ) {
   const root = new TemporaryDirectory().path;
   const blobs = await FolderBlobStore.open(join(root, "store"));
-  const store = await BlobTreeStore.open(join(root, "store"), blobs);
+  const store = await openTestTreeStore(join(root, "store"), blobs);
   const standard = {
     canRun: true,
     registry: undefined,

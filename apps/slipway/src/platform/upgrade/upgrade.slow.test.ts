@@ -33,7 +33,7 @@ class OldData implements AsyncDisposable {
     await unpackGolden(directory);
     change(directory);
     const database = await SlipwayDb.open(openSqliteDialect(join(directory, "slipway.db")));
-    return new OldData(directory, database, await BlobTreeStore.open(join(directory, "store")));
+    return new OldData(directory, database, await BlobTreeStore.open(join(directory, "store"), database));
   }
 
   upgrade(database = this.database): Promise<string | undefined> {

@@ -2,6 +2,7 @@
 
 import { closeSync, fstatSync, openSync, readSync, statSync } from "node:fs";
 
+import type { LogSegment } from "../../model/interfaces/log-archive.ts";
 import { readAppLogTimes, logTimesPath, type LogOffsetTime } from "../../processes/log-times.ts";
 import { SLIPWAY_LOG_PREFIX } from "../../processes/rotating-log.ts";
 
@@ -12,6 +13,9 @@ const PAGE_BYTES_MAX = 256 * 1024;
 export const LOG_LINES_PER_TICK_MAX = 4_000;
 
 const utf8 = new TextDecoder();
+
+/** The path of a local log, or the segments of an archived log, newest first. */
+export type LogLocation = string | readonly LogSegment[];
 
 /** A position between two lines: a file identity, which is stable across rotation, and an offset in that file. */
 export interface AppLogCursor {
@@ -36,13 +40,14 @@ export interface LocalAppLogPage {
 
 interface LogFile extends AppLogCursor {
   readonly descriptor: number;
+  readonly isSegment: boolean;
   /** The descriptor of the file with the times, if there is one. */
   readonly times: number | undefined;
 }
 
 /** Returns the last lines before `before`, or the newest lines if it is omitted. A missing log has no lines. */
-export function readAppLog(path: string, linesMax: number, before?: AppLogCursor): LocalAppLogPage {
-  return withFiles(path, (files) => {
+export function readAppLog(location: LogLocation, linesMax: number, before?: AppLogCursor): LocalAppLogPage {
+  return withFiles(location, (files) => {
     const first = before === undefined ? 0 : indexOfFile(files, before);
     let lines: readonly LogFileLine[] = [];
     let older: AppLogCursor | undefined = undefined;
@@ -50,7 +55,8 @@ export function readAppLog(path: string, linesMax: number, before?: AppLogCursor
     // If the file that `before` refers to has been deleted by a rotation, there are no older lines.
     for (const [index, log] of files.entries()) {
       if (first === -1 || index < first) continue;
-      const offset = index === first && before !== undefined ? before.offset : log.offset;
+      const offset =
+        index === first && before !== undefined ? Math.min(before.offset, log.offset) : log.offset;
       const part = linesBefore(log, offset, linesMax - lines.length);
       lines = [...part.lines, ...lines];
       end ??= { file: log.file, offset };
@@ -77,12 +83,14 @@ export interface NewLogLines {
  * Returns the next complete lines after `position`. Starts at the oldest available line if there is no position or its file
  * is gone.
  */
-export function readAppLogAfter(path: string, position: AppLogCursor | undefined): NewLogLines {
-  return withFiles(path, (files) => linesAfter(files, position));
+export function readAppLogAfter(location: LogLocation, position: AppLogCursor | undefined): NewLogLines {
+  return withFiles(location, (files) => linesAfter(files, position));
 }
 
-/** Calls `read` with the log and its rotated file, newest first. Each file's offset is its size. */
-function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Result): Result {
+/** Calls `read` with the log's files, newest first. Each file's offset is its size. */
+function withFiles<Result>(location: LogLocation, read: (files: readonly LogFile[]) => Result): Result {
+  const isSegment = typeof location !== "string";
+  const names = isSegment ? location : [location, `${location}.1`].map((path) => ({ path, id: undefined }));
   for (;;) {
     const opened: number[] = [];
     const open = (name: string): number | undefined => {
@@ -94,16 +102,24 @@ function withFiles<Result>(path: string, read: (files: readonly LogFile[]) => Re
       }
     };
     try {
-      const before = readInode(path);
-      const files = [path, `${path}.1`].flatMap((name) => {
+      const before = isSegment ? undefined : readInode(location);
+      const files = names.flatMap(({ path: name, id }) => {
         const descriptor = open(name);
         if (descriptor === undefined) return [];
         // Read the size first. The times of all bytes up to that size have been written by then.
         const { dev, ino, size } = fstatSync(descriptor);
-        return [{ descriptor, times: open(logTimesPath(name)), file: `${dev}:${ino}`, offset: size }];
+        return [
+          {
+            descriptor,
+            times: open(logTimesPath(name)),
+            file: id ?? `${dev}:${ino}`,
+            offset: size,
+            isSegment,
+          },
+        ];
       });
       // Retry if the log was rotated in the meantime, because the opened files may not belong together.
-      if (readInode(path) === before) return read(files);
+      if (isSegment || readInode(location) === before) return read(files);
     } finally {
       for (const descriptor of opened) closeSync(descriptor);
     }
@@ -116,10 +132,13 @@ function readInode(path: string): number | undefined {
 
 /**
  * Returns the index of the file that contains a position, or -1. A new file often reuses the inode number of the file that
- * the rotation deleted. Logs only grow, so a position beyond the end of a file belongs to a deleted file.
+ * the rotation deleted. Logs only grow, so a position beyond the end of a file belongs to a deleted file. Segment IDs are
+ * never reused: a position beyond the end of a segment refers to output that its leader could not store.
  */
 function indexOfFile(files: readonly LogFile[], position: AppLogCursor): number {
-  return files.findIndex(({ file, offset }) => file === position.file && position.offset <= offset);
+  return files.findIndex(
+    ({ file, offset, isSegment }) => file === position.file && (isSegment || position.offset <= offset),
+  );
 }
 
 function linesBefore(
@@ -198,7 +217,7 @@ const NATIVE_FRAME = /^\s*\d+: 0x[0-9a-f]+ /;
 const LINES_READ = 3 * LINES_MAX;
 
 /** Returns the last lines that a program wrote to its log, excluding those of earlier runs. */
-export function readLogTail(log: string): readonly string[] {
+export function readLogTail(log: LogLocation): readonly string[] {
   const lines = readAppLog(log, LINES_READ)
     .lines.map(({ text }) => text)
     .filter((line) => !NATIVE_FRAME.test(line));

@@ -48,11 +48,12 @@ export function slipwayLogRoutes({ views, logs }: ApiBackend): readonly ApiRoute
         if (detail === undefined) throw unknownDeploymentError(deployment);
         const { source, search, lines, before } = query;
         const labels = workerInstanceIds(detail.workers);
-        const isListed = (): boolean => logs.sources(deployment).some(({ name }) => name === source);
+        const isListed = async (): Promise<boolean> =>
+          (await logs.sources(deployment)).some(({ name }) => name === source);
         if (
           source.startsWith(workerLogName("")) &&
           !labels.map(workerLogName).includes(source) &&
-          !isListed()
+          !(await isListed())
         )
           throw new RefusedError(
             "not_found",
@@ -79,7 +80,7 @@ export function slipwayLogRoutes({ views, logs }: ApiBackend): readonly ApiRoute
       scope: "deployment",
       handle: async ({ params: { deployment } }) => {
         await views.requireDeployment(deployment);
-        return { sources: logs.sources(deployment) };
+        return { sources: await logs.sources(deployment) };
       },
     }),
   ];

@@ -9,8 +9,8 @@ import { TemporaryDirectory, until } from "@holdfast/testkit";
 import type { HostPort } from "../../../model/interfaces/region.ts";
 import { slipwaySystemClock } from "../../../platform/system-clock.ts";
 import { findOwnedProcesses } from "../../../processes/orphans.ts";
-import { BlobTreeStore } from "../../../storage/blob-tree-store.ts";
 import { killProcesses } from "../../../testing/kill-processes.ts";
+import { openTestTreeStore } from "../../../testing/tree-store.ts";
 import type { LocalRegion } from "../local-region.ts";
 import { openLocalRegions, type LocalRegionsOptions } from "../open-regions.ts";
 
@@ -27,7 +27,7 @@ export async function openHarness(
   more: (root: string) => Partial<LocalRegionsOptions> = () => ({}),
 ) {
   const root = new TemporaryDirectory().path;
-  const store = await BlobTreeStore.open(join(root, "store"));
+  const store = await openTestTreeStore(join(root, "store"));
   const opened: LocalRegion[] = [];
   t.after(async () => {
     await opened.at(-1)?.close();
