@@ -60,9 +60,12 @@ export class PackError extends Error {
  * the deployment has started.
  */
 export class GitRepositories {
+  /** True if repositories are routinely lost or outdated, as with replicas after every failover. */
+  readonly isCache: boolean;
   readonly #directory: string;
 
-  constructor(directory: string) {
+  constructor(directory: string, { isCache = false }: { readonly isCache?: boolean } = {}) {
+    this.isCache = isCache;
     this.#directory = directory;
   }
 
@@ -167,8 +170,9 @@ export class GitRepositories {
   /** Writes a commit's files to a new directory. Returns user-facing notices about anything unexpected. */
   async checkOut(project: string, commit: string, folder: string): Promise<readonly string[]> {
     const path = this.pathOf(project);
-    if (!existsSync(path))
-      throw new TerminalError(`The repository of ${project} no longer exists. Push again.`, {
+    const findCommit = ["rev-list", "--no-walk", "--ignore-missing", commit, "--"];
+    if (!existsSync(path) || (await this.#git(project, findCommit)).trim() === "")
+      throw new TerminalError(`The pushed commit of ${project} no longer exists. Push again.`, {
         code: "source_not_found",
         status: 410,
       });

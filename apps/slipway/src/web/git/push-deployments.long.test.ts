@@ -22,10 +22,10 @@ const skip = spawnSync("git", ["--version"]).status === 0 ? false : "there is no
 const env = { PATH: process.env.PATH, GIT_CONFIG_NOSYSTEM: "1", GIT_CONFIG_GLOBAL: "/dev/null" };
 
 /** Pushes with real Git to an in-process Slipway. A deployment fails if its commit's page starts with "bad". */
-async function openHarness() {
+async function openHarness(options = {}) {
   const root = new TemporaryDirectory().path;
   const [world, closing, pages] = [await TestSlipway.open(), new AbortController(), new Map()];
-  const repositories = new GitRepositories(join(root, "git"));
+  const repositories = new GitRepositories(join(root, "git"), options);
   const product = createBackend(world, join(root, "logs"));
   const find = async (id) => {
     await repositories.checkOut("shop", (await world.views.deployment(id)).source.commit, join(root, id));
@@ -198,3 +198,26 @@ describe("git push", { skip, concurrency: true }, () => {
     assert.deepEqual(await harness.live(), { main: "two" });
   });
 });
+
+it(
+  "rejects a push that would discard the deployed commit after a failover, unless it is forced",
+  { skip },
+  async () => {
+    await using harness = await openHarness({ isCache: true });
+    const failOver = () => rmSync(join(harness.root, "git"), { recursive: true });
+    await harness.commit("one");
+    await harness.push("main");
+    failOver();
+    const two = await harness.commit("two");
+    await harness.push("main");
+    failOver();
+    await assert.rejects(harness.push("main~1:refs/heads/main"), /does not contain the deployed commit/);
+    await assert.rejects(harness.push("-o", "typo", "main~1:refs/heads/main"), /only supported push option/);
+    assert.deepEqual(await harness.live(), { main: "two" });
+    await assert.rejects(harness.repositories.checkOut("shop", two, join(harness.root, "out")), {
+      code: "source_not_found",
+    });
+    await harness.push("-o", "force", "main~1:refs/heads/main");
+    assert.deepEqual(await harness.live(), { main: "one" });
+  },
+);

@@ -21,6 +21,8 @@ import { GIT_HAVE_REF, type GitRef } from "./push-protocol.ts";
 /** The width of the progress output. It leaves room for the "remote: " prefix that Git adds to each line. */
 const COLUMNS = 72;
 const HEADS = "refs/heads/";
+/** The only push option. Git does not tell a server whether `--force` was used. */
+const FORCE_OPTION = "force";
 const POLL_MS = 50;
 
 export interface GitPushDeployerDeps {
@@ -135,7 +137,9 @@ export class GitPushDeployer implements GitPushHandler {
     tip: GitPushDeployment | undefined,
     complete: ReadonlySet<string>,
   ): Promise<string | Begin> {
-    const { project, actor, scope, isShallow } = pushed;
+    const { project, actor, scope, isShallow, options } = pushed;
+    if (options.some((option) => option !== FORCE_OPTION))
+      return `the only supported push option is "${FORCE_OPTION}"`;
     const { repositories, deployments } = this.#deps;
     const admitted = await repositories.admit(project, to, isShallow);
     if (admitted === undefined) return "the ref is not a commit, or some of its objects are missing";
@@ -144,6 +148,12 @@ export class GitPushDeployer implements GitPushHandler {
     const isKnown = at === GIT_NULL_OBJECT_ID || at === from || at === admitted.commit;
     if (!isKnown && !(await repositories.isAncestor(project, at, admitted.commit)))
       return "another push has updated this branch";
+    // After a failover, the tip cannot be advertised, so the client has not checked that its push is a fast-forward.
+    const isUnchecked =
+      repositories.isCache && at === GIT_NULL_OBJECT_ID && !isShallow && !options.includes(FORCE_OPTION);
+    const deployed = isUnchecked && tip?.source.isShallow !== true ? tip?.source.commit : undefined;
+    if (deployed !== undefined && !(await repositories.isAncestor(project, deployed, admitted.commit)))
+      return `the push does not contain the deployed commit ${deployed}. Merge it, or push with -o ${FORCE_OPTION}`;
     if (tip?.source.commit === admitted.commit) return () => Promise.resolve(() => this.#show(tip, pushed));
     const branch = name.slice(HEADS.length);
     return async () => {
@@ -232,12 +242,18 @@ export class GitPushDeployer implements GitPushHandler {
     const stopOutput = new AbortController();
     const output = this.#showBuild(started.id, view, stopOutput.signal);
     const read = (): Promise<DeploymentDetail | undefined> => views.deployment(started.id);
-    const ended = await followDeployment({ read, onChange: (detail) => view.show(detail), signal }).finally(
-      () => stopOutput.abort(),
-    );
+    let isSourceStored = false;
+    const onChange = (detail: DeploymentDetail): void => {
+      isSourceStored = detail.status !== "awaiting_upload";
+      view.show(detail);
+    };
+    const ended = await followDeployment({ read, onChange, signal }).finally(() => stopOutput.abort());
     await output;
     if (ended === undefined) {
       if (!signal.aborted) return "the environment was removed during the deployment";
+      // Another replica does not have the commit, so it can continue only if the source is in the store.
+      if (this.#deps.repositories.isCache && !isSourceStored)
+        return "Slipway stopped before it stored the source. Push again";
       view.print(`Slipway is shutting down. ${started.id} will resume when Slipway restarts.`);
       return undefined;
     }
@@ -255,7 +271,7 @@ export class GitPushDeployer implements GitPushHandler {
   async #showBuild(deployment: string, view: CliProgress, signal: AbortSignal): Promise<void> {
     const { logs } = this.#deps;
     try {
-      const after = logs.endOf(deployment, BUILD_LOG_ID);
+      const after = await logs.endOf(deployment, BUILD_LOG_ID);
       for await (const { entries } of logs.follow({ deployment, source: BUILD_LOG_ID, signal }, after))
         for (const { text } of entries) view.printOutput(text);
     } catch {

@@ -3,7 +3,8 @@
 import { GIT_NULL_OBJECT_ID, type RefUpdate } from "../../sources/git-repositories.ts";
 import { GIT_FLUSH_PACKET, encodeGitPacket, readGitPacketsUntilFlush } from "./pkt-line.ts";
 
-const CAPABILITIES = "report-status delete-refs side-band-64k quiet atomic ofs-delta object-format=sha1";
+const CAPABILITIES =
+  "report-status delete-refs side-band-64k quiet atomic ofs-delta push-options object-format=sha1";
 /** Git always has this object, even in an empty repository. */
 const EMPTY_TREE = "4b825dc642cb6eb9a060e54bf8d69288fbee4904";
 const UPDATE = /^([\da-f]{40}) ([\da-f]{40}) (refs\/[!-~\u0080-\u{10ffff}]+)$/u;
@@ -17,6 +18,8 @@ export interface GitReceivePackRequest {
   readonly updates: readonly RefUpdate[];
   readonly isShallow: boolean;
   readonly capabilities: readonly string[];
+  /** The values of `git push --push-option`. */
+  readonly options: readonly string[];
   /** The packed objects. Empty if the push only deletes refs. */
   readonly pack: AsyncIterable<Uint8Array>;
 }
@@ -34,7 +37,7 @@ export function encodeGitRefAdvertisement(refs: readonly GitRef[]): Buffer {
 }
 
 export async function readGitPushRequest(body: AsyncIterable<Uint8Array>): Promise<GitReceivePackRequest> {
-  const { lines, rest: pack } = await readGitPacketsUntilFlush(body);
+  const { lines, rest } = await readGitPacketsUntilFlush(body);
   const commands = lines.filter((line) => !line.startsWith("shallow ")).map((line) => line.split("\0"));
   const updates = commands.map(([command = ""]) => {
     const [, from, to, name] = UPDATE.exec(command) ?? [];
@@ -43,7 +46,10 @@ export async function readGitPushRequest(body: AsyncIterable<Uint8Array>): Promi
     return { name, from, to };
   });
   const capabilities = commands[0]?.[1]?.split(" ") ?? [];
-  return { updates, isShallow: commands.length < lines.length, capabilities, pack };
+  const { lines: options, rest: pack } = capabilities.includes("push-options")
+    ? await readGitPacketsUntilFlush(rest)
+    : { lines: [], rest };
+  return { updates, isShallow: commands.length < lines.length, capabilities, options, pack };
 }
 
 /**
