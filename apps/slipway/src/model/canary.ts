@@ -39,7 +39,10 @@ export interface Canary {
   readonly steps: readonly CanaryStep[];
   /** The index of the current step, or of the step in which the rollout ended. */
   current: number;
-  /** The environment's requests before the release command. Null without such a command, and undefined until it is read. */
+  /**
+   * The environment's requests before the release command. Null without such a command or if a failover lost the history.
+   * Undefined until it is read.
+   */
   beforeRelease?: TrafficCounts | null;
   /** See `EdgeCanary.spreadsRegions`. */
   spreadsRegions?: true;

@@ -7,8 +7,8 @@ import type { OperationDeps } from "./dependencies.ts";
 /** The minimum time between two events that only report new counts. */
 const EVENT_MS = 5_000;
 
-/** Returns an environment's requests in the minutes before `at`. */
-type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts>;
+/** Returns an environment's requests in the minutes before `at`, or null if they are unknown. */
+type ReadHistory = (environment: string, at: number) => Promise<TrafficCounts | null>;
 
 /**
  * Adds the edge proxy's samples to the running rollouts.

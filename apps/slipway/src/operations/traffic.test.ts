@@ -98,3 +98,10 @@ it("the overview respects the scope, and a removed environment loses its history
     [1, 1, 0],
   );
 });
+
+it("a range excludes the time before the history starts, and says so", () => {
+  const since = MIDNIGHT - MINUTE;
+  const range = { from: since, to: NOW, now: NOW, stepMs: 10_000 };
+  assert.deepEqual(toTrafficRange({ last: DAY, points: 120 }, NOW, since), { ...range, since });
+  assert.deepEqual(toTrafficRange({ from: since, points: 120 }, NOW, since), range);
+});

@@ -1,11 +1,8 @@
+import { join } from "node:path";
 import { setImmediate as nextTick } from "node:timers/promises";
 
 import { environmentsWithProject, findDbRow } from "../database/queries.ts";
-import {
-  TRAFFIC_RESOLUTIONS,
-  sumTrafficByInterval,
-  type TrafficHistory,
-} from "../database/traffic-history.ts";
+import { TRAFFIC_RESOLUTIONS, sumTrafficByInterval, TrafficHistory } from "../database/traffic-history.ts";
 import type { ActivationKind } from "../model/activation.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import {
@@ -79,11 +76,26 @@ export interface TrafficOverview extends TrafficRange {
   }[];
 }
 
+type TrafficDeps = Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
+
+/** A replica starts a new history in `work/`, because a file from an earlier term lacks the requests since then. */
+export function openTrafficStats(
+  deps: TrafficDeps,
+  { dataDirectory, sharedLog }: { readonly dataDirectory: string; readonly sharedLog?: unknown },
+  onWarning: (message: string) => void,
+): TrafficStats {
+  const isReplica = sharedLog !== undefined;
+  const history = new TrafficHistory(join(dataDirectory, isReplica ? "work" : "", "traffic.db"), onWarning);
+  return new TrafficStats(deps, history, isReplica ? deps.clock.now() : 0);
+}
+
 /** Moves the edge proxy's request counts into the history and the canary rollouts, and reads the history. */
 export class TrafficStats {
   /** The requests that the edge proxies have reported since this process started. */
   readonly totals = { requests: 0, clientErrors: 0, serverErrors: 0 };
-  readonly #deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">;
+  readonly #deps: TrafficDeps;
+  /** The time at which the history starts. Earlier traffic is unknown. */
+  readonly #since: number;
   readonly #history: TrafficHistory;
   readonly #canaries: CanaryRecorder;
   /** The batches of samples that the history has not stored yet. */
@@ -93,7 +105,8 @@ export class TrafficStats {
   #isPruning = false;
   #isClosed = false;
 
-  constructor(deps: Pick<OperationDeps, "clock" | "database" | "desired" | "edge">, history: TrafficHistory) {
+  constructor(deps: TrafficDeps, history: TrafficHistory, since = 0) {
+    this.#since = since;
     this.#deps = deps;
     this.#history = history;
     this.#canaries = new CanaryRecorder(deps, (environment, at) => this.#before(environment, at));
@@ -124,7 +137,7 @@ export class TrafficStats {
   }
 
   async of(environmentId: string, requested: RequestedRange): Promise<TrafficView> {
-    const range = toTrafficRange(requested, this.#deps.clock.now());
+    const range = toTrafficRange(requested, this.#deps.clock.now(), this.#since);
     await this.#collect();
     const rows = await this.#deps.database.read
       .selectFrom("activation")
@@ -149,7 +162,7 @@ export class TrafficStats {
 
   /** Returns the traffic of every environment in the scope, ordered by project name. */
   async overview(scope: ProjectScope, requested: RequestedRange): Promise<TrafficOverview> {
-    const range = toTrafficRange(requested, this.#deps.clock.now());
+    const range = toTrafficRange(requested, this.#deps.clock.now(), this.#since);
     await this.#collect();
     const rows = await environmentsWithProject(this.#deps.database.read)
       .select(["environment.id", "project.name as project", "environment.name as environment"])
@@ -188,8 +201,9 @@ export class TrafficStats {
     await this.#canaries.store();
   }
 
-  /** Leaves out the interval that contains `at`, because it also has later requests. */
-  async #before(environmentId: string, at: number): Promise<TrafficCounts> {
+  /** Leaves out the interval that contains `at`, because it also has later requests. Returns null if they are unknown. */
+  async #before(environmentId: string, at: number): Promise<TrafficCounts | null> {
+    if (at < this.#since) return null;
     await this.#collect();
     const from = at - BEFORE_RELEASE_MS;
     const age = this.#deps.clock.now() - from;
@@ -265,22 +279,30 @@ interface TrafficRange {
   readonly to: number;
   readonly now: number;
   readonly stepMs: number;
+  /** The time at which the history starts. Present if the range was shortened, because earlier traffic is unknown. */
+  readonly since?: number;
 }
 
 /** Widens the range to whole intervals of the shortest possible length, and limits it to the last 30 days. */
-export function toTrafficRange({ last, points, ...input }: RequestedRange, now: number): TrafficRange {
+export function toTrafficRange(
+  { last, points, ...input }: RequestedRange,
+  now: number,
+  since = 0,
+): TrafficRange {
   if (last !== undefined && (input.from !== undefined || input.to !== undefined))
     throw new RefusedError("invalid", 'Specify either "last", or "from" and "to".');
   if (input.to !== undefined && (input.from === undefined || input.from >= input.to))
     throw new RefusedError("invalid", '"to" requires a "from" that is earlier.');
-  const clamped = (time: number): number => Math.min(Math.max(time, now - RANGE_MS_MAX), now);
-  const start = clamped(input.from ?? now - (last ?? HOUR_MS));
+  const clamped = (time: number): number => Math.min(Math.max(time, now - RANGE_MS_MAX, since), now);
+  const requestedStart = input.from ?? now - (last ?? HOUR_MS);
+  const start = clamped(requestedStart);
   const end = clamped(input.to ?? now);
   const rangeWith = (stepMs: number): TrafficRange => ({
     from: Math.floor(start / stepMs) * stepMs,
     to: Math.min(Math.ceil(end / stepMs) * stepMs, now),
     now,
     stepMs,
+    ...(since > Math.max(requestedStart, 0) && { since }),
   });
   const isPossible = ({ from, to, stepMs }: TrafficRange): boolean =>
     to - from <= points * stepMs && from >= now - chooseResolution(stepMs).keepMs;

@@ -221,7 +221,8 @@ function TrafficSummary({ project }: { readonly project: string }): JSX.Element 
     <div class="traffic-summary">
       <Sparkline counts={projectedCounts(value, requests)} failures={projectedCounts(value, errors)} />
       <small>
-        {compactNumber(total)} {total === 1 ? "request" : "requests"} in 24 hours
+        {compactNumber(total)} {total === 1 ? "request" : "requests"}{" "}
+        {value.since === undefined ? "in 24 hours" : `since ${new Date(value.since).toLocaleTimeString()}`}
       </small>
       {total > 0 && (
         <small>

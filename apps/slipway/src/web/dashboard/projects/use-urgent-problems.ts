@@ -23,7 +23,8 @@ export function useServerErrorBadges(): (project: string) => BadgeState | undefi
     const errors = points.reduce((sum, { serverErrors }) => sum + serverErrors, 0);
     const share = errors / points.reduce((sum, { requests }) => sum + requests, 0);
     if (errors < ERRORS_MIN || share < ERROR_SHARE_MIN) return undefined;
-    return { word: `${compactPercent(share)} of the requests in the last 15 minutes failed.`, mark: "fail" };
+    const period = traffic?.since === undefined ? "in the last 15 minutes" : "since the last failover";
+    return { word: `${compactPercent(share)} of the requests ${period} failed.`, mark: "fail" };
   };
 }
 

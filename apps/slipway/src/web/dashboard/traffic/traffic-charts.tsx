@@ -47,6 +47,14 @@ export function EnvironmentTrafficCharts({ project, environment, query }: Traffi
     <Section title="Traffic" actions={<TimeRangePicker range={range} />}>
       <ZoomBar range={range} />
       {error !== undefined && <p class="problem">{errorText(error)}</p>}
+      {value?.since !== undefined && (
+        <p>
+          <small>
+            Traffic before {new Date(value.since).toLocaleString()} is unknown, because another replica took
+            over.
+          </small>
+        </p>
+      )}
       {value === undefined ? (
         error === undefined && <ChartPlaceholders count={3} />
       ) : (
