@@ -3,6 +3,20 @@
 
 # This base image includes git, which Slipway needs to accept `git push`.
 FROM node:24-bookworm
+# Build Jobs run buildah without root. It maps an image's users to subordinate IDs with two helper programs, which get one
+# capability each. Slipway's own pods cannot use these capabilities, because they disallow privilege escalation.
+RUN set -e; \
+  if ! command -v buildah; then \
+    apt-get update; \
+    apt-get install --yes --no-install-recommends buildah uidmap libcap2-bin; \
+    rm -r /var/lib/apt/lists/*; \
+  fi; \
+  echo slipway:x:65532:65532::/tmp:/bin/sh >> /etc/passwd; \
+  for id in uid gid; do \
+    echo slipway:100000:65536 > /etc/sub$id; \
+    chmod u-s "$(command -v new${id}map)"; \
+    setcap cap_set$id=ep "$(command -v new${id}map)"; \
+  done
 WORKDIR /opt/slipway
 COPY package.json ./
 COPY node_modules node_modules

@@ -45,6 +45,8 @@ export interface InspectAppOptions {
   readonly isCommit?: boolean;
   /** False if the server does not build Dockerfiles. A Dockerfile then adds no files to the source. Default: true. */
   readonly buildsImages?: boolean | undefined;
+  /** True if the server builds only Dockerfiles. */
+  readonly needsDockerfile?: boolean | undefined;
 }
 
 /**
@@ -63,7 +65,10 @@ export function inspectApp(
   if (readdirSync(directory).length === 0) throw notFound(`The directory ${directory} is empty.`);
 
   const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
-  const dockerfile = findDockerfile(directory, build);
+  const dockerfile = (options.needsDockerfile === true ? requireDockerfile : findDockerfile)(
+    directory,
+    build,
+  );
   if (dockerfile === undefined) requireBuildableApp(directory);
   const name = build.name ?? readAppPackageJson(directory)?.name ?? basename(resolve(directory));
   const { root, folder } = isCommit ? { root: directory, folder: undefined } : locateAppSource(directory);
@@ -160,5 +165,16 @@ export function findDockerfile(directory: string, { dockerfile }: BuildSettings)
   if (dockerfile === undefined || isThere(dockerfile)) return dockerfile ?? DOCKERFILE_NAMES.find(isThere);
   throw appConfigError(
     `The file "${dockerfile}" does not exist. Check the "dockerfile" setting in slipway.json.`,
+  );
+}
+
+/** Like `findDockerfile`, for a server whose builds run as Kubernetes Jobs. */
+export function requireDockerfile(directory: string, settings: BuildSettings): string {
+  const dockerfile = findDockerfile(directory, settings);
+  if (dockerfile !== undefined) return dockerfile;
+  const fix =
+    settings.dockerfile === false ? 'Remove "dockerfile": false from slipway.json' : "Add a Dockerfile";
+  throw appConfigError(
+    `This server builds only sources with a Dockerfile. ${fix}, or run: slipway deploy --image NAME`,
   );
 }

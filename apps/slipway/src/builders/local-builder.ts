@@ -24,7 +24,7 @@ import { BuildLog } from "./build-log.ts";
 import { type BuildPlan, planBuild } from "./build-plan.ts";
 import { BuildQueue } from "./build-queue.ts";
 import type { DiskBuildCaches } from "./disk-build-caches.ts";
-import type { ImageBuilder } from "./dockerfile/image-build.ts";
+import type { LocalImageBuilder } from "./dockerfile/local-image-builder.ts";
 import { IgnoreRules } from "./ignore-rules.ts";
 import type { BuildStep } from "./language-plan.ts";
 import { type BuildState, runBuildStep } from "./run-step.ts";
@@ -71,7 +71,7 @@ export class LocalBuilder implements AppBuilder {
   readonly #queue: BuildQueue;
   readonly #cache: BuildCacheIndex;
   readonly #watches = new Set<BuildLimitMonitor>();
-  #imageBuilds: ImageBuilder | undefined = undefined;
+  #imageBuilds: LocalImageBuilder | undefined = undefined;
   #builds = 0;
 
   constructor(options: LocalBuilderOptions) {
@@ -193,8 +193,8 @@ export class LocalBuilder implements AppBuilder {
   }
 
   async #buildImage(build: BuildState, dockerfile: string, images: ImageResolver): Promise<BuildResult> {
-    const loaded = await import("./dockerfile/image-build.ts");
-    this.#imageBuilds ??= new loaded.ImageBuilder({
+    const loaded = await import("./dockerfile/local-image-builder.ts");
+    this.#imageBuilds ??= new loaded.LocalImageBuilder({
       ...this.#options,
       images,
       registryMs: this.#limits.registryMs,

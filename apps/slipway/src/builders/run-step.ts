@@ -95,6 +95,6 @@ export interface BuildState {
   readonly request: BuildRequest;
   readonly root: string;
   readonly log: BuildLog;
-  readonly watch: BuildLimitMonitor;
+  readonly watch: Pick<BuildLimitMonitor, "signal" | "groups">;
   readonly signal: AbortSignal;
 }

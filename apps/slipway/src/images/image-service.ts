@@ -2,6 +2,7 @@ import { randomBytes } from "node:crypto";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
+import type { Procfile } from "../app-files/procfile.ts";
 import type { SlipwayDb } from "../database/database.ts";
 import { imagesInUse, readPushedTagDigests } from "../database/pushed-images.ts";
 import {
@@ -124,11 +125,16 @@ export class ImageResolver implements PullSpecProvider, ImageProvider {
     await this.access.require(scope, isOwn ? { ...image, registry: undefined } : image);
   }
 
-  async adopt(requested: ExternalImage, deployment: string, signal: AbortSignal): Promise<BuildResult> {
+  async adopt(
+    requested: ExternalImage,
+    deployment: string,
+    signal: AbortSignal,
+    procfile?: Procfile,
+  ): Promise<BuildResult> {
     const name = parseStoredImageName(requested.image);
     const { reader, manifest } = await this.#find(name, signal);
     if (manifest === undefined) throw imageNotFound(`There is no image ${requested.image}.`);
-    const how = await deriveImageConfig(reader, manifest, requested);
+    const how = await deriveImageConfig(reader, manifest, requested, procfile);
     const image = formatImageName({ ...name, reference: manifest.digest });
     return {
       ...(await this.withLoginWarnings(how, name)),

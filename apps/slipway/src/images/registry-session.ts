@@ -270,7 +270,7 @@ function errorCode(error: unknown): string {
  *
  * @throws TerminalError "registry_denied" if a file cannot be read.
  */
-async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<ClientTlsConfig> {
+export async function readRegistryCerts(registry: string, environment: ProxyEnv): Promise<ClientTlsConfig> {
   const home = environment["HOME"] || homedir();
   const roots = [".config/containers", ".config/docker", ".docker"].map((folder) => join(home, folder));
   const files: string[] = [];

@@ -63,6 +63,11 @@ export const DEPLOY_FAILURES = {
     meaning: "The build timed out or was waiting for interactive input.",
     hint: "Check the last lines of the build log. A build must not prompt for input.",
   },
+  build_unavailable: {
+    meaning: "The cluster could not start the build's Job, or interrupted it repeatedly.",
+    hint: 'See the error message for details. Run slipway doctor on the server to check the "builds" setting, then deploy again.',
+    isRetryable: true,
+  },
   build_too_large: {
     meaning: "The build output exceeds the size limit.",
     hint: "Remove files that the application does not need at runtime.",

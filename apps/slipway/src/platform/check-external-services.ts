@@ -23,7 +23,7 @@ export interface DoctorFinding {
 }
 
 export function checkExternalServices(config: Config): Promise<readonly DoctorFinding[]> {
-  const { store, registry, containers, environment } = config;
+  const { store, registry, containers, builds, environment } = config;
   const findings = [
     store &&
       runCheck("store", async () => {
@@ -37,6 +37,11 @@ export function checkExternalServices(config: Config): Promise<readonly DoctorFi
         const engine = new DockerApiClient(containers.socket);
         const response = await engine.call<{ Version: string }>("GET", "/version", { idleMs: IDLE_MS });
         return `${containers.socket} is reachable, version ${response.Version}`;
+      }),
+    builds &&
+      runCheck("builds", async () => {
+        const { checkBuildJobs } = await import("../builders/kubernetes/check-build-jobs.ts");
+        return checkBuildJobs(builds, environment);
       }),
     ...config.kubernetes.map((cluster) =>
       runCheck(`region ${cluster.name}`, async () => {

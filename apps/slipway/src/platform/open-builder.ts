@@ -1,6 +1,8 @@
 import { LocalBuilder, type LocalBuilderOptions } from "../builders/local-builder.ts";
 import type { SlipwayDb } from "../database/database.ts";
+import { findDbRow } from "../database/queries.ts";
 import type { ImageResolver } from "../images/image-service.ts";
+import type { AppBuilder } from "../model/interfaces/builder.ts";
 import type { Leadership } from "../model/interfaces/leadership.ts";
 import type { Config } from "./config.ts";
 import type { ArtifactStores } from "./open-artifact-stores.ts";
@@ -17,10 +19,29 @@ export interface BuilderParts extends Pick<LocalBuilderOptions, "workDirectory" 
   readonly onWarning: (message: string) => void;
 }
 
-export async function openBuilder(
-  { dataDirectory: owner, environment, npm }: Config,
-  { stores, workDirectory, caches, images, logPath, onBuildOutput }: BuilderParts,
-): Promise<LocalBuilder> {
+export async function openBuilder(config: Config, parts: BuilderParts): Promise<AppBuilder> {
+  const { dataDirectory: owner, environment, npm, builds, registry } = config;
+  const { stores, workDirectory, caches, images, logPath, onBuildOutput, database } = parts;
+  if (builds !== undefined) {
+    const { store, presignTree, logArchive } = stores;
+    if (presignTree === undefined || registry === undefined)
+      throw new Error("Build Jobs require a bucket and a registry.");
+    const { JobBuilder } = await import("../builders/kubernetes/job-builder.ts");
+    const isNeeded = async (deployment: string): Promise<boolean> => {
+      const row = await findDbRow(database.read, "deployment", deployment, ["status"]);
+      return row?.status === "queued" || row?.status === "building";
+    };
+    return new JobBuilder({
+      ...parts,
+      settings: builds,
+      registry,
+      environment,
+      store,
+      presignTree,
+      logArchive,
+      isNeeded,
+    });
+  }
   return new LocalBuilder({
     store: stores.store,
     workDirectory,

@@ -39,6 +39,7 @@ export interface AppSourceProviderDeps {
   readonly dataDirectory: string;
   /** See `InspectAppOptions`. */
   readonly buildsImages?: boolean;
+  readonly needsDockerfile?: boolean;
 }
 
 /** Provides sources from local directories, Git pushes, and uploads from other machines. */
@@ -128,12 +129,18 @@ export class AppSourceProvider implements SourceUploadLookup {
     directory: string,
     commit?: { readonly notes: readonly string[] },
   ): Promise<DirTreeRef> {
-    const { store, recorder, dataDirectory, buildsImages } = this.#parts;
+    const { store, recorder, dataDirectory, buildsImages, needsDockerfile } = this.#parts;
     const notes = [...(commit?.notes ?? [])];
     return recorder.record(
       { deployment, name: "upload", key: `upload:${deployment}` },
       async () => {
-        const source = inspectApp(directory, dataDirectory, { isCommit: commit !== undefined, buildsImages });
+        // This rejects links that leave the commit. `inspectApp` would follow them, and quote Slipway's own files in errors.
+        if (needsDockerfile === true && commit !== undefined) await store.digestOf(directory, () => false);
+        const source = inspectApp(directory, dataDirectory, {
+          isCommit: commit !== undefined,
+          buildsImages,
+          needsDockerfile,
+        });
         const tree = await store.put(source.root, deployment, source.leaveOut);
         notes.push(...source.notices);
         return tree;

@@ -62,6 +62,8 @@ export interface BuildahDockerfile extends Dockerfile {
   readonly images: ReadonlySet<string>;
   /** The images referenced by FROM. Only these images' ONBUILD triggers run. */
   readonly bases: ReadonlySet<string>;
+  /** The images and stages that the unused stages reference. A base image's ONBUILD trigger can make them necessary. */
+  readonly unusedReferences: readonly string[];
   /** True if an ONBUILD trigger reads from a stage. buildah does not see that dependency and would skip the stage. */
   readonly needsAllStages: boolean;
   readonly warnings: readonly string[];
@@ -180,6 +182,9 @@ class Translator {
       secrets: this.#secrets,
       images: new Set([...this.#images, ...this.#bases]),
       bases: this.#bases,
+      unusedReferences: all
+        .filter((stage) => !this.#stages.used.has(stage))
+        .flatMap((stage) => [stage.base, ...stage.instructions.flatMap(fromFlagReferences)]),
       needsAllStages: this.#needsAllStages,
     };
   }

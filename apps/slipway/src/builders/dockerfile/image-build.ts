@@ -1,7 +1,7 @@
 import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
-import { mkdir, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdir, readFile, writeFile } from "node:fs/promises";
 import { join, posix } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
@@ -9,33 +9,21 @@ import { promisify } from "node:util";
 import { TerminalError } from "@holdfast/sdk";
 
 import { appConfigError } from "../../app-files/package-json.ts";
-import { readProcfile } from "../../app-files/procfile.ts";
 import { readAppTextFile } from "../../app-files/text-files.ts";
 import type { ImageResolver } from "../../images/image-service.ts";
-import type { ImageWriter } from "../../images/image-store.ts";
-import { deriveImageConfig } from "../../images/inspect-image.ts";
-import {
-  ociDigestHex,
-  parseOciManifest,
-  type ImageReader,
-  type ImageManifest,
-} from "../../images/manifests.ts";
 import type { RegistryLogins } from "../../images/registry-logins.ts";
 import { registryUnavailable } from "../../images/registry-session.ts";
 import { duplicateKeyWarnings, SLIPWAY_JSON } from "../../model/app-settings.ts";
 import { formatImageName, isLocalRegistry, parseImageName } from "../../model/image-name.ts";
-import type { BuildResult } from "../../model/interfaces/builder.ts";
 import { RegistryUnavailableError } from "../../model/interfaces/images.ts";
 import { base64Login } from "../../model/registry-credentials.ts";
 import { childEnvironment } from "../../processes/child-environment.ts";
-import { readFileData } from "../../storage/folder-blob-store.ts";
 import { BUILD_DIR_VARIABLE, cacheDirName } from "../build-environment.ts";
 import type { BuildLog } from "../build-log.ts";
-import { readImageSettings } from "../image-settings.ts";
 import { type BuildState, runBuildStep } from "../run-step.ts";
 import { quotePosix } from "../shell-quoting.ts";
 import { unsetVariablesWarning } from "../unset-variables.ts";
-import { BuildahStorages } from "./buildah-storages.ts";
+import { BuildahStorages, type BuildahStorage } from "./buildah-storages.ts";
 import { BUILD_CONTEXT_MIN_BUILDAH, buildahVersion } from "./buildah-version.ts";
 import { DockerIgnore } from "./docker-ignore.ts";
 import {
@@ -73,7 +61,12 @@ const TRANSIENT =
   /connection re(fused|set)|timeout|unexpected EOF|toomanyrequests|status[^:]*:? (429|5\d\d)\b/i;
 
 export interface ImageBuilderOptions {
-  readonly images: ImageResolver;
+  readonly images: Pick<ImageResolver, "logins" | "requireAccess">;
+  /**
+   * The storage of a single build, which `prefetch` fills. `build` then uses the base images in it as they are, so it needs no
+   * credentials. By default, the storage is a cache in `owner`.
+   */
+  readonly storage?: BuildahStorage;
   /** The data directory. */
   readonly owner: string;
   readonly environment: Readonly<Record<string, string | undefined>>;
@@ -81,13 +74,19 @@ export interface ImageBuilderOptions {
   readonly registryMs: number;
 }
 
-interface Prepared {
+export interface ImageBuildPaths {
   /** The Dockerfile's path, relative to the context. */
   readonly path: string;
+  /** An existing private directory outside the context, where COPY cannot reach it. */
+  readonly aside: string;
+  /** The directory that receives the image. See `ImageLayout`. */
+  readonly layout: string;
+}
+
+interface Prepared extends ImageBuildPaths {
   readonly input: SourceDockerfile;
   readonly translation: BuildahDockerfile;
-  /** A private directory outside the context. */
-  readonly aside: string;
+  readonly isPrefetched: boolean;
 }
 
 /** Runs buildah with the storage and credentials of one build. */
@@ -99,6 +98,8 @@ interface Buildah {
    * pulls the image again and reports the error.
    */
   pull(image: string): Promise<string | undefined>;
+  /** Returns the JSON configuration of an image in the storage, if it is there. */
+  inspect(image: string): Promise<string | undefined>;
 }
 
 interface Pulled {
@@ -111,13 +112,14 @@ interface Pulled {
   readonly configs: ReadonlyMap<string, string | undefined>;
 }
 
+/** Builds Dockerfiles with buildah, on Slipway's machine or in a build Job. */
 export class ImageBuilder {
   readonly #options: ImageBuilderOptions;
   readonly #environment: Readonly<Record<string, string>>;
-  readonly #storages: BuildahStorages;
+  readonly #storages: Pick<BuildahStorages, "use">;
 
   constructor(options: ImageBuilderOptions) {
-    const { owner, environment } = options;
+    const { owner, environment, storage } = options;
     this.#options = options;
     const own = Object.entries(environment).flatMap(([name, value]) =>
       value !== undefined && BUILDAH_SETTINGS.test(name) ? [[name, value] as const] : [],
@@ -125,19 +127,17 @@ export class ImageBuilder {
     // chroot isolation needs no OCI runtime, cgroups or network namespace, so it works without root and inside a container.
     const settings = { BUILDAH_ISOLATION: "chroot", ...Object.fromEntries(own) };
     this.#environment = childEnvironment(environment, { owner, directory: owner }, settings);
-    this.#storages = new BuildahStorages(join(owner, "buildah"), this.#environment);
+    this.#storages = storage
+      ? { use: (_, work) => work(storage) }
+      : new BuildahStorages(join(owner, "buildah"), this.#environment);
   }
 
-  /** Builds and pushes the image. `dockerfile` is relative to the application's directory. */
-  async build(build: BuildState, dockerfile: string): Promise<BuildResult> {
+  /** Builds the image, and returns the warnings, which are also in the log. */
+  async build(build: BuildState, paths: ImageBuildPaths): Promise<readonly string[]> {
     const { request, root, log } = build;
-    const { deployment, folder = "", projectName = deployment } = request;
-    const { images } = this.#options;
-    const directory = join(root, folder);
-    const settings = readImageSettings(directory);
-    const procfile = readProcfile(directory, (warning) => log.write([`Warning: ${warning}`]));
+    const { path } = paths;
+    const directory = join(root, request.folder ?? "");
     const unset = unsetVariablesWarning(directory, Object.keys(request.variables ?? {}));
-    const path = posix.join(folder, dockerfile);
     const input = await this.#readInput(build, path);
     const translation = toBuildahDockerfile(input);
     const ignore = new DockerIgnore(root, path);
@@ -149,32 +149,38 @@ export class ImageBuilder {
     ];
     log.write(early.map((warning) => `Warning: ${warning}`));
     await ignore.prune(root);
-    // Keep this directory outside the source, where COPY cannot reach it.
-    const aside = `${root}.image`;
-    try {
-      await mkdir(aside, { mode: 0o700 });
-      const signal = AbortSignal.any([build.signal, build.watch.signal]);
-      const ofBases = await this.#withRetry(log, signal, "Retrying the build", () =>
-        this.#runBuildah(build, { path, input, translation, aside }).catch(throwWithBase),
-      );
-      const layout = new Layout(join(aside, "layout"));
-      const manifest = await layout.top();
-      const how = await deriveImageConfig(layout, manifest, { image: "The image", settings }, procfile);
-      const { name, writer } = await images.pushTarget(projectName, deployment, signal);
-      await this.#withRetry(log, signal, "Retrying the push", () => layout.copyTo(writer, manifest));
-      const image = formatImageName({ ...name, reference: manifest.digest });
-      log.write([`Pushed image ${image}`]);
-      const run = await images.withLoginWarnings(how, name);
-      const warnings = [...early, ...ofBases, ...(run.warnings ?? [])];
-      return {
-        ...run,
-        ...(warnings.length > 0 && { warnings }),
-        image,
-        artifact: await images.createArtifact(image, deployment),
-        isCached: false,
-      };
-    } finally {
-      await rm(aside, { recursive: true, force: true });
+    const isPrefetched = this.#options.storage !== undefined;
+    const ofBases = await this.withRetry(build, "Retrying the build", () =>
+      this.#runBuildah(build, { ...paths, input, translation, isPrefetched }).catch(throwWithBase),
+    );
+    return [...early, ...ofBases];
+  }
+
+  /** Pulls those of the `allowed` images that the Dockerfile needs. Runs nothing of the source. */
+  async prefetch(
+    build: BuildState,
+    { path, aside }: ImageBuildPaths,
+    allowed: readonly string[],
+  ): Promise<void> {
+    const input = await this.#readInput(build, path);
+    const configs = new Map<string, string | undefined>();
+    for (;;) {
+      // The ONBUILD triggers of a pulled image can add a dependency on another stage.
+      const translation = toBuildahDockerfile({ ...input, configs });
+      const image = [...translation.images].find((each) => allowed.includes(each) && !configs.has(each));
+      if (image === undefined) return;
+      // The explicit transport keeps buildah from reading a name such as "dir:NAME" as a path.
+      const reference = `docker://${formatImageName(parseImageName(image))}`;
+      await this.#withBuildah(build, translation, aside, async (buildah) => {
+        await this.withRetry(build, "Retrying the pull", () =>
+          buildah.run(`buildah pull ${image}`, ...PULL, reference).catch((error: unknown) => {
+            throwIfTransient(lastOutputLine(error));
+            // Any other image may appear only in an ONBUILD instruction, which this build does not run.
+            if (translation.bases.has(image)) throw error;
+          }),
+        );
+        configs.set(image, await buildah.inspect(image));
+      });
     }
   }
 
@@ -188,11 +194,9 @@ export class ImageBuilder {
           status: 422,
         },
       );
-    if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
-      throw appConfigError(`${name} is larger than 1 MB. Move its scripts and data into files.`);
     const { variables = {}, plain = [] } = request;
     const isChroot = this.#environment["BUILDAH_ISOLATION"] === "chroot";
-    return { name, isChroot, text: readAppTextFile(join(root, name)) ?? "", version, variables, plain };
+    return { name, isChroot, text: readDockerfile(root, name), version, variables, plain };
   }
 
   /** Runs the build. Returns the warnings that depend on the base images. */
@@ -202,7 +206,8 @@ export class ImageBuilder {
     for (let { translation } = prepared; ;) {
       const known = translation;
       const warnings = await this.#withBuildah(build, known, prepared.aside, async (buildah) => {
-        for (const base of known.bases) configs.set(base, await buildah.pull(base));
+        for (const base of known.bases)
+          configs.set(base, await (prepared.isPrefetched ? buildah.inspect(base) : buildah.pull(base)));
         translation = toBuildahDockerfile({ ...prepared.input, configs, unknownUsers });
         // An ONBUILD trigger can add a dependency on another stage. If that stage needs more images or secrets, start over
         // with the credentials and storage that they require.
@@ -243,12 +248,13 @@ export class ImageBuilder {
         const commandLine = ["buildah", ...options, ...more].map(quotePosix).join(" ");
         return runBuildStep({ command, commandLine, directory: root, environment, log, watch, signal });
       };
+      const inspect = (image: string) => readImageConfig(image, options, environment);
       const pull = (image: string): Promise<string | undefined> =>
         run(`buildah pull ${image}`, ...PULL, image).then(
-          () => readImageConfig(image, options, environment),
+          () => inspect(image),
           () => undefined,
         );
-      return work({ run, pull });
+      return work({ run, pull, inspect });
     });
   }
 
@@ -277,12 +283,8 @@ export class ImageBuilder {
   }
 
   /** Retries `work` while a registry is unavailable. `again` is the log message that announces a retry. */
-  async #withRetry<Result>(
-    log: BuildLog,
-    signal: AbortSignal,
-    again: string,
-    work: () => Promise<Result>,
-  ): Promise<Result> {
+  async withRetry<Result>(build: BuildState, again: string, work: () => Promise<Result>): Promise<Result> {
+    const signal = AbortSignal.any([build.signal, build.watch.signal]);
     const until = performance.now() + this.#options.registryMs;
     for (let pauseMs = 1_000; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
       try {
@@ -290,24 +292,27 @@ export class ImageBuilder {
       } catch (error) {
         if (!(error instanceof RegistryUnavailableError)) throw error;
         if (performance.now() >= until) throw registryUnavailable(error.message);
-        log.write([`${error.message} ${again} in ${pauseMs / 1_000} s.`]);
+        build.log.write([`${error.message} ${again} in ${pauseMs / 1_000} s.`]);
       }
       await sleep(pauseMs, undefined, { signal }).catch(() => signal.throwIfAborted());
     }
   }
 }
 
+export function readDockerfile(root: string, name: string): string {
+  if (statSync(join(root, name)).size > DOCKERFILE_BYTES_MAX)
+    throw appConfigError(`${name} is larger than 1 MB. Move its scripts and data into files.`);
+  return readAppTextFile(join(root, name)) ?? "";
+}
+
 function inputCount({ images, bases, secrets }: BuildahDockerfile): number {
   return images.size + bases.size + secrets.size;
 }
 
-/**
- * Builds the image into the "layout" subdirectory of `aside`. Returns only the warnings that are not already in the prepared
- * translation.
- */
+/** Builds the image. Returns only the warnings that are not already in the prepared translation. */
 async function buildImage(
   { request, root, log }: BuildState,
-  { path, aside, input, translation: early }: Prepared,
+  { path, aside, layout, input, translation: early, isPrefetched }: Prepared,
   { buildah, translation, configs }: Pulled,
 ): Promise<readonly string[]> {
   const triggers = inspectOnbuild(configs, translation, request.variables ?? {});
@@ -328,7 +333,7 @@ async function buildImage(
   await buildah.run(
     `buildah build --file ${path}`,
     ...BUILD,
-    input.version.minor < PULL_POLICIES_SINCE ? "--pull-always" : "--pull=always",
+    ...(isPrefetched ? [] : [input.version.minor < PULL_POLICIES_SINCE ? "--pull-always" : "--pull=always"]),
     ...(await resourceLimits()),
     ...[...translation.secrets.keys()].map(
       (name) => `--secret=id=${name},src=${join(aside, `secret-${name}`)}`,
@@ -345,7 +350,7 @@ async function buildImage(
     root,
   );
   const image = (await readFile(id, "utf8")).trim().replace("sha256:", "");
-  await buildah.run("buildah push", ...PUSH, image, `dir:${join(aside, "layout")}`);
+  await buildah.run("buildah push", ...PUSH, image, `dir:${layout}`);
   return warnings;
 }
 
@@ -357,10 +362,12 @@ function lastOutputLine(error: unknown): string {
 
 /** Rethrows a build error. Converts it to `RegistryUnavailableError` if a base image's registry was unavailable. */
 function throwWithBase(error: unknown): never {
-  const reason = NO_BASE.exec(lastOutputLine(error))?.[1] ?? "";
-  throw TRANSIENT.test(reason)
-    ? new RegistryUnavailableError(`Failed to pull a base image: ${reason}.`)
-    : error;
+  throwIfTransient(NO_BASE.exec(lastOutputLine(error))?.[1] ?? "");
+  throw error;
+}
+
+function throwIfTransient(reason: string): void {
+  if (TRANSIENT.test(reason)) throw new RegistryUnavailableError(`Failed to pull a base image: ${reason}.`);
 }
 
 /** Returns a warning if a `.dockerignore` file exists but does not apply to this build. */
@@ -404,49 +411,12 @@ function readImageConfig(
 }
 
 /** Parses an image name. Returns an empty list for an invalid name, which buildah reports later. */
-function parseBaseName(base: string): readonly ReturnType<typeof parseImageName>[] {
+export function parseBaseName(base: string): readonly ReturnType<typeof parseImageName>[] {
   try {
     return [parseImageName(base)];
   } catch (error) {
     if (error instanceof TerminalError) return [];
     throw error;
-  }
-}
-
-/** A directory with one image, in the layout of buildah's "dir" transport. */
-class Layout implements ImageReader {
-  readonly #directory: string;
-
-  constructor(directory: string) {
-    this.#directory = directory;
-  }
-
-  async top(): Promise<ImageManifest> {
-    const manifest = parseOciManifest(await readFile(join(this.#directory, "manifest.json")));
-    if (manifest === undefined) throw new Error("buildah did not produce an image.");
-    return manifest;
-  }
-
-  async manifest(digest: string): Promise<ImageManifest | undefined> {
-    return parseOciManifest(await this.document(digest));
-  }
-
-  document(digest: string): Promise<Uint8Array> {
-    return readFile(this.#blobPath(digest));
-  }
-
-  get(digest: string): Promise<AsyncIterable<Uint8Array>> {
-    return Promise.resolve(readFileData(this.#blobPath(digest)));
-  }
-
-  async copyTo(writer: ImageWriter, manifest: ImageManifest): Promise<void> {
-    for (const part of manifest.parts)
-      if (!(await writer.has(part.digest))) await writer.put(part, readFileData(this.#blobPath(part.digest)));
-    await writer.putManifest(manifest);
-  }
-
-  #blobPath(digest: string): string {
-    return join(this.#directory, ociDigestHex(digest));
   }
 }
 

@@ -73,3 +73,8 @@ export function requireHostExec({ isImagesOnly }: ApiCaller): void {
     hint: "Build the image elsewhere. Then push it to Slipway, or run: slipway deploy --image NAME",
   });
 }
+
+/** Rejects a caller that may not have a source built. */
+export function requireSourceBuilds(caller: ApiCaller): void {
+  if (caller.hasBuildJobs !== true) requireHostExec(caller);
+}

@@ -1,0 +1,146 @@
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { errorSummary } from "../../model/error-messages.ts";
+import type {
+  AppBuilder,
+  BuildQueuePosition,
+  BuildRequest,
+  BuildResult,
+} from "../../model/interfaces/builder.ts";
+import type { Leadership } from "../../model/interfaces/leadership.ts";
+import type { LogArchive } from "../../model/interfaces/log-archive.ts";
+import { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
+import { K8sConfigLoader } from "../../runtimes/kubernetes/connection-config.ts";
+import { BUILD_LIMITS } from "../build-limits.ts";
+import { BuildQueue } from "../build-queue.ts";
+import { BuildJobs, type BuildJobContext } from "./build-jobs.ts";
+import { buildSecretFiles, inspectBuildSource, type BuildInputOptions } from "./job-input.ts";
+import { BuildJobLog } from "./job-log.ts";
+import { buildJobError } from "./job-outcome.ts";
+
+const ATTEMPTS_MAX = 5;
+/** The interval between cleanups while Jobs exist, and otherwise. */
+const CLEANUP_MS = 2_000;
+const IDLE_CLEANUP_MS = 60_000;
+
+export interface JobBuilderOptions extends BuildInputOptions {
+  /** The host and path under which built images are stored. */
+  readonly registry: string;
+  /** Identifies this installation's Jobs. */
+  readonly identity: string;
+  readonly leadership: Leadership | undefined;
+  readonly logArchive: LogArchive | undefined;
+  /** Returns false once the deployment can no longer ask for the result of its build. */
+  readonly isNeeded: (deployment: string) => Promise<boolean>;
+  readonly logPath: (name: string, deployment: string) => string;
+  readonly onBuildOutput: (deployment: string, line: string) => void;
+  readonly onWarning: (message: string) => void;
+}
+
+/**
+ * Builds Dockerfiles in Kubernetes Jobs.
+ *
+ * Crash safety: `build` never deletes a Job, so a repeated call finds the running or finished one. Only the recorded status of
+ * a deployment causes the deletion of its Jobs. A cancellation therefore stops a build, and a shutdown does not.
+ */
+export class JobBuilder implements AppBuilder {
+  readonly #options: JobBuilderOptions;
+  readonly #queue: BuildQueue;
+  readonly #jobs: BuildJobs;
+  readonly #closing = new AbortController();
+  /** The `performance.now()` time of the next cleanup. */
+  #cleanUpAt = 0;
+
+  constructor(options: JobBuilderOptions) {
+    const { settings, environment, leadership, identity } = options;
+    const { concurrency: atMost } = settings;
+    const api = new K8sApiClient(
+      new K8sConfigLoader(settings, environment),
+      this.#closing.signal,
+      leadership,
+    );
+    this.#options = options;
+    this.#queue = new BuildQueue({
+      ...BUILD_LIMITS,
+      atOnce: Math.ceil(atMost / 2),
+      atMost,
+      hasCapacity: () => true,
+    });
+    this.#jobs = new BuildJobs(api, settings, identity);
+    void this.#cleanUp(); // Handles its own errors.
+  }
+
+  placeOf(deployment: string): BuildQueuePosition | undefined {
+    return this.#queue.placeOf(deployment);
+  }
+
+  build(request: BuildRequest, stop: AbortSignal): Promise<BuildResult> {
+    const { logPath, logArchive, onBuildOutput } = this.#options;
+    const { deployment } = request;
+    const path = logPath("build", deployment);
+    return this.#queue.run(request, stop, async (signal) => {
+      await request.onBegin?.();
+      try {
+        using log = new BuildJobLog(path, logArchive, (line) => onBuildOutput(deployment, line));
+        return await this.#build(request, { deployment, log, signal });
+      } finally {
+        this.#cleanUpAt = 0;
+        await logArchive?.flush(path);
+      }
+    });
+  }
+
+  close(): void {
+    this.#closing.abort();
+  }
+
+  async #build(request: BuildRequest, context: BuildJobContext): Promise<BuildResult> {
+    const options = this.#options;
+    const { deployment, log, signal } = context;
+    const {
+      dockerfile,
+      images,
+      settings,
+      procfile,
+      warnings: notes,
+    } = await inspectBuildSource(options, request);
+    for (const note of notes) await log.note(`Warning: ${note}`);
+    const repository = `${options.registry}/${request.projectName ?? deployment}`;
+    for (let attempt = await this.#jobs.currentAttempt(context); ; attempt++) {
+      // A pod on an unreachable node may still push. It must not take the tag from the image that is deployed.
+      const target = `${repository}:${deployment}${attempt === 1 ? "" : `.${attempt}`}`;
+      const outcome = await this.#jobs.run(context, attempt, () =>
+        buildSecretFiles(options, { request, dockerfile, images, target }),
+      );
+      if (outcome.kind === "failed") throw outcome.error;
+      if (outcome.kind === "built") {
+        const image = outcome.digest === undefined ? target : `${repository}@${outcome.digest}`;
+        const built = await options.images.adopt({ image, settings }, deployment, signal, procfile);
+        const warnings = [...outcome.warnings, ...(built.warnings ?? [])];
+        return { ...built, ...(warnings.length > 0 && { warnings }) };
+      }
+      const message = `Build attempt ${attempt} of ${ATTEMPTS_MAX} was interrupted, because ${outcome.reason}.`;
+      if (attempt >= ATTEMPTS_MAX) throw buildJobError("build_unavailable", message);
+      await log.note(message);
+    }
+  }
+
+  async #cleanUp(): Promise<void> {
+    const { isNeeded, onWarning } = this.#options;
+    const { signal } = this.#closing;
+    for (let isFailing = false; !signal.aborted;) {
+      await sleep(CLEANUP_MS, undefined, { ref: false });
+      if (performance.now() < this.#cleanUpAt) continue;
+      this.#cleanUpAt = performance.now() + IDLE_CLEANUP_MS;
+      try {
+        if (await this.#jobs.deleteUnneeded(isNeeded)) this.#cleanUpAt = 0;
+        isFailing = false;
+      } catch (error) {
+        if (!isFailing && !signal.aborted)
+          onWarning(`Could not clean up build Jobs: ${errorSummary(error)}.`);
+        isFailing = true;
+        this.#cleanUpAt = 0;
+      }
+    }
+  }
+}

@@ -1,0 +1,27 @@
+import assert from "node:assert/strict";
+import { test } from "node:test";
+
+import { readSlipwayConfig } from "../../platform/config.ts";
+
+function read(keys, flags = {}) {
+  const builds = JSON.stringify({ namespace: "builds", image: "slipway", ...keys });
+  return readSlipwayConfig({ builds, store: "s3://bucket", registry: "registry.example", ...flags }, {}, "/")
+    .builds;
+}
+
+test("one build limit can change without removing the others", () => {
+  assert.deepEqual(read({ limits: { memory: "8Gi" } })?.limits, {
+    cpu: "2",
+    memory: "8Gi",
+    "ephemeral-storage": "20Gi",
+  });
+});
+
+test("an invalid builds setting names the problem", () => {
+  assert.throws(() => read({ image: undefined }), /--builds requires "image"/);
+  assert.throws(() => read({ timeot: 5 }), /"timeot". Expected: timeout/);
+  assert.throws(() => read({ timeout: 0 }), /"timeout" to be an integer/);
+  assert.throws(() => read({ limits: { memory: "4 GB" } }), /"limits" to be an object such as/);
+  assert.throws(() => read({}, { store: "" }), /requires --store/);
+  assert.throws(() => read({}, { kubernetes: '{"eu":{"namespace":"builds"}}' }), /their own namespace/);
+});
