@@ -44,10 +44,10 @@ export function loadOrCreateSecretsKey(path: string, externalKey?: Uint8Array): 
 }
 
 /** Throws `SecretsKeyError` unless the key of an existing installation is usable. Writes nothing. */
-export function checkSecretsKeyFile(path: string, externalKey?: Uint8Array): void {
+export function checkSecretsKeyFile(path: string, externalKey?: Uint8Array): SecretsEncryptionKey {
   const content = readIfExists(path);
   if (content === undefined) throw new SecretsKeyError(`${path} is missing. Restore it from a backup.`);
-  toKey(path, content, externalKey);
+  return toKey(path, content, externalKey);
 }
 
 function toKey(path: string, content: Buffer, externalKey: Uint8Array | undefined): SecretsEncryptionKey {
@@ -77,10 +77,19 @@ export function keyFingerprint(key: Uint8Array): string {
   return createHmac("sha256", key).update("key fingerprint").digest("hex");
 }
 
+export interface KeyReference {
+  readonly fingerprint: string;
+  readonly salt: string;
+}
+
+export function formatKeyReference({ fingerprint, salt }: KeyReference): string {
+  return `external fingerprint=${fingerprint} salt=${salt}\n`;
+}
+
 function storeReference(path: string, installation: SecretsEncryptionKey): SecretsEncryptionKey {
   replaceFileSync(
     path,
-    `external fingerprint=${keyFingerprint(installation.key)} salt=${installation.salt}\n`,
+    formatKeyReference({ fingerprint: keyFingerprint(installation.key), salt: installation.salt }),
   );
   return installation;
 }

@@ -19,10 +19,12 @@ import {
   type DatabaseOwner,
 } from "../../database/mysql/ownership.ts";
 import { isDdlAlreadyApplied } from "../../database/mysql/server-errors.ts";
+import { errorSummary } from "../../model/error-messages.ts";
 import { keyFingerprint, SecretsKeyError, type SecretsEncryptionKey } from "../../secrets/key-file.ts";
-import type { ReplicaConfig } from "./settings.ts";
+import type { Config } from "../config.ts";
+import { requireReplicaConfig, type ReplicaConfig } from "./settings.ts";
 
-const LOG_TABLE = "slipway_installation";
+export const LOG_TABLE = "slipway_installation";
 const SALT_BYTES = 16;
 const RESTORE_HINT = "Specify the matching database, or restore a Slipway backup, which contains both.";
 
@@ -106,6 +108,22 @@ export async function verifyInstallation(config: InstallationConfig): Promise<In
       `The shared log is older than the database: it has recorded ${most} of ${changes} changes.`,
     );
   return installation;
+}
+
+/** Checks whether a replica would start with these settings. */
+export async function checkInstallation(
+  config: Config,
+): Promise<{ readonly isFine: boolean; readonly text: string }> {
+  try {
+    const found = await verifyInstallation(requireReplicaConfig(config));
+    return {
+      isFine: true,
+      text: found ? "matches the shared log and the secrets key" : "and the shared log are unused",
+    };
+  } catch (error) {
+    const text = error instanceof Error ? error.message : errorSummary(error);
+    return { isFine: false, text: text.replaceAll(/\n */g, " ") };
+  }
 }
 
 export function foreignLogError(): DatabaseError {
