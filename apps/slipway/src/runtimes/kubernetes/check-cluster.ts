@@ -39,8 +39,20 @@ export async function checkCluster(
   const source = new K8sConfigLoader(settings, environment, (warning) => warnings.push(warning));
   const api = new K8sApiClient(source, new AbortController().signal);
   const { gitVersion } = await api.call<{ readonly gitVersion: string }>("/version");
+  await requireK8sPermissions(api, namespace, edge === undefined ? RIGHTS : [...RIGHTS, ...EDGE_RIGHTS]);
+  const replicas = edge === undefined ? "" : `. ${await checkEdgeReplicas(api, namespace, settings.name)}`;
+  const summary = `Kubernetes ${gitVersion}, with all required permissions in ${namespace}${replicas}`;
+  return [summary, ...warnings].join(". Warning: ");
+}
+
+/** Throws an error that lists the permissions that Slipway lacks in the namespace. */
+export async function requireK8sPermissions(
+  api: K8sApiClient,
+  namespace: string,
+  permissions: readonly Permission[],
+): Promise<void> {
   const missing = new Map<string, readonly string[]>();
-  for (const [version, name, verb] of edge === undefined ? RIGHTS : [...RIGHTS, ...EDGE_RIGHTS]) {
+  for (const [version, name, verb] of permissions) {
     const [resource, subresource] = name.split("/");
     const resourceAttributes = {
       namespace,
@@ -55,11 +67,7 @@ export async function checkCluster(
     );
     if (!status.allowed) missing.set(name, [...(missing.get(name) ?? []), verb]);
   }
-  if (missing.size === 0) {
-    const replicas = edge === undefined ? "" : `. ${await checkEdgeReplicas(api, namespace, settings.name)}`;
-    const summary = `Kubernetes ${gitVersion}, with all required permissions in ${namespace}${replicas}`;
-    return [summary, ...warnings].join(". Warning: ");
-  }
+  if (missing.size === 0) return;
   const lacks = [...missing].map(([name, verbs]) => `${name} (${verbs.join(", ")})`);
   throw new Error(`In ${namespace}, Slipway lacks permissions for ${lacks.join(", ")}`);
 }

@@ -25,7 +25,7 @@ export interface PodEvent {
  * release command count as successful.
  */
 export async function listPodEvents(
-  { api, name }: K8sNamespaceCache,
+  { api, name }: Pick<K8sNamespaceCache, "api" | "name">,
   uid: string | undefined,
   signal: AbortSignal,
 ): Promise<readonly PodEvent[]> {
