@@ -23,11 +23,11 @@ import { type CliCommand, defineCommand, stringFlag, listOption } from "../comma
 import { errorReportLines, toErrorReport } from "../error-report.ts";
 import { ExitCode } from "../exit-code.ts";
 import type { CliOutput } from "../output/output.ts";
-import { tuneGarbageCollector } from "../server/gc-tuning.ts";
 import { createCliLogSink } from "../server/log-sink.ts";
 import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
 import { createShutdownSignal, waitForAbort } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
+import { tuneV8 } from "../server/v8-tuning.ts";
 import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 
 export const serve: CliCommand = defineCommand({
@@ -67,7 +67,7 @@ export const serve: CliCommand = defineCommand({
     });
     const log = createCliLogSink(config.values["logging.format"], { out, environment });
     const isNew = startsEmpty(config);
-    tuneGarbageCollector();
+    tuneV8();
     const server = await start({
       config,
       onFailed: (reason) => {
