@@ -89,6 +89,8 @@ type OpenSession = {
   isOver: boolean;
 };
 
+/** Journal entries may refer to a received chunk of up to this size, and so keep it in memory. */
+const SHARED_CHUNK_BYTES_MAX = 16 * 1024;
 const NO_BODY = new Uint8Array(0);
 const DRAINS = encodeMessage({ type: MessageType.SuspendRequest, drains: true });
 
@@ -275,13 +277,15 @@ export class NativeEndpointLink {
     this.#lastReceivedAt = this.#options.clock.elapsed();
     let frames: readonly TransportFrame[];
     try {
-      frames = this.#decoder.push(chunk);
+      // A view of a plain array is cheaper than one of a Buffer, whose `slice` also does not copy.
+      frames = this.#decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
     } catch (error) {
       // The stream is out of sync, so every session on this connection is lost.
       this.#lost(errorMessage(error));
       return;
     }
-    for (const frame of frames) this.#dispatch(frame);
+    const isLarge = chunk.buffer.byteLength > SHARED_CHUNK_BYTES_MAX;
+    for (const frame of frames) this.#dispatch(isLarge ? { ...frame, body: ownBytes(frame.body) } : frame);
   }
 
   #dispatch(frame: TransportFrame): void {
@@ -376,7 +380,7 @@ export class NativeEndpointLink {
     session.mayBeAtWork = true;
     session.allowance -= frame.body.length;
     let message: SdkMessage;
-    const body = ownBytes(frame.body);
+    const { body } = frame;
     try {
       message = decodeMessage(frame.type, body) as SdkMessage;
     } catch (error) {
