@@ -238,8 +238,9 @@ function withReferences(copied: Uint8Array, references: readonly Reference[] | u
 }
 
 /** A reference keeps the whole buffer of a value in memory, so a small part of a buffer is copied. */
-function isWorthReferencing({ length, buffer }: Uint8Array): boolean {
-  return length >= REFERENCED_BYTES_MIN && 2 * length >= buffer.byteLength;
+function isWorthReferencing(value: Uint8Array): boolean {
+  // Reading `buffer` is slow, and moves a small array off the heap.
+  return value.length >= REFERENCED_BYTES_MIN && 2 * value.length >= value.buffer.byteLength;
 }
 
 function encodeText(value: string): Uint8Array {
