@@ -50,11 +50,12 @@ export function embedThreads(build, options, inputs = new Set()) {
     const text = outputFiles[0]?.text ?? "";
     // esbuild also warns about code that tree shaking later removes.
     const uses = warnings.filter(({ id }) => id !== "empty-import-meta" || text.includes("import_meta"));
-    // Each thread contains its own copy of shared code, so minify it. Stack traces keep the names of the functions.
+    // Each thread contains its own copy of shared code, so minify it. Identifiers stay, for stack traces.
+    // `keepNames` would instead call `Object.defineProperty` whenever a closure is created.
     const small = await build({
       stdin: { contents: text },
-      minify: true,
-      keepNames: true,
+      minifySyntax: true,
+      minifyWhitespace: true,
       lineLimit: 200,
       format: "cjs",
       platform: "node",
