@@ -49,6 +49,9 @@ affinity: {}
 podSecurityContext: {}
 securityContext: {}
 
+# The number of Slipway's pods. It is 1 without `server.config.sharedLog`. With that setting, the default and the minimum is 2.
+# replicaCount: 2
+
 # These values apply only to Slipway's pod. The Service has Slipway's own edge proxy on `port`, and the API on port 7070.
 service:
   type: ClusterIP
@@ -69,7 +72,7 @@ server:
   enabled: true
   # The settings of config.json, such as `baseDomain`, `database`, `store` and `backupTo`. List other regions in `kubernetes`.
   # These values are stored in a ConfigMap, so refer to secrets by their files in /etc/slipway-secret, as in `firstTokenFile`
-  # and `secretsKeyFile`.
+  # and `secretsKeyFile`. With `sharedLog`, Slipway runs as replicas without a volume.
   config: {}
   # The name of a Secret that you create. Its keys become the files in /etc/slipway-secret.
   secretName: ""
@@ -81,7 +84,9 @@ server:
     # The Secrets of these entries are in the release's namespace. Without TLS, tokens are sent in plain text.
     tls: []
     annotations: {}
-  # The volume for the engine's log and the encryption key. These values cannot be changed after the installation.
+  # How long a stopping replica of Slipway keeps accepting API requests. Your ingress controller must remove it within this time.
+  shutdownDelaySeconds: 15
+  # The volume of a single pod, for the engine's log and the encryption key. It cannot be changed after the installation.
   storage:
     size: 20Gi
     # The default is the cluster's default storage class.
@@ -89,6 +94,36 @@ server:
   resources:
     requests: { cpu: 500m, memory: 512Mi }
     limits: { memory: 2Gi }
+
+# Builds Dockerfiles as Jobs. Requires `server.config.store` and `server.config.registry`. See docs/slipway/kubernetes-builds.md,
+# which also has the defaults of the empty values.
+builds:
+  enabled: false
+  # It must differ from the release's namespace and from the region's namespace.
+  namespace: slipway-builds
+  createNamespace: true
+  # Creates a NetworkPolicy for the builds' pods.
+  networkPolicy: true
+  # The defaults are Slipway's `image` and `imagePullSecrets`. Each Secret must exist in the builds' namespace.
+  image: ""
+  imagePullSecrets: []
+  # The number of seconds for a build, and for its pod to start.
+  # timeout: 1200
+  # startTimeout: 300
+  # concurrency: 4
+  requests: {}
+  limits: {}
+  env: {}
+  nodeSelector: {}
+  tolerations: []
+  runtimeClassName: ""
+
+# Moves an installation from its volume to replicas. Enable it for the upgrade that sets `server.config.sharedLog`. See
+# docs/slipway/move-to-replicas.md.
+move:
+  enabled: false
+  # The s3:// URL of a backup to move instead of the volume.
+  backup: ""
 
 edge:
   enabled: true

@@ -15,6 +15,13 @@ import { SLIPWAY_CHART } from "./cluster-setup.ts";
 import { FakeApiServer } from "./fake-api-server.ts";
 
 const EDGE = { trustProxies: ["10.0.0.0/8"] };
+const REPLICATED = {
+  database: "mysql://slipway@db/slipway",
+  sharedLog: "mysql://slipway@db/slipway_log",
+  store: "s3://slipway/store",
+  registry: "registry.example/team",
+  secretsKeyFile: "/etc/slipway-secret/secrets.key",
+};
 
 async function render(values = {}) {
   const args = ["template", "slipway", SLIPWAY_CHART, "--namespace=slipway"];
@@ -50,9 +57,10 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     const schema = JSON.parse(readFileSync(join(SLIPWAY_CHART, "values.schema.json"), "utf8"));
     const accepted = Object.keys(schema.properties.server.properties.config.properties);
     const fixed = ["edgePort", "controlPort", "host", "apiHost", "applications", "limitedTokens"];
+    const fromChart = ["advertiseHost", "peerPort", "builds"];
     const local = /^(?:acme|container|tlsPort$|certificates$|linger$|regions$)/;
     const expected = Object.keys(SLIPWAY_SETTINGS).filter(
-      (name) => !fixed.includes(name) && !local.test(name),
+      (name) => !fixed.includes(name) && !fromChart.includes(name) && !local.test(name),
     );
     assert.deepEqual(accepted.toSorted(), expected.toSorted());
   });
@@ -180,6 +188,81 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
         { disk: "ssd", pool: "edge" },
       ],
     );
+  });
+
+  it("runs replicas without a volume if there is a shared log", async () => {
+    const objects = await render({ server: { config: REPLICATED, shutdownDelaySeconds: 20 } });
+    assert.equal(objects["StatefulSet/slipway"], undefined);
+    const selector = { matchLabels: objects["Service/slipway"].spec.selector };
+    assert.deepEqual(objects["PodDisruptionBudget/slipway"].spec.selector, selector);
+    assert.partialDeepStrictEqual(objects["Deployment/slipway"].spec, {
+      replicas: 2,
+      selector,
+      template: {
+        spec: {
+          terminationGracePeriodSeconds: 80,
+          topologySpreadConstraints: [{ topologyKey: "kubernetes.io/hostname", labelSelector: selector }],
+          volumes: [{ name: "data", emptyDir: {} }],
+          containers: [
+            {
+              lifecycle: { preStop: { sleep: { seconds: 20 } } },
+              readinessProbe: { httpGet: { path: "/readyz?exclude=database" } },
+            },
+          ],
+        },
+      },
+    });
+  });
+
+  it("accepts a required setting from the environment", async () => {
+    const env = [{ name: "SLIPWAY_DATABASE", valueFrom: { secretKeyRef: { name: "db", key: "url" } } }];
+    const objects = await render({ server: { config: { ...REPLICATED, database: undefined }, env } });
+    assert.partialDeepStrictEqual(objects["Deployment/slipway"].spec.template.spec.containers, [{ env }]);
+  });
+
+  it("replaces a pod with replicas only together with a move", async () => {
+    const values = { image: "slipway:2", server: { config: REPLICATED } };
+    const moving = { ...values, move: { enabled: true } };
+    const installed = Object.values(await render());
+    // The server supports only the kinds that it contains.
+    const job = { apiVersion: "batch/v1", kind: "Job", metadata: { name: "other", namespace: "other" } };
+    await using server = await FakeApiServer.start([...installed, job]);
+    const upgrade = (next) => server.render("slipway", SLIPWAY_CHART, "slipway", next, "--is-upgrade");
+    await assert.rejects(upgrade(values), /Set `move.enabled`/);
+    assert.match(await upgrade(moving), /args: \[move-to-replicas, --wait\]/);
+  });
+
+  it("runs builds with Slipway's image and pull secrets by default", async () => {
+    const objects = await render({
+      imagePullSecrets: ["first", { name: "second" }],
+      server: { config: { store: REPLICATED.store, registry: REPLICATED.registry } },
+      builds: { enabled: true, timeout: 60 },
+    });
+    assert.deepEqual(JSON.parse(objects["ConfigMap/slipway"].data["config.json"]).builds, {
+      namespace: "slipway-builds",
+      image: "registry.example/slipway:1",
+      imagePullSecrets: ["first", "second"],
+      timeout: 60,
+    });
+  });
+
+  it("rejects incomplete values for replicas, builds and a move", async () => {
+    const withConfig = (changes) => ({ server: { config: { ...REPLICATED, ...changes } } });
+    for (const [values, message] of [
+      [
+        withConfig({ store: undefined, secretsKeyFile: undefined }),
+        /Also set `server.config.store`, `server.config.secretsKeyFile`\./,
+      ],
+      [withConfig({ sharedLog: "mysql://ada:secret@db/log" }), /sharedLog` .* must not contain a password/],
+      [withConfig({ kubernetes: { us: { namespace: "us" } } }), /kubernetes.us.edge/],
+      [{ ...withConfig(), edge: { mode: "both" } }, /`edge.mode` to "replicated"/],
+      [{ ...withConfig(), replicaCount: 1 }, /at least 2/],
+      [{ ...withConfig(), builds: { enabled: true, namespace: "apps" } }, /builds.namespace`? must differ/],
+      [{ ...withConfig(), move: { backup: "s3://backups/one.tar" } }, /Set `move.enabled`/],
+      [{ builds: { enabled: true } }, /Set `server.config.store`/],
+      [{ move: { enabled: true } }, /Set `server.config.sharedLog`/],
+    ])
+      await assert.rejects(render(values), message);
   });
 
   it("rejects misspelled and inconsistent values", async () => {

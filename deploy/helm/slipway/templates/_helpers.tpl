@@ -76,6 +76,89 @@ tolerations: {{ toJson . }}
 securityContext: {{ include "slipway.securityContext" (list (index . 0).Values.securityContext (index . 1).securityContext) }}
 {{- end }}
 
+{{- /* Spreads the pods of a Deployment. Unlike anti-affinity, this lets a rolling update add a third pod to two nodes. Takes the selector. */}}
+{{- define "slipway.spread" -}}
+{{- $selector := . -}}
+topologySpreadConstraints:
+  {{- range $key, $action := dict "kubernetes.io/hostname" "DoNotSchedule" "topology.kubernetes.io/zone" "ScheduleAnyway" }}
+  - topologyKey: {{ $key }}
+    maxSkew: 1
+    whenUnsatisfiable: {{ $action }}
+    # Ignore cordoned nodes, so that a drain does not leave a replica pending.
+    nodeTaintsPolicy: Honor
+    # Spread each revision separately, so that the replicas are still spread after an upgrade.
+    matchLabelKeys: [pod-template-hash]
+    labelSelector:
+      matchLabels:
+        {{- $selector | nindent 8 }}
+  {{- end }}
+{{- end }}
+
+{{- /* The fields of a container that runs with Slipway's configuration. */}}
+{{- define "slipway.serverContainer" -}}
+{{ include "slipway.container" (list . .Values.server) }}
+resources: {{ include "slipway.overlay" (list .Values.server.resources .Values.resources) }}
+env:
+  - { name: SLIPWAY_CONFIG, value: /etc/slipway/config.json }
+  {{- if include "slipway.hasReplicas" . }}
+  - { name: SLIPWAY_ADVERTISE_HOST, valueFrom: { fieldRef: { fieldPath: status.podIP } } }
+  - { name: SLIPWAY_PEER_PORT, value: "7071" }
+  {{- end }}
+  {{- range .Values.server.env }}
+  - {{ toJson . }}
+  {{- end }}
+volumeMounts:
+  - { name: data, mountPath: /data }
+  - { name: config, mountPath: /etc/slipway }
+  - { name: tmp, mountPath: /tmp }
+  {{- if .Values.server.secretName }}
+  - { name: secret, mountPath: /etc/slipway-secret }
+  {{- end }}
+  {{- range concat (.Values.volumeMounts | default list) (.Values.extraVolumeMounts | default list) }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{- /* The volumes of that container, except `data`. */}}
+{{- define "slipway.serverVolumes" -}}
+- { name: config, configMap: { name: {{ include "slipway.fullname" . | quote }} } }
+- { name: tmp, emptyDir: {} }
+{{- with .Values.server.secretName }}
+- { name: secret, secret: { secretName: {{ quote . }} } }
+{{- end }}
+{{- range concat (.Values.volumes | default list) (.Values.extraVolumes | default list) }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- /* Returns "true" if `server.config` or `server.env` has a setting. Takes the root context and the setting's name. */}}
+{{- define "slipway.hasSetting" -}}
+{{- $server := (first .).Values.server }}
+{{- $variable := print "SLIPWAY_" (last . | snakecase | upper) }}
+{{- $value := get $server.config (last .) }}
+{{- range $server.env }}{{ if eq .name $variable }}{{ $value = or .value .valueFrom }}{{ end }}{{ end }}
+{{- if $value }}true{{ end }}
+{{- end }}
+
+{{- define "slipway.hasReplicas" -}}
+{{ if .Values.server.config.sharedLog }}true{{ end }}
+{{- end }}
+
+{{- /* Slipway's `builds` setting as JSON. It is empty if builds are off. */}}
+{{- define "slipway.builds" -}}
+{{- $builds := .Values.builds | default dict }}
+{{- $setting := dict }}
+{{- if and .Values.server.enabled $builds.enabled }}
+{{- $secrets := list }}
+{{- range (include "slipway.pullSecrets" . | fromYaml).imagePullSecrets }}{{ $secrets = append $secrets .name }}{{ end }}
+{{- $setting = dict "namespace" "slipway-builds" "image" (include "slipway.image" . | fromYaml).image "imagePullSecrets" $secrets }}
+{{- range $key, $value := omit $builds "enabled" "createNamespace" "networkPolicy" }}
+{{- if $value }}{{ $_ := set $setting $key $value }}{{ end }}
+{{- end }}
+{{- end }}
+{{- toJson $setting }}
+{{- end }}
+
 {{- /* A probe of Slipway's pod. Takes the path, the default timing and the override. */}}
 {{- define "slipway.serverProbe" -}}
 {{ include "slipway.probe" (prepend (rest .) (dict "path" (first .) "port" "control")) }}
@@ -97,6 +180,7 @@ securityContext: {{ include "slipway.securityContext" (list (index . 0).Values.s
 {{- if and $settings.baseDomain (ne (join "," $settings.baseDomain) "localhost") (not $settings.publicScheme) }}
 {{- $_ := set $settings "publicScheme" (ternary "http" "https" (empty (and (include "slipway.hasIngress" .) .Values.ingress.tls))) }}
 {{- end }}
+{{- with include "slipway.builds" . | fromJson }}{{ $_ := set $settings "builds" . }}{{ end }}
 {{- if .Values.edge.enabled }}{{ $_ := set $region "edge" .Values.edge.mode }}{{ end -}}
 {
   {{- range $name, $value := $settings }}

@@ -1,7 +1,41 @@
 {{- /* The rules that involve several values. values.schema.json has the rules for single values. */}}
 {{- include "slipway.checkConventions" . }}
-{{- if or (gt (.Values.replicaCount | default 1 | int) 1) (.Values.autoscaling | default dict).enabled }}
-{{- fail "Slipway runs as one pod, so `replicaCount` must be 1 and `autoscaling.enabled` must be false. To serve more traffic, raise `edge.replicas`." }}
+{{- $config := .Values.server.config }}
+{{- $move := .Values.move | default dict }}
+{{- if include "slipway.hasReplicas" . }}
+{{- $missing := list }}
+{{- range list "database" "store" "registry" "secretsKeyFile" }}
+{{- if not (include "slipway.hasSetting" (list $ .)) }}{{ $missing = append $missing (printf "`server.config.%s`" .) }}{{ end }}
+{{- end }}
+{{- if $missing }}
+{{- fail (printf "With `server.config.sharedLog`, Slipway runs as replicas without a volume. Also set %s." (join ", " $missing)) }}
+{{- end }}
+{{- if or (not .Values.edge.enabled) (ne .Values.edge.mode "replicated") }}
+{{- fail "Slipway's replicas serve no application traffic. Set `edge.enabled` to true and `edge.mode` to \"replicated\"." }}
+{{- end }}
+{{- range $name, $region := $config.kubernetes }}
+{{- if ne ($region.edge | default "") "replicated" }}
+{{- fail (printf "Slipway's replicas serve no application traffic. Set `server.config.kubernetes.%s.edge` to \"replicated\"." $name) }}
+{{- end }}
+{{- end }}
+{{- if or (eq (.Values.replicaCount | int) 1) (.Values.autoscaling | default dict).enabled }}
+{{- fail "With `server.config.sharedLog`, `replicaCount` must be at least 2 and `autoscaling.enabled` must be false." }}
+{{- end }}
+{{- if and .Release.IsUpgrade (not $move.enabled) (lookup "apps/v1" "StatefulSet" .Release.Namespace (include "slipway.fullname" .)) }}
+{{- fail "This upgrade replaces Slipway's pod with replicas, which cannot read its volume. Set `move.enabled` to true to move the data. See docs/slipway/move-to-replicas.md." }}
+{{- end }}
+{{- else if $move.enabled }}
+{{- fail "`move.enabled` moves the installation to replicas. Set `server.config.sharedLog`." }}
+{{- else if or (gt (.Values.replicaCount | default 1 | int) 1) (.Values.autoscaling | default dict).enabled }}
+{{- fail "Without `server.config.sharedLog`, Slipway runs as one pod, so `replicaCount` must be 1 and `autoscaling.enabled` must be false. To serve more traffic, raise `edge.replicas`." }}
+{{- end }}
+{{- if and $move.backup (not $move.enabled) }}
+{{- fail "`move.backup` is restored only during a move. Set `move.enabled` to true, or remove `move.backup`." }}
+{{- end }}
+{{- if include "slipway.builds" . | fromJson }}
+{{- if not (and (include "slipway.hasSetting" (list $ "store")) (include "slipway.hasSetting" (list $ "registry"))) }}
+{{- fail "A build reads its source from S3 and pushes its image to a registry. Set `server.config.store` and `server.config.registry`." }}
+{{- end }}
 {{- end }}
 {{- if eq (toJson .Values.serviceAccount.automount) "false" }}
 {{- fail "`serviceAccount.automount` must be true, because Slipway uses the Kubernetes API." }}
@@ -15,8 +49,10 @@
 {{- if hasKey (.Values.server.config.kubernetes | default dict) .Values.region.name }}
 {{- fail (printf "`server.config.kubernetes` must not contain the region %q. Configure that region with the `region` values." .Values.region.name) }}
 {{- end }}
-{{- if regexMatch "://[^:]+:.*@" (.Values.server.config.database | default "") }}
-{{- fail "`server.config.database` is stored in a ConfigMap, so it must not contain a password. Use ?password-file=/etc/slipway-secret/NAME." }}
+{{- range $name, $url := pick $config "database" "sharedLog" }}
+{{- if regexMatch "://[^:]+:.*@" $url }}
+{{- fail (printf "`server.config.%s` is stored in a ConfigMap, so it must not contain a password. Use ?password-file=/etc/slipway-secret/NAME." $name) }}
+{{- end }}
 {{- end }}
 {{- if or (include "slipway.hasIngress" .) (include "slipway.hasHttpRoute" .) }}
 {{- if not .Values.edge.enabled }}

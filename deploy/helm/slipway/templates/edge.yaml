@@ -48,19 +48,7 @@ spec:
       # After the shutdown delay, a replica allows 30 seconds for in-flight requests.
       terminationGracePeriodSeconds: {{ add .Values.edge.shutdownDelaySeconds 45 }}
       {{- include "slipway.pod" (list . .Values.edge) | nindent 6 }}
-      topologySpreadConstraints:
-        {{- range $key, $action := dict "kubernetes.io/hostname" "DoNotSchedule" "topology.kubernetes.io/zone" "ScheduleAnyway" }}
-        - topologyKey: {{ $key }}
-          maxSkew: 1
-          whenUnsatisfiable: {{ $action }}
-          # Ignore cordoned nodes, so that a drain does not leave a replica pending.
-          nodeTaintsPolicy: Honor
-          # Spread each revision separately, so that the replicas are still spread after an upgrade.
-          matchLabelKeys: [pod-template-hash]
-          labelSelector:
-            matchLabels:
-              {{- $selector | nindent 14 }}
-        {{- end }}
+      {{- include "slipway.spread" $selector | nindent 6 }}
       containers:
         - name: edge
           {{- include "slipway.container" (list . .Values.edge) | nindent 10 }}
