@@ -9,6 +9,7 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { get } from "node:https";
 import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
+import { createInterface } from "node:readline";
 
 import { freePort } from "@holdfast/testkit";
 
@@ -201,6 +202,20 @@ export class KubernetesCluster implements AsyncDisposable {
         response.on("error", reject).on("end", () => resolve(response.statusCode === 200 ? text : undefined));
       }).on("error", reject);
     });
+  }
+
+  /** Reports the objects of a collection, and each of their changes within the next hour. */
+  watch(path: string, onObject: (object: unknown) => void): void {
+    const options = {
+      ca: readFileSync(this.certificateFile),
+      headers: { authorization: `Bearer ${this.token}` },
+    };
+    const ignore = (): void => undefined; // The connection breaks when the cluster stops.
+    get(`${this.url}${path}?watch=true&timeoutSeconds=3600`, options, (response) => {
+      createInterface(response)
+        .on("line", (line) => onObject((JSON.parse(line) as { object: unknown }).object))
+        .on("error", ignore);
+    }).on("error", ignore);
   }
 
   /** Runs `kubectl` with full permissions, and resolves with its output. `input` is for `--filename=-`. */

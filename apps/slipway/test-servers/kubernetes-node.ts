@@ -68,6 +68,7 @@ export class KubernetesNode implements AsyncDisposable {
   readonly #cluster: KubernetesCluster;
   readonly #folder: string;
   readonly #cgroup = `slipway-node-${randomBytes(4).toString("hex")}`;
+  readonly #number = ++nodesStarted;
   readonly #server = new ServerProcess();
 
   private constructor(cluster: KubernetesCluster, name: string) {
@@ -81,7 +82,7 @@ export class KubernetesNode implements AsyncDisposable {
     if (!isInNetns()) throw new Error("A node needs a network namespace of its own: enterNetns().");
     const node = new KubernetesNode(cluster, name);
     try {
-      await node.#start(++nodesStarted);
+      await node.#start();
     } catch (error) {
       await node.kill();
       throw error;
@@ -89,10 +90,10 @@ export class KubernetesNode implements AsyncDisposable {
     return node;
   }
 
-  async #start(number: number): Promise<void> {
+  async #start(): Promise<void> {
     const folder = this.#folder;
     mkdirSync(join(folder, "cni"), { recursive: true });
-    writeFileSync(join(folder, "cni", "pods.conflist"), JSON.stringify(nodeNetwork(number)));
+    writeFileSync(join(folder, "cni", "pods.conflist"), JSON.stringify(nodeNetwork(this.#number)));
     writeFileSync(join(folder, "containerd.toml"), containerdSettings(folder));
     writeFileSync(
       join(folder, "kubelet.json"),
@@ -116,6 +117,25 @@ export class KubernetesNode implements AsyncDisposable {
         return node.includes('"KubeletReady"') && !node.includes('"NoSchedule"');
       },
     });
+  }
+
+  /** Returns the IDs of a container's processes, in this process's PID namespace. Takes the `containerID` of a pod's status. */
+  processesOf(containerId: string): readonly number[] {
+    const root = join(hierarchies().find((path) => path.endsWith("/pids")) ?? CGROUPS, this.#cgroup);
+    const suffix = `${containerId.replace("containerd://", "")}/cgroup.procs`;
+    const file = readdirSync(root, { recursive: true, encoding: "utf8" }).find((path) =>
+      path.endsWith(suffix),
+    );
+    if (file === undefined) throw new Error(`The container ${containerId} does not run on ${this.name}.`);
+    return readFileSync(join(root, file), "utf8").split("\n").filter(Boolean).map(Number);
+  }
+
+  /** Drops all packets from the node's pods. After a subsequent `kill`, their peers see no connection close. */
+  disconnect(): void {
+    for (const chain of ["INPUT", "FORWARD"]) {
+      const rule = ["-w", "-I", chain, "-i", `pods${this.#number}`, "-j", "DROP"];
+      execFileSync("iptables", rule, { env: { PATH: KUBERNETES_PATH } });
+    }
   }
 
   /** Simulates a power loss. The cluster is not notified. */

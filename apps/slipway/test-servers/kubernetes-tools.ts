@@ -71,8 +71,11 @@ export interface IngressController extends AsyncDisposable {
   readonly port: number;
 }
 
-/** Starts Traefik, which serves every Ingress in the cluster. It does not retry failed requests. */
-export async function startIngressController(cluster: KubernetesCluster): Promise<IngressController> {
+/** Starts Traefik, which serves every Ingress in the cluster unless `flags` limit it. It does not retry failed requests. */
+export async function startIngressController(
+  cluster: KubernetesCluster,
+  flags: readonly string[] = [],
+): Promise<IngressController> {
   const port = await freePort();
   const server = new ServerProcess();
   await server.start({
@@ -82,6 +85,7 @@ export async function startIngressController(cluster: KubernetesCluster): Promis
       "--providers.kubernetesingress=true",
       "--global.checknewversion=false",
       "--global.sendanonymoususage=false",
+      ...flags,
     ],
     environment: { PATH: KUBERNETES_PATH, KUBECONFIG: cluster.kubeconfig },
     health: `http://127.0.0.1:${port}/`,

@@ -44,7 +44,8 @@ export class RegistryServer implements AsyncDisposable {
       version: 0.1,
       log: { level: "error", accesslog: { disabled: true } },
       storage: { filesystem: { rootdirectory: folder } },
-      http: { addr: registry.host },
+      // Relative URLs also work behind a TLS relay.
+      http: { addr: registry.host, relativeurls: true },
       auth: auth ?? { htpasswd },
     };
     const auths = { [registry.host]: { auth: btoa(`${username}:${password}`) } };

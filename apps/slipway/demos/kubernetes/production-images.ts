@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 
 import type { RegistryServer } from "../../test-servers/registry-server.ts";
 import type { DemoHarness } from "../demo-harness.ts";
+import { addBuildTools } from "./build-tools.ts";
 import { makeShop, setShopVersion } from "./cluster-setup.ts";
 
 const ROOT = join(import.meta.dirname, "../../../..");
@@ -14,34 +15,52 @@ const ROOT = join(import.meta.dirname, "../../../..");
 export const GRPC_SOURCE = join(ROOT, "apps/slipway/src/testing/grpc-app");
 const run = promisify(execFile);
 
-/**
- * Pushes slipway:1, slipway:2, shop:1, shop:2 and stock:1 under `team/`. Returns the path of the gRPC program, which is also
- * the gRPC client.
- */
-export async function pushImages(harness: DemoHarness, registry: RegistryServer): Promise<string> {
-  const storage = [
-    "--storage-driver=overlay",
-    `--root=${harness.folder}/images`,
-    `--runroot=${harness.folder}/run`,
-  ];
-  // Run buildah in its own mount namespace, so that its mounts disappear when it exits.
-  const buildah = (...args: readonly string[]) => run("unshare", ["--mount", "buildah", ...storage, ...args]);
-  const push = (image: string, name: string) =>
-    buildah("push", "--tls-verify=false", "--compression-level=1", image, `${registry.host}/team/${name}`);
-  const build = async (name: string, ...args: readonly string[]): Promise<void> => {
-    await buildah("build", "--isolation=chroot", "--pull-never", `--tag=${name}`, ...args);
-    await push(name, name);
-  };
-  const pushSlipway = async (): Promise<void> => {
-    await buildah("build", "--tag=node:24-bookworm", writeNodeImage(join(harness.folder, "base")));
+/** Builds images, and pushes them to a registry under `team/`. */
+export class ImagePusher {
+  readonly #folder: string;
+  readonly #registry: RegistryServer;
+
+  constructor(folder: string, registry: RegistryServer) {
+    this.#folder = folder;
+    this.#registry = registry;
+  }
+
+  /** `args` are for `buildah build`, and end with the build context. */
+  async push(name: string, ...args: readonly string[]): Promise<void> {
+    await this.#buildah("build", "--isolation=chroot", "--pull-never", `--tag=${name}`, ...args);
+    await this.#upload(name, name);
+  }
+
+  /** Pushes the image of apps/slipway/Dockerfile as slipway:1 and slipway:2. */
+  async pushSlipway(): Promise<void> {
+    await this.#buildah("build", "--tag=node:24-bookworm", writeNodeImage(join(this.#folder, "base")));
     const file = join(ROOT, "apps/slipway/Dockerfile");
-    await build("slipway:1", `--file=${file}`, `--ignorefile=${file}.dockerignore`, ROOT);
-    await push("slipway:1", "slipway:2");
-  };
+    await this.push("slipway:1", `--file=${file}`, `--ignorefile=${file}.dockerignore`, ROOT);
+    await this.#upload("slipway:1", "slipway:2");
+  }
+
+  #upload(image: string, name: string): Promise<unknown> {
+    const target = `${this.#registry.host}/team/${name}`;
+    return this.#buildah("push", "--tls-verify=false", "--compression-level=1", image, target);
+  }
+
+  /** Runs buildah in its own mount namespace, so that its mounts disappear when it exits. */
+  #buildah(...args: readonly string[]): Promise<unknown> {
+    const storage = [
+      "--storage-driver=overlay",
+      `--root=${this.#folder}/images`,
+      `--runroot=${this.#folder}/run`,
+    ];
+    return run("unshare", ["--mount", "buildah", ...storage, ...args]);
+  }
+}
+
+/** Pushes shop:1, shop:2 and stock:1. Returns the path of the gRPC program, which is also the gRPC client. */
+export async function pushApplications(harness: DemoHarness, pusher: ImagePusher): Promise<string> {
   const stock = join(harness.folder, "stock");
-  await Promise.all([pushSlipway(), makeShop(harness, {}), writeGrpcImage(stock)]);
-  for (const version of ["1", "2"]) await build(`shop:${version}`, setShopVersion(harness, version));
-  await build("stock:1", stock);
+  await Promise.all([makeShop(harness, {}), writeGrpcImage(stock)]);
+  for (const version of ["1", "2"]) await pusher.push(`shop:${version}`, setShopVersion(harness, version));
+  await pusher.push("stock:1", stock);
   return join(stock, "program");
 }
 
@@ -55,6 +74,7 @@ function writeNodeImage(folder: string): string {
     for (const library of execFileSync("ldd", [program], { encoding: "utf8" }).match(/\/\S+/g) ?? [])
       cpSync(realpathSync(library), join(folder, library));
   }
+  addBuildTools(folder);
   mkdirSync(join(folder, "usr/local/bin"), { recursive: true });
   writeFileSync(join(folder, "Dockerfile"), "FROM scratch\nCOPY . /\nENV PATH=/usr/local/bin:/bin");
   return folder;

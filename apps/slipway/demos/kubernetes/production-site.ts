@@ -11,7 +11,7 @@ import { join } from "node:path";
 import { pipeline } from "node:stream";
 import { createServer as createTlsServer, type TlsOptions } from "node:tls";
 
-import { MariadbServer } from "@holdfast/testkit/mariadb";
+import { MariadbServer, type MariadbOptions } from "@holdfast/testkit/mariadb";
 
 import { SlipwayClient } from "../../src/web/api/client.ts";
 import { KUBERNETES_PATH, KubernetesCluster } from "../../test-servers/kubernetes-cluster.ts";
@@ -22,29 +22,43 @@ import { RegistryServer } from "../../test-servers/registry-server.ts";
 import { S3Server } from "../../test-servers/s3-server.ts";
 import type { DemoHarness } from "../demo-harness.ts";
 import { SLIPWAY_CHART, readyPods } from "./cluster-setup.ts";
-import { pushImages } from "./production-images.ts";
+import { ImagePusher, pushApplications } from "./production-images.ts";
 
 export const GRPC_HOST = "stock.apps.example";
 const POD_NETWORK = "10.201.0.0/16";
-const SECRETS = "/etc/slipway-secret";
+export const SECRETS = "/etc/slipway-secret";
+/** Makes Slipway trust the relays, which use the API server's certificate. */
+export const SERVER_ENV = [
+  { name: "NODE_EXTRA_CA_CERTS", value: "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" },
+];
+/** Traefik connects from the address of a node's bridge. */
+export const INGRESS_ADDRESSES = ["10.201.1.1", "10.201.2.1"];
 
 export type ProductionSite = Awaited<ReturnType<typeof startSite>>;
 
 /** Starts everything except Slipway. */
 export async function startSite(harness: DemoHarness) {
+  const services = await startServices(harness);
+  const grpcClient = await pushApplications(harness, services.pusher);
+  const { port } = await harness.own(() => startIngressController(services.cluster));
+  return { ...services, port, grpcClient };
+}
+
+/** Starts the cluster and the external services, and pushes Slipway's image. */
+export async function startServices(harness: DemoHarness, mysql: MariadbOptions = {}) {
   const folder = (name: string): string => join(harness.folder, name);
   const registry = await harness.own(() => RegistryServer.start(folder("registry"), {}));
-  const grpcClient = await pushImages(harness, registry);
+  const pusher = new ImagePusher(harness.folder, registry);
   const cluster = await harness.own(() =>
     KubernetesCluster.start(folder("cluster"), { address: HOST_ADDRESS }),
   );
   const node = (name: string) => harness.own(() => KubernetesNode.start(cluster, name));
-  const [first, second, database, store, ingress] = await Promise.all([
+  const [first, second, database, store] = await Promise.all([
     node("first"),
     node("second"),
-    harness.own(() => MariadbServer.start(folder("mariadb"))),
+    harness.own(() => MariadbServer.start(folder("mariadb"), [], mysql)),
     harness.own(() => S3Server.prepare(folder("s3"))),
-    harness.own(() => startIngressController(cluster)),
+    pusher.pushSlipway(),
     harness.own(() => startDns(cluster)),
   ]);
   await startKubeProxy(cluster, first);
@@ -68,7 +82,7 @@ export async function startSite(harness: DemoHarness) {
     backupTo: "s3://slipway/backups",
     backupEvery: "1m",
   };
-  return { cluster, nodes: [first, second], database, store, port: ingress.port, grpcClient, images, config };
+  return { cluster, nodes: [first, second], database, store, pusher, tls, images, config };
 }
 
 /** Installs or upgrades the chart with Slipway's image of this version, and waits until every pod is ready. */
@@ -76,14 +90,10 @@ export async function installChart(
   { cluster, images, config }: ProductionSite,
   version: number,
 ): Promise<void> {
-  const env = [
-    { name: "NODE_EXTRA_CA_CERTS", value: "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" },
-  ];
   const values = {
     image: `${images}/slipway:${version}`,
-    server: { config, env, secretName: "slipway" },
-    // Traefik connects from the address of a node's bridge.
-    edge: { trustProxies: ["10.201.1.1", "10.201.2.1"] },
+    server: { config, env: SERVER_ENV, secretName: "slipway" },
+    edge: { trustProxies: INGRESS_ADDRESSES },
     ingress: { hosts: ["*.apps.example"], grpcHosts: [GRPC_HOST] },
   };
   const args = [
@@ -99,7 +109,10 @@ export async function installChart(
 }
 
 /** Returns a token for Slipway's API from the log of its first pod. */
-export function initialToken(harness: DemoHarness, { cluster }: ProductionSite): Promise<string> {
+export function initialToken(
+  harness: DemoHarness,
+  { cluster }: Pick<ProductionSite, "cluster">,
+): Promise<string> {
   return harness.until("Slipway has printed its initial token.", async () => {
     const log = await cluster.read("/api/v1/namespaces/slipway/pods/slipway-0/log");
     return /shown only once\): (\S+)/.exec(log ?? "")?.[1];
@@ -154,10 +167,22 @@ async function prepareCluster(
   await cluster.kubectl(["apply", "--filename=-"], JSON.stringify({ apiVersion: "v1", kind: "List", items }));
 }
 
-/** Exposes a loopback server to pods, over TLS if `tls` is given. Returns the address and port that pods connect to. */
-async function relay(port: number | string, tls?: TlsOptions): Promise<string> {
-  const pass = (socket: Socket): void =>
-    void pipeline(socket, connect(Number(port), "127.0.0.1"), socket, () => undefined);
+/**
+ * Exposes a loopback server to pods, over TLS if `tls` is given. `admit` can delay a connection. Returns the address and port
+ * that pods connect to.
+ */
+export async function relay(
+  port: number | string,
+  tls?: TlsOptions,
+  admit?: (socket: Socket) => Promise<void>,
+): Promise<string> {
+  const pass = (socket: Socket): void => {
+    socket.setNoDelay().on("error", () => undefined); // The client can disconnect before it is admitted.
+    const target = { host: "127.0.0.1", port: Number(port), noDelay: true };
+    void Promise.resolve(admit?.(socket)).then(() =>
+      pipeline(socket, connect(target), socket, () => undefined),
+    );
+  };
   const server = tls === undefined ? createServer(pass) : createTlsServer(tls, pass);
   await once(server.listen(0, HOST_ADDRESS).unref(), "listening");
   return `${HOST_ADDRESS}:${(server.address() as AddressInfo).port}`;
