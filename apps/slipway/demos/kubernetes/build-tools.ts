@@ -11,8 +11,10 @@ export function addBuildTools(folder: string): void {
   for (const name of ["buildah", "newuidmap", "newgidmap", "setcap"]) copyProgram(name, folder);
   cpSync("/etc/containers/policy.json", join(folder, "etc/containers/policy.json"));
   writeFileSync(join(folder, "etc/passwd"), "root:x:0:0::/root:/bin/sh\n");
-  mkdirSync(join(folder, "tmp"), { recursive: true });
-  chmodSync(join(folder, "tmp"), 0o1777);
+  for (const path of ["tmp", "var/tmp"]) {
+    mkdirSync(join(folder, path), { recursive: true });
+    chmodSync(join(folder, path), 0o1777);
+  }
 }
 
 /** Copies a program of this machine to `folder`/bin, with its libraries. */

@@ -107,7 +107,11 @@ const programs: Readonly<Record<BuildContainer, () => Promise<BuildReport>>> = {
 const report = await programs[process.argv[2] as BuildContainer]().catch((error: unknown) => {
   const { message, lines } = describeDeployFailure(error);
   process.exitCode = BUILD_FAILED_EXIT_CODE;
-  return { code: error instanceof TerminalError ? error.code : "internal", message, lastLines: [...lines] };
+  return {
+    code: error instanceof TerminalError ? String(error.code) : "internal",
+    message,
+    lastLines: [...lines],
+  };
 });
 log.end();
 await writeFile("/dev/termination-log", encodeBuildReport(report));

@@ -90,7 +90,8 @@ function container(name: BuildContainer, { image, limits, requests, env }: Build
   const variables = {
     STORAGE_DRIVER: "overlay",
     NODE_EXTRA_CA_CERTS: `${BUILD_VOLUMES.input}/ca.crt`,
-    SSL_CERT_DIR: `/etc/ssl/certs:${BUILD_VOLUMES.input}`,
+    // buildah reads this directory in addition to the system's bundle.
+    SSL_CERT_DIR: BUILD_VOLUMES.input,
     ...env,
   };
   return {

@@ -34,7 +34,8 @@ type Rule = readonly [isValid: (value: unknown) => boolean, expected: string];
 
 const DEFAULTS = { timeout: 1_200, startTimeout: 300, concurrency: 4 };
 const LIMITS = { cpu: "2", memory: "4Gi", "ephemeral-storage": "20Gi" };
-const REQUESTS = { cpu: "250m", memory: "512Mi", "ephemeral-storage": "1Gi" };
+/** An omitted request would equal its limit. Some nodes report no disk capacity, and accept no pod that requests any. */
+const REQUESTS = { cpu: "250m", memory: "512Mi", "ephemeral-storage": "0" };
 const INTEGER_MAX = 86_400;
 
 const matches = (pattern: RegExp) => (value: unknown) => typeof value === "string" && pattern.test(value);
