@@ -89,8 +89,6 @@ type OpenSession = {
   isOver: boolean;
 };
 
-/** Journal entries may refer to a received chunk of up to this size, and so keep it in memory. */
-const SHARED_CHUNK_BYTES_MAX = 16 * 1024;
 const NO_BODY = new Uint8Array(0);
 const DRAINS = encodeMessage({ type: MessageType.SuspendRequest, drains: true });
 
@@ -277,15 +275,13 @@ export class NativeEndpointLink {
     this.#lastReceivedAt = this.#options.clock.elapsed();
     let frames: readonly TransportFrame[];
     try {
-      // A view of a plain array is cheaper than one of a Buffer, whose `slice` also does not copy.
-      frames = this.#decoder.push(new Uint8Array(chunk.buffer, chunk.byteOffset, chunk.length));
+      frames = this.#decoder.push(chunk);
     } catch (error) {
       // The stream is out of sync, so every session on this connection is lost.
       this.#lost(errorMessage(error));
       return;
     }
-    const isLarge = chunk.buffer.byteLength > SHARED_CHUNK_BYTES_MAX;
-    for (const frame of frames) this.#dispatch(isLarge ? { ...frame, body: ownBytes(frame.body) } : frame);
+    for (const frame of frames) this.#dispatch(frame);
   }
 
   #dispatch(frame: TransportFrame): void {
@@ -380,7 +376,7 @@ export class NativeEndpointLink {
     session.mayBeAtWork = true;
     session.allowance -= frame.body.length;
     let message: SdkMessage;
-    const { body } = frame;
+    const body = ownBytes(frame.body);
     try {
       message = decodeMessage(frame.type, body) as SdkMessage;
     } catch (error) {
