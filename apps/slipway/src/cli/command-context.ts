@@ -9,6 +9,7 @@ import {
   connectionFlags,
   findSlipwayServer,
   retryOnGatewayError,
+  SLIPWAY_RECONNECT_WAIT_MS,
   type CliConnectOptions,
   type SlipwayConnection,
 } from "./connection.ts";
@@ -38,8 +39,8 @@ export class SlipwayCli {
     const { environment, folder, printError } = this.caller;
     // With --json, standard error holds only the final error.
     const onWait = (message: string): void => void (this.options.json !== true && printError(message));
-    return (this.#found ??= findSlipwayServer(this.options, environment, folder, (send) =>
-      retryOnGatewayError(send, onWait),
+    return (this.#found ??= findSlipwayServer(this.options, environment, folder, (send, server) =>
+      retryOnGatewayError(send, onWait, SLIPWAY_RECONNECT_WAIT_MS, server),
     ));
   }
 

@@ -10,7 +10,12 @@ import {
   type EnvVars,
 } from "../platform/config.ts";
 import { isProcessAlive, readSlipwayProcessInfo } from "../platform/data-lock.ts";
-import { SlipwayClient, SlipwayError, type SlipwayClientOptions } from "../web/api/client.ts";
+import {
+  SlipwayClient,
+  SlipwayError,
+  type ServerTraits,
+  type SlipwayClientOptions,
+} from "../web/api/client.ts";
 
 /**
  * The HTTP status that a Slipway server returns if the request was meant for a different process that previously used the
@@ -48,7 +53,7 @@ export class NotRunningError extends Error {
 
 /**
  * Finds the Slipway server to connect to. Uses the first of these that applies: the address in --url, the local port in
- * --control-port, or the server that is running on the data directory. `retry` applies only to a server with an address.
+ * --control-port, or the server that is running on the data directory. `retry` applies only to a server with an address, and to a replica.
  */
 export function findSlipwayServer(
   options: CliConnectOptions,
@@ -60,7 +65,13 @@ export function findSlipwayServer(
   const common = { readTimeoutMs: READ_TIMEOUT_MS, ...(token !== "" && { token }) };
   const named = explicitServerUrl(options, environment);
   const dataDirectory = resolveDataDir(options, environment, folder);
-  const { control, pid, token: own, waitsFor } = readSlipwayProcessInfo(dataDirectory) ?? {};
+  const {
+    control,
+    pid,
+    token: own,
+    waitsFor,
+    isReplica = false,
+  } = readSlipwayProcessInfo(dataDirectory) ?? {};
   const atPort = portAddress(options);
   const isItsPort = atPort !== undefined && atPort === control && pid !== undefined && isProcessAlive(pid);
   if (named !== undefined && !isItsPort)
@@ -73,7 +84,8 @@ export function findSlipwayServer(
     );
   if (control === undefined || pid === undefined)
     throw new NotRunningError(`Slipway is not running on ${dataDirectory}.`);
-  return { client: new SlipwayClient({ url: control, pid, token: own, ...common }), isHere: true };
+  const local = { url: control, pid, token: own, ...common, ...(isReplica && { retry }) };
+  return { client: new SlipwayClient(local), isHere: !isReplica };
 }
 
 /**
@@ -114,33 +126,71 @@ export function isGatewayError(
   );
 }
 
+/** Whether a replica responded that it cannot reach a leader. */
+function isLeaderUnavailable(error: unknown): boolean {
+  return error instanceof SlipwayError && error.code === "leader_unavailable";
+}
+
+export function isResponseTimeout(error: unknown): boolean {
+  return error instanceof SlipwayError && error.code === "no_response";
+}
+
+/** Some ingress controllers remove the route of a service without pods. Use this only for a URL that has worked before. */
+export function isUnrouted(error: unknown): boolean {
+  return error instanceof SlipwayError && error.code === "unexpected_answer" && error.status === 404;
+}
+
+/** Whether another attempt may reach a working replica. `isRepetition` means that an earlier attempt may have taken effect. */
+function isFailoverError(error: unknown, isRepetition: boolean): boolean {
+  const code = error instanceof SlipwayError ? error.code : undefined;
+  if (code === "database_away_meanwhile" || (code === "database_away" && isRepetition)) return true;
+  if (error instanceof SlipwayError && error.status === STATUS_MISDIRECTED) return false;
+  return isServerDownError(error) || isResponseTimeout(error) || isUnrouted(error);
+}
+
 /**
- * Repeats a request while a proxy reports that Slipway is unavailable. The request must be safe to repeat, because a proxy
+ * Repeats a request during a failover, or while a proxy reports that Slipway is unavailable.
+ *
+ * The request must be safe to repeat, because a proxy
  * responds in the same way if Slipway has accepted the request and then stopped. `onWait` is called before the first retry.
  */
 export async function retryOnGatewayError<Result>(
   send: () => Promise<Result>,
   onWait: (message: string) => void,
   timeoutMs = SLIPWAY_RECONNECT_WAIT_MS,
+  server: Readonly<ServerTraits> = { hasReplicas: false },
 ): Promise<Result> {
-  for (let deadline: number | undefined; ; await sleep(RETRY_MS)) {
+  let deadline: number | undefined;
+  for (let attempts = 1; ; attempts++, await sleep(RETRY_MS)) {
     try {
       return await send();
     } catch (error) {
-      if (deadline === undefined && isGatewayError(error)) {
+      const isFailover = server.hasReplicas === true && isFailoverError(error, attempts > 1);
+      if (deadline === undefined && (isFailover || isGatewayError(error))) {
         deadline = Date.now() + timeoutMs;
+        const waiting = `Waiting up to ${timeoutMs / 60_000} minutes for`;
         onWait(
-          `The proxy in front of Slipway returned ${error.status}. Waiting up to ${timeoutMs / 60_000} minutes for Slipway to restart.`,
+          isGatewayError(error)
+            ? `The proxy in front of Slipway returned ${error.status}. ${waiting} Slipway to restart.`
+            : `Slipway's leader is unavailable. ${waiting} another replica.`,
         );
       }
-      if (deadline === undefined || Date.now() >= deadline || !isServerDownError(error)) throw error;
+      // A command's first request may have reached a failing replica.
+      if (
+        server.hasReplicas === undefined &&
+        attempts === 1 &&
+        (isResponseTimeout(error) || isConnectionLost(error))
+      )
+        continue;
+      if (deadline === undefined || Date.now() >= deadline || !(isFailover || isServerDownError(error)))
+        throw error;
     }
   }
 }
 
 /** Whether the connection to Slipway, or a proxy's connection to it, may have broken after Slipway accepted the request. */
 export function isConnectionLost(error: unknown): boolean {
-  if (isGatewayError(error)) return true;
+  if (isGatewayError(error) || isLeaderUnavailable(error)) return true;
   const { code } = ((error instanceof TypeError && error.cause) || {}) as { readonly code?: unknown };
   return code === "UND_ERR_SOCKET" || code === "ECONNRESET";
 }
@@ -150,7 +200,7 @@ export function isConnectionLost(error: unknown): boolean {
  * is also true for the error.
  */
 export function isServerDownError(error: unknown): boolean {
-  if (error instanceof NotRunningError || isGatewayError(error)) return true;
+  if (error instanceof NotRunningError || isConnectionLost(error)) return true;
   if (error instanceof SlipwayError) return error.status === STATUS_MISDIRECTED;
   // `fetch` throws this when it cannot connect.
   return error instanceof TypeError && error.cause !== undefined;

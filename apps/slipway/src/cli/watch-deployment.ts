@@ -14,7 +14,13 @@ import { CliProgress } from "../text/deploy-progress-display.ts";
 import { deployImpactLines } from "../text/environment-plan-report.ts";
 import { SlipwayError } from "../web/api/client.ts";
 import { CliExitCode, type SlipwayCli } from "./command-context.ts";
-import { isServerDownError, NotRunningError, SLIPWAY_RECONNECT_WAIT_MS } from "./connection.ts";
+import {
+  isResponseTimeout,
+  isServerDownError,
+  isUnrouted,
+  NotRunningError,
+  SLIPWAY_RECONNECT_WAIT_MS,
+} from "./connection.ts";
 import { environmentUrl } from "./resolve-target.ts";
 
 const RECONNECT_MS = 500;
@@ -105,7 +111,7 @@ async function printOutcome(
 ): Promise<void> {
   // The deployment has ended, so a timeout must not change the exit code.
   const url = await environmentUrl(context, ended).catch((error: unknown) => {
-    if (isTimeout(error)) return "";
+    if (isResponseTimeout(error)) return "";
     throw error;
   });
   const info = { words: context.words, url, logs: undefined, above };
@@ -154,7 +160,7 @@ async function readWithRetry(
     } catch (error) {
       if (error instanceof SlipwayError && error.code === "not_found") return undefined;
       // The deployment continues on a slow server, so a timeout must not report it as failed.
-      if (isTimeout(error)) {
+      if (isResponseTimeout(error)) {
         if (signal.aborted) return undefined;
         if (!isSlow) print("Slipway is not responding. Waiting for it.");
         isSlow = true;
@@ -175,15 +181,6 @@ async function readWithRetry(
     // After a restart, Slipway has a new PID and possibly a new port.
     context.resetConnection();
   }
-}
-
-/** Some ingress controllers remove the route of a service without pods. The URL is right, because it has worked before. */
-function isUnrouted(error: unknown): boolean {
-  return error instanceof SlipwayError && error.code === "unexpected_answer" && error.status === 404;
-}
-
-function isTimeout(error: unknown): boolean {
-  return error instanceof SlipwayError && error.code === "no_response";
 }
 
 function outageReason(error: unknown): string | undefined {

@@ -48,3 +48,9 @@ export function tryListenOnPort(server: Server, port: number, host: string): Pro
 export function stopListening(server: Server): void {
   if (server.listening) NetServer.prototype.close.call(server);
 }
+
+/** Returns a URL at which this machine reaches an HTTP listener. */
+export function listenerUrl(host: string, port: number): string {
+  if (host === "0.0.0.0" || host === "::") return `http://127.0.0.1:${port}`;
+  return `http://${host.includes(":") ? `[${host}]` : host}:${port}`;
+}

@@ -15,6 +15,7 @@ import {
   type OperationDeps,
 } from "./dependencies.ts";
 import type { EnvActionRequest } from "./environments.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 export interface CanaryActionReply {
   /** "unchanged" means that the rollout was already in the requested state. */
@@ -51,7 +52,7 @@ export class CanaryOperations {
     signal = new AbortController().signal,
   ): Promise<CanaryActionReply> {
     const { database, desired } = this.#deps;
-    const outcome = await database.change((change) => this.#record(change, action, deployment, intent));
+    const outcome = await acceptOnce(database, (change) => this.#record(change, action, deployment, intent));
     await desired.apply();
     if (action === "promote") await this.#untilLive(deployment, signal);
     return { outcome, canary: (await this.#find(database.read, deployment)).view };

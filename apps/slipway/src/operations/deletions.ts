@@ -1,6 +1,7 @@
 import { findProject } from "../database/queries.ts";
 import { RefusedError, type OperationDeps, type IfRevision } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 /** The default time during which a project's deletion can be undone. */
 export const PROJECT_DELETION_DELAY_MS = 3 * 24 * 3_600_000;
@@ -28,10 +29,10 @@ export class ProjectDeletions {
       ...options
     }: IfRevision & { readonly afterMs?: number; readonly reason?: string } = {},
   ): Promise<ScheduledProjectDeletion> {
-    const { engine, services, clock } = this.#deps;
-    const key = await this.#findId(project);
-    const request = { ...options, id: newId("deletion"), dueAt: clock.now() + afterMs, actor };
-    const outcome = await engine.call(services.project.delete, key, request);
+    const { engine, services } = this.#deps;
+    const { key, id, at } = await this.#accept(project);
+    const request = { ...options, id, dueAt: at + afterMs, actor };
+    const outcome = await engine.call(services.project.delete, key, request, { idempotencyKey: id });
     if (outcome.kind === "outdated") {
       const message = `${project} has changed since you read its revision, so it was not deleted. Check its current state before you retry.`;
       throw new RefusedError("environment_changed", message);
@@ -42,7 +43,8 @@ export class ProjectDeletions {
   /** Cancels the deletion. The previously live deployments go live again shortly afterwards. */
   async restore(project: string, actor: string): Promise<void> {
     const { engine, services } = this.#deps;
-    const isRestored = await engine.call(services.project.restore, await this.#findId(project), actor);
+    const { key, id } = await this.#accept(project);
+    const isRestored = await engine.call(services.project.restore, key, actor, { idempotencyKey: id });
     if (!isRestored)
       throw new RefusedError(
         "conflict",
@@ -50,9 +52,13 @@ export class ProjectDeletions {
       );
   }
 
-  async #findId(project: string): Promise<string> {
-    const row = await findProject(this.#deps.database.read, project);
-    if (row !== undefined) return row.id;
-    throw new RefusedError("not_found", `There is no project "${project}".`);
+  /** Fixes the parameters of the call, so that a repeated request attaches to the same invocation. */
+  #accept(project: string): Promise<{ readonly key: string; readonly id: string; readonly at: number }> {
+    const { database, clock } = this.#deps;
+    return acceptOnce(database, async (change) => {
+      const row = await findProject(change, project);
+      if (row === undefined) throw new RefusedError("not_found", `There is no project "${project}".`);
+      return { key: row.id, id: newId("deletion"), at: clock.now() };
+    });
   }
 }

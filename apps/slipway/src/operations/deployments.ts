@@ -35,6 +35,7 @@ import {
   type IfRevision,
 } from "./dependencies.ts";
 import { ensureDeployEnv, type DeployDestination, type EnvironmentRef } from "./deploy-destinations.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 export interface CreateDeployInput extends DeployDestination, IfRevision {
   readonly source: DeploymentSource;
@@ -229,7 +230,9 @@ export class DeploymentOperations {
    */
   async cancel(id: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const { database, clock, desired, engine } = this.#deps;
-    const row = await database.change(async (change) => {
+    let isRepetition = true;
+    const row = await acceptOnce(database, async (change) => {
+      isRepetition = false;
       const found = await findDbRow(change, "deployment", id, ["status", "invocationId", "environmentId"]);
       if (found === undefined) throw unknownDeploymentError(id);
       await requireSameRevision(change, found.environmentId, guard);
@@ -251,7 +254,12 @@ export class DeploymentOperations {
     });
     // Cancel the workflow before stopping the instances. Otherwise, the workflow could see them stop and begin restarting
     // the previously live version, and the cancellation would interrupt that restart.
-    if (row.invocationId !== null) await engine.handle(row.invocationId).cancel();
+    // For the same reason, a repeated request must not cancel it a second time.
+    if (
+      row.invocationId !== null &&
+      !(isRepetition && engine.describe(row.invocationId)?.cancelRequested === true)
+    )
+      await engine.handle(row.invocationId).cancel();
     await desired.apply();
   }
 

@@ -9,6 +9,7 @@ import type { CertificateState } from "../model/interfaces/certificates.ts";
 import { isHostName, appPublicHost } from "../model/public-hosts.ts";
 import { isInTokenScope, type ProjectScope } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 export interface DomainView {
   readonly host: string;
@@ -48,7 +49,7 @@ export class CustomDomainOperations {
   ): Promise<DomainView> {
     const { database, clock, desired, baseDomain, publicDomains, certificates } = this.#deps;
     const host = normalizeHost(name, baseDomain);
-    const added = await database.change(async (change) => {
+    const added = await acceptOnce(database, async (change) => {
       await requireSame(change, host, guard);
       const known = await change.selectFrom("domain").selectAll().where("host", "=", host).executeTakeFirst();
       if (known?.environmentId === environmentId) return { host, createdAt: known.createdAt };
@@ -81,7 +82,7 @@ export class CustomDomainOperations {
   ): Promise<void> {
     const { database, desired, baseDomain } = this.#deps;
     const host = normalizeHost(name, baseDomain);
-    await database.change(async (change) => {
+    await acceptOnce(database, async (change) => {
       await requireSame(change, host, guard);
       const { numDeletedRows } = await change
         .deleteFrom("domain")

@@ -1,5 +1,5 @@
 import { dispatchEnvEvent } from "../database/environment-state.ts";
-import { updateRow } from "../database/queries.ts";
+import { findDbRow, updateRow } from "../database/queries.ts";
 import { failDeployment } from "../workflows/deployment-rows.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -13,9 +13,14 @@ export async function startEnvRequestWorkflow(
   { engine, services, database }: OperationDeps,
   id: string,
 ): Promise<string> {
-  const { invocationId } = await engine.workflow(services.request, id).submit({ id });
-  await database.change((change) => updateRow(change, "request", id, { invocationId }));
-  return invocationId;
+  const submitted = await engine.workflow(services.request, id).submit({ id });
+  return database.change(async (change) => {
+    // After an upgrade, the row may point to a restarted invocation instead of the original one.
+    const row = await findDbRow(change, "request", id, ["invocationId"]);
+    const invocationId = row?.invocationId ?? submitted.invocationId;
+    await updateRow(change, "request", id, { invocationId });
+    return invocationId;
+  });
 }
 
 /**

@@ -20,6 +20,7 @@ import {
 } from "./dependencies.ts";
 import { readDeployActionInfo, findEnvRollbackTarget } from "./deployment-history.ts";
 import { startEnvRequestWorkflow, wakeLiveDeployment } from "./environment-request-submission.ts";
+import { acceptOnce, readOnce } from "./idempotent-request.ts";
 import { reconcileAbandonedDeploys } from "./maintenance-loop.ts";
 
 export interface EnvActionRequest extends IfRevision {
@@ -59,14 +60,15 @@ export class EnvOperations {
     command: () => Promise<Result>,
   ): Promise<WithEnvPlan<Result>> {
     const { read } = this.#deps.database;
-    const before = await readEnvPlan(read, environmentId);
+    const before = await readOnce("plan", () => readEnvPlan(read, environmentId));
     const result = await command();
     return { ...result, plan: envPlanAfterCommand(before, await readEnvPlan(read, environmentId)) };
   }
 
   /** Makes a deployment live in its environment. Starts the deployment first if it has stopped. */
   async promote(deployment: string, intent: EnvActionRequest): Promise<ActivationResult> {
-    if ((await runningCanary(this.#deps.database.read, deployment)) !== undefined) {
+    const { read } = this.#deps.database;
+    if (await readOnce("canary", async () => (await runningCanary(read, deployment)) !== undefined)) {
       const message = `${deployment} is in a canary rollout. To skip its remaining steps, run: slipway canary promote ${deployment}`;
       throw new RefusedError("conflict", message);
     }
@@ -164,7 +166,7 @@ export class EnvOperations {
    */
   async unpin(environmentId: string, actor: string, guard: IfRevision = {}): Promise<void> {
     const { database, clock } = this.#deps;
-    await database.change(async (change) => {
+    await acceptOnce(database, async (change) => {
       await requireSameRevision(change, environmentId, guard);
       const at = clock.now();
       if (!(await dispatchEnvEvent(change, environmentId, "unpin", undefined, at))) return;
@@ -181,7 +183,7 @@ export class EnvOperations {
     const { database, clock, desired } = this.#deps;
     const { environmentId, isLive, status } = await this.#require("stop", deployment);
     if (isLive) return this.stop(environmentId, actor, guard);
-    await database.change(async (change) => {
+    await acceptOnce(database, async (change) => {
       await requireSameRevision(change, environmentId, guard);
       if (status === "stopped") return;
       const at = clock.now();
@@ -201,7 +203,7 @@ export class EnvOperations {
 
   /** Restarts the environment's live deployment. */
   async wake(environmentId: string, intent: EnvActionRequest): Promise<ActivationResult> {
-    const live = await findLiveId(this.#deps.database.read, environmentId);
+    const live = await readOnce("live", () => findLiveId(this.#deps.database.read, environmentId));
     if (live === undefined) throw new RefusedError("conflict", "This environment has no live deployment.");
     return this.#activate(environmentId, "wake", live, intent);
   }
@@ -212,7 +214,9 @@ export class EnvOperations {
   }
 
   async #require(action: "promote" | "stop" | "wake", deployment: string) {
-    const info = await readDeployActionInfo(this.#deps.database.read, deployment);
+    const info = await readOnce("deployment", () =>
+      readDeployActionInfo(this.#deps.database.read, deployment),
+    );
     if (info === undefined) throw unknownDeploymentError(deployment);
     const why = whyActionBlocked(action, info);
     if (why !== undefined && !isActionDone(action, info))
@@ -227,7 +231,7 @@ export class EnvOperations {
     guard: IfRevision = {},
   ): Promise<string> {
     const { database, clock } = this.#deps;
-    const { request } = await database.change(async (change) => {
+    const { request } = await acceptOnce(database, async (change) => {
       await requireSameRevision(change, environmentId, guard);
       return dispatchEnvEvent(change, environmentId, kind, { id: randomUUID(), actor }, clock.now());
     });
@@ -257,10 +261,10 @@ export class EnvOperations {
     accept: (change: DbTransaction, id: string, at: number) => Promise<EnvCommandAck>,
   ): Promise<ActivationResult | undefined> {
     const { database, clock, engine, desired } = this.#deps;
-    const own = randomUUID();
-    const { request } = await database.change(async (change) => {
+    const { request, own } = await acceptOnce(database, async (change) => {
       await requireSameRevision(change, environmentId, guard);
-      return accept(change, own, clock.now());
+      const id = randomUUID();
+      return { ...(await accept(change, id, clock.now())), own: id };
     });
     if (request === undefined) {
       await desired.apply(); // The command may have taken a canary's traffic.

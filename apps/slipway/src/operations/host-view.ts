@@ -4,6 +4,7 @@ import type { BackupStatus } from "../model/backup-status.ts";
 import { isProjectDeployment } from "../model/deployment-id.ts";
 import { MUST_RUN_STATUSES } from "../model/deployment-status.ts";
 import type { RegionEdgeStatus } from "../model/interfaces/edge.ts";
+import type { ReplicaStatus } from "../model/replica-status.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -25,19 +26,22 @@ export interface SlipwayHostView {
   readonly disk: { readonly free: number; readonly size: number };
   /** The state of scheduled backups. Absent without a schedule, and for tokens that are limited to projects. */
   readonly backups?: BackupStatus;
+  /** Absent without replicas, and for tokens that are limited to projects. */
+  readonly replica?: ReplicaStatus;
 }
 
 export interface SlipwayHostInfo {
   readonly dataDirectory: string;
   readonly program: string;
   readonly backups?: BackupStatus | undefined;
+  readonly replica?: ReplicaStatus | undefined;
   readonly urlOf: (host: string) => string;
 }
 
 /** Describes the machine. With a scope, counts only the instances of its projects. */
 export async function readSlipwayHostView(
   deps: OperationDeps,
-  { dataDirectory, program, backups, urlOf }: SlipwayHostInfo,
+  { dataDirectory, program, backups, replica, urlOf }: SlipwayHostInfo,
   scope?: ProjectScope,
 ): Promise<SlipwayHostView> {
   const { database, regions, instancesMax, baseDomain, publicDomains } = deps;
@@ -62,5 +66,6 @@ export async function readSlipwayHostView(
     instances: { wanted: desired, max: instancesMax },
     disk: { free: bavail * bsize, size: blocks * bsize },
     ...(backups === undefined || scope !== undefined ? {} : { backups }),
+    ...(replica === undefined || scope !== undefined ? {} : { replica }),
   };
 }

@@ -8,6 +8,7 @@ import { DeploymentOperations, type StartedDeployment } from "./deployments.ts";
 import { CustomDomainOperations } from "./domains.ts";
 import { EnvOperations } from "./environments.ts";
 import { ProjectEventReader } from "./events.ts";
+import { runIdempotently, type KeyedRequest } from "./idempotent-request.ts";
 import { DeploymentLogReader, type DeploymentLogs } from "./logs.ts";
 import { OneOffCommands } from "./one-off-commands.ts";
 import { readSlipwayEntityCounts, type SlipwayRowCounts } from "./resource-counts.ts";
@@ -33,6 +34,10 @@ export class SlipwayOperations {
   readonly tokens: AccessTokenOperations;
   readonly secrets: SecretCipher;
   readonly uploads: SourceUploadOperations;
+  readonly runIdempotently: <Result>(
+    request: KeyedRequest,
+    command: () => Promise<Result>,
+  ) => Promise<Result>;
   readonly inventory: () => Promise<SlipwayRowCounts>;
   /** Returns audit log entries, newest first. */
   readonly auditEntries: (page: AuditQuery) => Promise<readonly AuditEntryDto[]>;
@@ -57,6 +62,7 @@ export class SlipwayOperations {
     this.tokens = new AccessTokenOperations(deps);
     this.secrets = deps.secrets;
     this.uploads = new SourceUploadOperations(deps);
+    this.runIdempotently = (request, command) => runIdempotently(deps, request, command);
     this.inventory = () => readSlipwayEntityCounts(deps);
     this.auditEntries = (page) => listAuditEntries(deps, page);
   }

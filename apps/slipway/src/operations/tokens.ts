@@ -12,6 +12,7 @@ import {
 } from "../model/token-scope.ts";
 import { RefusedError, type OperationDeps } from "./dependencies.ts";
 import { newId } from "./deploy-destinations.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 export interface TokenView {
   readonly id: string;
@@ -69,15 +70,15 @@ export class AccessTokenOperations {
       createdAt: clock.now(),
       usedAt: null,
     };
-    await database.change(async (change) => {
+    return acceptOnce(database, async (change) => {
       const taken = await change.selectFrom("token").select("id").where("name", "=", name).executeTakeFirst();
       if (taken !== undefined)
         throw new RefusedError("name_taken", `A token named "${name}" already exists.`);
       await insertRow(change, "token", { ...row, hash: hashToken(token) });
       const detail = { role, ...(scope && { projects: scope }) };
       await recordAudit(change, { at: row.createdAt, actor, action: "token create", target: name, detail });
+      return { ...toView(row), token };
     });
-    return { ...toView(row), token };
   }
 
   /** Creates an initial admin token if there are no tokens. */
@@ -99,7 +100,7 @@ export class AccessTokenOperations {
   /** Revokes a token immediately. */
   async remove(id: string, actor: string): Promise<void> {
     const { database, clock } = this.#deps;
-    await database.change(async (change) => {
+    await acceptOnce(database, async (change) => {
       const row = await findDbRow(change, "token", id, ["name"]);
       if (row === undefined) throw new RefusedError("not_found", `There is no token ${id}.`);
       await change.deleteFrom("token").where("id", "=", id).execute();

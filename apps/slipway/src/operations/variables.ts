@@ -16,6 +16,7 @@ import {
   previewNameClashWarnings,
   type EnvironmentRef,
 } from "./deploy-destinations.ts";
+import { acceptOnce } from "./idempotent-request.ts";
 
 /** Identifies the owner of variables by name. The environment may be `ALL_PREVIEWS_ENV_NAME`. */
 export interface EnvVarOwner {
@@ -104,7 +105,7 @@ export class EnvVarOperations {
   ): Promise<EnvVarChangeResult> {
     for (const variable of requested) check(variable);
     const { database, clock } = this.#deps;
-    return database.change(async (change) => {
+    return acceptOnce(database, async (change) => {
       const { project } = owner;
       const { table, environment } = chooseTable(owner);
       const target = await ensureDeployEnv(change, { name: project, project, environment }, clock.now());
@@ -148,7 +149,7 @@ export class EnvVarOperations {
     actor: string,
     guard: EnvVarPrecondition = {},
   ): Promise<EnvVarChangeResult> {
-    return this.#deps.database.change(async (change) => {
+    return acceptOnce(this.#deps.database, async (change) => {
       const location = await findLocation(change, owner);
       await requireUnchanged(change, location, [{ name }], guard);
       const { numDeletedRows } = await change

@@ -9,6 +9,7 @@ import { dirname, join, resolve } from "node:path";
 import { getNodeValue, parseTree, type Node } from "jsonc-parser";
 
 import { readAppTextFile } from "../app-files/text-files.ts";
+import { parseBuildJobSettings } from "../build-jobs/job-settings.ts";
 import { closestKnownName } from "../model/closest-name.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import { jsonSyntaxError } from "../model/json-errors.ts";
@@ -28,6 +29,11 @@ export const CONFIG_FILE = "config.json";
 const JSON_OPTIONS = { allowTrailingComma: true };
 const BY_NAME: ReadonlyMap<string, SettingSpec<unknown>> = new Map(Object.entries(SLIPWAY_SETTINGS));
 const TAKES_PATH = / (?:DIR|FILE)$/;
+/** The settings whose value is an object. Each function returns the flag's value, with paths resolved against `from`. */
+const OBJECT_SETTINGS: Readonly<Record<string, (value: unknown, from: string) => string>> = {
+  kubernetes: (value, from) => k8sClustersToJson(parseK8sClusterSettings(value ?? {}, from)),
+  builds: (value, from) => (value === null ? "" : JSON.stringify(parseBuildJobSettings(value, from))),
+};
 
 /**
  * Returns the environment with a variable added for each setting that only the file defines. Code that reads settings
@@ -62,12 +68,10 @@ function readVariables(path: string): readonly (readonly [variable: string, valu
     if (setting === undefined) throw fault(`unknown setting "${name}". ${suggestFix(name)}`);
     if (seen.has(name)) throw fault(`"${name}" is set twice.`);
     seen.add(name);
-    if (setting === SLIPWAY_SETTINGS.kubernetes && value !== undefined) {
+    const readObject = OBJECT_SETTINGS[name];
+    if (readObject !== undefined && value !== undefined) {
       try {
-        return [
-          setting.variable,
-          k8sClustersToJson(parseK8sClusterSettings(getNodeValue(value) ?? {}, dirname(path))),
-        ];
+        return [setting.variable, readObject(getNodeValue(value), dirname(path))];
       } catch (error) {
         throw fault(`"${name}" ${errorSummary(error)}.`);
       }

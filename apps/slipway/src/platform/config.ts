@@ -7,6 +7,11 @@ import { shellQuote } from "@holdfast/ui/text";
 import { parse } from "jsonc-parser";
 
 import { readAppTextFile } from "../app-files/text-files.ts";
+import {
+  parseBuildJobSettings,
+  requireBuildJobSupport,
+  type BuildJobSettings,
+} from "../build-jobs/job-settings.ts";
 import { parseSlipwayMysqlUrl, type MysqlAddress } from "../database/mysql/address.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import { isImageRepositoryPrefix } from "../model/image-name.ts";
@@ -43,6 +48,7 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly sharedLog: MysqlAddress | undefined;
   /** The host at which other replicas reach this replica's API. */
   readonly advertiseHost: string | undefined;
+  readonly peerPort: number;
   readonly sampleDirectory: string;
   readonly edgePort: number;
   readonly edge: EdgeNetworkSettings;
@@ -73,6 +79,8 @@ export interface Config extends PublicAddress, StartupSecrets {
   readonly containers: ContainerSettings | undefined;
   /** Additional regions, each a namespace in a cluster. */
   readonly kubernetes: readonly K8sClusterSettings[];
+  /** If set, builds run as Kubernetes Jobs instead of on this machine. */
+  readonly builds: BuildJobSettings | undefined;
   readonly npm: string;
   /** Environment of this process. `childEnvironment` decides what child processes get. */
   readonly environment: EnvVars;
@@ -130,7 +138,7 @@ export const SLIPWAY_SETTINGS = {
   ),
   applications: textSetting(
     "--applications KIND",
-    'what anyone can deploy: "all", or "images" to reject source code, which is built and run on this machine; default: all',
+    'what anyone can deploy: "all", or "images" to keep source code from being built and run on this machine; with --builds, sources are still accepted; default: all',
   ),
   host: textSetting(
     "--host ADDRESS",
@@ -256,6 +264,10 @@ export const SLIPWAY_SETTINGS = {
     "--kubernetes JSON",
     'regions that run in Kubernetes namespaces: {"eu":{"kubeconfig":"FILE","context":"NAME","namespace":"NAME"}}; default: none',
   ),
+  builds: textSetting(
+    "--builds JSON",
+    'run builds as Kubernetes Jobs: {"namespace":"NAME","image":"IMAGE"}; default: build on this machine',
+  ),
 } as const satisfies Readonly<Record<string, SettingSpec<unknown>>>;
 
 export type SettingFlags = { readonly [Name in keyof typeof SLIPWAY_SETTINGS]?: string } & {
@@ -288,6 +300,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
   return {
     ...rows,
     sharedLog,
+    peerPort: value("peerPort"),
     advertiseHost: value("advertiseHost"),
     sampleDirectory: SAMPLE_APP_DIR,
     edgePort: value("edgePort"),
@@ -307,6 +320,7 @@ export function readSlipwayConfig(input: SettingFlags, environment: EnvVars, cwd
     ...readBuckets(input, environment, cwd),
     containers: containersConfig(value, environment),
     kubernetes: clustersConfig(value("kubernetes"), regions, userWorkingDirectory(environment, cwd)),
+    builds: buildsConfig(value, userWorkingDirectory(environment, cwd)),
     npm: npmCommand(environment),
     environment,
   };
@@ -436,6 +450,17 @@ function clustersConfig(
     const taken = clusters.find(({ name }) => local.includes(name));
     if (taken !== undefined) throw new Error(`defines "${taken.name}", which is already a local region`);
     return clusters;
+  });
+}
+
+function buildsConfig(input: SettingReader, from: string): Config["builds"] {
+  const json = input("builds");
+  if (json === undefined) return undefined;
+  const kubernetes = clustersConfig(input("kubernetes"), [], from);
+  return checked("--builds", () => {
+    const builds = parseBuildJobSettings(parse(json), from);
+    requireBuildJobSupport(builds, { store: input("store"), registry: input("registry"), kubernetes });
+    return builds;
   });
 }
 

@@ -25,6 +25,8 @@ export interface SlipwayProcessInfo {
   readonly token?: string;
   /** The reason why Slipway is waiting for its database during startup. */
   readonly waitsFor?: string;
+  /** True if commands may be carried out on another machine. */
+  readonly isReplica?: boolean;
 }
 
 export class DataLockedError extends Error {
@@ -84,7 +86,7 @@ export function lockDataDir(directory: string, info: SlipwayProcessInfo): DataDi
 export function readSlipwayProcessInfo(directory: string): SlipwayProcessInfo | undefined {
   try {
     const info = asRecord(JSON.parse(readFileSync(join(directory, RUN_FILE), "utf8")));
-    const { pid, startedAt, control, token, waitsFor } = info;
+    const { pid, startedAt, control, token, waitsFor, isReplica } = info;
     if (typeof pid !== "number" || typeof startedAt !== "string") return undefined;
     return {
       pid,
@@ -92,6 +94,7 @@ export function readSlipwayProcessInfo(directory: string): SlipwayProcessInfo | 
       ...(typeof control === "string" ? { control } : {}),
       ...(typeof token === "string" ? { token } : {}),
       ...(typeof waitsFor === "string" ? { waitsFor } : {}),
+      ...(isReplica === true ? { isReplica } : {}),
     };
   } catch {
     return undefined; // Slipway never ran here, or is writing the file right now.

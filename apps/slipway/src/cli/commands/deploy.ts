@@ -63,7 +63,12 @@ async function begin(
     );
     return send(context, { image, settings, ...target });
   }
-  if (isHere) return send(context, { directory, ...target });
+  try {
+    if (isHere) return await send(context, { directory, ...target });
+  } catch (error) {
+    // Such a server reads no local directories, but it accepts an upload if its builds run as Jobs.
+    if (!(error instanceof SlipwayError) || error.code !== "images_only") throw error;
+  }
   const { uploadSource } = await import("../upload-source.ts");
   return uploadSource(
     directory,

@@ -7,8 +7,10 @@ import { promisify } from "node:util";
 import type { Command } from "commander";
 
 import { buildahVersion, describeBuildah } from "../../builders/dockerfile/buildah-version.ts";
+import type { BackupStatus } from "../../model/backup-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import { missingRegionText, unavailableWorkersText } from "../../model/missing-regions.ts";
+import { replicaStatusText } from "../../model/replica-status.ts";
 import { unexpectedStopText } from "../../model/unexpected-stop.ts";
 import { tryListenOnPort } from "../../network/listen.ts";
 import type { DoctorFinding } from "../../platform/check-external-services.ts";
@@ -92,7 +94,7 @@ async function runChecks(context: SlipwayCli): Promise<readonly DoctorFinding[]>
     ...(await findDatabase(config, isRunning)),
     ...(await checkExternalServices(config)),
     ...(isRunning ? await regionProblems(context, dataDirectory) : []),
-    ...(await findBackups(dataDirectory)),
+    ...(config.sharedLog === undefined ? await findBackups(dataDirectory) : []),
     isRunning
       ? { subject: "Slipway", isFine: true, text: describeProcess(run) }
       : { subject: "Slipway", isFine: true, text: `not running on ${dataDirectory}` },
@@ -121,6 +123,10 @@ function describeProcess({ pid, control }: SlipwayProcessInfo): string {
  */
 async function findDatabase(config: Config, isRunning: boolean): Promise<readonly DoctorFinding[]> {
   const subject = "database";
+  if (config.sharedLog !== undefined) {
+    const { checkInstallation } = await import("../../platform/replicas/installation.ts");
+    return [{ subject, ...(await checkInstallation(config)) }];
+  }
   const rows = locateDatabase(config.dataDirectory);
   if (config.database === undefined && rows.kind !== "mysql") return [];
   if (config.database === undefined && rows.kind === "mysql" && isRunning)
@@ -135,7 +141,15 @@ async function regionProblems({ caller }: SlipwayCli, data: string): Promise<rea
     // All findings describe the server on this data directory, so use that server's own URL and token. The user's URL and
     // token may belong to another server.
     const { client } = findSlipwayServer({ data }, {}, caller.folder);
-    const lagging = (await client.machine()).regions.flatMap(({ name, edge }) =>
+    const { regions, replica, backups } = await client.withoutRetries().machine();
+    const replicated =
+      replica === undefined
+        ? []
+        : [
+            { subject: "replica", isFine: true, text: replicaStatusText(replica) },
+            ...describeBackups(backups),
+          ];
+    const lagging = regions.flatMap(({ name, edge }) =>
       edge?.problem === undefined ? [] : { subject: `routes ${name}`, isFine: false, text: edge.problem },
     );
     const unserved = (await client.projects())
@@ -153,7 +167,7 @@ async function regionProblems({ caller }: SlipwayCli, data: string): Promise<rea
           ? [{ subject: "deployment", isFine: false, text: unexpectedStopText(live) }]
           : []),
       ]);
-    return [...lagging, ...unserved];
+    return [...replicated, ...lagging, ...unserved];
   } catch (error) {
     // The process holds the data directory but has no API, because it is starting or running an offline backup or restore.
     if (error instanceof NotRunningError)
@@ -165,7 +179,10 @@ async function regionProblems({ caller }: SlipwayCli, data: string): Promise<rea
 /** Reports the state that Slipway last saved, which is also available while Slipway is stopped. */
 async function findBackups(dataDirectory: string): Promise<readonly DoctorFinding[]> {
   const { readBackupStatus } = await import("../../platform/backup/status-file.ts");
-  const status = readBackupStatus(dataDirectory);
+  return describeBackups(readBackupStatus(dataDirectory));
+}
+
+function describeBackups(status: BackupStatus | undefined): readonly DoctorFinding[] {
   if (status === undefined) return [];
   const { isFine, lines } = formatBackupStatus(status, Date.now());
   return [{ subject: "backups", isFine, text: lines.join(" ") }];
@@ -173,10 +190,11 @@ async function findBackups(dataDirectory: string): Promise<readonly DoctorFindin
 
 async function findBuildTools({
   applications,
+  builds,
   containers,
   kubernetes,
 }: Config): Promise<readonly DoctorFinding[]> {
-  if (applications === "images") return [];
+  if (applications === "images" || builds !== undefined) return [];
   const buildsImages = containers !== undefined || kubernetes.length > 0;
   if (process.platform === "win32") {
     const tools = TOOLS.filter(({ subject }) => subject !== "Python");

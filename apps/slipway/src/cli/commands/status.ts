@@ -6,6 +6,7 @@ import type { Command } from "commander";
 import { renderTerminalLine } from "../../builders/build-log.ts";
 import { DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { formatInstanceFailure } from "../../model/instance-failure.ts";
+import { replicaStatusText } from "../../model/replica-status.ts";
 import type { DeploymentView, EnvironmentView, ProjectView } from "../../operations/views.ts";
 import { formatBackupStatus } from "../../text/backup-schedule-status.ts";
 import { canaryProgressText } from "../../text/canary-report.ts";
@@ -71,7 +72,7 @@ async function showAll(context: SlipwayCli): Promise<void> {
   // code or hint.
   const projects = await client.projects();
   const status = await client.status();
-  const { backups, regions } = await client.machine();
+  const { backups, regions, replica } = await client.machine();
   const notes = new Set([
     ...regions.flatMap(({ name, edge }) => (edge?.problem === undefined ? [] : `${name}: ${edge.problem}.`)),
     ...projects.flatMap(({ environments }) => environments.flatMap((each) => each.notes ?? [])),
@@ -83,7 +84,7 @@ async function showAll(context: SlipwayCli): Promise<void> {
   if (options.json === true || !caller.terminal.screen.isTerminal) {
     const regionNotes = notes.size === 0 ? undefined : [...notes];
     const filesWarnings = files.length === 0 ? undefined : files;
-    context.print(JSON.stringify({ ...status, backups, regionNotes, filesWarnings }, null, 2));
+    context.print(JSON.stringify({ ...status, backups, replica, regionNotes, filesWarnings }, null, 2));
     return;
   }
   const now = Date.now();
@@ -102,6 +103,7 @@ async function showAll(context: SlipwayCli): Promise<void> {
       ? `Nothing has been deployed. To get started: ${context.command("deploy path/to/app")}`
       : terminalTable(["PROJECT", "ENVIRONMENT", "STATE", "DEPLOYMENT", "ADDRESS"], rows, caller.terminal),
   );
+  if (replica !== undefined) context.print(`\nReplicas\n  Connected to ${replicaStatusText(replica)}.`);
   if (backups !== undefined)
     context.print(`\nBackups\n  ${formatBackupStatus(backups, now).lines.join("\n  ")}`);
   const domains = status.apps.flatMap((each) => each.domains ?? []);

@@ -24,6 +24,7 @@ export interface SlipwayApiAuthOptions {
   readonly limitsToImages: boolean;
   /** If true, every caller can deploy only images. */
   readonly isImagesOnly: boolean;
+  readonly hasBuildJobs?: boolean;
 }
 
 export interface ApiCaller {
@@ -34,6 +35,8 @@ export interface ApiCaller {
   readonly scope: ProjectScope;
   /** If true, the caller's code must not run outside a container. */
   readonly isImagesOnly: boolean;
+  /** If true, a source is built in a Kubernetes Job and becomes an image, so none of it runs outside a container. */
+  readonly hasBuildJobs?: boolean;
 }
 
 const LOCAL: ApiCaller = { actor: "local", role: "admin", scope: undefined, isImagesOnly: false };
@@ -56,8 +59,9 @@ export class AccessControl {
       return ANONYMOUS;
     }
     const principal = await this.#identify(headers, port);
+    const { isImagesOnly, hasBuildJobs = false } = this.#options;
     if (includesRole(principal.role, role))
-      return this.#options.isImagesOnly ? { ...principal, isImagesOnly: true } : principal;
+      return { ...principal, ...(isImagesOnly && { isImagesOnly }), ...(hasBuildJobs && { hasBuildJobs }) };
     const hint = `Ask an administrator for a token with the "${role}" role.`;
     throw new ApiError(403, "role_missing", `"${principal.actor}" has only the "${principal.role}" role.`, {
       hint,
@@ -87,7 +91,7 @@ export class AccessControl {
   }
 
   async #identify(headers: Headers, port: number): Promise<ApiCaller> {
-    rejectOtherProcess(headers);
+    rejectOtherProcess(headers.get(PID_HEADER));
     const token = extractToken(headers.get("authorization") ?? "");
     if (token !== undefined) {
       if (token === this.#options.localToken) return LOCAL;
@@ -161,7 +165,7 @@ function cookie(value: string, maxAgeS: number, isSecure: boolean): string {
 }
 
 /** The header with the pid of the intended Slipway process. It is optional, to allow handwritten requests. */
-const PID_HEADER = "x-slipway-pid";
+export const PID_HEADER = "x-slipway-pid";
 
 /**
  * Rejects requests from cross-origin web pages. A page in the user's browser can reach this machine, but cannot hide its
@@ -192,8 +196,7 @@ function rejectUnknownHost(headers: Headers, port: number | undefined): void {
   );
 }
 
-function rejectOtherProcess(headers: Headers): void {
-  const pid = headers.get(PID_HEADER);
+export function rejectOtherProcess(pid: string | null): void {
   if (pid === null || pid === String(process.pid)) return;
   throw new ApiError(
     421,

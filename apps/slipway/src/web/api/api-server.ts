@@ -5,7 +5,7 @@ import { Hono, type Context } from "hono";
 
 import { DatabaseError } from "../../database/database-error.ts";
 import type { TokenRole, ProjectScope } from "../../model/token-scope.ts";
-import { listenOnFreePort } from "../../network/listen.ts";
+import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
 import { AccessControl, unknownTokenError, ConnectionsByToken, type ApiCaller } from "./access.ts";
 import { slipwayDeploymentRoutes } from "./deployment-routes.ts";
 import { toLegacyResponse, SLIPWAY_LEGACY_ROUTES } from "./legacy-routes.ts";
@@ -16,12 +16,12 @@ import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts
 import { readRouteInput } from "./read-input.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
 import { projectEventRoutes, openApiRoute, slipwayServerRoutes, monitoringRoutes } from "./server-routes.ts";
-import { requireHostExec, enforceTokenScope } from "./token-scope-checks.ts";
+import { requireSourceBuilds, enforceTokenScope } from "./token-scope-checks.ts";
 import { uploadRoutes } from "./upload-routes.ts";
 import { domainRoutes, variableRoutes, tokenRoutes } from "./variable-and-domain-routes.ts";
 
 /** The request timeout. It must allow for uploading a source or an image layer. */
-const REQUEST_MS = 3_600_000;
+export const API_REQUEST_MS = 3_600_000;
 const LOOPBACK = "127.0.0.1";
 
 type Exchange = Context<{ Bindings: HttpBindings }>;
@@ -46,6 +46,8 @@ export interface SlipwayApiOptions {
   readonly limitedTokens?: "all" | "images";
   /** Controls what any caller can deploy. Defaults to "all". */
   readonly applications?: "all" | "images";
+  /** See `ApiCaller`. */
+  readonly hasBuildJobs?: boolean;
 }
 
 /** Serves Slipway's HTTP API, including the legacy routes. */
@@ -65,6 +67,7 @@ export class SlipwayApiServer {
       needsToken: host !== undefined,
       limitsToImages: options.limitedTokens === "images",
       isImagesOnly: options.applications === "images",
+      hasBuildJobs: options.hasBuildJobs === true,
       ...(localToken === undefined ? {} : { localToken }),
     });
     product.tokens.onRemoval((id) => this.#open.closeAll(id));
@@ -95,15 +98,14 @@ export class SlipwayApiServer {
     const listener = getRequestListener(app.fetch, { overrideGlobalObjects: false });
     // The listener responds to every request, including on failure.
     this.#server = createServer((request, response) => void listener(request, response));
-    this.#server.requestTimeout = REQUEST_MS;
+    this.#server.requestTimeout = API_REQUEST_MS;
   }
 
   /** Listens on the requested port, or on one of the following ports. Returns the URL. */
   async listen(requestedPort: number): Promise<string> {
     const { host = LOOPBACK } = this.#options;
     this.#port = await listenOnFreePort(this.#server, requestedPort, host);
-    const isEverywhere = host === "0.0.0.0" || host === "::";
-    return `http://${isEverywhere ? LOOPBACK : host.includes(":") ? `[${host}]` : host}:${this.#port}`;
+    return listenerUrl(host, this.#port);
   }
 
   async close(): Promise<void> {
@@ -149,15 +151,21 @@ export class SlipwayApiServer {
     const { headers, signal, body } = req.raw;
     const principal = await this.#admit(context, route);
     const input = await readRouteInput(route, req.raw);
-    const result = await route.handle({
-      ...input,
-      params: req.param(),
-      ...principal,
-      headers,
-      signal,
-      origin: new URL(req.url).origin,
-      bytes: body,
-    } as never);
+    const handle = (): Promise<unknown> =>
+      route.handle({
+        ...input,
+        params: req.param(),
+        ...principal,
+        headers,
+        signal,
+        origin: new URL(req.url).origin,
+        bytes: body,
+      } as never);
+    const key = route.method === "GET" || route.role === "none" ? "" : (headers.get("idempotency-key") ?? "");
+    const identity = [principal.tokenId, route.method, req.path, key];
+    const result = await (key === ""
+      ? handle()
+      : this.#options.product.runIdempotently({ identity, input }, handle));
     if (result instanceof Response) return result;
     if (result === undefined) return new Response(null, { status: 204 });
     return json(result, route.status ?? 200);
@@ -182,7 +190,7 @@ export class SlipwayApiServer {
     try {
       await this.#options.product.presence.require();
       const principal = await this.#admit(context, { role: "deploy", scope: "body" });
-      requireHostExec(principal);
+      requireSourceBuilds(principal);
       return (
         (await this.#options.git?.(context.req.raw, principal.actor, principal.scope)) ??
         new Response(null, { status: 404 })

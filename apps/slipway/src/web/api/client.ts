@@ -30,6 +30,11 @@ import type {
 import { followSseStream, parseSseStream, type FollowSseOptions } from "./follow-sse-stream.ts";
 import type { OneOffRunEvent } from "./one-off-command-routes.ts";
 import type { ProblemDetails } from "./problem-details.ts";
+import { isRepeatableWithKey } from "./repeatable-requests.ts";
+import { ROLE_HEADER } from "./replica-headers.ts";
+
+/** A frozen replica never responds. After this time, another replica has taken over, so the request is sent again. */
+const FAILOVER_MS = 15_000;
 
 export interface SlipwayClientOptions {
   /** The API's URL, such as "http://127.0.0.1:7070". Defaults to the page's origin. */
@@ -44,7 +49,14 @@ export interface SlipwayClientOptions {
   readonly readTimeoutMs?: number;
   readonly fetch?: typeof fetch;
   /** Wraps every request that is safe to repeat, so that the caller can retry it. Other requests are sent exactly once. */
-  readonly retry?: (<Result>(send: () => Promise<Result>) => Promise<Result>) | undefined;
+  readonly retry?:
+    | (<Result>(send: () => Promise<Result>, server: Readonly<ServerTraits>) => Promise<Result>)
+    | undefined;
+}
+
+export interface ServerTraits {
+  /** Undefined until Slipway has responded. */
+  hasReplicas?: boolean;
 }
 
 /** Slipway rejected the request or failed to carry it out. The message gives the reason. */
@@ -132,13 +144,15 @@ interface Request {
 
 export class SlipwayClient {
   readonly #options: SlipwayClientOptions;
+  readonly #server: ServerTraits;
 
-  constructor(options: SlipwayClientOptions = {}) {
+  constructor(options: SlipwayClientOptions = {}, server: ServerTraits = {}) {
     this.#options = options;
+    this.#server = server;
   }
 
   withoutRetries(): SlipwayClient {
-    return new SlipwayClient({ ...this.#options, retry: undefined });
+    return new SlipwayClient({ ...this.#options, retry: undefined }, this.#server);
   }
 
   /** Returns the running applications and their URLs, in the legacy format of `GET /status`. */
@@ -195,7 +209,7 @@ export class SlipwayClient {
     await retry(async () => {
       const response = await fetch(url, { method: "PUT", body: content });
       if (!response.ok) throw await readError(response);
-    });
+    }, this.#server);
   }
 
   renewUpload(upload: string): Promise<UploadGrant> {
@@ -456,14 +470,41 @@ export class SlipwayClient {
     return (await this.#call<Record<Field, readonly Item[]>>("GET", to, { query }))[field];
   }
 
-  #call<Result>(method: string, to: string, request: Request = {}): Promise<Result> {
+  async #call<Result>(method: string, to: string, request: Request = {}): Promise<Result> {
+    const { retry, readTimeoutMs } = this.#options;
+    if (retry !== undefined && method !== "GET" && isRepeatableWithKey(method, to)) {
+      // A single server may be an earlier release, which ignores the keys of most commands.
+      if (this.#server.hasReplicas === undefined) await this.whoAmI();
+      if (this.#server.hasReplicas === true) {
+        const keyed = { ...request, key: request.key ?? crypto.randomUUID() };
+        return retry(() => this.#callUntilFinished(method, to, keyed), this.#server);
+      }
+    }
     const { isRepeatable = method === "GET" || request.key !== undefined } = request;
-    const send = (): Promise<Result> => this.#callOnce(method, to, request);
-    return isRepeatable && this.#options.retry !== undefined ? this.#options.retry(send) : send();
+    const ms = method === "GET" ? readTimeoutMs : undefined;
+    const send = (): Promise<Result> =>
+      this.#callOnce(method, to, request, ms && this.#server.hasReplicas === true ? FAILOVER_MS : ms);
+    return isRepeatable && retry !== undefined ? retry(send, this.#server) : send();
   }
 
-  async #callOnce<Result>(method: string, to: string, request: Request): Promise<Result> {
-    const ms = method === "GET" ? this.#options.readTimeoutMs : undefined;
+  /** A slow command is as silent as a frozen replica. Repeats it for as long as Slipway responds to other requests. */
+  async #callUntilFinished<Result>(method: string, to: string, request: Request): Promise<Result> {
+    for (;;) {
+      try {
+        return await this.#callOnce(method, to, request, FAILOVER_MS);
+      } catch (error) {
+        if (!(error instanceof SlipwayError && error.code === "no_response")) throw error;
+        await this.withoutRetries().whoAmI();
+      }
+    }
+  }
+
+  async #callOnce<Result>(
+    method: string,
+    to: string,
+    request: Request,
+    ms: number | undefined,
+  ): Promise<Result> {
     const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
     try {
       const response = await this.#send(method, to, request, {}, timeout);
@@ -503,6 +544,8 @@ export class SlipwayClient {
       ...(body === undefined ? {} : { body: JSON.stringify(body) }),
       ...(signal === undefined ? {} : { signal }),
     });
+    if (response.headers.has(ROLE_HEADER)) this.#server.hasReplicas = true;
+    if (response.ok) this.#server.hasReplicas ??= false;
     if (response.ok) return response;
     throw await readError(response);
   }

@@ -22,7 +22,7 @@ import {
   type ApiRequest,
   type ApiRoute,
 } from "./route.ts";
-import { requireHostExec, requireUnscopedToken } from "./token-scope-checks.ts";
+import { requireHostExec, requireSourceBuilds, requireUnscopedToken } from "./token-scope-checks.ts";
 
 /** Parses a comma-separated list of statuses. */
 const statusesSchema = z.string().transform((text, context) => {
@@ -135,13 +135,14 @@ async function deploy(
     const from = imageSource(image, settings, new URL(origin).host);
     return respondStarted(product, scope, await deployments.create({ ...requested, ...by, ...from }));
   }
-  requireHostExec(request);
+  requireSourceBuilds(request);
   if ("upload" in body) {
     const { upload, folder, ...requested } = body;
     await uploads.require(upload, request);
     const source = { kind: "upload", upload, ...(folder === undefined ? {} : { folder }) } as const;
     return respondStarted(product, scope, await deployments.create({ ...requested, ...by, source }));
   }
+  requireHostExec(request);
   // Deploying a local directory could publish any file that Slipway can read, so it requires the admin role.
   if (!includesRole(role, "admin")) throw new ApiError(403, "role_missing", DIRECTORY_NEEDS_ADMIN);
   requireUnscopedToken(request, "Deploying a directory on the Slipway server can expose any project");
@@ -195,7 +196,7 @@ function beginRoutes(product: ApiBackend): readonly ApiRoute[] {
       handle: async (request) => {
         const { params, body, actor, scope, headers } = request;
         const { source } = await readDetail(product, params.deployment, scope);
-        if (source.kind !== "image") requireHostExec(request);
+        if (source.kind !== "image") requireSourceBuilds(request);
         const options = { ...body, ...readClientKey(headers), scope };
         return respondStarted(product, scope, await deployments.redeploy(params.deployment, actor, options));
       },

@@ -21,6 +21,20 @@ export interface SlipwayMetricSpec {
   ) => number | undefined | readonly (readonly [label: string, value: number | undefined])[];
 }
 
+/** A standby reports only these, so that a sum over all replicas counts nothing twice. */
+const REPLICA_METRICS: readonly SlipwayMetricSpec[] = [
+  {
+    name: "slipway_replica_leader",
+    help: "1 on the leader, and 0 on a standby. Absent without replicas.",
+    read: ({ machine: { replica } }) => replica && Number(replica.role === "leader"),
+  },
+  {
+    name: "slipway_replica_epoch",
+    help: "A number that increases with every takeover. Absent without replicas.",
+    read: ({ machine: { replica } }) => replica?.epoch,
+  },
+];
+
 export const SLIPWAY_METRICS: readonly SlipwayMetricSpec[] = [
   { name: "slipway_projects", help: "The number of projects.", read: ({ inventory }) => inventory.projects },
   {
@@ -103,6 +117,7 @@ export const SLIPWAY_METRICS: readonly SlipwayMetricSpec[] = [
     help: "1 if the last scheduled backup failed, otherwise 0. Absent without a schedule.",
     read: ({ machine: { backups } }) => backups && Number(backups.failure !== undefined),
   },
+  ...REPLICA_METRICS,
   {
     name: "process_resident_memory_bytes",
     help: "The resident memory of the Slipway process, without builds, applications and the edge proxy.",
@@ -117,14 +132,17 @@ export const SLIPWAY_METRICS: readonly SlipwayMetricSpec[] = [
 
 /** Renders the Prometheus text format. Label values need no escaping, because region names are DNS labels. */
 export function metricsText(sources: SlipwayMetricSources): string {
-  return SLIPWAY_METRICS.map(({ name, help, label, read }) => {
-    const result = read(sources);
-    const series =
-      typeof result === "object"
-        ? result.map(([text, value]) => [`${name}{${label}="${text}"}`, value] as const)
-        : [[name, result] as const];
-    const lines = series.flatMap(([id, value]) => (value === undefined ? [] : `${id} ${value}\n`));
-    const type = name.endsWith("_total") ? "counter" : "gauge";
-    return lines.length === 0 ? "" : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
-  }).join("");
+  const metrics = sources.machine.replica?.role === "standby" ? REPLICA_METRICS : SLIPWAY_METRICS;
+  return metrics
+    .map(({ name, help, label, read }) => {
+      const result = read(sources);
+      const series =
+        typeof result === "object"
+          ? result.map(([text, value]) => [`${name}{${label}="${text}"}`, value] as const)
+          : [[name, result] as const];
+      const lines = series.flatMap(([id, value]) => (value === undefined ? [] : `${id} ${value}\n`));
+      const type = name.endsWith("_total") ? "counter" : "gauge";
+      return lines.length === 0 ? "" : `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join("")}`;
+    })
+    .join("");
 }

@@ -2,6 +2,7 @@ import { parseDuration } from "@holdfast/sdk";
 import { z } from "zod";
 
 import type { TokenRole } from "../../model/token-scope.ts";
+import { readOnce } from "../../operations/idempotent-request.ts";
 import type { SlipwayOperations } from "../../operations/operations.ts";
 import type { Platform } from "../../platform/platform.ts";
 import type { ApiCaller } from "./access.ts";
@@ -71,7 +72,7 @@ export async function resolveEnvId(
   { project, environment }: PathParameters<typeof ENV_API_PATH>,
   scope: ApiCaller["scope"],
 ): Promise<string> {
-  return (await views.within(scope).place(project, environment)).environmentId;
+  return (await readOnce("environment", () => views.within(scope).place(project, environment))).environmentId;
 }
 
 /** Everything that the API exposes: the operations, plus the features that need a running Slipway. */

@@ -2,7 +2,7 @@ import { z } from "zod";
 
 import { ApiError } from "./problem-details.ts";
 import { type ApiBackend, type ApiRoute, apiRoute } from "./route.ts";
-import { requireHostExec } from "./token-scope-checks.ts";
+import { requireSourceBuilds } from "./token-scope-checks.ts";
 
 const newUpload = z.strictObject({
   bytes: z.int().min(1).describe("The size of the source archive in bytes."),
@@ -38,7 +38,7 @@ export function uploadRoutes(product: ApiBackend): readonly ApiRoute[] {
       body: newUpload,
       status: 201,
       handle: (request) => {
-        requireHostExec(request);
+        requireSourceBuilds(request);
         return uploads.create(request.body, request.origin, request);
       },
     }),

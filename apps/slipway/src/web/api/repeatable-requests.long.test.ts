@@ -1,0 +1,86 @@
+import assert from "node:assert/strict";
+import { describe, it } from "node:test";
+
+import { retryOnGatewayError } from "../../cli/connection.ts";
+import { listRecords } from "../../database/named-records.ts";
+import { SlipwayClient } from "./client.ts";
+import { ROLE_HEADER } from "./replica-headers.ts";
+import { ApiHarness } from "./testing/api-harness.ts";
+
+const shop = { project: "shop" };
+
+/** Returns a client whose requests all have the same key. */
+function keyedClient({ url }: ApiHarness, key: string): SlipwayClient {
+  return new SlipwayClient({
+    url,
+    fetch: (to, init) => fetch(to, { ...init, headers: { "Idempotency-Key": key } }),
+  });
+}
+
+describe("a command with an idempotency key", () => {
+  it("returns its first result and changes nothing, even after later commands", async () => {
+    await using api = await ApiHarness.open();
+    const ids = [await api.world.deploy(), await api.world.deploy(), await api.world.deploy()];
+    await api.world.deploy({ environment: "preview" });
+    const pending = await api.world.begin({ environment: "other" });
+    const keyed = keyedClient(api, "one");
+    const withoutPlan = ({ plan: _, ...result }) => result;
+    let token = "";
+    const commands: (() => Promise<unknown>)[] = [
+      () => keyed.cancel(pending),
+      () => keyed.rollBack(shop).then(withoutPlan),
+      () => keyed.unpin(shop),
+      () => keyed.promote(ids[0]).then(withoutPlan),
+      () => keyed.stopDeployment(ids[0]),
+      () => keyed.wakeDeployment(ids[0]).then(withoutPlan),
+      () => keyed.setVariable(shop, "NAME", { value: "one" }),
+      () => keyed.removeVariable(shop, "NAME"),
+      () => keyed.addDomain(shop, "shop.example"),
+      () => keyed.removeDomain(shop, "shop.example"),
+      () => keyed.createToken({ name: "ci", role: "read" }).then((made) => [(token = made.id), made.token]),
+      () => keyed.removeToken(token),
+      () => keyed.removePreview({ ...shop, environment: "preview" }),
+      () => keyed.deleteProject("shop"),
+      () => keyed.restoreProject("shop"),
+    ];
+    const results = [];
+    for (const command of commands) results.push(await command());
+    await api.world.advance("10m");
+    const audit = await api.client.audit();
+    for (const [index, command] of commands.entries())
+      assert.deepEqual(await command(), results[index], String(command));
+    assert.deepEqual(await api.client.audit(), audit);
+  });
+
+  it("is rejected with other parameters, and expires after more than a day", async () => {
+    await using api = await ApiHarness.open();
+    const set = (key: string, value: string) => keyedClient(api, key).setVariable(shop, "NAME", { value });
+    await set("one", "first");
+    await api.world.advance("24h");
+    await assert.rejects(set("one", "second"), { status: 409 });
+    await api.world.advance("24h");
+    await set("two", "third");
+    assert.equal((await listRecords(api.world.core.database.read, "requests/")).length, 1);
+  });
+
+  it("is repeated by the client of a replica after a proxy's error and a lost connection", async () => {
+    await using api = await ApiHarness.open();
+    const ids = [await api.world.deploy(), await api.world.deploy(), await api.world.deploy()];
+    const faults = [
+      () => Promise.reject(new TypeError("fetch failed", { cause: { code: "ECONNRESET" } })),
+      () => Promise.resolve(new Response("", { status: 504 })),
+    ];
+    const client = new SlipwayClient({
+      url: api.url,
+      retry: (send, server) => retryOnGatewayError(send, () => undefined, 60_000, server),
+      fetch: async (to, init) => {
+        const text = await (await fetch(to, init)).text();
+        const fault = init?.method === "POST" ? faults.shift() : undefined;
+        return fault?.() ?? new Response(text, { headers: { [ROLE_HEADER]: "leader" } });
+      },
+    });
+    const { outcome, to } = await client.rollBack(shop);
+    assert.deepEqual([outcome, to, faults], ["switch", ids[1], []]);
+    assert.equal((await api.client.history(shop)).length, 4);
+  });
+});
