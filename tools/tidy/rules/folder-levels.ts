@@ -138,6 +138,7 @@ const LEVELS: Readonly<Record<string, readonly Level[]>> = {
       "proxy",
       "The edge proxy: routing, TLS, gRPC and WebSockets; `certificates/` orders and renews certificates, and `replica/` runs the proxy in a cluster",
     ],
+    ["build-jobs", "Runs builds as Kubernetes Jobs; `job-main.ts` is the program in their containers"],
     [
       "runtimes",
       "Runs instances as processes (`local/`), with Docker or Podman (`containers/`), or in clusters (`kubernetes/`); `supervisor/` is the parent process of a local instance, `container-engine/` runs one container, and `files/` keeps the files that applications write",

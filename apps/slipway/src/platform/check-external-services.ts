@@ -40,7 +40,7 @@ export function checkExternalServices(config: Config): Promise<readonly DoctorFi
       }),
     builds &&
       runCheck("builds", async () => {
-        const { checkBuildJobs } = await import("../builders/kubernetes/check-build-jobs.ts");
+        const { checkBuildJobs } = await import("../build-jobs/check-build-jobs.ts");
         return checkBuildJobs(builds, environment);
       }),
     ...config.kubernetes.map((cluster) =>

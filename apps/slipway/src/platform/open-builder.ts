@@ -26,7 +26,7 @@ export async function openBuilder(config: Config, parts: BuilderParts): Promise<
     const { store, presignTree, logArchive } = stores;
     if (presignTree === undefined || registry === undefined)
       throw new Error("Build Jobs require a bucket and a registry.");
-    const { JobBuilder } = await import("../builders/kubernetes/job-builder.ts");
+    const { JobBuilder } = await import("../build-jobs/job-builder.ts");
     const isNeeded = async (deployment: string): Promise<boolean> => {
       const row = await findDbRow(database.read, "deployment", deployment, ["status"]);
       return row?.status === "queued" || row?.status === "building";

@@ -5,7 +5,7 @@ import { test } from "node:test";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
-import { ImageBlobAuthorizer } from "../../images/blob-authorizer.ts";
+import { ImageBlobAuthorizer } from "../images/blob-authorizer.ts";
 import { inspectBuildSource } from "./job-input.ts";
 
 async function inspect(dockerfile, folder = "") {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
-import { readSlipwayConfig } from "../../platform/config.ts";
+import { readSlipwayConfig } from "../platform/config.ts";
 
 function read(keys, flags = {}) {
   const builds = JSON.stringify({ namespace: "builds", image: "slipway", ...keys });

@@ -2,15 +2,15 @@
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { isDeployFailureCode, type DeployFailureCode } from "../../model/failure-codes.ts";
-import { k8sJobFailure, podInterruption } from "../../runtimes/kubernetes/pod-interruptions.ts";
+import { isDeployFailureCode, type DeployFailureCode } from "../model/failure-codes.ts";
+import { k8sJobFailure, podInterruption } from "../runtimes/kubernetes/pod-interruptions.ts";
 import {
   k8sCondition,
   type ContainerExit,
   type ContainerStatus,
   type K8sObject,
-} from "../../runtimes/kubernetes/resource-kinds.ts";
-import { normalizeK8sText, podExitReason } from "../../runtimes/kubernetes/start-blockers.ts";
+} from "../runtimes/kubernetes/resource-kinds.ts";
+import { normalizeK8sText, podExitReason } from "../runtimes/kubernetes/start-blockers.ts";
 import {
   BUILD_CONTAINERS,
   BUILD_FAILED_EXIT_CODE,

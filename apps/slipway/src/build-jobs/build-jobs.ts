@@ -3,25 +3,16 @@
 import { createHmac, randomBytes } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../model/error-messages.ts";
-import { activate, asInactive, isInactive } from "../../runtimes/kubernetes/activation.ts";
-import {
-  ignoreK8sNotFound,
-  isK8sApiError,
-  type K8sApiClient,
-} from "../../runtimes/kubernetes/cluster-api.ts";
-import { listPodEvents } from "../../runtimes/kubernetes/pod-events.ts";
-import {
-  K8S_LABELS,
-  k8sApiPath,
-  labelValue,
-  type K8sObject,
-} from "../../runtimes/kubernetes/resource-kinds.ts";
+import { errorSummary } from "../model/error-messages.ts";
+import { activate, asInactive, isInactive } from "../runtimes/kubernetes/activation.ts";
+import { ignoreK8sNotFound, isK8sApiError, type K8sApiClient } from "../runtimes/kubernetes/cluster-api.ts";
+import { listPodEvents } from "../runtimes/kubernetes/pod-events.ts";
+import { K8S_LABELS, k8sApiPath, labelValue, type K8sObject } from "../runtimes/kubernetes/resource-kinds.ts";
 import {
   normalizeK8sText,
   podStartBlocker,
   type PodStartBlocker,
-} from "../../runtimes/kubernetes/start-blockers.ts";
+} from "../runtimes/kubernetes/start-blockers.ts";
 import type { BuildJobLog } from "./job-log.ts";
 import { buildJobManifest } from "./job-manifest.ts";
 import { buildContainerState, buildJobError, buildJobOutcome, type BuildJobOutcome } from "./job-outcome.ts";
@@ -141,10 +132,8 @@ export class BuildJobs {
       copying ??= copy(current, ended.signal)
         .catch(() => undefined)
         .finally(() => (copying = undefined));
-    }).finally(() => {
-      ended.abort();
-      return copying;
-    });
+    }).finally(() => ended.abort());
+    await copying;
     if (pod !== undefined && outcome.kind !== "interrupted")
       await copy(pod, AbortSignal.timeout(FINAL_OUTPUT_MS)).catch((error: unknown) => {
         signal.throwIfAborted();

@@ -1,8 +1,8 @@
-import { errorSummary } from "../../model/error-messages.ts";
-import { requireK8sPermissions } from "../../runtimes/kubernetes/check-cluster.ts";
-import { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
-import { K8sConfigLoader } from "../../runtimes/kubernetes/connection-config.ts";
-import { k8sApiPath } from "../../runtimes/kubernetes/resource-kinds.ts";
+import { errorSummary } from "../model/error-messages.ts";
+import { requireK8sPermissions } from "../runtimes/kubernetes/check-cluster.ts";
+import { K8sApiClient } from "../runtimes/kubernetes/cluster-api.ts";
+import { K8sConfigLoader } from "../runtimes/kubernetes/connection-config.ts";
+import { k8sApiPath } from "../runtimes/kubernetes/resource-kinds.ts";
 import { buildPodSpec } from "./job-manifest.ts";
 import type { BuildJobSettings } from "./job-settings.ts";
 

@@ -3,12 +3,12 @@
 import { createHash } from "node:crypto";
 import { existsSync, readFileSync, renameSync, statSync, truncateSync, writeFileSync } from "node:fs";
 
-import { tryParseJsonBytes } from "../../images/manifests.ts";
-import type { LogArchive } from "../../model/interfaces/log-archive.ts";
-import type { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
-import type { K8sObject } from "../../runtimes/kubernetes/resource-kinds.ts";
-import { BUILD_LIMITS } from "../build-limits.ts";
-import { BuildLog, LineSplitter } from "../build-log.ts";
+import { BUILD_LIMITS } from "../builders/build-limits.ts";
+import { BuildLog, LineSplitter } from "../builders/build-log.ts";
+import { tryParseJsonBytes } from "../images/manifests.ts";
+import type { LogArchive } from "../model/interfaces/log-archive.ts";
+import type { K8sApiClient } from "../runtimes/kubernetes/cluster-api.ts";
+import type { K8sObject } from "../runtimes/kubernetes/resource-kinds.ts";
 import { buildContainerState } from "./job-outcome.ts";
 import { BUILD_CONTAINERS } from "./job-protocol.ts";
 

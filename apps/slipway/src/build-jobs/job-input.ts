@@ -5,17 +5,17 @@ import { join, posix } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { readProcfile } from "../../app-files/procfile.ts";
-import { readAppTextFile } from "../../app-files/text-files.ts";
-import type { ImageResolver } from "../../images/image-service.ts";
-import { readRegistryCerts } from "../../images/registry-session.ts";
-import { parseSlipwayJson, SLIPWAY_JSON } from "../../model/app-settings.ts";
-import type { BuildRequest } from "../../model/interfaces/builder.ts";
-import type { FileTreeStore } from "../../model/interfaces/file-tree-store.ts";
-import { requireDockerfile } from "../app-source.ts";
-import { toBuildahDockerfile } from "../dockerfile/dockerfile-translation.ts";
-import { parseBaseName, readDockerfile } from "../dockerfile/image-build.ts";
-import { readImageSettings } from "../image-settings.ts";
+import { readProcfile } from "../app-files/procfile.ts";
+import { readAppTextFile } from "../app-files/text-files.ts";
+import { requireDockerfile } from "../builders/app-source.ts";
+import { toBuildahDockerfile } from "../builders/dockerfile/dockerfile-translation.ts";
+import { parseBaseName, readDockerfile } from "../builders/dockerfile/image-build.ts";
+import { readImageSettings } from "../builders/image-settings.ts";
+import type { ImageResolver } from "../images/image-service.ts";
+import { readRegistryCerts } from "../images/registry-session.ts";
+import { parseSlipwayJson, SLIPWAY_JSON } from "../model/app-settings.ts";
+import type { BuildRequest } from "../model/interfaces/builder.ts";
+import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import { buildJobError } from "./job-outcome.ts";
 import type { BuildJobInput, BuildSecretFile } from "./job-protocol.ts";
 import type { BuildJobSettings } from "./job-settings.ts";

@@ -3,9 +3,9 @@
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 
-import { isRecordLike } from "../../model/as-record.ts";
-import { closestKnownName } from "../../model/closest-name.ts";
-import { K8S_NAMESPACE_PATTERN } from "../../runtimes/kubernetes/cluster-settings.ts";
+import { isRecordLike } from "../model/as-record.ts";
+import { closestKnownName } from "../model/closest-name.ts";
+import { K8S_NAMESPACE_PATTERN } from "../runtimes/kubernetes/cluster-settings.ts";
 
 type Strings = Readonly<Record<string, string>>;
 

@@ -1,7 +1,7 @@
 /** The Job of one build attempt. */
 
-import { IMAGE_PLATFORM } from "../../images/inspect-image.ts";
-import type { K8sObject } from "../../runtimes/kubernetes/resource-kinds.ts";
+import { IMAGE_PLATFORM } from "../images/inspect-image.ts";
+import type { K8sObject } from "../runtimes/kubernetes/resource-kinds.ts";
 import {
   BUILD_FAILED_EXIT_CODE,
   BUILD_SECRET_FILES,
@@ -12,7 +12,7 @@ import type { BuildJobSettings } from "./job-settings.ts";
 
 /** The user and the program in Slipway's image. */
 const USER = 65_532;
-const PROGRAM = "/opt/slipway/apps/slipway/src/builders/kubernetes/job-main.ts";
+const PROGRAM = "/opt/slipway/apps/slipway/src/build-jobs/job-main.ts";
 /** How long a pod stays on a node that Kubernetes considers lost. The default is five minutes. */
 const LOST_NODE_SECONDS = 5;
 /** Slipway deletes its Jobs. This limit removes them if Slipway never returns. */

@@ -7,18 +7,18 @@ import { setTimeout as sleep } from "node:timers/promises";
 
 import { TerminalError } from "@holdfast/sdk";
 
-import { imageInvalid } from "../../images/manifests.ts";
-import { RegistryLogins } from "../../images/registry-logins.ts";
-import { registryTransport } from "../../images/registry-transport.ts";
-import { RemoteRepository } from "../../images/remote-repository.ts";
-import { errorSummary } from "../../model/error-messages.ts";
-import { describeDeployFailure } from "../../model/failure-codes.ts";
-import { formatImageName, parseImageName } from "../../model/image-name.ts";
-import { DIGEST_ALGORITHM, unpackArchive } from "../../storage/archive-file.ts";
-import { BUILD_LIMITS } from "../build-limits.ts";
-import { BuildLog } from "../build-log.ts";
-import { ImageBuilder } from "../dockerfile/image-build.ts";
-import { ImageLayout } from "../dockerfile/image-layout.ts";
+import { BUILD_LIMITS } from "../builders/build-limits.ts";
+import { BuildLog } from "../builders/build-log.ts";
+import { ImageBuilder } from "../builders/dockerfile/image-build.ts";
+import { ImageLayout } from "../builders/dockerfile/image-layout.ts";
+import { imageInvalid } from "../images/manifests.ts";
+import { RegistryLogins } from "../images/registry-logins.ts";
+import { registryTransport } from "../images/registry-transport.ts";
+import { RemoteRepository } from "../images/remote-repository.ts";
+import { errorSummary } from "../model/error-messages.ts";
+import { describeDeployFailure } from "../model/failure-codes.ts";
+import { formatImageName, parseImageName } from "../model/image-name.ts";
+import { DIGEST_ALGORITHM, unpackArchive } from "../storage/archive-file.ts";
 import {
   BUILD_FAILED_EXIT_CODE,
   BUILD_VOLUMES,

@@ -2,7 +2,7 @@
 
 import { z } from "zod";
 
-import type { BuildRequest } from "../../model/interfaces/builder.ts";
+import type { BuildRequest } from "../model/interfaces/builder.ts";
 
 /** The containers, which run in this order. Only "build" runs the application's code, and it gets no credentials. */
 export const BUILD_CONTAINERS = ["fetch", "build", "push"] as const;

@@ -1,18 +1,18 @@
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { errorSummary } from "../../model/error-messages.ts";
+import { BUILD_LIMITS } from "../builders/build-limits.ts";
+import { BuildQueue } from "../builders/build-queue.ts";
+import { errorSummary } from "../model/error-messages.ts";
 import type {
   AppBuilder,
   BuildQueuePosition,
   BuildRequest,
   BuildResult,
-} from "../../model/interfaces/builder.ts";
-import type { Leadership } from "../../model/interfaces/leadership.ts";
-import type { LogArchive } from "../../model/interfaces/log-archive.ts";
-import { K8sApiClient } from "../../runtimes/kubernetes/cluster-api.ts";
-import { K8sConfigLoader } from "../../runtimes/kubernetes/connection-config.ts";
-import { BUILD_LIMITS } from "../build-limits.ts";
-import { BuildQueue } from "../build-queue.ts";
+} from "../model/interfaces/builder.ts";
+import type { Leadership } from "../model/interfaces/leadership.ts";
+import type { LogArchive } from "../model/interfaces/log-archive.ts";
+import { K8sApiClient } from "../runtimes/kubernetes/cluster-api.ts";
+import { K8sConfigLoader } from "../runtimes/kubernetes/connection-config.ts";
 import { BuildJobs, type BuildJobContext } from "./build-jobs.ts";
 import { buildSecretFiles, inspectBuildSource, type BuildInputOptions } from "./job-input.ts";
 import { BuildJobLog } from "./job-log.ts";
@@ -119,6 +119,9 @@ export class JobBuilder implements AppBuilder {
         const warnings = [...outcome.warnings, ...(built.warnings ?? [])];
         return { ...built, ...(warnings.length > 0 && { warnings }) };
       }
+      // The cleanup can delete a Job before the workflow learns that its deployment has ended.
+      if (!(await options.isNeeded(deployment)))
+        throw buildJobError("build_unavailable", `The build was stopped, because ${deployment} has ended.`);
       const message = `Build attempt ${attempt} of ${ATTEMPTS_MAX} was interrupted, because ${outcome.reason}.`;
       if (attempt >= ATTEMPTS_MAX) throw buildJobError("build_unavailable", message);
       await log.note(message);
