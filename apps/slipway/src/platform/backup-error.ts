@@ -1,8 +1,10 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
+import { readMovedMarker } from "./move/moved-marker.ts";
+
 /**
- * Thrown when a backup cannot be created or restored. The first line of the message gives the cause, and later lines suggest
+ * Thrown when a backup cannot be created or restored, or a data directory cannot be moved. The first line of the message gives the cause, and later lines suggest
  * fixes.
  */
 export class BackupError extends Error {
@@ -13,6 +15,9 @@ export class BackupError extends Error {
     | "backup_damaged"
     | "backup_too_new"
     | "backup_failed"
+    | "directory_moved"
+    | "move_failed"
+    | "move_rejected"
     | "rehearsal_failed"
     | "restore_refused"
     | "restore_failed"
@@ -29,7 +34,17 @@ export const RESTORING_MARKER = "restore-unfinished";
 /** Marks a completed restore. The first start deletes it. */
 export const RESTORED_MARKER = "restored";
 
-export function rejectPartialRestore(directory: string): void {
+export function isNewlyRestored(directory: string): boolean {
+  return existsSync(join(directory, RESTORED_MARKER));
+}
+
+/** Throws if the directory was moved to replicas, or holds a partial restore. */
+export function requireUsableDataDir(directory: string): void {
+  if (readMovedMarker(directory) !== undefined)
+    throw new BackupError(
+      "directory_moved",
+      `${directory} was moved to replicas, and cannot be used again.\nStart the replicas with empty data directories. If the move was interrupted, first run move-to-replicas again.`,
+    );
   if (!existsSync(join(directory, RESTORING_MARKER))) return;
   throw new BackupError(
     "restore_unfinished",

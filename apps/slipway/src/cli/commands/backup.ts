@@ -219,7 +219,9 @@ export async function restoreBackupFile(context: SlipwayCli, argument: string): 
       `Restored ${projectsText(manifest)} as of ${time} to ${directory}.`,
       ...lacksText(manifest),
       ...deletions,
-      `Start Slipway with the same options as the original server: ${context.command("serve")}`,
+      hasSharedLog(context)
+        ? `To move the data to replicas with two empty databases, run: ${context.command("move-to-replicas")}`
+        : `Start Slipway with the same options as the original server: ${context.command("serve")}`,
     ].join("\n"),
   );
 }
@@ -260,6 +262,12 @@ function projectsText({ projects }: BackupManifest): string {
 
 function lacksText({ lacks }: BackupManifest): readonly string[] {
   return lacks.map((path) => `The backup omits ${path}, which Slipway does not have permission to read.`);
+}
+
+function hasSharedLog({ options, caller }: SlipwayCli): boolean {
+  return Boolean(
+    (options as SettingFlags).sharedLog ?? caller.environment[SLIPWAY_SETTINGS.sharedLog.variable],
+  );
 }
 
 function isBucketUrl(input: string): boolean {
@@ -332,6 +340,10 @@ async function move(context: SlipwayCli, to: "mysql" | "sqlite"): Promise<void> 
   if (explicitServerUrl(options, caller.environment) !== undefined)
     throw new UsageError(
       "move-rows works only on the local machine. Specify the data directory: --data FOLDER",
+    );
+  if (hasSharedLog(context))
+    throw new UsageError(
+      "move-rows does not work with --shared-log.\nTo move to replicas, run move-to-replicas. To return to one server, restore a backup.",
     );
   const config = readDatabaseConfig(options as SettingFlags, caller.environment, caller.folder);
   const { moveRowsToOtherDb } = await import("../../platform/database/move-between-databases.ts");

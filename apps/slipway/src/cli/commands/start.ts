@@ -4,7 +4,7 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestKnownName } from "../../model/closest-name.ts";
-import { rejectPartialRestore } from "../../platform/backup-error.ts";
+import { requireUsableDataDir } from "../../platform/backup-error.ts";
 import {
   dataDirFlags,
   resolveDataDir,
@@ -97,6 +97,11 @@ async function start(
 ): Promise<CliExitCode> {
   const { caller } = context;
   const config = readSlipwayConfig(options, caller.environment, caller.folder);
+  const isReplica = config.sharedLog !== undefined;
+  if (isReplica && deploy !== "nothing")
+    throw new UsageError(
+      `With --shared-log, Slipway can only run as a replica. Run: ${caller.program} serve`,
+    );
   if (options.rehearse === true)
     return (await import("../startup-dry-run-report.ts")).reportStartupDryRun(context, config);
   if (config.applications === "images" && deploy !== "nothing")
@@ -105,9 +110,9 @@ async function start(
     );
   if (config.containers !== undefined && process.platform === "win32")
     throw new UsageError("--containers is not available on Windows. Run Slipway in WSL instead.");
-  rejectPartialRestore(config.dataDirectory);
+  requireUsableDataDir(config.dataDirectory);
   const { once = false, keepApps = false } = options;
-  const command = { deploy, once, keepApps, program: caller.program };
+  const command = { deploy, once, keepApps: keepApps || isReplica, program: caller.program };
   try {
     // Load the server lazily. Most commands only call a running Slipway.
     const { SlipwayForegroundRunner } = await import("../foreground-server.ts");

@@ -1,27 +1,31 @@
 /** Adjusts the data at the first start after a restore. This finishes before the engine opens, and is idempotent. */
 
-import { existsSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 
 import { stopIfUnrouted } from "../../database/activate-deployment.ts";
 import { recordAudit } from "../../database/audit.ts";
 import type { DbTransaction } from "../../database/database.ts";
+import { deleteRecord, getRecord, putRecord } from "../../database/named-records.ts";
 import { updateRow } from "../../database/queries.ts";
 import { PROJECT_DELETION_DELAY_MS } from "../../operations/deletions.ts";
-import { RESTORED_MARKER } from "../backup-error.ts";
+import { isNewlyRestored, RESTORED_MARKER } from "../backup-error.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
 
 /** Deletions due within this time after startup are postponed, because users would have no time to undo them. */
 const NOTICE_MS = 3_600_000;
+/** The equivalent of `RESTORED_MARKER` for replicas. */
+const RESTORED_RECORD = "backup/restored";
 
 type RestoreDeps = Pick<PlatformDeps, "dataDirectory" | "database" | "clock">;
 
 export async function finishRestore(parts: RestoreDeps, notify: (message: string) => void): Promise<void> {
-  const mark = join(parts.dataDirectory, RESTORED_MARKER);
-  if (!existsSync(mark)) return;
+  const isRestored =
+    isNewlyRestored(parts.dataDirectory) || (await getRecord(parts.database.read, RESTORED_RECORD)) === true;
+  if (!isRestored) return;
   const now = parts.clock.now();
   const postponed = await parts.database.change(async (change) => {
+    await deleteRecord(change, RESTORED_RECORD);
     await stopReplaced(change, now);
     return postponeDeletions(change, now);
   });
@@ -29,7 +33,12 @@ export async function finishRestore(parts: RestoreDeps, notify: (message: string
     notify(
       `The deletion of ${project} was postponed by three days. To keep the project, run: restore ${project}`,
     );
-  await rm(mark);
+  await rm(join(parts.dataDirectory, RESTORED_MARKER), { force: true });
+}
+
+/** Lets the first leader finish a restore whose directory moves to replicas before its first start. */
+export async function copyRestoredMarker(directory: string, change: DbTransaction): Promise<void> {
+  if (isNewlyRestored(directory)) await putRecord(change, RESTORED_RECORD, true);
 }
 
 /**

@@ -6,16 +6,14 @@
  * newer ones.
  */
 
-import { join } from "node:path";
-
+import type { SlipwayDb } from "../../database/database.ts";
 import type { BackupStatus } from "../../model/backup-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
-import { loadS3KeyPrefixes } from "../../storage/bucket-prefixes.ts";
 import type { BackupConfig, EnvVars } from "../config.ts";
 import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
 import type { SlipwayBackup } from "./make-backup.ts";
-import { readBackupStatus, BACKUP_STATUS_DIR, writeBackupStatus } from "./status-file.ts";
+import { databaseScheduleState, directoryScheduleState, type BackupScheduleState } from "./schedule-state.ts";
 
 const FIRST_RETRY_MS = 10_000;
 const RETRY_MS_MAX = 30 * 60_000;
@@ -35,6 +33,7 @@ export class BackupScheduler {
   readonly #options: BackupScheduleOptions;
   readonly #closing = new AbortController();
   readonly #bucket: BackupBucket;
+  #state: BackupScheduleState;
   #status: BackupStatus;
   #running: Promise<void> | undefined;
 
@@ -43,22 +42,17 @@ export class BackupScheduler {
     const { to, everyMs, dataDirectory, environment } = options;
     this.#options = options;
     this.#bucket = new BackupBucket(to, environment, this.#closing.signal);
-    const saved = readBackupStatus(dataDirectory);
-    const { last, failure, startedAt }: Partial<BackupStatus> = saved?.to === to.address ? saved : {};
-    const message = "Slipway stopped before the backup finished.";
-    this.#status = {
-      to: to.address,
-      everyMs,
-      last,
-      failure: startedAt === undefined ? failure : { time: startedAt, message },
-    };
+    this.#state = directoryScheduleState(dataDirectory);
+    this.#status = { to: to.address, everyMs };
   }
 
   get status(): BackupStatus {
     return this.#status;
   }
 
-  start(create: CreateBackup): void {
+  /** Replicas pass their database, so that the next leader continues the schedule. */
+  start(create: CreateBackup, database?: SlipwayDb): void {
+    if (database !== undefined) this.#state = databaseScheduleState(database);
     this.#running = this.#run(create);
   }
 
@@ -68,9 +62,20 @@ export class BackupScheduler {
     await this.#running;
   }
 
+  async #loadStatus(): Promise<void> {
+    // The next attempt rebuilds a status that cannot be read.
+    const saved = await this.#state.readStatus().catch(() => undefined);
+    if (saved?.to !== this.#status.to) return;
+    const { last, startedAt } = saved;
+    const message = "Slipway stopped before the backup finished.";
+    const failure = startedAt === undefined ? saved.failure : { time: startedAt, message };
+    this.#status = { ...this.#status, last, failure };
+  }
+
   async #run(create: CreateBackup): Promise<void> {
     const { clock, everyMs, onWarning } = this.#options;
     const { signal } = this.#closing;
+    await this.#loadStatus();
     for (let failures = 0; !signal.aborted;) {
       let waitMs: number;
       try {
@@ -90,9 +95,8 @@ export class BackupScheduler {
 
   /** Creates a backup if one is due, and deletes old backups. Returns the time at which the next backup is due. */
   async #attempt(create: CreateBackup): Promise<number> {
-    const { clock, dataDirectory, everyMs, keep } = this.#options;
-    // A restored or copied data directory gets a new ID, so it never deletes the backups of the original.
-    const { own: installation } = await loadS3KeyPrefixes(join(dataDirectory, BACKUP_STATUS_DIR));
+    const { clock, everyMs, keep } = this.#options;
+    const installation = await this.#state.installationId();
     let backups = await this.#list(installation);
     let time = backups.at(-1)?.time ?? -Infinity;
     if (time + everyMs <= clock.now()) {
@@ -128,10 +132,12 @@ export class BackupScheduler {
 
   /** Updates the status. Never rejects, because a full disk must not stop the schedule. */
   async #report(change: Partial<BackupStatus>): Promise<void> {
-    const { dataDirectory, onWarning } = this.#options;
+    const { onWarning } = this.#options;
     this.#status = { ...this.#status, ...change };
-    await writeBackupStatus(dataDirectory, this.#status).catch((error: unknown) =>
-      onWarning(`Could not save the status of scheduled backups: ${errorSummary(error)}`),
-    );
+    await this.#state
+      .writeStatus(this.#status)
+      .catch((error: unknown) =>
+        onWarning(`Could not save the status of scheduled backups: ${errorSummary(error)}`),
+      );
   }
 }

@@ -4,7 +4,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { mkdir, mkdtemp, rm, stat } from "node:fs/promises";
+import { mkdir, mkdtemp, rm, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 
 import type { PackedBackup } from "@holdfast/server";
@@ -18,10 +18,10 @@ import { isFinalDeployStatus } from "../../model/deployment-status.ts";
 import type { BlobStore } from "../../model/interfaces/blobs.ts";
 import { parseRunPlan } from "../../model/run-plan.ts";
 import type { AppDirManager } from "../../runtimes/files/app-folders.ts";
-import { listDir } from "../../runtimes/files/created-files.ts";
 import { hasUsedBucket } from "../../storage/bucket-prefixes.ts";
 import { FolderBlobStore } from "../../storage/folder-blob-store.ts";
 import { USTAR_BLOCK_BYTES, tarPaddedSize } from "../../storage/tar-header.ts";
+import { importHolderFiles } from "../../storage/tree-holders.ts";
 import { SLIPWAY_DB } from "../database/database-location.ts";
 import { snapshotPersistentFiles } from "./application-files.ts";
 import { BACKUP_FORMAT, type BackupEntry, type BackupManifest, packSlipwayBackup } from "./backup-file.ts";
@@ -41,6 +41,8 @@ const GIT_LOCKS = /\.lock$|\/gc\.pid$/;
 export interface SlipwayBackupSource {
   readonly dataDirectory: string;
   readonly blobs: BlobStore;
+  /** Set for replicas, which have no such file: the contents of `secrets.key`. */
+  readonly keyReference?: string | undefined;
   /** Writes the files `SLIPWAY_DB` and `ENGINE_BACKUP_FILE` to `scratch`, as of the same instant. */
   readonly cut: (scratch: string) => Promise<void>;
   readonly whileInPlace: AppDirManager["whileInPlace"];
@@ -60,7 +62,7 @@ export interface SlipwayBackup extends PackedBackup {
  * backup's contents.
  */
 export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBackup> {
-  const { dataDirectory } = source;
+  const { dataDirectory, keyReference } = source;
   await using stack = new AsyncDisposableStack();
   // Slipway empties this directory on every start.
   await mkdir(join(dataDirectory, "work"), { recursive: true });
@@ -68,12 +70,17 @@ export async function makeBackup(source: SlipwayBackupSource): Promise<SlipwayBa
   stack.defer(() => rm(scratch, { recursive: true, force: true }));
   const time = new Date();
   await source.cut(scratch);
-  const rows = await readRows(join(scratch, SLIPWAY_DB));
+  // A replica's data directory is a cache that may be stale, so none of its files belong in the backup.
+  const files = keyReference === undefined ? source : { ...source, dataDirectory: scratch };
+  if (keyReference !== undefined)
+    await writeFile(join(scratch, "secrets.key"), keyReference, { mode: 0o600 });
+  const rows = await readRows(join(scratch, SLIPWAY_DB), files.dataDirectory);
 
-  const parts = await snapshotOwn(source, scratch, rows);
+  const parts = await snapshotOwn(files, scratch, rows);
   for (const { id, liveId } of rows.environments)
-    parts.push(await snapshotEnvironment(source, scratch, id, liveId));
-  for (const { name } of rows.projects) parts.push(await snapshotRepository(dataDirectory, scratch, name));
+    parts.push(await snapshotEnvironment(files, scratch, id, liveId));
+  for (const { name } of rows.projects)
+    parts.push(await snapshotRepository(files.dataDirectory, scratch, name));
 
   const manifest: BackupManifest = {
     format: BACKUP_FORMAT,
@@ -110,10 +117,12 @@ export async function readLiveEnvironmentIds(reader: DbReader): Promise<readonly
 type Rows = Awaited<ReturnType<typeof readRows>>;
 
 /** Migrates the copied database to this version's schema and reads the rows that the backup needs. */
-async function readRows(path: string) {
+async function readRows(path: string, dataDirectory: string) {
   await using database = await SlipwayDb.open(openSqliteDialect(path));
+  await importHolderFiles(join(dataDirectory, "store"), database);
   const { read } = database;
   return {
+    holders: await read.selectFrom("treeHolder").selectAll().execute(),
     projects: await read
       .selectFrom("project")
       .leftJoin("deletion", "deletion.id", "project.deletionId")
@@ -131,10 +140,11 @@ async function readRows(path: string) {
 }
 
 async function snapshotOwn(
-  { dataDirectory, blobs }: SlipwayBackupSource,
+  source: SlipwayBackupSource,
   scratch: string,
-  { deployments, images }: Rows,
+  { deployments, holders, images }: Rows,
 ): Promise<(BackupSnapshot | RemoteBlobs)[]> {
+  const { dataDirectory, blobs } = source;
   const snapshot = await BackupSnapshot.begin(scratch);
   const add = (path: string): Promise<void> =>
     snapshot.add(toByteString(join(dataDirectory, path)), path, stat);
@@ -145,20 +155,18 @@ async function snapshotOwn(
   // Slipway first adds a holder for a tree, then stores the tree, and only then references it from a row. A tree that has a
   // holder but no referencing row might therefore not be stored yet.
   const stored = new Set(deployments.flatMap((row) => [row.sourceDigest, parseRunPlan(row.plan)?.artifact]));
-  const holders = join(dataDirectory, "store", "holders");
   const keys = [...(await new ImageStore(blobs).blobKeys(images))];
   const arriving: string[] = [];
-  for (const { name: hex } of await listDir(holders)) {
+  for (const [hex, holdersOfTree] of Map.groupBy(holders, ({ tree }) => tree)) {
     // A failed deployment never runs again, but its source can be redeployed.
-    const users = (await listDir(join(holders, hex))).filter(({ name: holder }) => {
+    const isNeeded = holdersOfTree.some(({ holder }) => {
       const row = byId.get(holder);
       return row !== undefined && (!isFinalDeployStatus(row.status) || row.sourceDigest === `sha256:${hex}`);
     });
-    if (users.length > 0) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
-    for (const { name } of users) await add(`store/holders/${hex}/${name}`);
+    if (isNeeded) (stored.has(`sha256:${hex}`) ? keys : arriving).push(`trees/${hex}.tar`);
   }
   for (const key of [...keys, ...arriving]) await add(`store/${key}`);
-  return [snapshot, await findRemoteBlobs(dataDirectory, blobs, keys, arriving)];
+  return [snapshot, await findRemoteBlobs(source, keys, arriving)];
 }
 
 /**
@@ -221,8 +229,7 @@ type RemoteBlobs = Pick<BackupSnapshot, "bytes" | "lacks" | "entries">;
  * handled the same way, but might not exist yet.
  */
 async function findRemoteBlobs(
-  dataDirectory: string,
-  blobs: BlobStore,
+  { dataDirectory, blobs, keyReference }: SlipwayBackupSource,
   keys: readonly string[],
   arriving: readonly string[],
 ): Promise<RemoteBlobs> {
@@ -234,7 +241,7 @@ async function findRemoteBlobs(
     if ((await folder.sizeOf(key)) !== undefined) continue;
     const size = await blobs.sizeOf(key);
     if (size !== undefined) sizes.set(key, size);
-    else if (!arriving.includes(key) && hasUsedBucket(directory))
+    else if (!arriving.includes(key) && (keyReference !== undefined || hasUsedBucket(directory)))
       lacks.push(`${key} in the bucket of an earlier --store`);
   }
   async function* entries(): AsyncGenerator<BackupEntry> {

@@ -5,7 +5,7 @@ import { backup as copyRows } from "node:sqlite";
 import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
 import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
-import { BackupError, rejectPartialRestore } from "../backup-error.ts";
+import { BackupError, requireUsableDataDir } from "../backup-error.ts";
 import type { Config } from "../config.ts";
 import { lockDataDir } from "../data-lock.ts";
 import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
@@ -17,7 +17,12 @@ import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 /** Backs up a data directory while Slipway is not running. Slipway cannot start on it until the backup is disposed. */
 export async function backUpDataDir(config: Config): Promise<PackedBackup> {
   const { dataDirectory } = config;
-  rejectPartialRestore(dataDirectory);
+  requireUsableDataDir(dataDirectory);
+  if (config.sharedLog !== undefined)
+    throw new BackupError(
+      "backup_failed",
+      "A backup of replicas requires a running replica.\nSpecify one with --url. To back up a data directory that has not moved yet, remove --shared-log.",
+    );
   if (locateDatabase(dataDirectory).kind === "nowhere")
     throw new BackupError("backup_failed", `${dataDirectory} contains no Slipway data.`);
   await using stack = new AsyncDisposableStack();

@@ -3,11 +3,14 @@ import { join } from "node:path";
 import { backup as copyRows } from "node:sqlite";
 
 import type { Holdfast } from "@holdfast/server";
+import { sql } from "kysely";
 
 import { recordAudit } from "../../database/audit.ts";
 import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
+import { DB_REPLICAS_TABLE } from "../../database/mysql/ownership.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import { RefusedError } from "../../operations/dependencies.ts";
+import { formatKeyReference, type KeyReference } from "../../secrets/key-file.ts";
 import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
 import type { PlatformDeps } from "../platform-dependencies.ts";
 import { ENGINE_BACKUP_FILE, makeBackup, readLiveEnvironmentIds, type SlipwayBackup } from "./make-backup.ts";
@@ -75,6 +78,7 @@ export class OnlineBackups {
       const backup = await makeBackup({
         dataDirectory,
         blobs,
+        keyReference: await this.#readKeyReference(),
         signal,
         cut: (scratch) => this.#snapshotStores(scratch),
         whileInPlace: (files, work) => folders.whileInPlace(files, work),
@@ -105,6 +109,15 @@ export class OnlineBackups {
     });
     if (rows !== undefined) await copyRows(rows, join(scratch, SLIPWAY_DB));
     await writeFile(join(scratch, ENGINE_BACKUP_FILE), packed.contents);
+  }
+
+  async #readKeyReference(): Promise<string | undefined> {
+    const { database, leadership } = this.#parts;
+    if (leadership === undefined) return undefined;
+    const query = sql<KeyReference>`select fingerprint, salt from ${sql.table(DB_REPLICAS_TABLE)}`;
+    const [row] = (await query.execute(database.read)).rows;
+    if (row === undefined) throw new Error(`The table ${DB_REPLICAS_TABLE} is empty.`);
+    return formatKeyReference(row);
   }
 
   #send(backup: SlipwayBackup, signal: AbortSignal): ReadableStream<Uint8Array> {

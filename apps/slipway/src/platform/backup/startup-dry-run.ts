@@ -12,8 +12,8 @@ import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import { checkSecretsKeyFile } from "../../secrets/key-file.ts";
-import { BackupError, rejectPartialRestore } from "../backup-error.ts";
-import type { Config } from "../config.ts";
+import { BackupError, requireUsableDataDir } from "../backup-error.ts";
+import type { Config, DatabaseConfig } from "../config.ts";
 import { SLIPWAY_DB } from "../database/database-location.ts";
 import { requireMatchingDbKind } from "../database/open-database.ts";
 import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
@@ -31,7 +31,7 @@ export interface BackupStartupRehearsal extends Pick<Rehearsal, "lastRecordAt" |
   readonly destinations: Rehearsal["destinations"];
 }
 
-type Select = (text: string) => Promise<ReadonlyArray<Readonly<Record<string, unknown>>>>;
+export type SelectRows = (text: string) => Promise<ReadonlyArray<Readonly<Record<string, unknown>>>>;
 
 /** These statements use only columns that every schema version has. */
 const DEPLOYMENTS =
@@ -43,16 +43,17 @@ const DELETIONS =
 
 export async function dryRunStartup(config: Config): Promise<BackupStartupRehearsal> {
   const { dataDirectory, database, store, backups, registry } = config;
-  rejectPartialRestore(dataDirectory);
+  requireUsableDataDir(dataDirectory);
+  if (config.sharedLog !== undefined)
+    throw failed(
+      "A rehearsal loads a data directory, and replicas keep no data there.\nTo check their settings, run doctor. To rehearse a backup, restore it, and omit --shared-log and --database.",
+    );
   if (requireMatchingDbKind(config).kind === "nowhere")
     throw failed(`${dataDirectory} contains no Slipway data.`);
   const { lastRecordAt, invocations, problems } = await rehearseEngine(dataDirectory);
   checkSecretsKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
   await using opened = new AsyncDisposableStack();
-  const select = await openReader(config, opened);
-  const applied = await select("SELECT name FROM kysely_migration");
-  if (applied.some(({ name }) => !Object.hasOwn(sqlMigrations, String(name))))
-    throw failed(`A newer version of Slipway wrote the data in ${dataDirectory}. Upgrade Slipway.`);
+  const select = await openRowReader(config, opened, { mayBeRunning: false, toError: failed });
   const addresses = {
     database: database && formatMysqlAddress(database),
     store: store?.address,
@@ -80,7 +81,7 @@ export async function dryRunStartup(config: Config): Promise<BackupStartupRehear
   };
 }
 
-async function rehearseEngine(directory: string): Promise<Rehearsal> {
+export async function rehearseEngine(directory: string): Promise<Rehearsal> {
   try {
     return await rehearse(loadConfig({ environment: {}, arguments: { data: join(directory, "engine") } }));
   } catch (error) {
@@ -92,14 +93,38 @@ async function rehearseEngine(directory: string): Promise<Rehearsal> {
   }
 }
 
-async function openReader(config: Config, opened: AsyncDisposableStack): Promise<Select> {
+interface RowReaderOptions {
+  readonly mayBeRunning: boolean;
+  readonly toError: (message: string) => Error;
+}
+
+/** Opens a read-only snapshot of the rows. Their schema may be older than the current one. */
+export async function openRowReader(
+  config: DatabaseConfig,
+  opened: AsyncDisposableStack,
+  options: RowReaderOptions,
+): Promise<SelectRows> {
+  const select = await openSnapshot(config, opened, options);
+  const applied = await select("SELECT name FROM kysely_migration");
+  if (applied.some(({ name }) => !Object.hasOwn(sqlMigrations, String(name))))
+    throw options.toError(
+      `A newer version of Slipway wrote the data in ${config.dataDirectory}. Upgrade Slipway.`,
+    );
+  return select;
+}
+
+async function openSnapshot(
+  config: DatabaseConfig,
+  opened: AsyncDisposableStack,
+  { mayBeRunning, toError }: RowReaderOptions,
+): Promise<SelectRows> {
   if (config.database === undefined) {
     const file = opened.use(openSqliteReadSnapshot(join(config.dataDirectory, SLIPWAY_DB)));
     return (text) => Promise.resolve(file.prepare(text).all());
   }
   const { checkDatabase } = await import("../database/check-database.ts");
-  const check = await checkDatabase(config, false);
-  if (!check.isFine) throw failed(check.text);
+  const check = await checkDatabase(config, mayBeRunning);
+  if (!check.isFine) throw toError(check.text);
   const { MysqlSession } = await import("../../database/mysql/session.ts");
   const session = opened.adopt(new MysqlSession(config.database), (each) => each.end());
   await session.begin();

@@ -15,7 +15,7 @@ import { DatabaseError, dbRejectedError } from "../../database/database-error.ts
 import { SlipwayDb, openSqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import { NO_DATABASE_OWNER, DB_OWNER_TABLE } from "../../database/mysql/ownership.ts";
-import { rejectPartialRestore } from "../backup-error.ts";
+import { requireUsableDataDir } from "../backup-error.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { lockDataDir } from "../data-lock.ts";
 import {
@@ -36,7 +36,7 @@ export async function moveRowsToOtherDb(
   to: "mysql" | "sqlite",
 ): Promise<number | undefined> {
   const { dataDirectory: directory, database: address } = config;
-  rejectPartialRestore(directory);
+  requireUsableDataDir(directory);
   if (locateDatabase(directory).kind === "nowhere") {
     const help =
       "A new data directory has nothing to move. It uses the database that is configured at its first start.";
