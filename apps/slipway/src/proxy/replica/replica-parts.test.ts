@@ -60,3 +60,18 @@ it("requires the token for everything on the admin port except the probes", asyn
   target.passHash = undefined;
   assert.equal(await post("/sync", ""), 503);
 });
+
+it("rejects admin requests from a leader that is older than the current routes", async (t) => {
+  const target = { region: "eu", epoch: 10, passHash: hashEdgeAdminToken("token"), sync: async () => ({}) };
+  const server = createEdgeAdminServer(target).listen(0, "127.0.0.1");
+  t.after(() => server.close().closeAllConnections());
+  await once(server, "listening");
+  const sync = async (epoch) => {
+    const headers = { "x-slipway-pass": "token", ...(epoch && { "x-slipway-epoch": epoch }) };
+    const url = `http://127.0.0.1:${server.address().port}/sync`;
+    return (await fetch(url, { method: "POST", body: "{}", headers })).status;
+  };
+  assert.deepEqual(await Promise.all([9, 10, 11, undefined].map(sync)), [409, 200, 200, 200]);
+  target.epoch = 9; // A restored installation has rewritten the routes.
+  assert.equal(await sync(9), 200);
+});

@@ -27,3 +27,34 @@ it("a pod's lines keep the times that the node recorded", async (t) => {
     ],
   );
 });
+
+it("a new leader copies exactly the lines after the archived position, and reports an exit once", async (t) => {
+  const lines = ["one", "two", "three"].map(
+    (text, index) => `2026-01-02T03:04:05.00000000${index}Z ${text}\n`,
+  );
+  const positions = new Map();
+  const archive = {
+    position: async (_, writer) => positions.get(writer),
+    setPosition: (_, writer, position) => positions.set(writer, position),
+  };
+  const lead = async (state, count) => {
+    const path = join(temporaryDirectory(t), "fra.log");
+    const status = { containerStatuses: [{ name: CONTAINER, restartCount: 0, state }] };
+    const pod = { metadata: { name: "job", uid: "1" }, status };
+    const api = { stream: async () => Readable.from([Buffer.from(lines.slice(0, count).join(""))]) };
+    // The first line was copied before the installation moved to replicas.
+    const imported = { 1: lines[0].split(" ")[0] };
+    const logs = new PodLogCollector({ api, get: () => pod, pathOf: () => "" }, imported, archive);
+    t.after(() => logs.keep([]));
+    logs.copy(pod, path);
+    await until(() => (state.running ? positions.size > 0 : logs.isWhole(pod)));
+    assert.deepEqual(logs.memory, imported);
+    logs.keep([]);
+    return readAppLog(path, 10)
+      .lines.map(({ text }) => text)
+      .join();
+  };
+  assert.equal(await lead({ running: {} }, 2), "two");
+  assert.match(await lead({ terminated: { exitCode: 0 } }, 3), /^three,[^,]*job: /);
+  assert.equal(await lead({ terminated: { exitCode: 0 } }, 3), "");
+});

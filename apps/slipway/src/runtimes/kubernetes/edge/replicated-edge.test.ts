@@ -17,19 +17,22 @@ const POD = {
   },
 };
 
-/** Runs Slipway's side of a region with one ready replica, which always has the stored routes. */
-function openRegion(t) {
+/** Runs Slipway's side of a region with ready replicas, which always have the stored routes. */
+function openRegion(t, pods = [POD]) {
   const closing = new AbortController();
-  const region = { isReachable: true, configMap: undefined, programs: [] };
+  const region = { isReachable: true, lost: undefined, configMap: undefined, programs: [] };
   const api = {
-    list: async (path) => ({ items: path.endsWith("/pods") ? [POD] : [], metadata: {} }),
+    list: async (path) => ({ items: path.endsWith("/pods") ? pods : [], metadata: {} }),
     stream: () => once(closing.signal, "abort").then(() => []),
-    async call(path, { body } = {}) {
+    async call(path, { body, signal } = {}) {
+      const isLost = path.includes(`/pods/${region.lost}:`);
+      if (path.endsWith("/visit")) return isLost ? once(signal, "abort") : { status: 200 };
       if (path.endsWith("/sync")) {
-        if (!region.isReachable) throw new ApiError(503, "no route to the pod");
+        if (!region.isReachable || isLost) throw new ApiError(503, "no route to the pod");
         const { version = 0, programs = [] } = decodeRoutesConfigMap(region.configMap ?? {}) ?? {};
         const deployments = programs.map(({ deployment }) => deployment);
-        return { version, isCurrent: true, deployments, health: {}, drained: [], wanted: [], traffic: [] };
+        const drained = body.drains.map(({ id }) => id);
+        return { version, isCurrent: true, deployments, health: {}, drained, wanted: [], traffic: [] };
       }
       region.configMap = body ?? region.configMap;
       return region.configMap ?? Promise.reject(new ApiError(404, "not found"));
@@ -68,4 +71,27 @@ it("keeps a deployment that a replica may have received after its last report", 
   region.isReachable = true;
   await until(() => !edge.isInUse("v2"));
   assert.equal(edge.isInUse("v1"), true);
+});
+
+it("completes a smoke test, a switch and a drain after a replica's node is lost", async (t) => {
+  const pods = ["a", "b"].map((name) => ({
+    ...POD,
+    metadata: { name, uid: name },
+    spec: { nodeName: name },
+  }));
+  const { region, edge, publish } = openRegion(t, pods);
+  await publish("v1");
+  await edge.whenRouted(t.signal);
+  region.lost = "a";
+  assert.deepEqual(await edge.visit("shop", t.signal), { status: 200 });
+  assert.deepEqual([edge.isUnreachableOn("a"), edge.isUnreachableOn("b")], [true, false]);
+  await publish("v1", "v2");
+  const waits = Promise.all([edge.whenRouted(t.signal), edge.whenDrained("v1", t.signal)]);
+  assert.equal(edge.isInUse("v0"), true);
+  // The control plane marks the pod as not ready, but its containers still appear to run.
+  pods[0].status = { ...POD.status, conditions: [] };
+  const now = performance.now.bind(performance);
+  t.mock.method(performance, "now", () => now() + 10_000);
+  await waits;
+  assert.equal(edge.isInUse("v0"), false);
 });

@@ -1,0 +1,267 @@
+// Failovers against a real cluster. A leader freezes after its leadership check has succeeded, and before it sends its request.
+
+import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { text } from "node:stream/consumers";
+import { after, before, describe, it } from "node:test";
+
+import { until } from "@holdfast/testkit";
+
+import { nodeMissing } from "../../../test-servers/kubernetes-node.ts";
+import { enterNetns } from "../../../test-servers/network-namespace.ts";
+import { openSqliteDialect, SlipwayDb } from "../../database/database.ts";
+import { registryMissing } from "../../testing/docker-registry.ts";
+import { K8sApiClient } from "./cluster-api.ts";
+import { K8sConfigLoader } from "./connection-config.ts";
+import { decodeRoutesConfigMap } from "./edge/routes-document.ts";
+import { RoutesConfigMapWriter } from "./edge/routes-publisher.ts";
+import { K8sNamespaceCache } from "./namespace-cache.ts";
+import { RegionStateStore } from "./region-state.ts";
+import { k8sApiPath } from "./resource-kinds.ts";
+import { openClusterHarness, startCluster } from "./testing/cluster-harness.ts";
+
+const skip =
+  nodeMissing() || registryMissing() || (spawnSync("go", ["version"]).status !== 0 && "go is not installed");
+if (!skip) await enterNetns();
+
+const DEPOSED = /no longer leads/;
+const SLOWLY = { pauseMs: 250 };
+const MIGRATE = "/app say=migrated";
+const RELEASING = { generation: 1, instances: [], releasing: ["shop-1"] };
+
+/** Returns a function that elects a new leader. */
+function openElection() {
+  let current;
+  return (epoch) => {
+    const [frozen, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
+    let shouldFreeze = () => false;
+    const leader = {
+      epoch,
+      rejections: 0,
+      require() {
+        if (current !== leader) throw new Error("this replica no longer leads");
+      },
+      async confirm() {
+        if (current !== leader) leader.rejections += 1;
+        leader.require();
+        if (!(await shouldFreeze())) return;
+        frozen.resolve();
+        await resumed.promise;
+      },
+      /** Resolves when the leader has frozen before the first write for which `condition` holds. */
+      freeze(condition = () => true) {
+        shouldFreeze = condition;
+        return frozen.promise;
+      },
+      resume: resumed.resolve,
+    };
+    return (current = leader);
+  };
+}
+
+describe("a failover", { skip, concurrency: 4 }, () => {
+  let site;
+  before(async () => (site = await startCluster()));
+  after(() => site?.servers.disposeAsync());
+
+  async function open(t) {
+    const harness = openClusterHarness(t, site);
+    const elect = openElection();
+    const database = await SlipwayDb.open(openSqliteDialect(":memory:"));
+    const clientOf = (leadership) =>
+      new K8sApiClient(new K8sConfigLoader(site.cluster, {}), t.signal, leadership);
+    const pathOf = (kind, name) => k8sApiPath(harness.namespace, kind, name);
+    const list = async (kind) => (await clientOf().list(pathOf(kind), "")).items;
+    await clientOf().call("/api/v1/namespaces", {
+      method: "POST",
+      body: { metadata: { name: harness.namespace } },
+    });
+    await until(() => site.cluster.has(pathOf("ServiceAccount", "default")), "the namespace", SLOWLY);
+    /** Opens the region of a new leader, which has no files. */
+    async function lead(epoch, options) {
+      const leadership = elect(epoch);
+      const change = (work) => database.change((transaction) => (leadership.require(), work(transaction)));
+      const fenced = { read: database.read, presence: database.presence, change };
+      const state = await RegionStateStore.open({
+        database: fenced,
+        region: "fra",
+        dataDirectory: undefined,
+      });
+      const logPath = () => harness.logOf(`leader-${epoch}`);
+      const log = () => (existsSync(logPath()) ? readFileSync(logPath(), "utf8") : "");
+      return { leadership, log, region: harness.openRegion({ leadership, state, logPath, ...options }) };
+    }
+    const untilListed = (kind, condition) =>
+      until(async () => condition(await list(kind)), String(condition), SLOWLY);
+    return { ...harness, elect, clientOf, pathOf, list, untilListed, lead };
+  }
+
+  const secret = (value) => ({
+    apiVersion: "v1",
+    kind: "Secret",
+    metadata: { name: "a", labels: { owner: "test" } },
+    data: { value: btoa(value) },
+  });
+  const writes = {
+    apply: (api, path) => api.apply(path, secret("late")),
+    patch: (api, path) => api.call(path, { method: "PATCH", isMerge: true, body: secret("late") }),
+    deletion: (api, path) => api.call(path, { method: "DELETE" }),
+  };
+  for (const [name, write] of Object.entries(writes))
+    it(`rejects a delayed ${name}, even if the new leader has no change of its own`, async (t) => {
+      const { elect, clientOf, pathOf, list } = await open(t);
+      const former = clientOf(elect(1));
+      await former.apply(pathOf("Secret", "a"), secret("first"));
+      const frozen = former.leadership.freeze();
+      const late = write(former, pathOf("Secret", "a"));
+      await frozen;
+      const next = clientOf(elect(2));
+      await next.takeOver(pathOf("Secret"), "owner=test");
+      former.leadership.resume();
+      await assert.rejects(late, DEPOSED);
+      assert.deepEqual((await list("Secret"))[0].data, secret("first").data);
+      await write(next, pathOf("Secret", "a"));
+    });
+
+  for (const isDeleted of [false, true])
+    it(`rejects a delayed apply of an object that the new leader has ${isDeleted ? "deleted" : "created"}`, async (t) => {
+      const { elect, clientOf, pathOf, list } = await open(t);
+      const [former, path] = [clientOf(elect(1)), pathOf("Secret", "a")];
+      if (isDeleted) await former.apply(path, secret("first"));
+      const frozen = former.leadership.freeze();
+      const late = writes.apply(former, path);
+      await frozen;
+      const next = clientOf(elect(2));
+      await (isDeleted ? writes.deletion(next, path) : next.apply(path, secret("next")));
+      former.leadership.resume();
+      await assert.rejects(late, DEPOSED);
+      assert.deepEqual(
+        (await list("Secret")).map(({ data }) => atob(data.value)),
+        isDeleted ? [] : ["next"],
+      );
+    });
+
+  it("repeats the leader's write after a concurrent change, but does not override a manual one", async (t) => {
+    const { elect, clientOf, pathOf, list, kubectl } = await open(t);
+    const [api, path] = [clientOf(elect(1)), pathOf("Secret", "a")];
+    await api.apply(path, secret("first"));
+    const frozen = api.leadership.freeze();
+    const written = writes.apply(api, path);
+    await frozen;
+    await kubectl("label secret a team=shop");
+    api.leadership.resume();
+    await written;
+    assert.deepEqual((await list("Secret"))[0].data, secret("late").data);
+    await kubectl(`patch secret a --patch=${JSON.stringify(secret("manual"))}`);
+    await assert.rejects(writes.apply(api, path), { status: 409 });
+  });
+
+  it("rejects a delayed switch, and lets a restored installation replace routes with a higher epoch", async (t) => {
+    const { elect, clientOf, pathOf, namespace: name } = await open(t);
+    const publish = async (leadership, deployment) => {
+      const namespace = new K8sNamespaceCache({ api: clientOf(leadership), name, kinds: [] });
+      const writer = new RoutesConfigMapWriter(namespace, "fra", "owner");
+      writer.want({ passHash: "", hosts: [["shop", { deployment }]], programs: [], services: new Map() });
+      await writer.sync();
+      const { epoch, hosts } = decodeRoutesConfigMap(
+        await clientOf().call(pathOf("ConfigMap", "slipway-routes-fra")),
+      );
+      return [epoch, hosts[0][1].deployment];
+    };
+    const former = elect(7);
+    await publish(former, "v1");
+    const frozen = former.freeze();
+    const late = publish(former, "v2");
+    await frozen;
+    await publish(elect(8), "v1");
+    former.resume();
+    assert.deepEqual(await late, [8, "v1"]);
+    assert.deepEqual(await publish(former, "v2"), [8, "v1"]);
+    assert.deepEqual(await publish(elect(3), "v0"), [3, "v0"]);
+    assert.deepEqual(await publish(undefined, "v0"), [undefined, "v0"]);
+  });
+
+  it("keeps running pods, and knows them without the API server", async (t) => {
+    const { lead, appOf, list } = await open(t);
+    const desired = { generation: 1, instances: [await appOf("shop-1", "serve")] };
+    const identities = async () =>
+      [...(await list("Deployment")), ...(await list("Pod"))].map(({ metadata }) => [
+        metadata.uid,
+        metadata.generation,
+      ]);
+    const first = await lead(5);
+    first.region.apply(desired);
+    const address = await first.region.whenHealthy("shop-1", t.signal);
+    const original = await identities();
+    await first.region.close();
+
+    const isolated = await lead(6, { kubeconfig: `${site.cluster.kubeconfig}.missing` });
+    isolated.region.apply(desired);
+    assert.deepEqual(await isolated.region.whenHealthy("shop-1", t.signal), address);
+
+    for (const epoch of [7, 2]) {
+      const { region } = await lead(epoch);
+      region.apply(desired);
+      const command = await region.startCommand("shop-1", "/app say=ran");
+      command.input.end();
+      assert.equal(await text(command.output.map(({ data }) => data)), "ran\n");
+      assert.equal((await list("Deployment"))[0].metadata.labels["slipway/epoch"], String(epoch));
+    }
+    await until(async () => (await list("Pod")).length === 1, "the removal of the commands", SLOWLY);
+    assert.deepEqual(await identities(), original);
+  });
+
+  it("starts no worker from a delayed creation, and deletes the Deployment", async (t) => {
+    const { lead, elect, appOf, list, untilListed, kubectl, untilNothingRuns } = await open(t);
+    const { leadership, region } = await lead(1);
+    const frozen = leadership.freeze(async () => (await list("Secret")).length === 2);
+    region.apply({ generation: 1, instances: [{ ...(await appOf("shop-1", "idle")), worker: "mail" }] });
+    await frozen;
+    elect(2);
+    leadership.resume();
+    await untilListed(
+      "Deployment",
+      ([each]) => each?.status.observedGeneration === 1 && leadership.rejections > 0,
+    );
+    assert.equal(await kubectl("get replicasets,pods --output=name"), "");
+    (await lead(3)).region.apply({ generation: 1, instances: [] });
+    await untilNothingRuns();
+  });
+
+  it("starts a release command that the former leader recorded but did not start", async (t) => {
+    const { lead, appOf, list } = await open(t);
+    const [former, spec] = [await lead(1), await appOf("shop-1", "serve")];
+    const frozen = former.leadership.freeze(async () => (await list("Job")).length === 1);
+    former.region.apply(RELEASING);
+    former.region.runOnce(spec, MIGRATE, t.signal).catch(() => undefined);
+    await frozen;
+    assert.deepEqual(await list("Pod"), []);
+    const next = await lead(2);
+    next.region.apply(RELEASING);
+    await next.region.runOnce(spec, MIGRATE, t.signal);
+    former.leadership.resume();
+    await until(() => former.leadership.rejections > 0);
+    assert.deepEqual([(await list("Pod")).length, next.log().match(/migrated/g).length], [1, 1]);
+  });
+
+  it("does not repeat a release command whose Job was deleted and then recreated by a delayed request", async (t) => {
+    const { lead, appOf, list, untilListed, kubectl, untilNothingRuns } = await open(t);
+    const [first, spec, command] = [await lead(1), await appOf("shop-1", "serve"), `${MIGRATE} idle`];
+    const run = ({ region }) => (region.apply(RELEASING), region.runOnce(spec, command, t.signal));
+    const frozen = first.leadership.freeze(async () => (await list("Secret")).length === 2);
+    run(first).catch(() => undefined);
+    await frozen;
+    const second = await lead(2);
+    run(second).catch(() => undefined);
+    await until(() => second.log().includes("migrated"));
+    const third = await lead(3);
+    await kubectl("delete jobs --all --cascade=foreground");
+    first.leadership.resume();
+    await untilListed("Job", (jobs) => jobs.length === 1);
+    await assert.rejects(run(third), { code: "release_failed", message: /its Job was deleted/ });
+    assert.deepEqual([(await list("Job"))[0].spec.suspend, await list("Pod")], [true, []]);
+    third.region.apply({ generation: 2, instances: [] });
+    await untilNothingRuns();
+  });
+});
