@@ -254,6 +254,12 @@ export const errorCatalogue = {
     message: "The server is not accepting work: {reason}",
     hint: "No work was started. Retry shortly. For details, run holdfast health.",
   },
+  "not-leader": {
+    status: 503,
+    source: "ingress",
+    message: "This replica is not the leader",
+    hint: "Nothing was changed. Repeat the operation on the replica that engine.cluster.leader names.",
+  },
   "shutting-down": {
     status: 503,
     source: "ingress",

@@ -50,6 +50,12 @@ export { writeBackupFile } from "./admin/operations/backup/backup-location.ts";
 export { backUpDirectory, restoreBackup } from "./admin/operations/backup/directory-backup.ts";
 export { openBucket, type S3Options } from "./admin/operations/backup/s3-address.ts";
 export { type S3Bucket, S3Error } from "./admin/operations/backup/s3.ts";
+export type {
+  ClusterLeader,
+  ClusterOptions,
+  EmbeddedCluster,
+  LeadershipTerm,
+} from "./hosts/embedded/cluster/cluster-api.ts";
 export type { KafkaOptions } from "./hosts/embedded/embedded-kafka.ts";
 export type { OutboxOptions } from "./hosts/embedded/embedded-outbox.ts";
 export { Holdfast, type HoldfastOptions } from "./hosts/embedded/holdfast.ts";
@@ -71,6 +77,7 @@ export type { LogFields, LogLevel, LogLine } from "./base/logging/log-line.ts";
 export { superviseQueries } from "./sql/query-supervisor.ts";
 export { rehearse, type Rehearsal } from "./hosts/rehearsal/rehearse.ts";
 export { loadConfig, type Config, type ConfigInput, type LoadedConfig } from "./hosts/standalone/config.ts";
+export { isSharedLogEmpty } from "./hosts/standalone/log-copy.ts";
 export {
   copyToDirectory,
   copyToShared,

@@ -51,6 +51,8 @@ export type DataDirectory = {
 };
 
 export type DataDirectoryOptions = {
+  /** Opens a directory that is marked as moved, to finish the interrupted move. */
+  readonly allowMoved?: boolean;
   readonly segmentBytes?: number;
   readonly onWarning?: (message: string) => void;
 };
@@ -68,7 +70,7 @@ export async function openDataDirectory(
   const lock = await lockDirectory(dir);
   opened.defer(() => lock.release());
   requireOnePartition(dir);
-  requireDirectoryNotMoved(dir);
+  if (options.allowMoved !== true) requireDirectoryNotMoved(dir);
   const onWarning = options.onWarning ?? console.warn;
   const tailWitness = readDurableTailFile(dir);
   if (tailWitness !== undefined) requireLogOrCheckpoint(dir, tailWitness);

@@ -47,7 +47,7 @@ export {
 } from "./operations/invocations/invocation-search.ts";
 export { invocationSummary } from "./operations/invocations/invocation-view.ts";
 export { readJournalSteps } from "./operations/journal/journal-outcomes.ts";
-export { resumeRestarts } from "./operations/restart/sliced-restart.ts";
+export { isShutdown, resumeRestarts } from "./operations/restart/sliced-restart.ts";
 export { isRollingBack } from "./operations/rollback/rollback-executor.ts";
 export { lastHealthyRelease, verifyReleaseServed } from "./operations/rollback/rollback-target.ts";
 export { planServiceRollback } from "./operations/rollback/service-rollbacks.ts";

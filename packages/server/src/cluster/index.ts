@@ -23,14 +23,16 @@ export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
 export { saveLastSeenLogEntry, verifyLastSeenLogEntry } from "./last-seen-entry.ts";
 export { LeaderMoveDebounce, planLeaderMoves } from "./leader-balance.ts";
 export { cpuTimeMs, LeaderEligibility } from "./leader-eligibility.ts";
-export { LeaderWatch } from "./leader-watch.ts";
+export { type LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 export { LocalSocketServer } from "./local-socket.ts";
 export { LogRepair } from "./log-repair.ts";
 export { isLogDamage, LOG_DAMAGE_ADVICE, clusterMemberHealth } from "./member-status.ts";
 export { ClusterMember, type ClusterMemberState, type StandbyEngine } from "./member.ts";
 export { type ClusterNode, leaderAfterEntry, toLogWriterId, unreachableLeaderText } from "./node.ts";
 export { type PartitionLeader, PartitionPeers } from "./partition-peers.ts";
+export { decodeProcedureValue, encodeProcedureValue } from "./partition-rpc.ts";
 export {
+  LEADER_RECONNECT_MS,
   isForPartition,
   MISDIRECTED_STATUS,
   PARTITION_HEADER,
@@ -41,4 +43,4 @@ export {
 export { probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
 export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./store-replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
-export { createStandby } from "./standby.ts";
+export { createStandby, type StandbyOptions } from "./standby.ts";

@@ -117,6 +117,9 @@ export class ClusterMember {
   #hasCaughtUp = false;
   /** The time at which this server last read an entry, or started to follow. */
   #progressAt = 0;
+  /** The position of an entry that is known to exist. It shortens one pause between polls. */
+  #expectedPosition = 0;
+  #endPollPause: (() => void) | undefined;
 
   constructor(options: ClusterMemberOptions) {
     this.#options = options;
@@ -206,6 +209,12 @@ export class ClusterMember {
     this.#restUntil = Infinity;
   }
 
+  /** Makes a follower read the log without waiting for its next poll, because an entry exists at this position. */
+  expectEntry(position: number): void {
+    this.#expectedPosition = Math.max(this.#expectedPosition, position);
+    this.#endPollPause?.();
+  }
+
   /** `abortRequests` is called once the checkpoint store is no longer needed for a repair. */
   async close(abortRequests?: () => void): Promise<void> {
     this.#isClosing = true;
@@ -289,7 +298,7 @@ export class ClusterMember {
           const bytes = batches.reduce((sum, { payload }) => sum + payload.length, 0);
           if (batches.length >= APPLIED_PER_TICK || bytes >= FULL_READ_BYTES) continue;
           this.#started();
-          await this.#pause(POLL_MS);
+          await this.#pauseBeforePoll(log);
           continue;
         }
         this.#started();
@@ -312,7 +321,7 @@ export class ClusterMember {
         this.#recordProblem(error);
         silence.recordPause();
       }
-      await this.#pause(POLL_MS);
+      await this.#pauseBeforePoll(log);
     }
     return undefined;
   }
@@ -418,6 +427,16 @@ export class ClusterMember {
     if (told === this.#reported) return;
     this.#reported = told;
     this.#options.onRole(state);
+  }
+
+  #pauseBeforePoll(log: SharedLog): Promise<void> {
+    const isBehind = log.tail() < this.#expectedPosition;
+    this.#expectedPosition = 0;
+    if (isBehind) return this.#pause(0);
+    return new Promise((resolve) => {
+      this.#endPollPause = resolve;
+      this.#options.clock.after(POLL_MS, resolve);
+    });
   }
 
   #pause(ms: number): Promise<void> {

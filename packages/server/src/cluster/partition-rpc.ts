@@ -23,7 +23,7 @@ import {
 /** Precedes a message in which `String` objects stand for exact numbers. V8's own format starts with 0xff. */
 const HAS_EXACT_NUMBERS = 0;
 
-function encodeProcedureValue(value: unknown): Uint8Array {
+export function encodeProcedureValue(value: unknown): Uint8Array {
   try {
     return serialize(value);
   } catch {
@@ -33,7 +33,7 @@ function encodeProcedureValue(value: unknown): Uint8Array {
   }
 }
 
-function decodeProcedureValue(bytes: Uint8Array): unknown {
+export function decodeProcedureValue(bytes: Uint8Array): unknown {
   if (bytes[0] !== HAS_EXACT_NUMBERS) return deserialize(bytes);
   return mapLeaves(deserialize(bytes.subarray(1)), (leaf) =>
     leaf instanceof String ? parseExactJson(leaf.valueOf()) : leaf,

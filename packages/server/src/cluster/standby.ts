@@ -9,18 +9,33 @@ export type StandbyOptions = {
   readonly failed: Promise<Error>;
   /** The resources to close after the engine. */
   readonly opened: AsyncDisposableStack;
+  /** See `Engine.start`. */
+  readonly loadEndpoints?: Parameters<Engine["start"]>[1];
+  /** Called after each batch of another server has been applied. */
+  readonly onFollowed?: () => void;
   /** Called once the engine leads and may accept callers. */
   readonly serve: () => Promise<void> | void;
   readonly stopServing: () => void;
 };
 
-export function createStandby({ engine, failed, opened, serve, stopServing }: StandbyOptions): StandbyEngine {
+export function createStandby({
+  engine,
+  failed,
+  opened,
+  loadEndpoints,
+  onFollowed,
+  serve,
+  stopServing,
+}: StandbyOptions): StandbyEngine {
   return {
-    follow: (batch) => engine.follow(batch),
+    follow: (batch) => {
+      engine.follow(batch);
+      onFollowed?.();
+    },
     beat: () => engine.beat(),
     failed,
     lead: async (hasCrashed) => {
-      await engine.start(hasCrashed);
+      await engine.start(hasCrashed, loadEndpoints);
       await serve();
     },
     close: async () => {

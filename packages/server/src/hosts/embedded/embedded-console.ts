@@ -1,7 +1,9 @@
 /** The admin port of an embedded engine. It serves the same console and API as a server. There is no ingress port. */
 
+import { HoldfastError } from "@holdfast/protocol";
+
 import { readAdminTokens, type InvocationUpgrader } from "../../admin/index.ts";
-import { configError, ServerLog } from "../../base/index.ts";
+import { configError, sendError, ServerLog } from "../../base/index.ts";
 import type { KafkaIngress, Outbox, WebhookQueue } from "../../ingress/index.ts";
 import type { Engine } from "../../runtime/index.ts";
 import { loadConfig, type LoadedConfig } from "../standalone/config.ts";
@@ -32,12 +34,12 @@ export type InProcessConsoleServer = {
   readonly url: string;
   /**
    * Starts serving requests. Resources that this method opens are added to `opened`. When `opened` is disposed of, the port
-   * closes first.
+   * closes first. The port of a replica stays open, and rejects requests until its next term.
    */
   serve(engine: Engine, parts: ServedWith, opened: AsyncDisposableStack): Promise<void>;
 };
 
-type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter"> & {
+type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter" | "cluster"> & {
   readonly outbox: Outbox | undefined;
   readonly kafka: KafkaIngress;
   readonly webhookQueue: WebhookQueue;
@@ -50,7 +52,11 @@ type ServedWith = Pick<ServeEngineDeps, "store" | "processMeter"> & {
  */
 export async function bindEmbeddedConsole(
   options: ConsoleOptions,
-  { dir, onWarning }: { readonly dir: string; readonly onWarning: (message: string) => void },
+  {
+    dir,
+    isReplica,
+    onWarning,
+  }: { readonly dir: string; readonly isReplica: boolean; readonly onWarning: (message: string) => void },
   opened: AsyncDisposableStack,
 ): Promise<InProcessConsoleServer> {
   const config = configOf(options, dir);
@@ -69,13 +75,18 @@ export async function bindEmbeddedConsole(
   const listeners = await HttpListeners.open(values, tls, log.internalError, ["admin"]);
   opened.defer(() => listeners.close(0));
   const { server, gate } = listeners.admin;
+  const rejectRequests = (): void => {
+    listeners.engine = { health: () => ({ status: "ok", refusal: "it is not the leader" }) };
+    gate.open((_req, res) => sendError(res, new HoldfastError("not-leader"), "admin", log.internalError));
+  };
+  if (isReplica) rejectRequests();
   return {
     url: server.url,
     serve: async (engine, parts, serving) => {
       listeners.engine = engine;
       const served = { ...parts, config, listeners, tls, log };
       gate.open(await serveAdminApi(engine, served, serving, isConsoleSetting));
-      serving.defer(() => listeners.close());
+      serving.defer(isReplica ? rejectRequests : () => listeners.close());
     },
   };
 }

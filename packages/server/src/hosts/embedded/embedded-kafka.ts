@@ -17,17 +17,33 @@ export type KafkaOptions = {
   readonly clusters: readonly KafkaClusterConfig[];
 };
 
+export async function readKafkaOptions(
+  options: KafkaOptions | undefined,
+): Promise<ReturnType<typeof readKafkaClusters>> {
+  const clusters = readKafkaClusters(options === undefined ? [] : options.clusters);
+  if (clusters.size > 0) await requireKafkaClient();
+  return clusters;
+}
+
 /** Starts the stored subscriptions, which run until `opened` is disposed. A console reports problems itself. */
 export async function startEmbeddedKafka(
   engine: Engine,
   options: KafkaOptions | undefined,
-  { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
+  {
+    onWarning,
+    hasConsole,
+    isReplica,
+  }: {
+    readonly onWarning: (message: string) => void;
+    readonly hasConsole: boolean;
+    readonly isReplica: boolean;
+  },
   opened: AsyncDisposableStack,
 ): Promise<KafkaIngress> {
-  const clusters = readKafkaClusters(options === undefined ? [] : options.clusters);
-  if (clusters.size > 0) await requireKafkaClient();
+  const clusters = await readKafkaOptions(options);
   const kafka = new KafkaIngress(engine, { clusters, limits: defaultCallLimits, onWarning });
-  opened.defer(() => kafka.close(true));
+  // In a cluster, the engine closes first, and the next leader commits the offsets.
+  opened.defer(() => kafka.close(!isReplica));
   if (!hasConsole) {
     const log = new ServerProblemLog(
       // Each failed record already causes a warning.

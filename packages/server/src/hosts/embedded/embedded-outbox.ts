@@ -20,13 +20,9 @@ export type OutboxOptions = {
   readonly largeIntegers?: "reject" | "accept";
 };
 
-/** Opens the outbox, if one is configured. `onWarning` is called once when a problem starts, and once when it is resolved. */
-export async function openOutbox(
-  engine: Engine,
-  options: OutboxOptions | undefined,
-  onWarning: (message: string) => void,
-): Promise<Outbox | undefined> {
-  if (options === undefined) return undefined;
+export function readOutboxOptions(
+  options: OutboxOptions,
+): Omit<Parameters<typeof Outbox.open>[2], "onProblems" | "onWarning"> {
   const { url, table = OUTBOX_DEFAULTS.table, interval, largeIntegers = "reject" } = options;
   const intervalMs = interval === undefined ? OUTBOX_DEFAULTS.intervalMs : parseDuration(String(interval));
   if (typeof url !== "string" || typeof table !== "string" || intervalMs === undefined || intervalMs < 1)
@@ -37,6 +33,17 @@ export async function openOutbox(
     throw new TypeError('outbox.largeIntegers must be "reject" or "accept".');
   const retentionMs = options.retention === undefined ? 0 : parseDuration(String(options.retention));
   if (retentionMs === undefined) throw new TypeError('outbox.retention must be a duration, such as "8d".');
+  const limits = { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" };
+  return { url, table, intervalMs, retentionMs, limits };
+}
+
+/** Opens the outbox, if one is configured. `onWarning` is called once when a problem starts, and once when it is resolved. */
+export async function openOutbox(
+  engine: Engine,
+  options: OutboxOptions | undefined,
+  onWarning: (message: string) => void,
+): Promise<Outbox | undefined> {
+  if (options === undefined) return undefined;
   let reported: ReturnType<Outbox["problems"]> = [];
   const onProblems = (problems: typeof reported): void => {
     const lacks = (list: typeof reported, code: string): boolean => list.every((one) => one.code !== code);
@@ -45,11 +52,7 @@ export async function openOutbox(
     reported = problems;
   };
   return await Outbox.open(engine, systemClock, {
-    url,
-    table,
-    intervalMs,
-    retentionMs,
-    limits: { ...defaultCallLimits, acceptsLargeIntegers: largeIntegers === "accept" },
+    ...readOutboxOptions(options),
     onProblems,
     onWarning,
   });

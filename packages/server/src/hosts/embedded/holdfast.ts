@@ -5,6 +5,7 @@ import { existsSync } from "node:fs";
 import { IN_PROCESS_SCHEME } from "@holdfast/engine";
 import {
   escapeLine,
+  HoldfastError,
   readLimitOption,
   warnOfUnknownOptions,
   type CompatibilityReport,
@@ -16,19 +17,8 @@ import {
   type Interceptor,
 } from "@holdfast/protocol";
 import { dataDirectoryFingerprint, type PackedBackup } from "@holdfast/storage/backup";
-import { openDataDirectory, type DataDirectory } from "@holdfast/storage/data-directory";
 
-import {
-  createEngineBackup,
-  replayCheckUnstartedCall,
-  serverProblemMetrics,
-  singleUseBackup,
-  resumeRestarts,
-  serverProblems,
-  versionMarkerUsage,
-  InvocationUpgrader,
-  webhookQueueProblems,
-} from "../../admin/index.ts";
+import { createEngineBackup, replayCheckUnstartedCall, singleUseBackup } from "../../admin/index.ts";
 import {
   EXIT_SOFTWARE_ERROR,
   keepProcessAlive,
@@ -38,37 +28,34 @@ import {
   formatMetrics,
 } from "../../base/index.ts";
 import {
-  type KafkaIngress,
-  type Outbox,
-  defaultCallLimits,
-  WebhookQueue,
-  WebhookQueueWorker,
-} from "../../ingress/index.ts";
-import {
   createInProcessEndpoints,
   embeddedLogOptions,
-  Engine,
+  type Engine,
   type EngineLimits,
-  type EngineSettings,
   identityKeyPath,
   loadIdentityKey,
   readEngineSettings,
   ENGINE_SETTING_NAMES,
   type SettingOverrides,
   warnOfMissingUnits,
-  warnOfStoredSchedules,
 } from "../../runtime/index.ts";
-import { ServerProblemLog } from "../standalone/problem-log.ts";
+import type { ClusterOptions, EmbeddedCluster } from "./cluster/cluster-api.ts";
 import { bindEmbeddedConsole, type ConsoleOptions } from "./embedded-console.ts";
-import { embeddedSubscriptionsApi, startEmbeddedKafka, type KafkaOptions } from "./embedded-kafka.ts";
-import { openOutbox, type OutboxOptions } from "./embedded-outbox.ts";
+import { type EmbeddedHost, type EmbeddedHostSetup, openSingleHost } from "./embedded-host.ts";
+import type { KafkaOptions } from "./embedded-kafka.ts";
+import type { OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 
 export type HoldfastOptions = {
   /** The directory for the log and checkpoints. It is created if needed. Only one process can use it at a time. */
   readonly dir: string;
-  /** The definitions to serve, created with the SDK's `service`, `object` and `workflow`. */
-  readonly services: readonly Servable[];
+  /**
+   * The definitions to serve, created with the SDK's `service`, `object` and `workflow`. With `cluster`, this can be a function,
+   * which is called each time `onLeader` has resolved.
+   */
+  readonly services: readonly Servable[] | (() => readonly Servable[]);
+  /** Runs this engine as one of several replicas with a shared log. `dir` is then a cache. See docs/guides/replicas.md. */
+  readonly cluster?: ClusterOptions | undefined;
   /**
    * The name of this release, such as a Git commit. It must change whenever the code changes. If it is unchanged, the engine
    * skips the replay check of the waiting invocations at startup. By default, every start replays them.
@@ -101,6 +88,18 @@ export type HoldfastOptions = {
 const OPTIONS: OptionNames<HoldfastOptions> = {
   dir: true,
   services: true,
+  cluster: {
+    log: true,
+    name: true,
+    host: true,
+    port: true,
+    takeOverAfter: true,
+    requestTimeout: true,
+    checkpointEntries: true,
+    address: true,
+    onLeader: true,
+    onLeadershipLost: true,
+  },
   release: true,
   settings: ENGINE_SETTING_NAMES.settings,
   limits: ENGINE_SETTING_NAMES.limits,
@@ -121,16 +120,13 @@ type Parts = {
   /** All open resources. They are closed in reverse order. */
   readonly running: AsyncDisposableStack;
   readonly processMeter: EventLoopLagMeter;
-  readonly outbox: Outbox | undefined;
-  readonly kafka: KafkaIngress;
-  readonly versions: InvocationUpgrader;
-  readonly consoleUrl: string | undefined;
+  readonly host: EmbeddedHost;
   readonly onWarning: (message: string) => void;
 };
 
 export class Holdfast extends LocalClient {
-  /** The underlying engine, for programs that serve its ingress and admin API themselves. */
-  readonly engine: Engine;
+  /** This replica's view of the cluster. Undefined unless the `cluster` option is set. */
+  readonly cluster: EmbeddedCluster | undefined;
   /** The URL of the console and the admin API. Undefined unless the `console` option is set. */
   readonly consoleUrl: string | undefined;
   /** The Kafka subscriptions. They are durable, and resume when the engine is opened again. */
@@ -138,12 +134,26 @@ export class Holdfast extends LocalClient {
   readonly #parts: Parts;
   #closed: Promise<void> | undefined;
 
-  private constructor(engine: Engine, parts: Parts) {
-    super(engine, parts.onWarning);
-    this.engine = engine;
-    this.consoleUrl = parts.consoleUrl;
-    this.subscriptions = embeddedSubscriptionsApi(parts.kafka);
+  private constructor(parts: Parts) {
+    const { backend, cluster } = parts.host;
+    super(backend, parts.onWarning);
+    this.cluster = cluster;
+    this.consoleUrl = parts.host.consoleUrl;
+    this.subscriptions = {
+      list: async (...args) => backend.run("readSubscriptions", "list", args),
+      get: async (...args) => backend.run("readSubscriptions", "get", args),
+      create: async (...args) => backend.run("changeSubscriptions", "create", args),
+      update: async (...args) => backend.run("changeSubscriptions", "update", args),
+      delete: async (...args) => backend.run("changeSubscriptions", "delete", args),
+    } as Subscriptions;
     this.#parts = parts;
+  }
+
+  /** The underlying engine, for programs that serve its ingress and admin API themselves. Throws `not-leader` on a follower. */
+  get engine(): Engine {
+    const { leading } = this.#parts.host;
+    if (leading === undefined) throw new HoldfastError("not-leader");
+    return leading.engine;
   }
 
   /**
@@ -169,77 +179,45 @@ export class Holdfast extends LocalClient {
       ...readEngineSettings({ settings: options.settings, limits: options.limits }),
       drainMs: readLimitOption(options.drainTimeout, "drainTimeout", "ms", 0) ?? DRAIN_MS,
     };
-    const directory = await openDataDirectory(options.dir, { onWarning });
-    opened.defer(() => directory.close());
-    const own =
-      options.console === undefined
-        ? undefined
-        : await bindEmbeddedConsole(options.console, { dir: options.dir, onWarning }, opened);
+    const { dir, cluster, log, release, interceptors } = options;
+    const keyPath = identityKeyPath(dir);
     const processMeter = opened.adopt(new EventLoopLagMeter(), (part) => part.close());
-    const engine = await Holdfast.#openEngine(options, validated, directory, onWarning);
-    opened.defer(async () => {
-      await engine.close();
-      directory.recordShutdown(engine.health());
-    });
-    resumeRestarts(engine, (error) => onWarning(`A restart could not be resumed: ${String(error)}`));
-    const versions = new InvocationUpgrader(engine, {
-      listedBy: "engine.unserved()",
-      onInternalError: (error) =>
-        onWarning(`In-flight invocations could not be checked for compatibility: ${String(error)}`),
-      // Warn here only if there is no console. The console's server already reports every problem.
-      ...(own === undefined ? { onProblem: ({ message }) => onWarning(message) } : {}),
-    });
-    opened.defer(() => versions.close());
-    opened.use(warnOfStoredSchedules(engine, onWarning));
-    // Warn here only if there is no console. The console's server already reports every problem.
-    const outbox = await openOutbox(engine, options.outbox, own === undefined ? onWarning : () => {});
-    opened.defer(() => outbox?.close());
-    const reporting = { onWarning, hasConsole: own !== undefined };
-    const kafka = await startEmbeddedKafka(engine, options.kafka, reporting, opened);
-    const webhookQueue = openWebhookQueue(engine, reporting, opened);
-    const served = { store: directory.store, processMeter, outbox, kafka, versions, webhookQueue };
-    await own?.serve(engine, served, opened);
-    return new Holdfast(engine, {
-      dir: options.dir,
-      running: opened.move(),
+    const setup: EmbeddedHostSetup = {
+      options,
       processMeter,
-      outbox,
-      kafka,
-      versions,
-      consoleUrl: own?.url,
       onWarning,
-    });
-  }
-
-  static #openEngine(
-    options: HoldfastOptions,
-    validated: EngineSettings & { readonly drainMs: number },
-    directory: DataDirectory,
-    onWarning: (message: string) => void,
-  ): Promise<Engine> {
-    const keyPath = identityKeyPath(options.dir);
-    const { log, release, interceptors } = options;
-    const openedAt = systemClock.now();
-    return Engine.open({
-      clock: systemClock,
-      usesBodyThreads: true,
-      log: directory.log,
-      store: directory.store,
-      endpoints: createInProcessEndpoints(options.services, { release, interceptors, ...(log && { log }) }),
-      release,
-      failures: embeddedLogOptions(options.log),
-      checkStart: replayCheckUnstartedCall,
-      hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < openedAt,
-      wasCrash: directory.wasCrash,
-      hasOutbox: options.outbox !== undefined,
-      // A server that used this directory earlier may have registered endpoints that only accept requests signed with its
-      // key. The key is only found if it is in the directory. If the server kept it elsewhere (`identity.keyFile`), those
-      // endpoints reject this engine's requests.
-      ...(existsSync(keyPath) ? { identity: loadIdentityKey(keyPath) } : {}),
-      ...validated,
       onFailed: options.onFailed ?? exitWith,
-      onWarning,
-    });
+      bindConsole: async () =>
+        options.console === undefined
+          ? undefined
+          : bindEmbeddedConsole(
+              options.console,
+              { dir, isReplica: cluster !== undefined, onWarning },
+              opened,
+            ),
+      createEndpoints: (services) =>
+        createInProcessEndpoints(services, { release, interceptors, ...(log && { log }) }),
+      engineOptions: (startedAt) => ({
+        clock: systemClock,
+        usesBodyThreads: true,
+        release,
+        failures: embeddedLogOptions(log),
+        checkStart: replayCheckUnstartedCall,
+        hadOtherCode: (url, createdAt) => url.startsWith(IN_PROCESS_SCHEME) && createdAt < startedAt(),
+        hasOutbox: options.outbox !== undefined,
+        // A server that used this directory earlier may have registered endpoints that only accept requests signed with its
+        // key. The key is only found if it is in the directory. If the server kept it elsewhere (`identity.keyFile`), those
+        // endpoints reject this engine's requests.
+        ...(existsSync(keyPath) ? { identity: loadIdentityKey(keyPath) } : {}),
+        ...validated,
+        onWarning,
+      }),
+    };
+    const host =
+      cluster === undefined
+        ? await openSingleHost(setup, opened)
+        : await (await import("./cluster/embedded-replica.ts")).EmbeddedReplica.open(cluster, setup, opened);
+    return new Holdfast({ dir, running: opened.move(), processMeter, host, onWarning });
   }
 
   /**
@@ -250,21 +228,9 @@ export class Holdfast extends LocalClient {
    * response.setHeader("content-type", "text/plain").end(await engine.metrics());
    */
   async metrics(format: MetricsFormat = "prometheus"): Promise<string> {
-    const { processMeter, outbox, kafka, versions } = this.#parts;
-    const problems = serverProblemMetrics([
-      ...serverProblems(this.engine),
-      ...versions.problems(),
-      ...(outbox?.problems() ?? []),
-      ...kafka.problems(),
-    ]);
-    const around = [
-      ...problems,
-      ...versions.measure(),
-      ...processMeter.measure(),
-      ...(outbox?.measure() ?? []),
-      ...kafka.measure(),
-    ];
-    return formatMetrics([...(await this.engine.measure()), ...around], format);
+    const { host, processMeter } = this.#parts;
+    const samples = (await host.leading?.measure()) ?? [];
+    return formatMetrics([...samples, ...processMeter.measure(), ...(host.measure?.() ?? [])], format);
   }
 
   /**
@@ -272,23 +238,23 @@ export class Holdfast extends LocalClient {
    * suggested code change. These invocations are waiting with their journals unchanged. They resume when you open the
    * directory with compatible code.
    */
-  unserved(): Promise<CompatibilityReport> {
-    return this.#parts.versions.unserved();
+  async unserved(): Promise<CompatibilityReport> {
+    return this.#parts.host.backend.run("unserved");
   }
 
   /**
    * Returns the `ctx.since` names that in-flight invocations have reached, and the invocations that still need each name. To
    * find those invocations, this method replays their journals.
    */
-  sinceNames(): Promise<readonly SinceName[]> {
-    return versionMarkerUsage(this.engine);
+  async sinceNames(): Promise<readonly SinceName[]> {
+    return this.#parts.host.backend.run("sinceNames");
   }
 
   /**
    * Writes a checkpoint now. The engine also writes checkpoints automatically. A recent checkpoint speeds up the next
    * `backup` call and the next start.
    */
-  checkpoint(): Promise<void> {
+  async checkpoint(): Promise<void> {
     return this.engine.checkpoint();
   }
 
@@ -304,8 +270,8 @@ export class Holdfast extends LocalClient {
     warnOfUnknownOptions(options, { rateMax: true }, "backup", this.#parts.onWarning);
     const rateMax = options.rateMax ?? Number.POSITIVE_INFINITY;
     if (!(rateMax > 0)) throw new TypeError("rateMax must be a positive number of bytes per second.");
-    const { dir } = this.#parts;
-    const installation = dataDirectoryFingerprint(dir);
+    const { dir, host } = this.#parts;
+    const installation = host.fencingId ?? dataDirectoryFingerprint(dir);
     return singleUseBackup(
       await createEngineBackup(this.engine, { keyPath: identityKeyPath(dir), rateMax, installation }),
     );
@@ -342,29 +308,4 @@ export class Holdfast extends LocalClient {
 function exitWith(reason: Error): void {
   console.error(`holdfast: stopped: ${escapeLine(reason.message)}`);
   process.exit(EXIT_SOFTWARE_ERROR);
-}
-
-/**
- * An embedded engine has no ingress, but it processes the webhook deliveries that a server has queued in its directory, until
- * `opened` is disposed. A console reports problems itself.
- */
-function openWebhookQueue(
-  engine: Engine,
-  { onWarning, hasConsole }: { readonly onWarning: (message: string) => void; readonly hasConsole: boolean },
-  opened: AsyncDisposableStack,
-): WebhookQueue {
-  const queue = new WebhookQueue(engine);
-  if (queue.select().length + queue.unreadable.length === 0) return queue;
-  const onInternalError = (error: unknown): void =>
-    onWarning(`A queued webhook could not be processed: ${String(error)}`);
-  opened.use(
-    new WebhookQueueWorker(engine, queue, { jsonDepthMax: defaultCallLimits.jsonDepthMax, onInternalError }),
-  );
-  if (hasConsole) return queue;
-  const log = new ServerProblemLog(
-    () => webhookQueueProblems(queue, engine.now()),
-    ({ message }, lastedMs) => onWarning(lastedMs === undefined ? message : `Resolved: ${message}`),
-  );
-  opened.defer(() => log.close());
-  return queue;
 }

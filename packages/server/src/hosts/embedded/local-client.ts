@@ -1,6 +1,5 @@
 /** Calls the handlers of an engine in the same process. It is the in-process equivalent of the HTTP client. */
 
-import { toObjectRowKey, latestWorkflowRun, type ObjectRef, type RecordBody } from "@holdfast/engine";
 import {
   type AnyHandlerRef,
   type AnyWorkflowRef,
@@ -11,12 +10,10 @@ import {
   durationOptionToString,
   type EmitResponse,
   type EmitResult,
-  encodeMessage,
   encodeValue,
   EVENT_OPTION_KEYS,
   type EventList,
   type EventRef,
-  FIRST_AWAKEABLE_INDEX,
   FLOW_CONTROL_OPTION_KEYS,
   type FlowControl,
   type HandlerKind,
@@ -28,11 +25,8 @@ import {
   type InvocationActionResponse,
   type InvocationFilter,
   type InvocationSummary,
-  isFirstWarning,
-  MessageType,
   type OptionNames,
   type HandlerOutputOf,
-  parseAwakeableId,
   type PayloadOf,
   type PromiseNames,
   type QueueOptions,
@@ -63,43 +57,22 @@ import {
   matchingCalls,
   invocationSummary,
   rowIfMatching,
-  actOnInvocationById,
   parseCallAction,
   parseCallFilter,
-  filterWithWaitInfo,
-  ScheduleOperations,
 } from "../../admin/index.ts";
-import { checkEncodedInput } from "../../base/index.ts";
+import { type ParsedCall, validateScope } from "../../ingress/index.ts";
 import {
-  awakeableInputCheck,
-  defaultCallLimits,
-  toInvokeRecord,
-  dedupeWebhook,
-  type ParsedCall,
-  validateScope,
-  requireIngressCallable,
-  validateCall,
-  workflowNotFound,
-} from "../../ingress/index.ts";
-import {
-  changeRules,
-  issueStreamToken,
   type Engine,
   type EngineAccess,
-  newRuleWarning,
-  rejectedRecordError,
-  setPauseRule,
-  rejectIfPaused,
   requireLimitPattern,
-  liftPauseRule,
-  sendEvent,
-  proposeEvents,
   prefixScheduleWarning,
 } from "../../runtime/index.ts";
+import { type ClientBackend, directBackend } from "./client-backend.ts";
+import type { Submitted } from "./client-operations.ts";
 import { toLimitRuleChanges, type LimitRules } from "./limit-rules.ts";
-import { prepareEvent, prepareEvents, prepareEmbeddedInput, warnOfServerHeaders } from "./local-input.ts";
+import { prepareEvent, prepareEvents, toHeaderPairs, toPortableInput } from "./local-input.ts";
 import { LocalPromise } from "./local-promise.ts";
-import { toValidStreamName, EmbeddedStreams } from "./local-streams.ts";
+import { toValidStreamName, type EmbeddedStreams } from "./local-streams.ts";
 
 export type LocalCallOptions = FlowControl &
   QueueOptions & {
@@ -200,16 +173,18 @@ function requireKey({ service }: AnyHandlerRef, key: unknown): string {
 export class LocalClient {
   /** Creates, reads and updates schedules. Schedules declared in service definitions are managed automatically. */
   readonly schedules: Schedules;
-  protected readonly localStreams: EmbeddedStreams;
-  readonly #engine: Engine;
+  readonly #backend: ClientBackend;
   readonly #onWarning: (message: string) => void;
   #waiting = 0;
 
-  constructor(engine: Engine, onWarning: (message: string) => void = () => {}) {
-    this.#engine = engine;
+  constructor(engine: Engine | ClientBackend, onWarning: (message: string) => void = () => {}) {
+    this.#backend = "run" in engine ? engine : directBackend(engine, onWarning);
     this.#onWarning = onWarning;
-    this.schedules = localSchedules(engine, onWarning);
-    this.localStreams = new EmbeddedStreams(engine);
+    this.schedules = localSchedules(this.#backend, onWarning);
+  }
+
+  protected get localStreams(): EmbeddedStreams {
+    return this.#backend.streams;
   }
 
   /** The number of results that are currently being awaited. */
@@ -257,17 +232,13 @@ export class LocalClient {
     warnOfUnknownOptions(flow, SEND_OPTIONS, "workflow", this.#onWarning);
     const { service, handler } = workflow;
     const run = { service, key: requireKey(workflow, key), ...validateScope(flow?.scope) };
-    const newest = (): LocalHandle<HandlerOutputOf<Ref>> => {
-      const address = { ...run, key: this.#storedKey(run), handler, isRun: true };
-      return this.handle(
-        latestWorkflowRun(this.#engine.tables, address)?.id ?? this.#engine.invocationIdFor(address),
-      );
-    };
-    const started = (): LocalHandle<HandlerOutputOf<Ref>> => {
-      const handle = newest();
-      const { invocationId: id } = handle;
-      if (this.#engine.tables.invocations.get(id) === undefined) throw workflowNotFound(id, run);
-      return handle;
+    const withRun = async <Output>(
+      mustExist: boolean,
+      use: (handle: LocalHandle<HandlerOutputOf<Ref>>) => Promise<Output>,
+    ): Promise<Output> => {
+      const id = this.#backend.run("findRun", run, handler, mustExist);
+      // Await only if necessary, so that calls are proposed in the order in which they were made.
+      return use(this.handle(typeof id === "string" ? id : await id));
     };
     return {
       key,
@@ -280,11 +251,11 @@ export class LocalClient {
         );
         return { invocationId: id, status: isNew ? "Accepted" : "PreviouslyAccepted" };
       },
-      attach: async (...args) => started().attach(...args),
-      output: async () => started().output(),
-      cancel: () => newest().cancel(),
-      resume: () => newest().resume(),
-      act: async (action, request) => started().act(action, request),
+      attach: (...args) => withRun(true, (handle) => handle.attach(...args)),
+      output: () => withRun(true, (handle) => handle.output()),
+      cancel: () => withRun(false, (handle) => handle.cancel()),
+      resume: () => withRun(false, (handle) => handle.resume()),
+      act: (action, request) => withRun(true, (handle) => handle.act(action, request)),
     };
   }
 
@@ -296,14 +267,13 @@ export class LocalClient {
         return this.#outcome(invocationId) as Promise<Output>;
       },
       output: async () => {
-        const row = this.#engine.tables.invocations.get(invocationId);
-        if (row !== undefined && row.result === undefined) return undefined;
-        return { value: (await this.#outcome(invocationId)) as Output };
+        const result = await this.#backend.run("output", invocationId);
+        return result && { value: decodeResult(invocationId, result) as Output };
       },
-      cancel: () => this.#propose({ kind: "cancel", id: invocationId }),
-      resume: () => this.#propose({ kind: "resume", id: invocationId, deployment: undefined }),
+      cancel: async () => this.#backend.run("cancel", invocationId),
+      resume: async () => this.#backend.run("resume", invocationId),
       act: async (action, request) =>
-        actOnInvocationById(this.#engine, invocationId, parseCallAction(action, request)),
+        this.#backend.run("act", invocationId, parseCallAction(action, request)),
     };
   }
 
@@ -313,7 +283,7 @@ export class LocalClient {
    * @example engine.describe(invocationId)?.status; // "backing-off"
    */
   describe(invocationId: string): InvocationSummary | undefined {
-    return describeInvocation(this.#engine, invocationId);
+    return describeInvocation(this.#backend.readable, invocationId);
   }
 
   /**
@@ -322,7 +292,7 @@ export class LocalClient {
    * @example for await (const { id } of engine.list({ status: ["paused"] })) await engine.handle(id).resume();
    */
   list(filter: InvocationFilter = {}): AsyncIterable<InvocationSummary> {
-    return eachInvocation(this.#engine, filter);
+    return eachInvocation(this.#backend, filter);
   }
 
   /**
@@ -341,13 +311,19 @@ export class LocalClient {
   /** Returns a short-lived token with which a browser can read one stream, and optionally cancel its writers. */
   async streamToken(name: string, options: StreamTokenOptions = {}): Promise<string> {
     warnOfUnknownOptions(options, STREAM_TOKEN_OPTION_KEYS, "streamToken", this.#onWarning);
-    return (await issueStreamToken(this.#engine, toValidStreamName(name, options.scope), options)).token;
+    return this.#backend.run("streamToken", toValidStreamName(name, options.scope), options);
   }
 
   /** Cancels the in-flight invocations that have written to a stream, or only the given one. Returns their number. */
-  cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
+  async cancelStream(name: string, options: CancelStreamOptions = {}): Promise<number> {
     warnOfUnknownOptions(options, CANCEL_STREAM_OPTION_KEYS, "cancelStream", this.#onWarning);
-    return this.localStreams.cancel(name, options);
+    const { scope, token, invocationId } = options;
+    return this.#backend.run(
+      "cancelStream",
+      toValidStreamName(name, scope),
+      typeof token === "function" ? String(await token()) : token,
+      invocationId,
+    );
   }
 
   /**
@@ -361,7 +337,7 @@ export class LocalClient {
     options: SendEventOptions = {},
   ): Promise<EmitResponse> {
     warnOfUnknownOptions(options, EVENT_OPTION_KEYS, "emit", this.#onWarning);
-    return sendEvent(this.#engine, await prepareEvent({ ...options, event, payload }));
+    return this.#backend.run("emit", await prepareEvent({ ...options, event, payload }));
   }
 
   /**
@@ -374,12 +350,7 @@ export class LocalClient {
     events: readonly [...EventList<Inputs>],
   ): Promise<EmitResult[]> {
     for (const event of events) warnOfUnknownOptions(event, EVENT_OPTION_KEYS, "emitAll", this.#onWarning);
-    return proposeEvents(this.#engine, await prepareEvents(events));
-  }
-
-  async #propose(action: RecordBody): Promise<void> {
-    const outcome = await this.#engine.propose(action);
-    if (!outcome.ok) throw rejectedRecordError(outcome);
+    return this.#backend.run("emitAll", await prepareEvents(events));
   }
 
   /**
@@ -399,29 +370,8 @@ export class LocalClient {
     });
   }
 
-  async #settleAwakeable(awakeableId: string, result: Result): Promise<boolean> {
-    const address = parseAwakeableId(awakeableId);
-    // Lower indexes are reserved for the engine's own signals, such as cancel.
-    if (address === undefined || address.signalIndex < FIRST_AWAKEABLE_INDEX) {
-      throw new HoldfastError("awakeable-id-invalid", { awakeableId });
-    }
-    if (result.kind === "value")
-      checkEncodedInput(result.value, awakeableInputCheck(this.#engine.tables, awakeableId, address));
-    const { invocationId: id, signalIndex: index } = address;
-    const outcome = await this.#engine.propose({
-      kind: "signal",
-      id,
-      index,
-      name: undefined,
-      result,
-      cause: "ingress",
-    });
-    if (outcome.ok) return outcome.detail?.unchanged !== true;
-    // A duplicate delivery is not an error, even if the invocation has completed.
-    if (this.#engine.tables.invocations.get(id)?.settledSignals.has(index) === true) return false;
-    throw outcome.code === "invocation-not-found"
-      ? new HoldfastError("awakeable-not-found", { awakeableId })
-      : rejectedRecordError(outcome);
+  async #settleAwakeable(id: string, result: Result): Promise<boolean> {
+    return this.#backend.run("settleAwakeable", id, result);
   }
 
   /** Returns a handle to a workflow's durable promise. `scope` is the scope in which the workflow was started, if any. */
@@ -438,18 +388,7 @@ export class LocalClient {
       key: requireKey(workflow, key),
       ...validateScope(options?.scope),
     };
-    return new LocalPromise(this.#engine, { ...run, key: this.#storedKey(run), name });
-  }
-
-  /**
-   * Normalizes a key to the form that handler calls and HTTP requests use. A lone surrogate, as in a string that was cut
-   * inside an emoji, cannot be encoded as UTF-8 and is replaced. If data is already stored under the original key, the
-   * original key is used.
-   */
-  #storedKey(name: ObjectRef): string {
-    const isKnown =
-      name.key.isWellFormed() || this.#engine.tables.objects.get(toObjectRowKey(name)) !== undefined;
-    return isKnown ? name.key : name.key.toWellFormed();
+    return new LocalPromise(this.#backend, { ...run, name });
   }
 
   /**
@@ -464,14 +403,7 @@ export class LocalClient {
    * @example await engine.setLimitRules({ "handler:mail/*": { rate: "100/1s", concurrency: 20 }, acme: { weight: 3 } });
    */
   async setLimitRules(rules: LimitRules): Promise<void> {
-    const changes = toLimitRuleChanges(rules);
-    await changeRules(this.#engine, changes);
-    for (const { pattern, rule } of changes) if (rule !== undefined) this.#warnAbout(pattern);
-  }
-
-  #warnAbout(pattern: string): void {
-    const warning = newRuleWarning(this.#engine.tables, pattern);
-    if (warning !== undefined) this.#onWarning(warning);
+    await this.#backend.run("changeRules", toLimitRuleChanges(rules));
   }
 
   /**
@@ -486,13 +418,12 @@ export class LocalClient {
   ): Promise<void> {
     warnOfUnknownOptions(options, { because: true, refuse: true }, "pauseCalls", this.#onWarning);
     const { because, refuse = false } = options;
-    const rule = await setPauseRule(this.#engine, requireLimitPattern(pattern), { because, refuse });
-    this.#warnAbout(rule.pattern);
+    await this.#backend.run("pauseCalls", requireLimitPattern(pattern), because, refuse);
   }
 
   /** Lifts a pause, and restores the rule that applied before it. */
   async resumeCalls(pattern: string): Promise<void> {
-    await liftPauseRule(this.#engine, requireLimitPattern(pattern));
+    await this.#backend.run("resumeCalls", requireLimitPattern(pattern));
   }
 
   /** Starts an invocation and returns its ID. Throws if the target is a workflow that was already started for this key. */
@@ -508,77 +439,40 @@ export class LocalClient {
     });
   }
 
-  async #submit(
+  #submit(
     { service, handler, kind }: AnyHandlerRef,
-    { key: rawKey, input, options }: CallArguments,
+    { key, input, options }: CallArguments,
     mode: ParsedCall["mode"],
-  ): Promise<{ readonly id: string; readonly isNew: boolean; readonly isDelivery: boolean }> {
-    const manifest = this.#engine.tables.service(service)?.handlers.get(handler);
-    const isDelivery = manifest?.verifies === true;
-    const prepared = prepareEmbeddedInput(this.#engine, manifest, {
-      service,
-      key: isDelivery ? rawKey.toWellFormed() : rawKey,
-      input,
-      idempotencyKey: readIdempotencyKeyOption(options.idempotencyKey, this.#onWarning),
-      headers: readHeadersOption(options.headers, this.#onWarning),
-      url: options.url,
-    });
-    // Await only if necessary, so that other calls are proposed in the order in which they were made.
-    const { key, idempotencyKey, value, headers } = prepared instanceof Promise ? await prepared : prepared;
-    const flow = readFlowOptions(options);
-    const parsed = {
+  ): Submitted | Promise<Submitted> {
+    return this.#backend.run("submit", {
       service,
       handler,
       kind,
-      key: this.#storedKey({ service, key, ...flow }),
+      key,
       mode,
-      flow,
-      idempotencyKey,
+      idempotencyKey: readIdempotencyKeyOption(options.idempotencyKey, this.#onWarning),
+      headers: toHeaderPairs(readHeadersOption(options.headers, this.#onWarning)),
+      input: toPortableInput(input),
+      url: String(options.url ?? ""),
+      flow: readFlowOptions(options),
       delay: durationOptionToString(options.delay),
       queueing: parseQueueConfig(options),
-    };
-    const call = validateCall(parsed, this.#engine.now());
-    this.#warnIfServerRejects(parsed);
-    if (!isDelivery) warnOfServerHeaders(headers, idempotencyKey !== undefined, this.#onWarning);
-    const message = encodeMessage({ type: MessageType.Input, headers, value });
-    const record = toInvokeRecord(this.#engine, call, value, { input: message, digest: undefined });
-    rejectIfPaused(this.#engine.tables, record);
-    const outcome = await this.#engine.propose(isDelivery ? dedupeWebhook(this.#engine, record) : record);
-    if (!outcome.ok) throw rejectedRecordError(outcome);
-    return { id: outcome.detail?.id ?? record.id, isNew: outcome.detail?.existed !== true, isDelivery };
-  }
-
-  /** Without this warning, a call could pass its tests and fail in production. */
-  #warnIfServerRejects(call: ParsedCall): void {
-    try {
-      requireIngressCallable(call, defaultCallLimits);
-    } catch (error) {
-      if (!(error instanceof HoldfastError)) throw error;
-      const subject = `A server would reject this call to ${call.service}/${call.handler} with ${error.code}`;
-      if (isFirstWarning(this.#onWarning, subject)) this.#onWarning(`${subject}: ${error.message}`);
-    }
+    });
   }
 
   async #outcome(id: string): Promise<unknown> {
-    const row = this.#engine.tables.invocations.get(id);
-    if (row === undefined) throw new HoldfastError("invocation-not-found", { invocationId: id });
-    let { result } = row;
-    if (result === undefined) result = await this.#completion(id);
-    // The result may not be durable yet. An empty proposal resolves once it is.
-    else await this.#engine.propose({ kind: "timers-fired", keys: [] });
-    if (result.kind === "failure") throw new InvocationFailedError(id, result.failure);
-    return result.kind === "value" ? decodeValue(result.value) : undefined;
-  }
-
-  #completion(id: string): Promise<Result> {
     this.#waiting++;
-    return new Promise((resolve) => {
-      this.#engine.onCompleted(id, (result) => {
-        this.#waiting--;
-        resolve(result);
-      });
-    });
+    try {
+      return decodeResult(id, await this.#backend.run("result", id));
+    } finally {
+      this.#waiting--;
+    }
   }
+}
+
+function decodeResult(id: string, result: Result): unknown {
+  if (result.kind === "failure") throw new InvocationFailedError(id, result.failure);
+  return result.kind === "value" ? decodeValue(result.value) : undefined;
 }
 
 // Describes and lists the invocations of an in-process engine, in the same format as the admin API.
@@ -595,17 +489,34 @@ function describeInvocation(engine: EngineAccess, id: string): InvocationSummary
   return invocationSummary({ tables, now: engine.now(), unreachable, awaited: new Map() }, row);
 }
 
+/** Starts over if a replica replaces its engine, and skips the invocations that it has already yielded. */
 async function* eachInvocation(
-  engine: EngineAccess,
+  backend: ClientBackend,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const query = await filterWithWaitInfo(engine, parseCallFilter(filter, ""));
-  for await (const matches of matchingCalls(engine, query)) {
-    for (const { id } of matches) {
-      // Check the filter again, because the caller may have changed the invocation since the search.
-      const summary = (await rowIfMatching(engine, query, id)) && describeInvocation(engine, id);
-      if (summary !== undefined) yield summary;
+  const yielded = new Set<string>();
+  let query = await backend.run("addWaitInfo", parseCallFilter(filter, ""));
+  for (;;) {
+    const engine = backend.readable;
+    const now = Math.max(engine.now(), engine.tables.meta.now);
+    query = { ...query, createdBefore: Math.min(now + 1, query.createdBefore ?? Infinity) };
+    try {
+      for await (const matches of matchingCalls(engine, query)) {
+        for (const { id } of matches) {
+          // Check the filter again, because the caller may have changed the invocation since the search.
+          const row = await rowIfMatching(engine, query, id);
+          if (!backend.isReadable(engine)) break;
+          const summary = row && describeInvocation(engine, id);
+          if (summary === undefined || yielded.has(id)) continue;
+          yielded.add(id);
+          yield summary;
+        }
+      }
+      if (backend.isReadable(engine)) return;
+    } catch (error) {
+      if (backend.isReadable(engine)) throw error;
     }
+    await backend.run("catchUp");
   }
 }
 
@@ -644,24 +555,29 @@ export class InvocationFailedError extends Error {
  * Creates the schedule API. `create` and `update` also pass the schedule's warnings to `warn`, because callers rarely
  * inspect the return value. Requests are converted to the form that they would have over HTTP.
  */
-function localSchedules(engine: EngineAccess, warn: (message: string) => void): Schedules {
-  const operations = new ScheduleOperations(engine);
+function localSchedules(backend: ClientBackend, warn: (message: string) => void): Schedules {
+  const read = async <Output extends object>(method: "get" | "list", ...args: unknown[]): Promise<Output> =>
+    cloneJson((await backend.run("readSchedules", method, args)) as Output);
+  const change = async <Output = ScheduleInfo>(
+    method: keyof Schedules,
+    ...args: unknown[]
+  ): Promise<Output> => (await backend.run("changeSchedules", method, args)) as Output;
   const reported = (info: ScheduleInfo): ScheduleInfo => {
     for (const warning of info.warnings ?? []) warn(prefixScheduleWarning(info.name, warning));
     return cloneJson(info);
   };
   return {
     create: async (name, { service, handler }, options) =>
-      reported(await operations.create(cloneJson({ ...toScheduleJson(options), name, service, handler }))),
-    get: async (name) => cloneJson(await operations.get(name)),
-    list: async (filter) => cloneJson(await operations.list(filter)),
+      reported(await change("create", cloneJson({ ...toScheduleJson(options), name, service, handler }))),
+    get: (name) => read("get", name),
+    list: (filter) => read("list", filter),
     update: async (name, changes) =>
-      reported(await operations.update(name, cloneJson(toScheduleJson(changes)))),
-    pause: async (name, reason) => cloneJson(await operations.pause(name, { reason })),
-    resume: async (name) => cloneJson(await operations.resume(name, {})),
-    run: (name, options) => operations.run(name, options),
-    backfill: async (name, request) => operations.backfill(name, cloneJson(request)),
-    delete: (name) => operations.delete(name),
+      reported(await change("update", name, cloneJson(toScheduleJson(changes)))),
+    pause: async (name, reason) => cloneJson(await change("pause", name, { reason })),
+    resume: async (name) => cloneJson(await change("resume", name, {})),
+    run: (name, options) => change("run", name, options),
+    backfill: async (name, request) => change("backfill", name, cloneJson(request)),
+    delete: (name) => change("delete", name),
   };
 }
 

@@ -32,12 +32,28 @@ export type PreparedInProcessInput = WebhookDeliveryKeys & {
   readonly headers: readonly HeaderPair[];
 };
 
+/** Only a handler's manifest determines how a possible raw input is encoded. Any other input is encoded by the caller. */
+export type PortableInput =
+  | { readonly raw: string | ArrayBufferView | undefined }
+  | { readonly encoded: Uint8Array };
+
 type LocalCall = WebhookDeliveryKeys & {
   readonly service: string;
-  readonly input: unknown;
-  readonly headers: Readonly<Record<string, string>> | undefined;
-  readonly url: string | undefined;
+  readonly input: PortableInput;
+  readonly headers: readonly HeaderPair[];
+  readonly url: string;
 };
+
+export function toPortableInput(input: unknown): PortableInput {
+  const mayBeRaw = input === undefined || typeof input === "string" || ArrayBuffer.isView(input);
+  return mayBeRaw ? { raw: input } : { encoded: encodeValue(input, "input") };
+}
+
+export function toHeaderPairs(headers: Readonly<Record<string, string>> | undefined): HeaderPair[] {
+  return Object.entries(headers ?? {})
+    .filter(([, text]) => text !== undefined && text !== null)
+    .map(([name, text]) => [name, String(text)]);
+}
 
 /** Selects all headers except credentials and the headers that are reserved for the server. */
 const storedHeaders = headerFilter(["*"]);
@@ -46,13 +62,10 @@ const storedHeaders = headerFilter(["*"]);
 export function prepareEmbeddedInput(
   engine: EngineAccess,
   handler: HandlerManifest | undefined,
-  { service, key, idempotencyKey, input, url, headers: provided }: LocalCall,
+  { service, key, idempotencyKey, input, url, headers }: LocalCall,
 ): PreparedInProcessInput | Promise<PreparedInProcessInput> {
-  const bytes = handler?.isRaw === true ? requireRawBytes(input) : undefined;
-  const value = encodeValue(bytes ?? input, "input");
-  const headers: HeaderPair[] = Object.entries(provided ?? {})
-    .filter(([, text]) => text !== undefined && text !== null)
-    .map(([name, text]) => [name, String(text)]);
+  const bytes = handler?.isRaw === true ? requireRawBytes("raw" in input ? input.raw : null) : undefined;
+  const value = "raw" in input ? encodeValue(bytes ?? input.raw, "input") : input.encoded;
   if (handler?.verifies !== true && handler?.idempotencyHeader === undefined)
     return { key, idempotencyKey, value, headers };
   const byName = Object.fromEntries(headers.map(([name, text]) => [name.toLowerCase(), text]));
@@ -62,7 +75,7 @@ export function prepareEmbeddedInput(
       service,
       handler: handler.name,
       key,
-      url: String(url ?? "") || `/${path.map(encodeURIComponent).join("/")}`,
+      url: url || `/${path.map(encodeURIComponent).join("/")}`,
       headers: webhookVerifierHeaders(byName),
       body: bytes ?? value,
       receivedAt: engine.now(),

@@ -1,19 +1,20 @@
 /** Reads and settles the durable promises of an in-process engine. */
 
-import { declaredPromises, toObjectRowKey, type ObjectRef } from "@holdfast/engine";
+import { toObjectRowKey, type ObjectRef } from "@holdfast/engine";
 import { decodeValue, encodeValue, reasonText, type Failure, type Result } from "@holdfast/protocol";
 
-import { checkEncodedInput } from "../../base/index.ts";
 import { workflowPromiseSchema } from "../../ingress/index.ts";
-import { rejectedRecordError, type Engine } from "../../runtime/index.ts";
+import type { Engine } from "../../runtime/index.ts";
+import { type ClientBackend, directBackend } from "./client-backend.ts";
+import { storedKey } from "./client-operations.ts";
 
 /** A handle to a workflow's durable promise, for use outside of handlers. */
 export class LocalPromise<Input = unknown> {
-  readonly #engine: Engine;
+  readonly #backend: ClientBackend;
   readonly #address: ObjectRef & { readonly name: string };
 
-  constructor(engine: Engine, promiseAddress: ObjectRef & { readonly name: string }) {
-    this.#engine = engine;
+  constructor(engine: Engine | ClientBackend, promiseAddress: ObjectRef & { readonly name: string }) {
+    this.#backend = "run" in engine ? engine : directBackend(engine, () => {});
     this.#address = promiseAddress;
   }
 
@@ -23,9 +24,6 @@ export class LocalPromise<Input = unknown> {
    */
   async resolve(...[input]: undefined extends Input ? [value?: Input] : [value: Input]): Promise<boolean> {
     const value = encodeValue(input, "promise");
-    const { service, name } = this.#address;
-    const certain = declaredPromises(this.#engine.tables, this.#address)?.get(name);
-    checkEncodedInput(value, { what: { service, handler: name, promise: name }, certain });
     return this.#settle({ kind: "value", value });
   }
 
@@ -35,8 +33,10 @@ export class LocalPromise<Input = unknown> {
 
   /** Returns the promise's outcome, or undefined while it is pending. */
   peek(): { readonly value: unknown } | { readonly failure: Failure } | undefined {
-    workflowPromiseSchema(this.#engine.tables, this.#address);
-    const row = this.#engine.tables.objects.get(toObjectRowKey(this.#address));
+    const engine = this.#backend.readable;
+    const address = { ...this.#address, key: storedKey(engine, this.#address) };
+    workflowPromiseSchema(engine.tables, address);
+    const row = engine.tables.objects.get(toObjectRowKey(address));
     const result = row?.promises.get(this.#address.name)?.result;
     if (result === undefined) return undefined;
     if (result.kind === "failure") return { failure: result.failure };
@@ -44,8 +44,6 @@ export class LocalPromise<Input = unknown> {
   }
 
   async #settle(result: Result): Promise<boolean> {
-    const outcome = await this.#engine.propose({ kind: "complete-promise", ...this.#address, result });
-    if (!outcome.ok) throw rejectedRecordError(outcome);
-    return outcome.detail?.existed !== true;
+    return this.#backend.run("settlePromise", this.#address, result);
   }
 }

@@ -11,9 +11,9 @@ import {
   type StreamRef,
 } from "@holdfast/protocol";
 
+import { isShutdown } from "../../admin/index.ts";
 import { validateScope } from "../../ingress/index.ts";
 import {
-  cancelStreamWriters,
   type EngineAccess,
   FULL_STREAM_GRANT,
   grantedCallId,
@@ -29,11 +29,14 @@ export function toValidStreamName(name: string, scope: string | undefined): Stre
 
 export class EmbeddedStreams {
   readonly #engine: EngineAccess;
+  readonly #catchUp: ((signal: ReadStreamOptions["signal"]) => Promise<unknown>) | undefined;
   readonly #wakes = new Set<() => void>();
   /** Set when the engine stops. Resolves with the streams of the engine that replaces it, if any. */
   #successor: Promise<EmbeddedStreams | undefined> | undefined;
 
-  constructor(engine: EngineAccess) {
+  /** `catchUp` resolves once a replica has applied everything that the leader has acknowledged. */
+  constructor(engine: EngineAccess, catchUp?: (signal: ReadStreamOptions["signal"]) => Promise<unknown>) {
+    this.#catchUp = catchUp;
     this.#engine = engine;
   }
 
@@ -46,15 +49,17 @@ export class EmbeddedStreams {
   async *read<Item>(name: string, options: ReadStreamOptions): AsyncGenerator<StreamEvent<Item>, void> {
     const stream = toValidStreamName(name, options.scope);
     const cursor = { after: options.after, isOver: false };
+    if (this.#catchUp !== undefined) await this.#catchUp(options.signal);
     for (let source = await this.#running(); ; source = await source.#running()) {
-      yield* source.#follow<Item>(stream, options, cursor);
+      try {
+        yield* source.#follow<Item>(stream, options, cursor);
+      } catch (error) {
+        // A leader can be deposed while it opens the feed. Catching up waits for its replacement.
+        if (this.#catchUp === undefined || !isShutdown(error)) throw error;
+        await this.#catchUp(options.signal);
+      }
       if (cursor.isOver) return;
     }
-  }
-
-  async cancel(name: string, { scope, token, invocationId }: CancelStreamOptions): Promise<number> {
-    const stream = toValidStreamName(name, scope);
-    return cancelStreamWriters(this.#engine, stream, await this.#grant(stream, token), invocationId);
   }
 
   async #running(): Promise<EmbeddedStreams> {
@@ -66,7 +71,11 @@ export class EmbeddedStreams {
 
   async #grant(stream: StreamRef, token: CancelStreamOptions["token"]): Promise<StreamGrant> {
     if (token === undefined) return FULL_STREAM_GRANT;
-    return verifyStreamToken(this.#engine, stream, typeof token === "function" ? await token() : token);
+    if (typeof token !== "function") return verifyStreamToken(this.#engine, stream, token);
+    const text = await token();
+    // Another replica may just have created the secret.
+    await this.#catchUp?.(undefined);
+    return verifyStreamToken((await this.#running()).#engine, stream, text);
   }
 
   /** Yields events until the feed is over, the engine stops or the token expires. */

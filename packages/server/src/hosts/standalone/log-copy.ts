@@ -7,6 +7,7 @@
  * starts after position 1 and has no checkpoint, so it never starts with empty data.
  */
 
+import { randomUUID } from "node:crypto";
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
@@ -19,6 +20,7 @@ import {
   clearMovedMarker,
   isDirectoryMoved as isMarkedMoved,
   markDirectoryMoved,
+  requireDirectoryNotMoved,
 } from "@holdfast/storage/backup";
 import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { lockDirectory, NodeDisk } from "@holdfast/storage/internals";
@@ -35,6 +37,7 @@ import {
   storeReplicaLocation,
 } from "../../cluster/index.ts";
 import { Engine, identityKeyPath, LOG_MARK_META_KEY } from "../../runtime/index.ts";
+import { addCopyAttempt, listCopyAttempts, readCopyAttempt, saveCopyAttempt } from "./copy-attempts.ts";
 import { openSharedLog, wrapBackendErrors } from "./shared-log-backend.ts";
 import { IDENTITY_KEY_NAME } from "./shared-log-setup.ts";
 
@@ -89,11 +92,19 @@ export async function copyLogToShared({
 }: LogCopyOptions): Promise<Copied> {
   if (!existsSync(join(directory, "log"))) throw invalidLogCopy(`There is no data in ${directory}`);
   await using opened = new AsyncDisposableStack();
-  const data = await openDataDirectory(directory, { onWarning: onNotice });
+  const earlier = isMarkedMoved(directory) ? readCopyAttempt(directory) : undefined;
+  const data = await openDataDirectory(directory, { onWarning: onNotice, allowMoved: earlier !== undefined });
   opened.defer(() => data.close());
   const entries = wrapBackendErrors(await open(url, placement?.partition));
   opened.defer(() => entries.close());
+  const id = earlier?.id ?? randomUUID();
+  const attempts = placement === undefined ? await listCopyAttempts(entries) : [];
+  if (!attempts.includes(id)) requireDirectoryNotMoved(directory);
+  if (earlier !== undefined && attempts.at(-1) === id && !(await isEmpty(entries)))
+    return { position: earlier.position, bytes: earlier.bytes };
   await claimEmpty(entries, copyId);
+  if (placement === undefined && !(await addCopyAttempt(entries, attempts.length, id)))
+    throw logExistsError();
   const engine = await recover(data.log, data.store, placement, opened);
   await engine.checkpoint();
   const position = data.store.appliedPosition();
@@ -107,12 +118,29 @@ export async function copyLogToShared({
     let remaining = backup.bytes;
     for await (const chunk of backup.contents) {
       remaining -= chunk.length;
-      if (remaining <= 0 && placement === undefined) markDirectoryMoved(directory, redactUrl(url));
+      if (remaining <= 0 && placement === undefined && !isMarkedMoved(directory)) {
+        saveCopyAttempt(directory, { id, position, bytes: backup.bytes });
+        markDirectoryMoved(directory, redactUrl(url));
+        new NodeDisk().syncDirectory(directory);
+      }
       yield chunk;
     }
   };
   await entries.files.write(checkpointName(position, ZERO_HASH_BYTES), contents(), backup.bytes);
   return { position, bytes: backup.bytes };
+}
+
+/** Returns true if the shared log at this address has no data. Creates the log's tables or streams if they are missing. */
+export async function isSharedLogEmpty(url: string): Promise<boolean> {
+  await using opened = new AsyncDisposableStack();
+  return await isEmpty(
+    opened.adopt(wrapBackendErrors(await openSharedLog(url)), (entries) => entries.close()),
+  );
+}
+
+async function isEmpty(entries: SharedLogStore): Promise<boolean> {
+  const { first, last } = await entries.range();
+  return last < first && (await entries.files.list()).length === 0;
 }
 
 /** Removes the checkpoint of an earlier attempt, because a server may have changed the directory since then. */

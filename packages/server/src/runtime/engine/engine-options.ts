@@ -1,6 +1,6 @@
 import type { KeyObject } from "node:crypto";
 
-import type { ApplySettings, OwnPartition, Tables } from "@holdfast/engine";
+import type { ApplyOutcome, ApplySettings, LogRecord, OwnPartition, Tables } from "@holdfast/engine";
 import type { HandlerEndpoint, EndpointManifest } from "@holdfast/protocol";
 import type { CheckpointStore, PartitionLog } from "@holdfast/storage";
 
@@ -80,6 +80,8 @@ export type EngineOptions = {
   readonly sharedLogId?: string;
   /** The callers in this process that are already waiting for invocations to complete. Default: none. */
   readonly completions?: CompletionWaiters;
+  /** Called for each record that is applied from the log, before its completions are announced. */
+  readonly onReplayed?: ((record: LogRecord, outcome: ApplyOutcome) => void) | undefined;
   /**
    * True if the previous process that used this data crashed. Default: false, meaning that the previous process closed its
    * engine cleanly.

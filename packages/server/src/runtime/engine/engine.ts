@@ -107,11 +107,11 @@ export class Engine implements EngineAccess {
   readonly #retention: RetentionSweeper;
   readonly diskBudget: DiskBudget;
   readonly #timeSlicer: TimeSlicer;
-  readonly checkedRelease: ReplayCheckCache;
+  checkedRelease: ReplayCheckCache;
   readonly verifications: WebhookVerifications = new WebhookVerifications(this, (id) =>
     this.#transportFor(id),
   );
-  readonly #endpoints: ReadonlyMap<string, HandlerEndpoint>;
+  #endpoints: ReadonlyMap<string, HandlerEndpoint>;
   readonly #addresses: EndpointResolver;
   readonly #signer: RequestSigner | undefined;
   /** Signs requests to endpoints that use Restate's SDKs. It uses the same key as `#signer`. */
@@ -212,6 +212,7 @@ export class Engine implements EngineAccess {
       pendingBytesMax: limits.pendingBytesMax,
       diskSpace: () => localDiskSpace(options),
       ...(options.completions === undefined ? {} : { completions: options.completions }),
+      onReplayed: options.onReplayed,
       afterCrash: { crashesMax: limits.crashesMax, holdMs: limits.crashHoldMs },
       onFailed: options.onFailed,
       onWarning: options.onWarning,
@@ -233,12 +234,20 @@ export class Engine implements EngineAccess {
 
   /**
    * Starts the engine. The log must accept appends from now on. `wasCrash` is true if the previous process on this log did
-   * not close its engine.
+   * not close its engine. `loadEndpoints` replaces the option `endpoints`. While it is pending, `beat` and `whenLeading` work,
+   * but no handler or timer runs.
    */
-  async start(wasCrash: boolean = this.#options.wasCrash === true): Promise<void> {
+  async start(
+    wasCrash: boolean = this.#options.wasCrash === true,
+    loadEndpoints?: () => Promise<ReadonlyMap<string, HandlerEndpoint>>,
+  ): Promise<void> {
     this.#processor.takeOver();
     try {
-      const { placement } = this.#options;
+      const { placement, release } = this.#options;
+      if (loadEndpoints !== undefined) {
+        this.#endpoints = await loadEndpoints();
+        this.checkedRelease = new ReplayCheckCache(this.tables, { release, endpoints: this.#endpoints });
+      }
       requireMatchingPlacement(this.tables, placement);
       if (placement !== undefined)
         this.links = await openPartitionLinks(this.#processor, this.#ids, placement);

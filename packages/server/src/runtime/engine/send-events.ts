@@ -5,9 +5,11 @@ import { type EmitResponse, type EmitResult, HoldfastError, isErrorCode } from "
 import { eventRecipients } from "../processor/event-recipients.ts";
 import type { EngineAccess } from "./engine-access.ts";
 
+type EventEngine = Pick<EngineAccess, "tables" | "invocationIdFor" | "propose">;
+
 /** Proposes the event synchronously, and resolves once it is durable. Rejects with a HoldfastError. */
 export async function sendEvent(
-  engine: EngineAccess,
+  engine: EventEngine,
   event: EventInput,
   documents?: readonly DocumentChange[],
 ): Promise<EmitResponse> {
@@ -22,7 +24,7 @@ export async function sendEvent(
  * unless the code is `outcome-unknown`. `isRepeated` is true if an earlier leader may have accepted some of the events.
  */
 export async function proposeEvents(
-  engine: EngineAccess,
+  engine: EventEngine,
   events: readonly EventInput[],
   isRepeated = false,
 ): Promise<EmitResult[]> {

@@ -89,6 +89,7 @@ export class PartitionProcessor {
   #recordsOfTimers: TimerRecords = (keys) => [{ kind: "timers-fired", keys }];
   #failure: Error | undefined;
   #closing = false;
+  #hasTakenOver = false;
 
   private constructor(options: PartitionProcessorOptions, tables: Tables) {
     this.#options = options;
@@ -164,12 +165,16 @@ export class PartitionProcessor {
     return processor;
   }
 
-  /** Applies a batch and notifies only this process's waiting callers. The leader performs all other effects. */
+  /** Applies a batch and notifies only this process's waiting callers and readers. The leader performs all other effects. */
   #replay({ payload }: LogBatch): void {
     const records = decodeRecords(payload);
     for (const record of records) {
-      for (const effect of this.#partition.apply(record).effects)
+      const { outcome, effects } = this.#partition.apply(record);
+      this.#options.onReplayed?.(record, outcome);
+      for (const effect of effects) {
         if (effect.kind === "completed") this.#completions.announce(effect.id, effect.result);
+        else if (effect.kind === "stream-written") this.streams.announce(effect);
+      }
     }
     this.#recovery = { records: this.#recovery.records + records.length, continued: 0 };
   }
@@ -183,6 +188,7 @@ export class PartitionProcessor {
 
   /** Prepares to append at the end of the log. Call this before the first proposal, because the log may have advanced. */
   takeOver(): void {
+    this.#hasTakenOver = true;
     this.#batcher.skipTo(this.#options.log.tail());
     this.clock.startAt(this.tables.meta.now);
   }
@@ -480,7 +486,8 @@ export class PartitionProcessor {
   whenDurable(notify: () => void, reject: (error: HoldfastError) => void): void {
     const { appliedPosition, durablePosition, isFull } = this.#batcher;
     // With a shared log, only a successful append proves that no other process had taken over when the tables were read.
-    const isShared = this.#options.log.isShared === true;
+    // A follower cannot append, and its tables contain only durable records.
+    const isShared = this.#options.log.isShared === true && this.#hasTakenOver;
     if (durablePosition >= appliedPosition && !isShared) notify();
     else if (this.#failure !== undefined) reject(new HoldfastError("shutting-down"));
     else if (isFull) reject(new HoldfastError("disk-full"));
@@ -658,6 +665,8 @@ export type PartitionProcessorOptions = {
   readonly timerWindow?: number;
   /** Callers that were already waiting before this partition was opened. Defaults to none. */
   readonly completions?: CompletionWaiters;
+  /** Called for each record that is applied from the log, before its completions are announced. */
+  readonly onReplayed?: ((record: LogRecord, outcome: ApplyOutcome) => void) | undefined;
   /** Called once if the partition cannot continue. The process must exit, or the embedding program must drop the engine. */
   readonly onFailed: (reason: Error) => void;
   /** Reports a problem that the engine handles automatically but that the operator should know about. */

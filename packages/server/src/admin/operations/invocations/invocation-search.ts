@@ -243,7 +243,9 @@ export async function* matchingCalls(
   filter: SearchFilter,
 ): AsyncGenerator<readonly InvocationMatch[], void, void> {
   const { invocations } = engine.tables;
-  const createdBefore = Math.min(engine.now() + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
+  // A follower's clock can be behind the records that it has applied.
+  const now = Math.max(engine.now(), engine.tables.meta.now);
+  const createdBefore = Math.min(now + 1, filter.createdBefore ?? Number.POSITIVE_INFINITY);
   const requested = await filterWithWaitInfo(engine, { ...filter, createdBefore });
   if (filter.ids !== undefined) {
     yield await matchesAmong(engine, requested, filter.ids);

@@ -1,0 +1,60 @@
+/** The public types of an embedded engine that uses a shared log. See docs/guides/replicas.md. */
+
+export type ClusterOptions = {
+  /** The URL of the shared log: "postgres://…", "mysql://…" or "nats://…". */
+  readonly log: string;
+  /** This replica's name, to which a random suffix is added. Default: the host name. */
+  readonly name?: string | undefined;
+  /** The address at which the other replicas reach this one. Default: the local address of the connection to the log. */
+  readonly host?: string | undefined;
+  /** The port for the other replicas. Default: a free port. */
+  readonly port?: number | undefined;
+  /** The time without a heartbeat after which this replica takes over. Default: "1500ms". */
+  readonly takeOverAfter?: string | number | undefined;
+  /** How long a call waits for a leader to accept it. The wait for its result has no limit. Default: "1m". */
+  readonly requestTimeout?: string | number | undefined;
+  /** The number of log entries after which the leader stores a shared checkpoint. */
+  readonly checkpointEntries?: number | undefined;
+  /** Any string, such as your API's URL. The other replicas see it in `leader` while this one leads. */
+  readonly address?: string | undefined;
+  /**
+   * Called when this replica has been elected, never before `open` has resolved. No handler runs until it resolves, so it must
+   * not await calls to the engine. If it throws, the engine fails.
+   */
+  readonly onLeader?: ((term: LeadershipTerm) => Promise<void> | void) | undefined;
+  /** Called when this replica has been deposed or has handed over, even during `onLeader`. Not called for `close` or a failure. */
+  readonly onLeadershipLost?: (() => void) | undefined;
+};
+
+export type LeadershipTerm = {
+  /** Greater than the epoch of every earlier term in this log. */
+  readonly epoch: number;
+  readonly logId: string;
+  /** Aborts when this process learns that the term has ended, for any reason. */
+  readonly signal: AbortSignal;
+  /** Resolves once a write to the log has proved that the term had not ended at the time of the call. Throws `not-leader`. */
+  readonly confirm: () => Promise<void>;
+};
+
+export type ClusterLeader = {
+  readonly name: string;
+  readonly epoch: number;
+  readonly address: string | undefined;
+};
+
+export interface EmbeddedCluster {
+  /** A random ID that is stored with the shared log. */
+  readonly logId: string;
+  /** True while handlers run in this process. It can be outdated, so use `confirmLeadership` as proof. */
+  readonly isLeader: boolean;
+  /** Undefined from the resignation or election of a leader until the new leader's engine has started. */
+  readonly leader: ClusterLeader | undefined;
+  /** Why calls on this replica would currently wait or fail, for a readiness probe. */
+  readonly notReadyReason: string | undefined;
+  /** Resolves once `isLeader` is true. Never settles if the replica closes first. */
+  whenLeader(): Promise<void>;
+  /** Calls `confirm` on the current term. Throws `not-leader` if there is none. */
+  confirmLeadership(): Promise<void>;
+  /** Starts a handover. Returns false if this replica is not the leader, or if no follower can safely take over. */
+  handOver(): Promise<boolean>;
+}

@@ -1,0 +1,273 @@
+/** An embedded engine that shares its log with the other replicas of its application. Handlers run only on the leader. */
+
+import { describeError, type HandlerEndpoint, HoldfastError } from "@holdfast/protocol";
+import { LogFailedError } from "@holdfast/storage";
+
+import { ServerLog } from "../../../base/index.ts";
+import { LEADER_RECONNECT_MS, PeerClient, PeerServer } from "../../../cluster/index.ts";
+import { type Engine, type EngineOptions, readDocument } from "../../../runtime/index.ts";
+import {
+  ClusterReplica,
+  type ClusterReplicaDeps,
+  type ReplicaEngineDeps,
+  type ReplicaEngineHooks,
+} from "../../standalone/cluster-replica.ts";
+import { openMemberDirectory } from "../../standalone/member-data-directory.ts";
+import {
+  agreeOnClusterSecret,
+  joinUnpartitionedLog,
+  openLogWithRetries,
+  sharedLogMetadata,
+} from "../../standalone/shared-log-setup.ts";
+import type { ClientBackend } from "../client-backend.ts";
+import type { OperationArgs, OperationName, OperationOutput } from "../client-operations.ts";
+import type { InProcessConsoleServer } from "../embedded-console.ts";
+import type { EmbeddedHost, EmbeddedHostSetup } from "../embedded-host.ts";
+import { type LeaderServices, startLeaderServices } from "../leader-services.ts";
+import { EmbeddedStreams } from "../local-streams.ts";
+import type { ClusterLeader, ClusterOptions, EmbeddedCluster, LeadershipTerm } from "./cluster-api.ts";
+import { createLeadershipTerm } from "./leadership-term.ts";
+import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts";
+import { RequestExecutor } from "./request-executor.ts";
+import { acceptRequestLinks, type LinkListener, openRequestLink } from "./request-link.ts";
+import { RequestRouter } from "./request-router.ts";
+
+/** The key of the document in which each leader stores its `ClusterLeader`. */
+const LEADER_DOCUMENT = "embedded-leader";
+
+type Deps = ClusterReplicaDeps & {
+  readonly settings: ReplicaSettings;
+  readonly setup: EmbeddedHostSetup;
+  readonly consoleServer: InProcessConsoleServer | undefined;
+};
+
+export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, ClientBackend {
+  readonly backend: ClientBackend = this;
+  readonly cluster: EmbeddedCluster;
+  readonly consoleUrl: string | undefined;
+  /** Set before `open` resolves. */
+  streams!: EmbeddedStreams;
+  readonly #deps: Deps;
+  readonly #router: RequestRouter;
+  /** Undefined from the end of one engine until the next one has recovered. */
+  #current: Engine | undefined;
+  /** The position up to which the previous engine applied the log. */
+  #previousPosition = 0;
+  #nextStreams = Promise.withResolvers<EmbeddedStreams | undefined>();
+  #term: LeadershipTerm | undefined;
+  /** Other replicas may have run other code until this time, in epoch milliseconds. */
+  #termStartedAt = 0;
+  /** Set while this replica's engine serves as the leader. */
+  #executor: RequestExecutor | undefined;
+  #serving = Promise.withResolvers<void>();
+  #isClosing = false;
+
+  /** Resolves once this replica has caught up with the log. */
+  static async open(
+    options: ClusterOptions,
+    setup: EmbeddedHostSetup,
+    opened: AsyncDisposableStack,
+  ): Promise<EmbeddedReplica> {
+    const settings = await readReplicaSettings(options, setup);
+    const { values } = settings.config;
+    const log = opened.adopt(new ServerLog("warn", ({ message }) => setup.onWarning(message)), (part) =>
+      part.close(),
+    );
+    const directory = opened.adopt(await openMemberDirectory(settings.config), ({ lock }) => lock.release());
+    const { name, path } = directory;
+    const consoleServer = await setup.bindConsole();
+    const [entries] = await openLogWithRetries({ url: options.log, log }, (store) =>
+      joinUnpartitionedLog(store, path),
+    );
+    opened.defer(() => entries.close());
+    const { secret, logId } = await agreeOnClusterSecret(entries, path);
+    const agreed = await sharedLogMetadata(entries, secret);
+    const host = values["cluster.host"] || entries.localAddress;
+    let replica: EmbeddedReplica | undefined = undefined;
+    const listener = await PeerServer.listen(
+      { host, port: values["cluster.port"], secret, name },
+      (req, res) =>
+        replica === undefined
+          ? res.destroy()
+          : replica.peerRequests(acceptRequestLinks(replica.#executor))(req, res),
+    );
+    opened.defer(() => listener.close());
+    const client = opened.adopt(new PeerClient(secret), (part) => part.close());
+    const node = { name, host, port: listener.port };
+    const shared = { values, log, directory, entries, logId, agreed, node, client };
+    replica = new EmbeddedReplica({ ...shared, settings, setup, consoleServer });
+    opened.adopt(replica, (part) => part.#stopClients());
+    await replica.start(opened);
+    return opened.adopt(replica, (part) => {
+      part.#isClosing = true;
+      part.retire();
+    });
+  }
+
+  private constructor(deps: Deps) {
+    super(deps);
+    this.#deps = deps;
+    this.consoleUrl = deps.consoleServer?.url;
+    this.cluster = EmbeddedReplica.#createClusterApi(this);
+    this.#router = new RequestRouter({
+      timeoutMs: deps.settings.requestTimeoutMs,
+      completions: this.completions,
+      connect: (listener) => this.#connect(listener),
+      hasApplied: (position) => {
+        if (this.#hasApplied(position)) return true;
+        this.member.expectEntry(position);
+        return false;
+      },
+      whyNotReady: () => this.cluster.notReadyReason,
+      onWarning: deps.setup.onWarning,
+    });
+  }
+
+  static #createClusterApi(replica: EmbeddedReplica): EmbeddedCluster {
+    return {
+      logId: replica.#deps.logId,
+      get isLeader() {
+        return replica.#executor !== undefined;
+      },
+      get leader() {
+        const text = replica.#current && readDocument(replica.#current.tables, LEADER_DOCUMENT);
+        if (text === undefined) return undefined;
+        const { name, epoch, address } = JSON.parse(text) as ClusterLeader;
+        const { state } = replica.member;
+        const isCurrent = this.isLeader || (name === state.leader?.name && epoch === state.epoch);
+        return isCurrent ? { name, epoch, address } : undefined;
+      },
+      get notReadyReason() {
+        if (replica.#isClosing) return "it is shutting down";
+        if (this.isLeader) return replica.engine.health().refusal;
+        return replica.health().refusal ?? (this.leader === undefined ? "the leader is starting" : undefined);
+      },
+      whenLeader: () => replica.#serving.promise,
+      confirmLeadership: () => replica.#term?.confirm() ?? Promise.reject(new HoldfastError("not-leader")),
+      handOver: async () => replica.roster.hasSuccessor && replica.member.handOver(),
+    };
+  }
+
+  get leading(): LeaderServices | undefined {
+    return this.#executor?.services;
+  }
+
+  get readable(): Engine {
+    if (this.#current !== undefined) return this.#current;
+    if (this.#isClosing) throw new HoldfastError("shutting-down");
+    throw new HoldfastError("not-ready", { reason: "this replica is reloading its data" });
+  }
+
+  isReadable(engine: Engine): boolean {
+    return engine === this.#current;
+  }
+
+  run<Name extends OperationName>(name: Name, ...args: OperationArgs<Name>): OperationOutput<Name> {
+    return this.#router.run(name, args) as OperationOutput<Name>;
+  }
+
+  #hasApplied(position: number): boolean {
+    return this.#current !== undefined && this.#current.progress >= position;
+  }
+
+  #connect(listener: LinkListener): void {
+    const { lead } = this.watch;
+    if (this.#executor !== undefined) {
+      const { epoch, signal } = this.#executor.term;
+      signal.addEventListener("abort", listener.onClose);
+      listener.onOpen(epoch, this.#executor.accept(listener.clientId, listener.onMessage));
+    } else if (lead !== undefined && this.#hasApplied(this.member.state.position))
+      openRequestLink(this.#deps.client, lead, listener);
+    else listener.onClose();
+  }
+
+  #stopClients(): void {
+    this.#isClosing = true;
+    this.#router.close();
+    this.#nextStreams.resolve(undefined);
+  }
+
+  protected onFailed(reason: Error): void {
+    this.#stopClients();
+    this.#deps.setup.onFailed(reason);
+  }
+
+  protected engineOptions(parts: ReplicaEngineDeps): Omit<EngineOptions, "onFailed"> {
+    if (parts.store.appliedPosition() > this.#previousPosition) this.#router.reportSkippedEntries();
+    return {
+      ...this.#deps.setup.engineOptions(() => this.#termStartedAt),
+      ...parts,
+      onReplayed: (record, outcome) => this.#router.observe(record, outcome),
+    };
+  }
+
+  protected adoptEngine(engine: Engine, opened: AsyncDisposableStack): ReplicaEngineHooks {
+    this.#current = engine;
+    this.streams = new EmbeddedStreams(engine, (signal) => this.#router.run("catchUp", [], signal));
+    this.#nextStreams.resolve(this.streams);
+    this.#nextStreams = Promise.withResolvers();
+    this.#router.deliverResponses();
+    const ended = new AbortController();
+    // The term lasts while the engine drains, because running steps may still confirm it or call the engine.
+    const services = opened.use(new AsyncDisposableStack());
+    opened.defer(() => this.#releaseEngine(engine, ended));
+    let term: LeadershipTerm;
+    return {
+      onFollowed: () => this.#router.deliverResponses(),
+      loadEndpoints: () => {
+        const { logId } = this.#deps;
+        term = createLeadershipTerm(engine, { epoch: this.member.state.epoch, logId, signal: ended.signal });
+        return this.#beginTerm(engine, term).catch(failPermanently);
+      },
+      serve: () => this.#serve(engine, term, services).catch(failPermanently),
+      stopServing: () => this.streams.stop(this.#nextStreams.promise),
+    };
+  }
+
+  async #beginTerm(engine: Engine, term: LeadershipTerm): Promise<ReadonlyMap<string, HandlerEndpoint>> {
+    const { onLeader, loadEndpoints } = this.#deps.settings;
+    if (this.#isClosing) throw new HoldfastError("shutting-down");
+    this.#term = term;
+    this.#termStartedAt = engine.now() + 1;
+    await onLeader?.(term);
+    term.signal.throwIfAborted();
+    return loadEndpoints();
+  }
+
+  async #serve(engine: Engine, term: LeadershipTerm, opened: AsyncDisposableStack): Promise<void> {
+    const { setup, consoleServer, node, settings } = this.#deps;
+    // The term can end during any await, after which `opened` accepts no resources.
+    await using started = new AsyncDisposableStack();
+    const services = await startLeaderServices(engine, { ...setup, consoleServer, cluster: this }, started);
+    const leader: ClusterLeader = { name: node.name, epoch: term.epoch, address: settings.address };
+    const documents = [{ key: LEADER_DOCUMENT, text: JSON.stringify(leader) }];
+    // The engine rejects proposals while the log is slow or full.
+    while (
+      !term.signal.aborted &&
+      (await engine.propose({ kind: "keep-documents" }, documents).catch(() => undefined))?.ok !== true
+    )
+      await engine.delay(LEADER_RECONNECT_MS);
+    term.signal.throwIfAborted();
+    opened.use(started.move());
+    this.#executor = new RequestExecutor(term, services, (record, outcome) =>
+      this.#router.observe(record, outcome),
+    );
+    this.#serving.resolve();
+  }
+
+  #releaseEngine(engine: Engine, ended: AbortController): void {
+    const hasHandedOver = this.#executor !== undefined && engine.health().status !== "failed";
+    const isLost = this.#term !== undefined && (hasHandedOver || this.member.log?.isFenced === true);
+    if (this.#executor !== undefined) this.#serving = Promise.withResolvers();
+    this.#previousPosition = engine.progress;
+    this.#current = this.#term = this.#executor = undefined;
+    ended.abort(new HoldfastError("not-leader"));
+    // An error in the callback is an uncaught exception, and is not mistaken for an unreachable log.
+    if (isLost && !this.#isClosing) queueMicrotask(() => this.#deps.settings.onLeadershipLost?.());
+  }
+}
+
+/** `ClusterMember` would retry any other error, and this replica would win every election without ever serving. */
+function failPermanently(cause: unknown): never {
+  throw new LogFailedError(`This replica could not start as the leader: ${describeError(cause)}`, { cause });
+}

@@ -1,0 +1,402 @@
+/**
+ * The part of a cluster member that servers and embedded engines have in common: the election, the local copy of the data,
+ * shared checkpoints and follower reports. A subclass decides what the leader serves, and how callers reach the leader.
+ */
+
+import { SHARED_LOG_VERSION } from "@holdfast/engine/versions";
+import { HoldfastError, type ClusterInfo } from "@holdfast/protocol";
+import { type SharedLogStore, SharedLog } from "@holdfast/storage/shared";
+
+import packageJson from "../../../package.json" with { type: "json" };
+import {
+  createEngineBackup,
+  type ClusterAdmin,
+  openS3Checkpoints,
+  throttleChunks,
+} from "../../admin/index.ts";
+import {
+  BUILD_ID,
+  diskSpace,
+  type MetricSample,
+  toSample,
+  type ServerLog,
+  type ServerProblem,
+  systemClock,
+  toIso,
+} from "../../base/index.ts";
+import {
+  S3Health,
+  checkLogBeforeHandover,
+  checkpointLogId,
+  type CheckpointStorage,
+  ClusterMember,
+  type ClusterNode,
+  cpuTimeMs,
+  createStandby,
+  defaultCheckpointTriggers,
+  probeLeaderAppend,
+  type FollowerReport,
+  FollowerRoster,
+  type HandoverRisk,
+  ineligibleLeaderProblem,
+  isLogDamage,
+  LeaderEligibility,
+  LeaderWatch,
+  LOG_DAMAGE_ADVICE,
+  LogRepair,
+  clusterMemberHealth,
+  openStoreReplica,
+  type PeerClient,
+  type PeerHandler,
+  receiveFollowerReports,
+  saveLastSeenLogEntry,
+  storeReplicaLocation,
+  verifyLastSeenLogEntry,
+  serveAppendProbe,
+  SharedCheckpoints,
+  type StandbyEngine,
+  type StandbyOptions,
+  startFollowerReports,
+  toLogWriterId,
+  unreachableLeaderText,
+  verifyCheckpoint,
+} from "../../cluster/index.ts";
+import { CompletionWaiters, Engine, type EngineOptions } from "../../runtime/index.ts";
+import { ClusterPartitionHost } from "./cluster-partition.ts";
+import type { Config } from "./config.ts";
+import { isDiskNearlyFull } from "./disk-watch.ts";
+import { roleChangeLogger } from "./lifecycle-logging.ts";
+import type { MemberDataDirectory } from "./member-data-directory.ts";
+import type { ClusterPart, ServerOptions } from "./running-server.ts";
+import { logFencingId } from "./shared-log-setup.ts";
+
+/** How often a server records how far it has read the log. */
+const RECORD_ENTRY_MS = 1_000;
+
+export type ClusterReplicaDeps = {
+  readonly values: Config;
+  readonly log: ServerLog;
+  readonly directory: MemberDataDirectory;
+  readonly entries: SharedLogStore;
+  readonly logId: string;
+  /** See `sharedLogMetadata`. */
+  readonly agreed: ReadonlyMap<string, Uint8Array>;
+  readonly node: ClusterNode;
+  readonly client: PeerClient;
+  readonly partition?: ServerOptions["partition"];
+};
+
+export type ReplicaEngineDeps = Required<
+  Pick<EngineOptions, "log" | "store" | "completions" | "sharedLogId">
+>;
+
+export type ReplicaEngineHooks = Omit<StandbyOptions, "engine" | "failed" | "opened">;
+
+export abstract class ClusterReplica implements ClusterAdmin {
+  readonly fencingId: string;
+  readonly roster: FollowerRoster = new FollowerRoster(systemClock, () => this.member.state.position);
+  /** Set if this server is one partition of several. */
+  readonly partition: ClusterPartitionHost | undefined;
+  protected readonly completions: CompletionWaiters = new CompletionWaiters();
+  protected readonly watch: LeaderWatch = new LeaderWatch(systemClock);
+  protected readonly member: ClusterMember;
+  readonly #parts: ClusterReplicaDeps;
+  readonly #storage: CheckpointStorage;
+  readonly #bucket: S3Health | undefined;
+  /** Aborts requests to the checkpoint store, which would otherwise be retried for minutes. */
+  readonly #closing = new AbortController();
+  readonly #checkpoints: SharedCheckpoints;
+  readonly #eligibility: LeaderEligibility;
+  #engine: Engine | undefined;
+  #isServing = false;
+  /** Belongs to this server's most recent term as the leader. */
+  #repair: LogRepair | undefined;
+  /** The current leader if this server cannot reach it, and otherwise undefined. */
+  #unreachableLeader: ClusterNode | undefined;
+  /** The last log position that `#recordLastEntry` recorded. */
+  #recordedPosition = 0;
+  /** The backend's warning when `#logBackendWarning` last ran. */
+  #backendWarning: string | undefined;
+
+  protected constructor(parts: ClusterReplicaDeps) {
+    const { values, log, entries, node, client, partition } = parts;
+    this.#parts = parts;
+    this.fencingId = logFencingId(parts.logId, entries);
+    const { "cluster.checkpoints": location, "backup.endpoint": endpoint, "backup.region": region } = values;
+    const s3 = { endpoint, region, environment: process.env, signal: this.#closing.signal };
+    const owner = checkpointLogId(values["log.url"]);
+    this.#bucket = location === "" ? undefined : new S3Health(systemClock, openS3Checkpoints(location, s3));
+    this.#storage = { backend: entries.files, bucket: this.#bucket && { files: this.#bucket.files, owner } };
+    this.#checkpoints = new SharedCheckpoints({
+      clock: systemClock,
+      storage: this.#storage,
+      verify: (contents) => verifyCheckpoint(throttleChunks(contents, values["backup.rateMax"])),
+      logBytesMax: entries.bytesMax,
+      limits: { ...defaultCheckpointTriggers, entries: values["cluster.checkpointEntries"] },
+      onWarning: log.warn,
+    });
+    const writeRole = roleChangeLogger(log);
+    const takeOverMs = values["cluster.takeOverAfter"];
+    this.#eligibility = new LeaderEligibility({
+      clock: systemClock,
+      takeOverMs,
+      usedMs: cpuTimeMs,
+      freeBytes: () => diskSpace(parts.directory.path)?.freeBytes,
+      engine: () => this.#engine,
+    });
+    this.member = new ClusterMember({
+      clock: systemClock,
+      node,
+      openLog: () =>
+        SharedLog.open({
+          store: entries,
+          writer: toLogWriterId(node),
+          edition: SHARED_LOG_VERSION,
+          trimMax: () => this.#checkpoints.trimMax,
+        }),
+      openStandby: (shared) => this.#openStandby(shared),
+      takeOverMs,
+      whyIneligible: () => this.#eligibility.whyIneligible(),
+      hasSuccessor: () => this.roster.hasSuccessor,
+      askLeader: (leader, epoch) => probeLeaderAppend(client, leader, epoch),
+      checkLog: (isUrgent) => this.checkLog(isUrgent),
+      onRole: (state) => {
+        this.watch.update(state);
+        if (this.member.hasSeenAppend) partition?.onLeader({ leader: state.leader, epoch: state.epoch });
+        writeRole(state);
+      },
+      onWarning: log.warn,
+      onFailed: (reason) => {
+        if (isLogDamage(reason)) log.warn(LOG_DAMAGE_ADVICE);
+        this.onFailed(reason);
+      },
+    });
+    const isFit = (): boolean => this.#eligibility.whyIneligible() === undefined;
+    const own = { node, member: this.member, roster: this.roster, isFit, takeOverMs, log };
+    this.partition = ClusterPartitionHost.of(partition, own);
+  }
+
+  /** Called before each recovery. A replica recovers a new engine after every term as the leader. */
+  protected abstract engineOptions(parts: ReplicaEngineDeps): Omit<EngineOptions, "onFailed">;
+
+  /** Called with each recovered engine. `opened` is disposed of after that engine has stopped. */
+  protected abstract adoptEngine(engine: Engine, opened: AsyncDisposableStack): ReplicaEngineHooks;
+
+  /** See `ClusterMemberOptions.onFailed`. */
+  protected abstract onFailed(reason: Error): void;
+
+  /** Joins the cluster until `opened` is disposed of. Resolves once this replica has caught up with the log. */
+  protected start(opened: AsyncDisposableStack): Promise<void> {
+    const { log, node, client, partition } = this.#parts;
+    opened.defer(() => this.#eligibility.close());
+    opened.use(this.partition);
+    opened.defer(() => this.member.close(() => this.#closing.abort()));
+    const stopReporting = startFollowerReports({
+      node,
+      version: packageJson.version,
+      watch: this.watch,
+      client,
+      own: () => this.#report(),
+      news: this.partition,
+      onInterrupted: () => partition?.shared?.tell({ kind: "silent" }),
+      onSilent: (leader) => {
+        this.#unreachableLeader = leader;
+        if (leader === undefined) return;
+        log.warn(
+          `Requests to this server are waiting: ${unreachableLeaderText(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
+        );
+      },
+    });
+    opened.defer(stopReporting);
+    this.#logBackendWarning();
+    const recording = setInterval(() => {
+      this.#recordLastEntry();
+      this.#logBackendWarning();
+    }, RECORD_ENTRY_MS).unref();
+    opened.defer(() => clearInterval(recording));
+    return this.member.start();
+  }
+
+  /** Responds to the reports and probes of followers, and passes all other requests to `others`. */
+  protected peerRequests(others: PeerHandler): PeerHandler {
+    return serveAppendProbe(this.member.log, receiveFollowerReports(this.roster, others));
+  }
+
+  health(): ReturnType<typeof clusterMemberHealth> {
+    return clusterMemberHealth(this.member, this.#engine, this.#unreachableLeader);
+  }
+
+  get part(): ClusterPart {
+    const { role, leader } = this.member.state;
+    return { name: this.#parts.node.name, isLeading: role === "leading", leader: leader?.name };
+  }
+
+  get engine(): Engine {
+    if (this.#engine === undefined) throw new Error("The server has not loaded its data yet");
+    return this.#engine;
+  }
+
+  /** Returns the status that this follower reports to the leader. Returns undefined while this server is the leader. */
+  #report(): Omit<FollowerReport, "name" | "address" | "version"> | undefined {
+    const { role, since, position, trouble } = this.member.state;
+    if (role === "leading") return undefined;
+    const unfit =
+      this.#eligibility.whyIneligible() ?? (trouble && `it cannot read the shared log (${trouble})`);
+    const disk = diskSpace(this.#parts.directory.path);
+    return {
+      since,
+      position,
+      now: systemClock.now(),
+      build: BUILD_ID,
+      ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
+      ...(unfit === undefined ? {} : { unfit }),
+      ...(disk !== undefined && isDiskNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
+    };
+  }
+
+  /** Logs the backend's warning whenever it changes, for example after a failover of the database. */
+  #logBackendWarning(): void {
+    const { caution } = this.#parts.entries;
+    if (caution !== undefined && caution !== this.#backendWarning) this.#parts.log.warn(caution);
+    this.#backendWarning = caution;
+  }
+
+  #recordLastEntry(): void {
+    const { log } = this.member;
+    if (log === undefined || log.tail() === this.#recordedPosition) return;
+    try {
+      saveLastSeenLogEntry(this.#parts.directory.path, log);
+      this.#recordedPosition = log.tail();
+    } catch {
+      // Ignore the error: the disk might be full, and the write is retried in a second. The recorded entry is used only to
+      // detect that the shared log has lost data, so a skipped write merely delays detection.
+    }
+  }
+
+  async #openStandby(log: SharedLog): Promise<StandbyEngine> {
+    const { log: serverLog, directory } = this.#parts;
+    await using opened = new AsyncDisposableStack();
+    const onNotice = serverLog.warn;
+    const location = storeReplicaLocation(directory.path, onNotice);
+    await verifyLastSeenLogEntry(directory.path, log);
+    const store = await openStoreReplica({ place: location, log, storage: this.#storage, onNotice });
+    opened.defer(() => store.close());
+    const { promise: failed, resolve: fail } = Promise.withResolvers<Error>();
+    // The engine watches for damage only while it leads. A damaged follower must stop before it takes over.
+    store.onDamaged(fail);
+    const engine = await Engine.recover({
+      ...this.engineOptions({ log, store, completions: this.completions, sharedLogId: this.fencingId }),
+      onFailed: fail,
+    });
+    this.#engine = engine;
+    const end = opened.move();
+    const hooks = this.adoptEngine(engine, end);
+    return createStandby({
+      ...hooks,
+      engine,
+      failed,
+      opened: end,
+      serve: async () => {
+        await hooks.serve();
+        if (end.disposed) throw new HoldfastError("not-leader");
+        end.defer(this.#keepCheckpoints(engine, log));
+        this.#isServing = true;
+      },
+      stopServing: () => {
+        this.#isServing = false;
+        hooks.stopServing();
+        this.roster.forget();
+      },
+    });
+  }
+
+  #keepCheckpoints(engine: Engine, log: SharedLog): () => void {
+    const { values, entries, agreed } = this.#parts;
+    this.#repair = new LogRepair({
+      clock: systemClock,
+      entries,
+      log,
+      values: agreed,
+      confirmLeader: () => new Promise((resolve, reject) => engine.whenLeading(resolve, reject)),
+      onWarning: this.#parts.log.warn,
+    });
+    const subject = {
+      log,
+      store: engine.store,
+      get progress() {
+        return engine.progress;
+      },
+      get loggedBytes() {
+        return engine.loggedBytes;
+      },
+      backUp: () => createEngineBackup(engine, { rateMax: values["backup.rateMax"] }),
+    };
+    const stops = [this.#bucket?.watch(), this.#checkpoints.keep(subject, this.#repair)];
+    return () => stops.forEach((stop) => stop?.());
+  }
+
+  async checkLog(isUrgent = false): Promise<HandoverRisk | undefined> {
+    const repair = this.#repair;
+    const { log } = this.member;
+    if (repair === undefined || log === undefined) return undefined;
+    const check = (): Promise<void> => repair.checkNow(() => this.#checkpoints.findNewest(log));
+    return checkLogBeforeHandover(systemClock, repair, check, isUrgent, async () => this.engine.checkpoint());
+  }
+
+  info(): ClusterInfo {
+    const { epoch, position, since } = this.member.state;
+    const { name, host, port } = this.#parts.node;
+    const { version } = packageJson;
+    const address = `${host}:${port}`;
+    const own = {
+      name,
+      address,
+      role: "leading",
+      since: toIso(since),
+      position,
+      behind: 0,
+      version,
+      build: BUILD_ID,
+    } as const;
+    const others = this.roster.present.map((follower) => ({
+      ...follower,
+      role: "following" as const,
+      since: toIso(follower.since),
+    }));
+    const unfit = this.#eligibility.whyIneligible();
+    const servers = [unfit === undefined ? own : { ...own, unfit }, ...others];
+    return { epoch, position, checkpointPosition: this.#checkpoints.newest, servers };
+  }
+
+  handOver(): void {
+    if (this.partition === undefined) void this.member.handOver();
+    else this.partition.handOverAll();
+  }
+
+  retire(): void {
+    this.member.retire();
+  }
+
+  problems(): readonly ServerProblem[] {
+    const { name } = this.#parts.node;
+    const ineligibility = this.#eligibility.whyIneligible();
+    return [
+      ...(ineligibility === undefined ? [] : [ineligibleLeaderProblem(name, ineligibility)]),
+      ...this.roster.problems(name),
+      ...(this.#bucket?.problems() ?? []),
+      ...(this.#repair?.problems() ?? []),
+    ];
+  }
+
+  measure(): readonly MetricSample[] {
+    if (!this.#isServing) return [toSample("holdfast_cluster_leading", 0)];
+    const { servers, epoch, position, checkpointPosition } = this.info();
+    return [
+      toSample("holdfast_cluster_leading", 1),
+      toSample("holdfast_cluster_epoch", epoch),
+      toSample("holdfast_cluster_servers", servers.length),
+      toSample("holdfast_cluster_behind_entries", Math.max(...servers.map(({ behind }) => behind))),
+      toSample("holdfast_cluster_checkpoint_behind_entries", position - checkpointPosition),
+    ];
+  }
+}
