@@ -9,7 +9,9 @@ import { failingWorkers, followDeployment } from "../operations/follow-deploymen
 import type { DeploymentView } from "../operations/views.ts";
 import { dataDirFlags, type Config } from "../platform/config.ts";
 import { lockDataDir, type DataDirectoryLock } from "../platform/data-lock.ts";
+import type { PlatformCallbacks } from "../platform/platform-dependencies.ts";
 import { Platform } from "../platform/platform.ts";
+import type { Replica, ReplicaOptions } from "../platform/replicas/replica.ts";
 import {
   formatCliCommand,
   deploymentTitle,
@@ -25,6 +27,7 @@ import { serveDashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
 import { GitPushDeployer } from "../web/git/push-deployments.ts";
 import type { ImageRegistryServer } from "../web/registry/registry-server.ts";
+import { abortOnStopSignal } from "./stop-signals.ts";
 import { type Terminal, watchKeyPresses } from "./terminal.ts";
 
 /** How long to wait for a previously live instance to become healthy again. */
@@ -55,6 +58,8 @@ interface ForegroundDeps {
   readonly platform: Platform;
   readonly api: SlipwayApiServer;
   readonly address: string;
+  readonly replica: Replica | undefined;
+  readonly quit: AbortController;
 }
 
 const TOKEN_BYTES = 24;
@@ -63,7 +68,7 @@ const TOKEN_BYTES = 24;
 export class SlipwayForegroundRunner {
   readonly #parts: ForegroundDeps;
   readonly #cli: CliInvocationPrefix;
-  readonly #quit = new AbortController();
+  readonly #quit: AbortController;
   readonly #startedAt = Date.now();
   /** The target of the `d` (deploy) and `r` (roll back) keys. */
   #latest: { readonly directory: string | undefined; readonly project: string } | undefined = undefined;
@@ -72,6 +77,7 @@ export class SlipwayForegroundRunner {
 
   private constructor(parts: ForegroundDeps) {
     this.#parts = parts;
+    this.#quit = parts.quit;
     this.#cli = { program: parts.command.program, flags: dataDirFlags(parts.config) };
   }
 
@@ -86,42 +92,39 @@ export class SlipwayForegroundRunner {
     const early: StartedDeployment[] = [];
     let onDeployment = (deployment: StartedDeployment): void => void early.push(deployment);
     let isStarting = true;
-    const platform = await Platform.open(config, {
-      onDatabase: (waitsFor) => {
-        if (isStarting) lock.describe(waitsFor === undefined ? info : { ...info, waitsFor });
-      },
+    const token = randomBytes(TOKEN_BYTES).toString("base64url");
+    const onDatabase = (waitsFor?: string): void => {
+      if (isStarting) lock.describe(waitsFor === undefined ? info : { ...info, waitsFor });
+    };
+    const publish = (control: string): void => {
+      if (isStarting)
+        lock.describe({ ...info, control, token, ...(config.sharedLog && { isReplica: true }) });
+      isStarting = false;
+    };
+    const quit = new AbortController();
+    const replica = await createReplica(config, quit, {
+      localToken: token,
+      onJoined: publish,
+      onDatabase,
+      onWarning,
+    });
+    const leader = await replica?.untilElected();
+    if (replica !== undefined && leader === undefined) return 0;
+    const events: PlatformCallbacks = {
+      onDatabase,
       onDeployment: (deployment) => onDeployment(deployment),
       onBuildOutput: (_deployment, line) => view.printOutput(line),
       onWarning,
-    });
-    const token = randomBytes(TOKEN_BYTES).toString("base64url");
-    const git = openGit(platform, onWarning);
-    const api = new SlipwayApiServer({
-      product: platform,
-      page: serveDashboardPage,
-      git: (request, actor, scope) => git.answer(request, actor, scope),
-      registry: openRegistry(platform, config, onWarning),
-      onWarning,
-      localToken: token,
-      limitedTokens: config.limitedTokens,
-      applications: config.applications,
-      ...(config.apiHost === undefined ? {} : { host: config.apiHost }),
-    });
-    const address = await api.listen(config.controlPort);
-    isStarting = false;
-    platform.images.servedAt(new URL(address).host);
-    lock.describe({ ...info, control: address, token });
+    };
+    const platform = await Platform.open(config, events, leader);
+    const api = createApi(platform, config, { onWarning, localToken: replica?.leaderToken ?? token });
+    const listening = await api.listen(replica === undefined ? config.controlPort : 0);
+    platform.images.servedAt(new URL(listening).host);
+    publish(listening);
     if (config.apiHost !== undefined) await createFirstToken(platform, config.firstToken, view);
-    const foreground = new SlipwayForegroundRunner({
-      config,
-      command,
-      terminal,
-      view,
-      lock,
-      platform,
-      api,
-      address,
-    });
+    const address = replica?.serve(listening) ?? listening;
+    const parts = { config, command, terminal, view, lock, platform, api, address, replica, quit };
+    const foreground = new SlipwayForegroundRunner(parts);
     onDeployment = (deployment) => void foreground.#show(deployment, "deploying");
     for (const deployment of early) onDeployment(deployment);
     return foreground.#untilDone();
@@ -132,6 +135,7 @@ export class SlipwayForegroundRunner {
     const stopWatching = this.#watch();
     const quit = once(this.#quit.signal, "abort").then(() => false);
     try {
+      if (this.#quit.signal.aborted) return 0;
       const isOk = await Promise.race([this.#deployAtStartup(), quit]);
       if (command.once) return isOk ? 0 : 1;
       await quit;
@@ -144,8 +148,10 @@ export class SlipwayForegroundRunner {
 
   /** Resumes interrupted deployments and starts the requested one. Resolves with true if all of them go live. */
   async #deployAtStartup(): Promise<boolean> {
-    const { platform, view, address, terminal } = this.#parts;
-    view.print(`Slipway: traffic on port ${platform.edgePort}, dashboard and API on ${address}`);
+    const { platform, view, address, terminal, replica } = this.#parts;
+    const role =
+      replica === undefined ? `traffic on port ${platform.edgePort}` : "this replica is the leader";
+    view.print(`Slipway: ${role}, dashboard and API on ${address}`);
     if (platform.leftovers > 0)
       view.print(
         `  stopped ${platform.leftovers} ${platform.leftovers === 1 ? "process" : "processes"} left over from an earlier run`,
@@ -270,11 +276,11 @@ export class SlipwayForegroundRunner {
   #welcome(project: string): void {
     const { command, config, view, terminal, address } = this.#parts;
     // With --once, Slipway exits immediately, so suggestions would be useless.
-    if (this.#hasWelcomed || command.once) return;
+    if (this.#hasWelcomed || command.once || config.sharedLog !== undefined) return;
     this.#hasWelcomed = true;
     const dashboard = address.replace("127.0.0.1", "localhost");
     const hasKeys = terminal.keys !== undefined;
-    const isImagesOnly = config.applications === "images";
+    const isImagesOnly = config.applications === "images" && config.builds === undefined;
     const info = { words: this.#cli, dashboard, pid: process.pid, project, hasKeys, isImagesOnly };
     view.print(slipwayWelcomeText(info, terminal.style));
   }
@@ -282,14 +288,12 @@ export class SlipwayForegroundRunner {
   /** Listens for signals and, in a terminal, for key presses. Returns a function that stops listening. */
   #watch(): () => void {
     const { terminal, command } = this.#parts;
-    const quit = (): void => this.#quit.abort();
-    const signals: readonly NodeJS.Signals[] = ["SIGINT", "SIGTERM", "SIGHUP"];
-    for (const signal of signals) process.once(signal, quit);
+    const stopSignals = abortOnStopSignal(this.#quit);
     const { keys } = terminal;
     const stopKeys =
       keys === undefined || command.once ? undefined : watchKeyPresses(keys, (key) => this.#onKey(key));
     return () => {
-      for (const signal of signals) process.off(signal, quit);
+      stopSignals();
       stopKeys?.();
     };
   }
@@ -319,8 +323,20 @@ export class SlipwayForegroundRunner {
   }
 
   async #close(): Promise<void> {
-    const { view, platform, api, lock, command } = this.#parts;
+    const { view, platform, api, lock, command, replica } = this.#parts;
     view.close();
+    const close = async (): Promise<void> => {
+      await api.close();
+      await platform.close({ keep: command.keepApps });
+    };
+    if (replica === undefined) await this.#printStopNotice();
+    else view.print("Handing over to another replica.");
+    await (replica?.close(close) ?? close());
+    lock.release();
+  }
+
+  async #printStopNotice(): Promise<void> {
+    const { view, platform, command } = this.#parts;
     const open = await platform.presence.ifAvailable(
       platform.views.deployments({ status: DEPLOYING_STATUSES }),
     );
@@ -330,10 +346,39 @@ export class SlipwayForegroundRunner {
         `Applications keep running without Slipway. To stop them: ${formatCliCommand(this.#cli, "end-apps")}`,
       );
     else if (!command.once) view.print("Stopping applications. They will start again when Slipway restarts.");
-    await api.close();
-    await platform.close({ keep: command.keepApps });
-    lock.release();
   }
+}
+
+async function createReplica(
+  config: Config,
+  quit: AbortController,
+  options: Omit<ReplicaOptions, "stopping">,
+): Promise<Replica | undefined> {
+  if (config.sharedLog === undefined) return undefined;
+  const module = await import("../platform/replicas/replica.ts");
+  abortOnStopSignal(quit);
+  return new module.Replica(config, { ...options, stopping: quit.signal });
+}
+
+function createApi(
+  platform: Platform,
+  config: Config,
+  options: Required<Pick<SlipwayApiOptions, "onWarning" | "localToken">>,
+): SlipwayApiServer {
+  const git = openGit(platform, options.onWarning);
+  // A replica's forwarder has the public port. Setting a host keeps tokens mandatory behind it.
+  const host = config.sharedLog === undefined ? config.apiHost : "127.0.0.1";
+  return new SlipwayApiServer({
+    ...options,
+    product: platform,
+    page: serveDashboardPage,
+    git: (request, actor, scope) => git.answer(request, actor, scope),
+    registry: openRegistry(platform, config, options.onWarning),
+    limitedTokens: config.limitedTokens,
+    applications: config.applications,
+    hasBuildJobs: config.builds !== undefined,
+    ...(host === undefined ? {} : { host }),
+  });
 }
 
 /** Creates the first token if there are no tokens. A token from `--first-token-file` is never printed. */

@@ -1,6 +1,9 @@
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 
+import type { Servable } from "@holdfast/sdk";
+import type { Holdfast } from "@holdfast/server";
+
 import { DiskBuildCaches } from "../builders/disk-build-caches.ts";
 import type { SlipwayDb } from "../database/database.ts";
 import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
@@ -34,7 +37,7 @@ export interface PlatformCallbacks extends DbOutageOptions {
 
 /** The real `Dependencies` implementation, plus the components that the workflows do not use. */
 export interface PlatformDeps
-  extends WorkflowDeps, Pick<ArtifactStores, "blobs" | "ownUploads" | "closeStore"> {
+  extends WorkflowDeps, Pick<ArtifactStores, "blobs" | "ownUploads" | "closeStore" | "logArchive"> {
   readonly edge: RoutePublisher;
   readonly folders: AppDirManager;
   readonly images: ImageResolver;
@@ -51,6 +54,10 @@ export interface LeaderParts {
   readonly database: SlipwayDb;
   readonly secrets: KeyFileSecretCipher;
   readonly leadership: Leadership;
+  /** The URL at which other replicas reach this replica's API. */
+  readonly address: string;
+  /** Lets interrupted workflows resume. */
+  readonly startEngine: (services: readonly Servable[]) => Promise<Holdfast>;
 }
 
 /** Opens all parts of the machine, each in its own location in the data directory. */
@@ -61,7 +68,6 @@ export async function openPlatformDeps(
 ): Promise<PlatformDeps> {
   const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
   const clock = slipwaySystemClock;
-  const deploymentsDirectory = join(owner, "deployments");
   const workDirectory = join(owner, "work");
   await rm(workDirectory, { recursive: true, force: true });
   await mkdir(workDirectory, { recursive: true });
@@ -69,8 +75,13 @@ export async function openPlatformDeps(
   const leadership = leader?.leadership;
   const database = leader?.database ?? (await openSlipwayDb(config, events));
   const secrets = leader?.secrets ?? KeyFileSecretCipher.open(join(owner, "secrets.key"), config.secretsKey);
-  const stores = await openArtifactStores(config, secrets, events.onWarning);
-  const { store, objects } = stores;
+  const stores = await openArtifactStores(config, {
+    database,
+    secrets,
+    leadership,
+    onWarning: events.onWarning,
+  });
+  const { store, objects, deploymentsDirectory, logArchive } = stores;
   const hasClusters = config.kubernetes.length > 0;
   const canRun = config.containers !== undefined || hasClusters;
   const images = new ImageResolver({ ...config, ...stores, database, workDirectory, canRun, hasClusters });
@@ -90,19 +101,34 @@ export async function openPlatformDeps(
   });
   const caches = new DiskBuildCaches(join(owner, "cache"));
   const { onWarning, onBuildOutput } = events;
-  const shared = { database, leadership, identity: secrets.derive("kubernetes"), images, logPath, onWarning };
+  const shared = {
+    database,
+    leadership,
+    identity: secrets.derive("kubernetes"),
+    images,
+    logPath,
+    logArchive,
+    onWarning,
+  };
   const builder = await openBuilder(config, { ...shared, stores, workDirectory, caches, onBuildOutput });
   const regions = [...local, ...(await openClusters(config, shared))];
-  const proxy = startEdge({ config: config.edge, clock, dataDirectory: owner, lingerMs, regions, onWarning });
+  const proxy = startEdge({
+    config: config.edge,
+    clock,
+    dataDirectory: owner,
+    lingerMs,
+    isInProcess: leadership !== undefined,
+    regions,
+    onWarning,
+  });
   const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
   const { edge } = proxy;
   const desired = new DesiredStatePublisher({ database, secrets, regions, edge, ...hostNames, onWarning });
   const workspace = {
-    remove: (deployment: string): Promise<void> =>
-      rm(join(deploymentsDirectory, deployment), { recursive: true, force: true }),
+    remove: stores.removeLogs,
     removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
   };
-  const repositories = new GitRepositories(join(owner, "git"));
+  const repositories = new GitRepositories(join(owner, "git"), { isCache: leader !== undefined });
   const uploads = new AppSourceProvider({
     objects,
     database,
@@ -112,6 +138,7 @@ export async function openPlatformDeps(
     workDirectory,
     dataDirectory: owner,
     buildsImages: canRun,
+    needsDockerfile: config.builds !== undefined,
   });
   const own = { database, secrets, store, recorder, regions, builder, ...proxy, desired, workspace, uploads };
   return {

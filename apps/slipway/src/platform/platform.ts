@@ -4,16 +4,16 @@ import { TerminalError } from "@holdfast/sdk";
 import { Holdfast } from "@holdfast/server";
 
 import { inspectApp, requireBuildableApp } from "../builders/app-source.ts";
-import { TrafficHistory } from "../database/traffic-history.ts";
 import type { ImageResolver } from "../images/image-service.ts";
+import type { ReplicaStatus } from "../model/replica-status.ts";
 import type { ProjectScope } from "../model/token-scope.ts";
-import type { OperationDeps } from "../operations/dependencies.ts";
+import { RefusedError, type OperationDeps } from "../operations/dependencies.ts";
 import type { StartedDeployment } from "../operations/deployments.ts";
 import { readSlipwayHostView, type SlipwayHostView } from "../operations/host-view.ts";
 import { InstanceEventRecorder } from "../operations/instance-events.ts";
 import { MaintenanceLoop } from "../operations/maintenance-loop.ts";
 import { SlipwayOperations } from "../operations/operations.ts";
-import { TrafficStats } from "../operations/traffic.ts";
+import { openTrafficStats, type TrafficStats } from "../operations/traffic.ts";
 import type { SlipwayViewReader } from "../operations/views.ts";
 import { killOrphans } from "../processes/orphans.ts";
 import type { GitRepositories } from "../sources/git-repositories.ts";
@@ -24,17 +24,17 @@ import { OnlineBackups } from "./backup/online-backups.ts";
 import { removeBackupStatus } from "./backup/status-file.ts";
 import type { Config } from "./config.ts";
 import { deleteLifelineFiles, resumePausedApps } from "./detached-processes.ts";
+import { engineOptions } from "./engine-options.ts";
 import { slipwayCommandName } from "./installation.ts";
-import { openPlatformDeps, type PlatformDeps, type PlatformCallbacks } from "./platform-dependencies.ts";
+import {
+  openPlatformDeps,
+  type LeaderParts,
+  type PlatformDeps,
+  type PlatformCallbacks,
+} from "./platform-dependencies.ts";
 import { urlOfHost } from "./public-address.ts";
 import { slipwaySystemClock } from "./system-clock.ts";
 import { upgradeLegacyDataDir } from "./upgrade/upgrade.ts";
-
-/**
- * A value high enough to disable the engine's crash limit in practice. In Slipway, an invocation is never the cause of a
- * crash: builds and instances run in other processes, and users can kill the Slipway process at any time.
- */
-const CRASHES_MAX = 1_000_000;
 
 export interface FolderDeployRequest {
   readonly directory: string;
@@ -59,6 +59,7 @@ export class Platform extends SlipwayOperations {
   readonly #deps: OperationDeps;
   readonly #engine: Holdfast;
   readonly #parts: PlatformDeps;
+  readonly #leader: LeaderParts | undefined;
   readonly #program: string;
   readonly #publicProxy: Config["publicProxy"];
   readonly #schedule: BackupScheduler | undefined;
@@ -74,13 +75,15 @@ export class Platform extends SlipwayOperations {
     readonly edgePort: number;
     readonly events: PlatformCallbacks;
     readonly schedule: BackupScheduler | undefined;
+    readonly leader: LeaderParts | undefined;
   }) {
     const { deps } = parts;
     const { onDeployment, onWarning } = parts.events;
-    super(deps, parts.machine.deploymentsDirectory, onDeployment);
+    super(deps, parts.machine.logArchive ?? parts.machine.deploymentsDirectory, onDeployment);
     this.#deps = deps;
     this.#engine = parts.engine;
     this.#parts = parts.machine;
+    this.#leader = parts.leader;
     this.#program = slipwayCommandName(parts.config.environment);
     this.#publicProxy = parts.config.publicProxy;
     this.#maintenance = new MaintenanceLoop(deps, onWarning);
@@ -91,9 +94,8 @@ export class Platform extends SlipwayOperations {
     this.images = parts.machine.images;
     this.backups = new OnlineBackups(parts.machine, parts.engine, onWarning);
     this.#schedule = parts.schedule;
-    this.#schedule?.start((signal) => this.backups.open("schedule", signal));
-    const history = new TrafficHistory(join(parts.machine.dataDirectory, "traffic.db"), onWarning);
-    this.traffic = new TrafficStats(deps, history);
+    this.#schedule?.start((signal) => this.backups.open("schedule", signal), parts.leader && deps.database);
+    this.traffic = openTrafficStats(deps, parts.config, onWarning);
     this.traffic.start(onWarning);
     deps.certificates?.onChange((hosts) => {
       this.domains
@@ -110,7 +112,7 @@ export class Platform extends SlipwayOperations {
   }
 
   /** Recovers state and resumes interrupted work. The caller must hold the data directory's lock. */
-  static async open(config: Config, events: PlatformCallbacks): Promise<Platform> {
+  static async open(config: Config, events: PlatformCallbacks, leader?: LeaderParts): Promise<Platform> {
     const { backups, dataDirectory, environment } = config;
     const schedule =
       backups &&
@@ -126,25 +128,20 @@ export class Platform extends SlipwayOperations {
     // 1. Kill processes left over from an earlier run, so that they cannot modify the files that the following steps read.
     const leftovers = killOrphans(config.dataDirectory);
     resumePausedApps(config.dataDirectory);
-    const machine = await openPlatformDeps(config, events);
+    const machine = await openPlatformDeps(config, events, leader);
     const upgrade = await upgradeLegacyDataDir(machine);
     if (upgrade !== undefined) events.onWarning(upgrade);
     await finishRestore(machine, events.onWarning);
 
     // 2. The machine is ready, so interrupted workflows can resume.
     const services = defineSlipwayServices(machine);
-    const engine = await Holdfast.open({
-      dir: join(config.dataDirectory, "engine"),
-      services: listSlipwayServices(services),
-      limits: { crashesMax: CRASHES_MAX },
-      // Do not wait for running steps on shutdown. Steps are safe to repeat, and builds can take a long time.
-      drainTimeout: 0,
-      log: ({ service, key, message, errorCode }) => {
-        // Do not warn about store outages. They are already shown as failed attempts of the affected step.
-        if (errorCode !== "store_unavailable") events.onWarning(`${service}/${key}: ${message}`);
-      },
-      onWarning: events.onWarning,
-    });
+    const served = listSlipwayServices(services);
+    const engine = await (leader?.startEngine(served) ??
+      Holdfast.open({
+        ...engineOptions(events.onWarning),
+        dir: join(dataDirectory, "engine"),
+        services: served,
+      }));
     const deps: OperationDeps = { ...machine, engine, services };
 
     const projects = await machine.database.read.selectFrom("project").select("name").execute();
@@ -153,7 +150,17 @@ export class Platform extends SlipwayOperations {
     // 3. Start the desired instances and serve the live deployments.
     await machine.desired.apply();
     const edgePort = await machine.edge.listen(config.edgePort);
-    const platform = new Platform({ deps, engine, machine, config, leftovers, edgePort, events, schedule });
+    const platform = new Platform({
+      deps,
+      engine,
+      machine,
+      config,
+      leftovers,
+      edgePort,
+      events,
+      schedule,
+      leader,
+    });
     for (const conflict of await platform.domains.conflicts()) events.onWarning(conflict);
     return platform;
   }
@@ -167,7 +174,8 @@ export class Platform extends SlipwayOperations {
     return urlOfHost(host, this.edgePort, this.#publicProxy);
   }
 
-  machine(scope?: ProjectScope): Promise<SlipwayHostView> {
+  /** `role` is the role of the replica that received the request. */
+  machine(scope?: ProjectScope, role: ReplicaStatus["role"] = "leader"): Promise<SlipwayHostView> {
     const { dataDirectory } = this.#parts;
     return readSlipwayHostView(
       this.#deps,
@@ -175,6 +183,7 @@ export class Platform extends SlipwayOperations {
         dataDirectory,
         program: this.#program,
         backups: this.#schedule?.status,
+        replica: this.#leader && { role, leader: this.#leader.address, epoch: this.#leader.leadership.epoch },
         urlOf: (host) => this.urlOf(host),
       },
       scope,
@@ -196,6 +205,11 @@ export class Platform extends SlipwayOperations {
    * @throws TerminalError with the reason if the directory has nothing to deploy.
    */
   async deploy({ directory, ...requested }: FolderDeployRequest): Promise<StartedDeployment> {
+    if (this.#leader !== undefined)
+      throw new RefusedError(
+        "invalid",
+        "Replicas cannot deploy a directory on the server. Upload the source: slipway deploy --url URL",
+      );
     const { name, folder } = inspectApp(directory, this.#parts.dataDirectory);
     if (!this.images.canRun) requireBuildableApp(directory);
     const source = { kind: "directory", directory, ...(folder === undefined ? {} : { folder }) } as const;
@@ -218,6 +232,7 @@ export class Platform extends SlipwayOperations {
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
     this.#closing.abort();
     if (options.keep !== true) deleteLifelineFiles(this.#parts.dataDirectory);
+    await this.#parts.logArchive?.close();
     this.#parts.closeStore();
     await this.presence.ifAvailable(Promise.resolve(this.#schedule?.close()));
     await this.presence.ifAvailable(Promise.all([this.#maintenance.close(), this.#instanceEvents.close()]));
@@ -225,6 +240,7 @@ export class Platform extends SlipwayOperations {
     await this.traffic.close();
     // Close the engine first. Its steps may wait for regions, which stop responding once they are closed.
     await this.#engine.close();
+    this.#parts.builder.close?.();
     await Promise.all(this.#parts.regions.map((region) => region.close(options)));
     await this.#deps.database.close();
   }

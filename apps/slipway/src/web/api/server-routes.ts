@@ -1,8 +1,10 @@
 import { z } from "zod";
 
+import type { ReplicaStatus } from "../../model/replica-status.ts";
 import type { ProjectScope } from "../../model/token-scope.ts";
 import { sseResponse, type SseResponseEvent } from "./event-stream.ts";
 import { metricsText } from "./metrics.ts";
+import { FORWARDED_HEADER } from "./replica-headers.ts";
 import { countSchema, pageLimitSchema, apiRoute, type ApiBackend, type ApiRoute } from "./route.ts";
 import { ROUTE_SCOPE_CHECKS } from "./token-scope-checks.ts";
 
@@ -33,7 +35,7 @@ export function slipwayServerRoutes(product: ApiBackend): readonly ApiRoute[] {
         "Returns the server's public address, the instances in each region, the remaining capacity and the state of scheduled backups.",
       role: "read",
       scope: "list",
-      handle: ({ scope }) => product.machine(scope),
+      handle: ({ scope, headers }) => product.machine(scope, receivingRole(headers)),
     }),
     apiRoute("POST", "/v1/backups", {
       summary: "Creates a backup and returns it as a tar archive. The archive contains all secrets.",
@@ -146,14 +148,22 @@ export function monitoringRoutes(product: ApiBackend): readonly ApiRoute[] {
       summary: "Returns metrics in the Prometheus text format.",
       role: "read",
       scope: "server",
-      handle: async () => {
-        const [inventory, machine] = await Promise.all([product.inventory(), product.machine()]);
+      handle: async (request) => {
+        const role = receivingRole(request.headers);
+        const [inventory, machine] = await Promise.all([
+          product.inventory(),
+          product.machine(undefined, role),
+        ]);
         const headers = { ...HEADERS, "Content-Type": "text/plain; version=0.0.4; charset=utf-8" };
         const text = metricsText({ inventory, machine, traffic: product.traffic.totals });
         return new Response(text, { headers });
       },
     }),
   ];
+}
+
+function receivingRole(headers: Headers): ReplicaStatus["role"] {
+  return headers.has(FORWARDED_HEADER) ? "standby" : "leader";
 }
 
 function buildOpenApi(routes: readonly ApiRoute[]): object {

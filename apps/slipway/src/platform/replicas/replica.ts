@@ -1,0 +1,227 @@
+/** The life of one replica: it joins as a standby, leads for at most one term, and exits. */
+
+import { once } from "node:events";
+import { rm } from "node:fs/promises";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import type { Servable } from "@holdfast/sdk";
+import { Holdfast, type LeadershipTerm } from "@holdfast/server";
+
+import { DatabaseError } from "../../database/database-error.ts";
+import { toSharedLogUrl } from "../../database/mysql/address.ts";
+import { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
+import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
+import { KeyFileSecretCipher } from "../../secrets/secret-encryption.ts";
+import { UsageError, type Config } from "../config.ts";
+import { locateDatabase } from "../database/database-location.ts";
+import type { DbOutageOptions } from "../database/open-database.ts";
+import { engineOptions } from "../engine-options.ts";
+import type { LeaderParts } from "../platform-dependencies.ts";
+import { ApiForwarder, type ForwardTarget } from "./forwarder.ts";
+import { foreignLogError, mismatchError, openInstallation, type Installation } from "./installation.ts";
+import { openLeaderDatabase } from "./leader-database.ts";
+import { LeaderWatch } from "./leader-watch.ts";
+import { requireReplicaConfig, type ReplicaConfig } from "./settings.ts";
+
+const RETRY_MS = 1_000;
+/** Longer than the engine's default, because a needless takeover restarts a process. */
+const TAKEOVER_MS = 4_000;
+/** The time limit of each wait for open requests during a shutdown. */
+const DRAIN_MS = 10_000;
+/** After this time, a replica that is shutting down exits. That is as safe as any crash. */
+const SHUTDOWN_MS = 25_000;
+
+export interface ReplicaOptions extends DbOutageOptions {
+  readonly localToken: string;
+  /** Aborts when the process is asked to stop. */
+  readonly stopping: AbortSignal;
+  /** Called with the API's local URL once the replica accepts commands. */
+  readonly onJoined: (address: string) => void;
+}
+
+export class Replica {
+  readonly #config: ReplicaConfig;
+  readonly #options: ReplicaOptions;
+  readonly #forwarder: ApiForwarder;
+  readonly #watch: LeaderWatch;
+  readonly #log: AutocommitClient;
+  readonly #closed = new AbortController();
+  readonly #elected = Promise.withResolvers<LeadershipTerm>();
+  readonly #platformOpened = Promise.withResolvers<void>();
+  readonly #deposed = Promise.withResolvers<void>();
+  #services: readonly Servable[] = [];
+  /** Set once the replica has joined. */
+  #secrets: KeyFileSecretCipher | undefined = undefined;
+  #local: ForwardTarget | undefined = undefined;
+  #port = 0;
+  #term = 0;
+  #isResigning = false;
+
+  constructor(config: Config, options: ReplicaOptions) {
+    this.#config = requireReplicaConfig(config);
+    if (locateDatabase(config.dataDirectory).kind !== "nowhere")
+      throw new UsageError(
+        `${config.dataDirectory} belongs to a single Slipway server, but a replica needs its own directory.\n` +
+          "To move that installation, run: slipway move-to-replicas",
+      );
+    this.#options = options;
+    this.#watch = new LeaderWatch(this.#config.database);
+    this.#log = new AutocommitClient(this.#config.sharedLog);
+    const { localToken, stopping } = options;
+    this.#forwarder = new ApiForwarder({
+      localToken,
+      stopping,
+      target: () => this.#local ?? this.#remoteTarget(),
+      isReady: (ignoresDatabase) =>
+        this.#secrets !== undefined &&
+        !stopping.aborted &&
+        (ignoresDatabase || this.#watch.isDatabaseAvailable),
+    });
+    stopping.addEventListener("abort", () => {
+      setTimeout(() => this.#exit("The shutdown has timed out."), SHUTDOWN_MS).unref();
+    });
+  }
+
+  /** The token with which every replica forwards its local commands during this replica's term. */
+  get leaderToken(): string {
+    return this.#tokenOf(this.#term);
+  }
+
+  /** Runs as a standby until this replica is elected. If it is asked to stop first, shuts down and returns undefined. */
+  async untilElected(): Promise<LeaderParts | undefined> {
+    const { controlPort, apiHost, secretsKey } = this.#config;
+    const stopped = once(this.#options.stopping, "abort").then(() => undefined);
+    this.#port = await listenOnFreePort(this.#forwarder.server, controlPort, apiHost);
+    const installation = await Promise.race([this.#waitForInstallation(), stopped]);
+    const engine = installation && (await Promise.race([this.#openEngine(), stopped]));
+    if (installation !== undefined && engine !== undefined) {
+      if (installation.logId !== "" && installation.logId !== engine.cluster?.logId) throw foreignLogError();
+      const secrets = (this.#secrets = new KeyFileSecretCipher({ key: secretsKey, salt: installation.salt }));
+      void this.#watch.follow(this.#closed.signal);
+      this.#options.onJoined(listenerUrl(apiHost, this.#port));
+      this.#options.onWarning(`Joined as a standby at ${this.#advertisedUrl}`);
+      const term = await Promise.race([stopped, this.#elected.promise]);
+      if (term !== undefined) return { ...(await this.#takeOver(engine, installation, term)), secrets };
+    }
+    await this.close(async () => engine?.close());
+    return undefined;
+  }
+
+  /** Sends requests to this process's API server from now on. Returns the URL for local clients. */
+  serve(url: string): string {
+    this.#local = { url, isLocal: true, token: this.leaderToken, signal: this.#closed.signal };
+    return listenerUrl(this.#config.apiHost, this.#port);
+  }
+
+  /** Hands over. `resign` must close the engine, after which the successor answers the requests that are still open. */
+  async close(resign: () => Promise<void>): Promise<void> {
+    if (this.#local !== undefined) {
+      await this.#watch.withdraw(this.#term);
+      await this.#forwarder.drain("unrepeatable", DRAIN_MS);
+    }
+    this.#local = undefined;
+    this.#isResigning = true;
+    // The successor can take the database before everything has closed. Statements then wait forever.
+    await Promise.race([resign(), this.#deposed.promise]);
+    this.#forwarder.server.close();
+    await this.#forwarder.drain("all", DRAIN_MS);
+    this.#closed.abort();
+    await this.#log[Symbol.asyncDispose]();
+  }
+
+  get #advertisedUrl(): string {
+    return listenerUrl(this.#config.advertiseHost, this.#port);
+  }
+
+  #tokenOf(term: number): string {
+    if (this.#secrets === undefined) throw new Error("The replica has not joined yet.");
+    return this.#secrets.derive(`leader token ${term}:`);
+  }
+
+  #remoteTarget(): ForwardTarget | undefined {
+    const { leader } = this.#watch;
+    if (leader === undefined || leader.url === "" || leader.url === this.#advertisedUrl) return undefined;
+    return { ...leader, isLocal: false, token: this.#tokenOf(leader.term) };
+  }
+
+  async #waitForInstallation(): Promise<Installation> {
+    const { onWarning, onDatabase } = this.#options;
+    for (let reported = ""; ; await sleep(RETRY_MS)) {
+      try {
+        return await openInstallation(this.#config);
+      } catch (error) {
+        if (!(error instanceof DatabaseError) || error.code !== "database_away") throw error;
+        if (error.message === reported) continue;
+        reported = error.message;
+        onDatabase?.(error.reason);
+        onWarning(`Slipway is waiting for the database. ${reported.replaceAll("\n", " ")}`);
+      }
+    }
+  }
+
+  async #openEngine(): Promise<Holdfast> {
+    const { dataDirectory, sharedLog, advertiseHost, peerPort } = this.#config;
+    // A cache from before a restore could be ahead of the log.
+    const dir = join(dataDirectory, "log-cache");
+    await rm(dir, { recursive: true, force: true });
+    // Load the leader's modules now, so that a takeover does not wait for them.
+    await import("../../runtimes/kubernetes/kubernetes-region.ts");
+    if (this.#config.builds !== undefined) await import("../../build-jobs/job-builder.ts");
+    return Holdfast.open({
+      ...engineOptions(this.#options.onWarning),
+      dir,
+      services: () => this.#services,
+      cluster: {
+        log: toSharedLogUrl(sharedLog),
+        host: advertiseHost,
+        port: peerPort,
+        takeOverAfter: TAKEOVER_MS,
+        onLeader: (term) => {
+          this.#elected.resolve(term);
+          return this.#platformOpened.promise;
+        },
+        onLeadershipLost: () => this.#onDeposed(),
+      },
+    });
+  }
+
+  async #takeOver(
+    engine: Holdfast,
+    joined: Installation,
+    { epoch: term, logId }: LeadershipTerm,
+  ): Promise<Omit<LeaderParts, "secrets">> {
+    if (term <= joined.term)
+      throw mismatchError("The shared log is older than the database: it lacks an election.");
+    // A database may have been replaced while this replica was a standby.
+    if ((await this.#waitForInstallation()).id !== joined.id) throw foreignLogError();
+    this.#term = term;
+    const address = this.#advertisedUrl;
+    const parts = await openLeaderDatabase(this.#config, this.#log, {
+      installation: joined.id,
+      term,
+      logId,
+      address,
+      onDeposed: () => this.#onDeposed(),
+      onWarning: this.#options.onWarning,
+    });
+    const startEngine = async (services: readonly Servable[]): Promise<Holdfast> => {
+      this.#services = services;
+      this.#platformOpened.resolve();
+      await engine.cluster?.whenLeader();
+      return engine;
+    };
+    return { ...parts, address, startEngine };
+  }
+
+  #onDeposed(): void {
+    if (this.#isResigning) this.#deposed.resolve();
+    else this.#exit("This replica is no longer the leader.");
+  }
+
+  /** Exits without cleanup, because everything that this process knows may be outdated. */
+  #exit(reason: string): never {
+    this.#options.onWarning(`${reason} Exiting.`);
+    process.exit(1);
+  }
+}
