@@ -199,9 +199,10 @@ export class ArchivedDeploymentLogs {
   }
 
   async #deleteUnlistedChunks(): Promise<void> {
-    const unlisted = this.keys.difference(this.#committedKeys());
+    const listed = this.#committedKeys();
+    const unlisted = [...this.keys].filter((key) => !listed.has(key));
     // If this process still leads, none of these keys is a successor's, so even a delayed request is harmless.
-    if (unlisted.size > 0) await this.#storage.leadership.confirm();
+    if (unlisted.length > 0) await this.#storage.leadership.confirm();
     for (const key of unlisted) {
       await this.#storage.blobs.delete(key);
       this.keys.delete(key);
