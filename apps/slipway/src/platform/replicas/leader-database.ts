@@ -26,11 +26,12 @@ export async function openLeaderDatabase(
   const onLogWait = outageReporter(config.sharedLog, availability, options);
   // The next transaction waits for this record, so the two counts never differ by more than one.
   const record = async (changes: number): Promise<void> => {
-    for (;;) {
+    for (let attempts = 1; ; attempts++) {
       try {
         await recordChangeCount(log, changes);
         return onLogWait();
       } catch (error) {
+        if (attempts === 1) continue; // A closed session is not an outage.
         onLogWait(
           new DatabaseError(
             "database_away",

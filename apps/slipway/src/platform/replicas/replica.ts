@@ -27,10 +27,14 @@ import { requireReplicaConfig, type ReplicaConfig } from "./settings.ts";
 const RETRY_MS = 1_000;
 /** Longer than the engine's default, because a needless takeover restarts a process. */
 const TAKEOVER_MS = 4_000;
-/** The time limit of each wait for open requests during a shutdown. */
-const DRAIN_MS = 10_000;
+/** How long a leader delays its handover for requests that its successor cannot continue. */
+const UNREPEATABLE_DRAIN_MS = 10_000;
+/** How long background work can delay the resignation. No replica answers requests during this time. */
+const RESIGN_MS = 3_000;
+/** How long a replica keeps forwarding its open requests. It exceeds the time for which a request is held. */
+const FINAL_DRAIN_MS = 38_000;
 /** After this time, a replica that is shutting down exits. That is as safe as any crash. */
-const SHUTDOWN_MS = 25_000;
+const SHUTDOWN_MS = 55_000;
 
 export interface ReplicaOptions extends DbOutageOptions {
   readonly localToken: string;
@@ -54,6 +58,7 @@ export class Replica {
   /** Set once the replica has joined. */
   #secrets: KeyFileSecretCipher | undefined = undefined;
   #local: ForwardTarget | undefined = undefined;
+  #engine: Holdfast | undefined = undefined;
   #port = 0;
   #term = 0;
   #isResigning = false;
@@ -118,14 +123,16 @@ export class Replica {
   async close(resign: () => Promise<void>): Promise<void> {
     if (this.#local !== undefined) {
       await this.#watch.withdraw(this.#term);
-      await this.#forwarder.drain("unrepeatable", DRAIN_MS);
+      await this.#forwarder.drain("unrepeatable", UNREPEATABLE_DRAIN_MS);
     }
     this.#local = undefined;
     this.#isResigning = true;
+    const timer = setTimeout(() => void this.#engine?.close(), RESIGN_MS);
     // The successor can take the database before everything has closed. Statements then wait forever.
     await Promise.race([resign(), this.#deposed.promise]);
+    clearTimeout(timer);
     this.#forwarder.server.close();
-    await this.#forwarder.drain("all", DRAIN_MS);
+    await this.#forwarder.drain("all", FINAL_DRAIN_MS);
     this.#closed.abort();
     await this.#log[Symbol.asyncDispose]();
   }
@@ -196,6 +203,7 @@ export class Replica {
     // A database may have been replaced while this replica was a standby.
     if ((await this.#waitForInstallation()).id !== joined.id) throw foreignLogError();
     this.#term = term;
+    this.#engine = engine;
     const address = this.#advertisedUrl;
     const parts = await openLeaderDatabase(this.#config, this.#log, {
       installation: joined.id,
