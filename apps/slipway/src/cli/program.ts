@@ -18,6 +18,7 @@ import { addDeployCommand } from "./commands/deploy.ts";
 import { addDoctorCommand } from "./commands/doctor.ts";
 import { addEdgeCommand } from "./commands/edge.ts";
 import { addLogCommands } from "./commands/logs.ts";
+import { addMoveToReplicasCommand } from "./commands/move-to-replicas.ts";
 import { addProjectCommands } from "./commands/project.ts";
 import { addRunCommand } from "./commands/run.ts";
 import { addServerStartCommands } from "./commands/start.ts";
@@ -112,6 +113,7 @@ export function createSlipwayCliProgram(
   addProjectCommands(program, run);
   addBackupCommand(program, run);
   addMoveDatabaseCommand(program, run);
+  addMoveToReplicasCommand(program, run);
   return program;
 }
 
