@@ -24,9 +24,15 @@ export function isStoreOutage({ status, result }: Pick<DeploymentStepTable, "sta
  */
 export class SlipwayDbStepRecorder implements DeployStepStore {
   readonly #options: DbStepRecorderOptions;
+  #isShuttingDown = false;
 
   constructor(options: DbStepRecorderOptions) {
     this.#options = options;
+  }
+
+  /** Stops recording failures. An execution that a shutdown aborts has not failed, so it stays "begun", as after a crash. */
+  beginShutdown(): void {
+    this.#isShuttingDown = true;
   }
 
   async record<Result>(
@@ -43,6 +49,7 @@ export class SlipwayDbStepRecorder implements DeployStepStore {
       await this.#end(step, attempt, "done", describe(result), result);
       return result;
     } catch (error) {
+      if (this.#isShuttingDown) throw error;
       const failure = error instanceof StoreUnavailableError ? { code: error.code } : undefined;
       await this.#end(step, attempt, "failed", errorSummary(error), failure);
       throw error;
