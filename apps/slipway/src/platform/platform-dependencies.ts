@@ -38,6 +38,7 @@ export interface PlatformCallbacks extends DbOutageOptions {
 /** The real `Dependencies` implementation, plus the components that the workflows do not use. */
 export interface PlatformDeps
   extends WorkflowDeps, Pick<ArtifactStores, "blobs" | "ownUploads" | "closeStore" | "logArchive"> {
+  readonly recorder: SlipwayDbStepRecorder;
   readonly edge: RoutePublisher;
   readonly folders: AppDirManager;
   readonly images: ImageResolver;

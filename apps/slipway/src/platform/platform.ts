@@ -230,6 +230,7 @@ export class Platform extends SlipwayOperations {
    * running until then.
    */
   async close(options: { readonly keep?: boolean } = {}): Promise<void> {
+    this.#parts.recorder.beginShutdown();
     this.#closing.abort();
     if (options.keep !== true) deleteLifelineFiles(this.#parts.dataDirectory);
     await this.#parts.logArchive?.close();
