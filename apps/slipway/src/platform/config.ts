@@ -25,7 +25,6 @@ import type { ContainerSettings } from "../runtimes/containers/containers.ts";
 import { parseK8sClusterSettings, type K8sClusterSettings } from "../runtimes/kubernetes/cluster-settings.ts";
 import { DEFAULT_DATA_DIR, SAMPLE_APP_DIR } from "./installation.ts";
 import { PUBLIC_URL_SETTINGS, readPublicAddress, type PublicAddress } from "./public-address.ts";
-import { REPLICA_SETTINGS } from "./replicas/settings.ts";
 import { readSecretFiles, SECRET_FILE_SETTINGS, type StartupSecrets } from "./secret-files.ts";
 import {
   integerSetting,
@@ -175,7 +174,22 @@ export const SLIPWAY_SETTINGS = {
     "--database URL",
     "MySQL or MariaDB database: mysql://USER:PASSWORD@HOST/NAME; default: a file in the data directory",
   ),
-  ...REPLICA_SETTINGS,
+  sharedLog: textSetting(
+    "--shared-log URL",
+    "run as one of several replicas, with the workflow log in this second MySQL or MariaDB database; default: a single server",
+  ),
+  advertiseHost: textSetting(
+    "--advertise-host ADDRESS",
+    "IP address or host name at which other replicas reach this replica's API; default: the value of --api-host",
+  ),
+  peerPort: integerSetting(
+    "--peer-port N",
+    "port for the leader election between replicas; 0 for any free port",
+    {
+      standard: 0,
+      max: PORT_MAX,
+    },
+  ),
   registry: textSetting(
     "--registry NAME",
     "registry for images that Slipway builds, such as registry.example/team; default: the built-in registry",

@@ -1,26 +1,7 @@
 import { isIPv6 } from "node:net";
 
 import type { Config } from "../config.ts";
-import { integerSetting, textSetting, UsageError } from "../setting-spec.ts";
-
-export const REPLICA_SETTINGS = {
-  sharedLog: textSetting(
-    "--shared-log URL",
-    "run as one of several replicas, with the workflow log in this second MySQL or MariaDB database; default: a single server",
-  ),
-  advertiseHost: textSetting(
-    "--advertise-host ADDRESS",
-    "IP address or host name at which other replicas reach this replica's API; default: the value of --api-host",
-  ),
-  peerPort: integerSetting(
-    "--peer-port N",
-    "port for the leader election between replicas; 0 for any free port",
-    {
-      standard: 0,
-      max: 65_535,
-    },
-  ),
-} as const;
+import { UsageError } from "../setting-spec.ts";
 
 type RequiredSetting = "sharedLog" | "database" | "secretsKey" | "apiHost" | "advertiseHost";
 export type ReplicaConfig = Config & { readonly [Name in RequiredSetting]: NonNullable<Config[Name]> };

@@ -24,7 +24,7 @@ describe("a command with an idempotency key", () => {
     await api.world.deploy({ environment: "preview" });
     const pending = await api.world.begin({ environment: "other" });
     const keyed = keyedClient(api, "one");
-    const withoutPlan = ({ plan: _, ...result }) => result;
+    const withoutPlan = (result: object) => ({ ...result, plan: undefined });
     let token = "";
     const commands: (() => Promise<unknown>)[] = [
       () => keyed.cancel(pending),
