@@ -39,3 +39,12 @@ it("reports the latest request that any replica has received", () => {
   const regions = [5, 9].map((time) => regionWith(`region-${time}`, { lastVisit: () => time }));
   assert.equal(new MultiRegionEdge(regions, new EdgeProxyServer(), {}).lastVisit("shop"), 9);
 });
+
+it("delays a smoke test until a region with edge replicas has received the deployment", async (t) => {
+  const instances = [];
+  const replicas = { isExclusive: true, isResponsive: true, visit: async () => ({ status: 200 }) };
+  const edge = new MultiRegionEdge([{ name: "eu", list: () => instances, edge: replicas }], {}, {});
+  const response = edge.visit("shop", t.signal, "shop-1");
+  instances.push({ deployment: "shop-1", status: "healthy" });
+  assert.deepEqual(await response, { status: 200 });
+});

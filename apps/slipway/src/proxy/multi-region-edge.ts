@@ -53,7 +53,9 @@ export class MultiRegionEdge extends RoutePublisher {
       const replicas = healthy.find(({ edge }) => edge?.isResponsive === true)?.edge;
       if (replicas !== undefined) return replicas.visit(host, signal, deployment, path);
       const isOwn = ({ edge }: EdgeRegion): boolean => edge?.isExclusive !== true;
-      if (healthy.some(isOwn) || assigned.every(isOwn))
+      // After a restart or a failover, a workflow can resume before the regions have received their deployments.
+      const candidates = assigned.length === 0 && deployment !== undefined ? regions : assigned;
+      if (healthy.some(isOwn) || candidates.every(isOwn))
         return super.visit(host, signal, deployment, path, only);
     }
   }

@@ -20,12 +20,14 @@ const POD = {
 /** Runs Slipway's side of a region with ready replicas, which always have the stored routes. */
 function openRegion(t, pods = [POD]) {
   const closing = new AbortController();
-  const region = { isReachable: true, lost: undefined, configMap: undefined, programs: [] };
+  const region = { isReachable: true, lost: undefined, resets: 0, configMap: undefined, programs: [] };
   const api = {
     list: async (path) => ({ items: path.endsWith("/pods") ? pods : [], metadata: {} }),
     stream: () => once(closing.signal, "abort").then(() => []),
     async call(path, { body, signal } = {}) {
       const isLost = path.includes(`/pods/${region.lost}:`);
+      if (path.endsWith("/visit") && region.resets-- > 0)
+        throw Object.assign(new Error("aborted"), { code: "ECONNRESET" });
       if (path.endsWith("/visit")) return isLost ? once(signal, "abort") : { status: 200 };
       if (path.endsWith("/sync")) {
         if (!region.isReachable || isLost) throw new ApiError(503, "no route to the pod");
@@ -71,6 +73,12 @@ it("keeps a deployment that a replica may have received after its last report", 
   region.isReachable = true;
   await until(() => !edge.isInUse("v2"));
   assert.equal(edge.isInUse("v1"), true);
+});
+
+it("repeats a smoke test whose response the API server cut off", async (t) => {
+  const { region, edge } = openRegion(t);
+  region.resets = 3;
+  assert.deepEqual(await edge.visit("shop", t.signal), { status: 200 });
 });
 
 it("completes a smoke test, a switch and a drain after a replica's node is lost", async (t) => {

@@ -22,6 +22,8 @@ import { RoutesConfigMapWriter } from "./routes-publisher.ts";
 const TICK_MS = 50;
 /** A problem is shown after it has lasted this many milliseconds. Every change causes a shorter lag. */
 const REPORT_AFTER_MS = 3_000;
+/** How often a smoke test is repeated because the API server cut off the replica's response. */
+const VISIT_RESETS_MAX = 20;
 const NO_REPLICA = 'no edge replica is ready. Run "slipway doctor" to check the replicas';
 
 export interface ReplicatedEdgeOptions {
@@ -161,7 +163,7 @@ export class ReplicatedEdge implements RegionEdgeReplicas {
   async visit(host: string, signal: AbortSignal, deployment?: string, path?: string): Promise<EdgeResponse> {
     const replicas = this.#replicas;
     const body: SmokeTestRequest = { host, deployment, path };
-    for (;;) {
+    for (let resets = 0; ; await sleep(TICK_MS)) {
       const replica = await this.#until(() => replicas.current()[0], signal);
       const done = new AbortController();
       const attempt = AbortSignal.any([signal, done.signal]);
@@ -169,7 +171,13 @@ export class ReplicatedEdge implements RegionEdgeReplicas {
       const response = await Promise.race([
         replicas.call<SmokeTestResponse>(replica, "/visit", { body, signal: attempt, idleMs: 0 }),
         this.#until(() => (isLost() ? null : undefined), attempt),
-      ]).finally(() => done.abort());
+      ])
+        .catch((error: NodeJS.ErrnoException) => {
+          // The replica reports the application's failures in the body, so a reset is never one of them.
+          if (error.code !== "ECONNRESET" || ++resets > VISIT_RESETS_MAX) throw error;
+          return null;
+        })
+        .finally(() => done.abort());
       if (response === null) continue;
       if ("failure" in response) throw new Error(response.failure);
       return response;
