@@ -35,7 +35,7 @@ function openElection() {
   let current;
   return (epoch) => {
     const [frozen, resumed] = [Promise.withResolvers(), Promise.withResolvers()];
-    let shouldFreeze = () => false;
+    let shouldFreeze = async () => false;
     const leader = {
       epoch,
       rejections: 0,
@@ -210,6 +210,22 @@ describe("a failover", { skip, concurrency: 4 }, () => {
     }
     await until(async () => (await list("Pod")).length === 1, "the removal of the commands", SLOWLY);
     assert.deepEqual(await identities(), original);
+  });
+
+  it("lets a single server start and update a Deployment that a leader left inactive", async (t) => {
+    const { lead, appOf, list, region: single } = await open(t);
+    const serve = async (region, generation) => {
+      region.apply({ generation, instances: [await appOf("shop-1", `say=${generation} serve`)] });
+      return (await region.whenHealthy("shop-1", t.signal)).host;
+    };
+    const former = await lead(9);
+    const frozen = former.leadership.freeze(async () => (await list("Deployment")).length === 1);
+    serve(former.region, 1).catch(() => undefined);
+    await frozen;
+    const hosts = [await serve(single, 1), await serve(single, 2)];
+    await single.close();
+    hosts.push(await serve((await lead(10)).region, 3));
+    assert.equal(new Set(hosts).size, 3);
   });
 
   it("starts no worker from a delayed creation, and deletes the Deployment", async (t) => {
