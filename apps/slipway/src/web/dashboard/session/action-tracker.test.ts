@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { it } from "node:test";
 
+import { SlipwayError } from "../../api/client.ts";
 import { ActionTracker } from "./action-tracker.ts";
 
 it("two hundred clicks send one request, which is shown immediately", async () => {
@@ -27,4 +28,11 @@ it("a failed action keeps its error, and can be retried", async () => {
   assert.equal(actions.get("shop")?.problem, reason);
   assert.equal(await actions.perform("shop", "Stopping it", () => Promise.resolve()), true);
   assert.equal(actions.get("shop"), undefined);
+});
+
+it("an action that a failover interrupts has an unknown outcome", async () => {
+  const actions = new ActionTracker();
+  const error = new SlipwayError({ status: 503, code: "leader_unavailable", detail: "There is no leader." });
+  await actions.perform("shop", "Rolling back", () => Promise.reject(error));
+  assert.equal(actions.get("shop")?.outcome, "unknown");
 });

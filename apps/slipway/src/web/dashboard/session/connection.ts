@@ -10,6 +10,8 @@ export function mayApiRequestHaveRun(error: unknown): boolean {
   // `fetch` reports a lost connection as a TypeError. A truncated response causes a SyntaxError.
   if (!(error instanceof SlipwayError)) return error instanceof TypeError || error instanceof SyntaxError;
   return (
-    error.code === "database_away_meanwhile" || (error.code === "unexpected_answer" && error.status >= 500)
+    error.code === "database_away_meanwhile" ||
+    error.code === "leader_unavailable" ||
+    (error.code === "unexpected_answer" && error.status >= 500)
   );
 }
