@@ -54,6 +54,7 @@ export const AREAS: readonly Area[] = [
     name: "shared-log",
     minutes: 10,
     paths: [
+      `${SERVER}hosts/embedded/cluster/`,
       "packages/log-postgres/",
       "packages/log-mysql/",
       "packages/log-nats/",
@@ -265,6 +266,30 @@ export const AREAS: readonly Area[] = [
       "apps/slipway/demos/kubernetes/production",
     ],
     dependsOn: [`${SLIPWAY}proxy/`, `${SLIPWAY}runtimes/kubernetes/`, "apps/slipway/test-servers/kubernetes"],
+  },
+  {
+    name: "slipway-build-jobs",
+    minutes: 6,
+    paths: ["apps/slipway/demos/kubernetes/builds/", `${SLIPWAY}build-jobs/`],
+    dependsOn: [
+      `${SLIPWAY}builders/dockerfile/`,
+      "apps/slipway/Dockerfile",
+      "deploy/helm/slipway/templates/builds.yaml",
+    ],
+  },
+  {
+    name: "slipway-failover",
+    minutes: 12,
+    paths: ["apps/slipway/demos/kubernetes/failover/"],
+    dependsOn: [
+      "deploy/helm/slipway/",
+      `${SLIPWAY}platform/replicas/`,
+      `${SLIPWAY}platform/move/`,
+      `${SLIPWAY}builders/`,
+      `${SLIPWAY}runtimes/kubernetes/`,
+      "apps/slipway/demos/kubernetes/production",
+      "apps/slipway/test-servers/kubernetes",
+    ],
   },
 ];
 

@@ -211,7 +211,7 @@ export class KubernetesCluster implements AsyncDisposable {
       headers: { authorization: `Bearer ${this.token}` },
     };
     const ignore = (): void => undefined; // The connection breaks when the cluster stops.
-    get(`${this.url}${path}?watch=true&timeoutSeconds=3600`, options, (response) => {
+    get(`${this.url}${path}?watch=true&resourceVersion=0&timeoutSeconds=3600`, options, (response) => {
       createInterface(response)
         .on("line", (line) => onObject((JSON.parse(line) as { object: unknown }).object))
         .on("error", ignore);

@@ -100,7 +100,7 @@ export class KubernetesNode implements AsyncDisposable {
       JSON.stringify(kubeletSettings(this.#cgroup, await freePort())),
     );
     writePauseImage(folder);
-    for (const hierarchy of hierarchies()) mkdirSync(join(hierarchy, this.#cgroup));
+    for (const hierarchy of hierarchies()) createCgroup(join(hierarchy, this.#cgroup));
     const apart = ["--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc", `--wd=${folder}`];
     const flags = [
       `--kubeconfig=${this.#cluster.kubeconfig}`,
@@ -239,6 +239,13 @@ function writePauseImage(folder: string): void {
 /** cgroup v2 has a single hierarchy. cgroup v1 has one per controller. */
 function hierarchies(): readonly string[] {
   return existsSync(join(CGROUPS, "cgroup.controllers")) ? [CGROUPS] : listFolders(CGROUPS);
+}
+
+/** Gives the node the CPU weight of four processes. By default, all its pods together would compete as a single process. */
+function createCgroup(path: string): void {
+  mkdirSync(path);
+  for (const [name, weight] of Object.entries({ "cpu.shares": "4096", "cpu.weight": "400" }))
+    if (existsSync(join(path, name))) writeFileSync(join(path, name), weight);
 }
 
 /** Retries while the kernel is still killing the cgroup's processes. */

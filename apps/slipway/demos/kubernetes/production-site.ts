@@ -27,7 +27,7 @@ import { ImagePusher, pushApplications } from "./production-images.ts";
 export const GRPC_HOST = "stock.apps.example";
 const POD_NETWORK = "10.201.0.0/16";
 export const SECRETS = "/etc/slipway-secret";
-/** Makes Slipway trust the relays, which use the API server's certificate. */
+/** Makes Slipway trust the services, which use the API server's certificate. */
 export const SERVER_ENV = [
   { name: "NODE_EXTRA_CA_CERTS", value: "/var/run/secrets/kubernetes.io/serviceaccount/ca.crt" },
 ];
@@ -52,11 +52,13 @@ export async function startServices(harness: DemoHarness, mysql: MariadbOptions 
   const cluster = await harness.own(() =>
     KubernetesCluster.start(folder("cluster"), { address: HOST_ADDRESS }),
   );
+  const keyFile = join(cluster.folder, "apiserver.key");
+  const databaseTls = [`--ssl-cert=${cluster.certificateFile}`, `--ssl-key=${keyFile}`];
   const node = (name: string) => harness.own(() => KubernetesNode.start(cluster, name));
   const [first, second, database, store] = await Promise.all([
     node("first"),
     node("second"),
-    harness.own(() => MariadbServer.start(folder("mariadb"), [], mysql)),
+    harness.own(() => MariadbServer.start(folder("mariadb"), databaseTls, mysql)),
     harness.own(() => S3Server.prepare(folder("s3"))),
     pusher.pushSlipway(),
     harness.own(() => startDns(cluster)),
@@ -69,11 +71,11 @@ export async function startServices(harness: DemoHarness, mysql: MariadbOptions 
 
   const tls = {
     cert: readFileSync(cluster.certificateFile),
-    key: readFileSync(join(cluster.folder, "apiserver.key")),
+    key: readFileSync(keyFile),
   };
   const images = `${await relay(new URL(`http://${registry.host}`).port, tls)}/team`;
   const config = {
-    database: `mysql://slipway@${await relay(database.port)}/slipway?tls=off&password-file=${SECRETS}/mysql-password`,
+    database: `mysql://slipway@${await relay(database.port)}/slipway?password-file=${SECRETS}/mysql-password`,
     store: "s3://slipway/store",
     storeEndpoint: `https://${await relay(new URL(store.endpoint).port, tls)}`,
     storeCredentialsFile: `${SECRETS}/s3-credentials`,

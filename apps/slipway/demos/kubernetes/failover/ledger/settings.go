@@ -1,0 +1,4 @@
+package main
+
+// The test replaces this file for each deployment.
+const version, checkpoints = "0", ""
