@@ -13,17 +13,34 @@ export interface ClusterParts extends Pick<
 
 export async function openClusters(
   { kubernetes, dataDirectory, environment, healthTimeoutMs }: Config,
-  { database, ...parts }: ClusterParts,
+  { database, leadership, ...parts }: ClusterParts,
 ): Promise<readonly KubernetesRegion[]> {
   if (kubernetes.length === 0) return [];
   const module = await import("../runtimes/kubernetes/kubernetes-region.ts");
   const { RegionStateStore } = await import("../runtimes/kubernetes/region-state.ts");
   const regions: KubernetesRegion[] = [];
-  const shared = { ...parts, environment, healthTimeoutMs, peers: () => regions };
-  const location = { database, dataDirectory: parts.leadership === undefined ? dataDirectory : undefined };
+  const shared = {
+    ...parts,
+    leadership: leadership && failingOnOutage(leadership, database),
+    environment,
+    healthTimeoutMs,
+    peers: () => regions,
+  };
+  const location = { database, dataDirectory: leadership === undefined ? dataDirectory : undefined };
   for (const { name, ...settings } of kubernetes) {
     const state = await RegionStateStore.open({ ...location, region: name });
     regions.push(new module.KubernetesRegion(name, { ...shared, ...settings, state }));
   }
   return regions;
+}
+
+/** A region suspends a rollout's timeouts while its writes fail, but not while they hang. */
+function failingOnOutage(leadership: Leadership, { presence }: SlipwayDb): Leadership {
+  return {
+    epoch: leadership.epoch,
+    async confirm() {
+      await presence.require(); // Keeps retries from queueing up.
+      await presence.failOnOutage(leadership.confirm());
+    },
+  };
 }

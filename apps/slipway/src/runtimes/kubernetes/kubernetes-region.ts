@@ -492,7 +492,7 @@ export class KubernetesRegion implements Region {
       minReadyMs: isBeforeSwitch ? k8sRolloutSettings(this.#site, program).minReadyMs : 0,
     });
     if (wait?.stage !== "health" && wait?.stage !== "startup") return wait;
-    // The time until the cluster detects a lost node must not count against the application's health timeout.
+    // The time until the cluster replaces a lost node's pod must not count against the application's health timeout.
     const node = instances.find(({ pod }) => pod.metadata.uid === wait.pod)?.pod.spec?.["nodeName"];
     return this.edge?.isUnreachableOn(node) === true ? { ...wait, stage: "rollout" } : wait;
   }

@@ -64,7 +64,7 @@ export interface K8sReconcilerOptions {
   readonly sizeOf: (program: K8sWorkload) => WorkloadScale;
   /** Returns true if an edge replica might still send requests to the deployment. Its web pods are then kept. */
   readonly isInUse?: (deployment: string) => boolean;
-  /** Makes the region's state durable. The reconciler changes the cluster only after this has resolved. */
+  /** Makes the region's state durable. Rejects during a database outage, unless the state is unchanged. */
   readonly saveState: () => Promise<void>;
   readonly onWarning: (message: string) => void;
 }
@@ -87,6 +87,8 @@ export class K8sReconciler {
   changes: ReadonlyMap<string, string> = new Map();
   failure: string | undefined = undefined;
   readonly #options: K8sReconcilerOptions;
+  /** The part of `placed` that is known to be durable. Repairs of these deployments do not wait for the database. */
+  readonly #recorded: Set<string>;
   readonly #pulls = new Map<string, { readonly pull: Promise<ImagePullSpec>; readonly at: number }>();
   /** When each desired object was last applied, and whether it has been observed since. */
   readonly #applied = new Map<string, { readonly at: number; readonly wasThere: boolean }>();
@@ -100,6 +102,7 @@ export class K8sReconciler {
   constructor(options: K8sReconcilerOptions) {
     this.#options = options;
     this.placed = new Set(options.placed);
+    this.#recorded = new Set(options.placed);
     this.begun = new Map(Object.entries(options.begun));
     this.jobUids = new Map(Object.entries(options.jobUids));
   }
@@ -195,7 +198,8 @@ export class K8sReconciler {
       const makesPods = due.some(({ kind }) => kind === "Deployment" || kind === "Job" || kind === "Pod");
       const absent = makesPods ? await this.#requireGrants(program) : [];
       this.placed.add(spec.deployment);
-      await saveState();
+      if (!this.#recorded.has(spec.deployment)) await saveState();
+      this.#recorded.add(spec.deployment);
       for (const resize of resizes) await resize();
       for (const object of due) await this.#apply(maskMissingK8sRefs(object, absent));
       for (const { kind, existing } of inactive) await this.#activate(kind, existing);
@@ -330,7 +334,10 @@ export class K8sReconciler {
       const { items } = await namespace.api.list(namespace.pathOf(kind), namespace.selector);
       for (const object of items) existing.add(labelValue(object, "deployment"));
     }
-    for (const deployment of gone) if (!existing.has(deployment)) this.placed.delete(deployment);
+    for (const deployment of gone.filter((each) => !existing.has(each))) {
+      this.placed.delete(deployment);
+      this.#recorded.delete(deployment);
+    }
   }
 
   async #delete(kind: ManagedK8sKind, object: K8sObject): Promise<void> {

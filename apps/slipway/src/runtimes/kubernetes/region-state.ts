@@ -107,10 +107,17 @@ export class RegionStateStore {
     };
   }
 
-  /** Resolves when this state or a later one is durable. Uses the database only if a record has changed. */
+  /**
+   * Resolves when this state or a later one is durable. Uses the database only if a record has changed. Rejects during an
+   * outage, so that the reconciler can report it and continue with other work.
+   */
   save(state: SavedRegionState): Promise<void> {
     this.#saveFile(state);
-    return this.#saveRecords(state);
+    const saved = this.#saveRecords(state);
+    const isStored =
+      this.#wanted.size === this.#stored.size &&
+      [...this.#wanted].every(([name, json]) => this.#stored.get(name) === json);
+    return isStored ? saved : this.#database.presence.failOnOutage(saved);
   }
 
   /** Waits for pending writes, unless the database is unavailable. Never rejects. */

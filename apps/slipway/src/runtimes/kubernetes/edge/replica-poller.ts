@@ -59,13 +59,17 @@ export class EdgeReplicaPoller {
     this.mirror = edgeReplicasInformer(namespace, region);
   }
 
+  all(): readonly PolledEdgeReplica[] {
+    this.#follow();
+    return [...this.#replicas.values()];
+  }
+
   /**
    * Returns the replicas that might be serving requests. A replica that is starting or terminating is not ready, but it can
    * become ready or have requests in flight, so it is included for as long as it responds.
    */
   active(): readonly PolledEdgeReplica[] {
-    this.#follow();
-    return [...this.#replicas.values()].filter(
+    return this.all().filter(
       ({ pod, failingSince = Infinity }) =>
         isRunning(pod) && (isPodReady(pod) || performance.now() - failingSince < ABSENT_MS),
     );

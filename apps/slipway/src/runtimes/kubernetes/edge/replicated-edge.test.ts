@@ -12,7 +12,7 @@ const POD = {
   metadata: { name: "a", uid: "a" },
   status: {
     podIP: "127.0.0.1",
-    conditions: [{ type: "Ready", status: "True" }],
+    conditions: ["ContainersReady", "Ready"].map((type) => ({ type, status: "True" })),
     containerStatuses: [{ state: { running: {} } }],
   },
 };

@@ -12,6 +12,7 @@ import type { TrafficSample } from "../../../model/traffic-counts.ts";
 import { k8sOwnerLabelValue, appPort, type K8sWorkload, type K8sRegionConfig } from "../desired-objects.ts";
 import type { K8sNamespaceCache } from "../namespace-cache.ts";
 import type { PodHealth } from "../pod-instances.ts";
+import { areContainersReady } from "../probes.ts";
 import type { K8sApplyRejection } from "../reconciler.ts";
 import { isPodReady, type SmokeTestRequest, type SmokeTestResponse } from "./admin-protocol.ts";
 import { K8sServiceReconciler } from "./environment-services.ts";
@@ -96,11 +97,14 @@ export class ReplicatedEdge implements RegionEdgeReplicas {
     return replicas.mirror.isCurrent && replicas.active().every(responds);
   }
 
-  /** Returns true if a ready replica on the node does not respond. The cluster reports a lost node up to a minute later. */
+  /**
+   * Returns true if a replica on the node does not respond, although its kubelet last reported it as ready. The cluster detects
+   * a lost node up to a minute later. It then clears `Ready` but not `ContainersReady`.
+   */
   isUnreachableOn(node: unknown): boolean {
     const isUnreachable = ({ pod, failure }: PolledEdgeReplica): boolean =>
-      failure !== undefined && isPodReady(pod) && pod.spec?.["nodeName"] === node;
-    return node !== undefined && this.#replicas.active().some(isUnreachable);
+      failure !== undefined && areContainersReady(pod) && pod.spec?.["nodeName"] === node;
+    return node !== undefined && this.#replicas.all().some(isUnreachable);
   }
 
   /** The reason that no replica can check the health of new pods, if Slipway depends on those checks. */
