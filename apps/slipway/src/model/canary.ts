@@ -44,6 +44,8 @@ export interface Canary {
    * Undefined until it is read.
    */
   beforeRelease?: TrafficCounts | null;
+  /** True if `beforeRelease` is null because of a failover. */
+  isHistoryLost?: true;
   /** See `EdgeCanary.spreadsRegions`. */
   spreadsRegions?: true;
   /** The time of the last event that reported new counts. */

@@ -1,6 +1,12 @@
-import { runningCanary, writeCanary } from "../database/canaries.ts";
+import { readCanary, runningCanary, writeCanary } from "../database/canaries.ts";
 import { CanaryMeasurements } from "../model/canary-measurements.ts";
-import { recordCanaryMeasurements, deploymentOfCanaryStep, type CanaryMeasurement } from "../model/canary.ts";
+import {
+  recordCanaryMeasurements,
+  deploymentOfCanaryStep,
+  parseCanaryState,
+  type Canary,
+  type CanaryMeasurement,
+} from "../model/canary.ts";
 import type { TrafficCounts, TrafficSample } from "../model/traffic-counts.ts";
 import type { OperationDeps } from "./dependencies.ts";
 
@@ -34,11 +40,15 @@ export class CanaryRecorder {
     this.#waiting.add(samples, this.#deps.clock.now());
   }
 
-  /** Stores the sums. Does nothing while an earlier call is still waiting for the database. */
-  async store(): Promise<void> {
+  /**
+   * Stores the sums. Does nothing while an earlier call is still waiting for the database. If the history is volatile, also
+   * stores it for the rollouts that have no samples yet.
+   */
+  async store(isHistoryVolatile: boolean): Promise<void> {
     if (this.#isStoring) return;
     this.#isStoring = true;
     try {
+      if (isHistoryVolatile) await this.#storeHistories();
       const sums = Map.groupBy(this.#waiting.take(), ({ step }) => deploymentOfCanaryStep(step));
       for (const [deployment, measurements] of sums) await this.#storeFor(deployment, measurements);
     } finally {
@@ -48,13 +58,12 @@ export class CanaryRecorder {
 
   async #storeFor(deployment: string, measurements: readonly CanaryMeasurement[]): Promise<void> {
     const { database, desired, clock } = this.#deps;
-    const beforeRelease = await this.#beforeRelease(deployment);
+    await this.#storeHistory(deployment, await runningCanary(database.read, deployment));
     const hasNewRoute = await database.change(async (change) => {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) return false;
       const now = clock.now();
       const { spreadsRegions } = canary;
-      if (beforeRelease !== undefined) canary.beforeRelease = beforeRelease;
       recordCanaryMeasurements(deployment, canary, measurements, now);
       const isEnd = canary.state !== "running";
       const isAnnounced = isEnd || now - (canary.announcedAt ?? 0) >= EVENT_MS;
@@ -65,12 +74,23 @@ export class CanaryRecorder {
     if (hasNewRoute) await desired.apply();
   }
 
-  /** Returns the value of `Canary.beforeRelease`, or undefined if the rollout does not need it. */
-  async #beforeRelease(deployment: string): Promise<TrafficCounts | null | undefined> {
-    const { read } = this.#deps.database;
-    const canary = await runningCanary(read, deployment);
-    if (canary === undefined || canary.beforeRelease !== undefined) return undefined;
-    const release = await read
+  async #storeHistories(): Promise<void> {
+    const rows = await this.#deps.database.read
+      .selectFrom("request")
+      .innerJoin("deployment", "deployment.id", "request.id")
+      .select(["deployment.id", "deployment.canary"])
+      .where("request.endedAs", "is", null)
+      .where("deployment.canary", "is not", null)
+      .execute();
+    for (const { id, canary } of rows) await this.#storeHistory(id, parseCanaryState(canary));
+  }
+
+  /** Sets `Canary.beforeRelease` once the release command has begun, or the rollout has started without one. */
+  async #storeHistory(deployment: string, canary: Canary | undefined): Promise<void> {
+    if (canary?.state !== "pending" && canary?.state !== "running") return;
+    if (canary.beforeRelease !== undefined) return;
+    const { database } = this.#deps;
+    const release = await database.read
       .selectFrom("step")
       .innerJoin("deployment", "deployment.id", "step.deploymentId")
       .select(["step.begunAt", "deployment.environmentId"])
@@ -78,6 +98,14 @@ export class CanaryRecorder {
       .where("step.name", "=", "release")
       .orderBy("step.begunAt")
       .executeTakeFirst();
-    return release === undefined ? null : this.#readHistory(release.environmentId, release.begunAt);
+    if (release === undefined && canary.state === "pending") return;
+    const counts = release && (await this.#readHistory(release.environmentId, release.begunAt));
+    await database.change(async (change) => {
+      const current = await readCanary(change, deployment);
+      if (current?.run !== canary.run) return;
+      current.beforeRelease = counts ?? null;
+      if (counts === null) current.isHistoryLost = true;
+      await writeCanary(change, deployment, current);
+    });
   }
 }

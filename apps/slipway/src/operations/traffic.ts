@@ -198,12 +198,11 @@ export class TrafficStats {
   /** Adds the counts that the edge proxy has reported to the running rollouts. */
   async measureCanaries(): Promise<void> {
     await this.#take();
-    await this.#canaries.store();
+    await this.#canaries.store(this.#since > 0);
   }
 
   /** Leaves out the interval that contains `at`, because it also has later requests. Returns null if they are unknown. */
   async #before(environmentId: string, at: number): Promise<TrafficCounts | null> {
-    if (at < this.#since) return null;
     await this.#collect();
     const from = at - BEFORE_RELEASE_MS;
     const age = this.#deps.clock.now() - from;
@@ -211,7 +210,7 @@ export class TrafficStats {
     const total = emptyTrafficCounts();
     for (const sum of this.#history.read(environmentId, stepMs, from - stepMs + 1, at - stepMs + 1))
       addTrafficCounts(total, sum);
-    return total;
+    return total.requests === 0 && from < this.#since ? null : total;
   }
 
   async #take(): Promise<void> {

@@ -100,8 +100,13 @@ export class CanaryHarness {
     await this.world.machine.desired.apply();
   }
 
-  #newTraffic(): TrafficStats {
-    return new TrafficStats(this.world.machine, new TrafficHistory(undefined, assert.fail));
+  /** Starts a new traffic history, as a replica does when it takes over. */
+  takeOver(): void {
+    this.#traffic = this.#newTraffic(this.world.machine.clock.now());
+  }
+
+  #newTraffic(since = 0): TrafficStats {
+    return new TrafficStats(this.world.machine, new TrafficHistory(undefined, assert.fail), since);
   }
 }
 

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import { describe, it } from "node:test";
 
 import { readCanary, writeCanary } from "../database/canaries.ts";
+import { SlipwayDbStepRecorder } from "../database/step-recorder.ts";
 import { passedCanaryStepText } from "../model/canary.ts";
 import { addToTrafficCounts, emptyTrafficCounts } from "../model/traffic-counts.ts";
 import { CanaryHarness, CANARY_STEPS } from "../testing/canary-harness.ts";
@@ -162,5 +163,30 @@ describe("the comparison with the time before the release command", () => {
         [reason ? "rolled-back" : "passed", hasCommand ? 500 : undefined],
       );
       if (reason) assert.match(summary, reason);
+    });
+
+  for (const isStored of [true, false])
+    it(`${isStored ? "survives a failover during" : "warns of a failover at the start of"} the command`, async () => {
+      await using test = await open({}, {}, async (own) => {
+        const recorder = new SlipwayDbStepRecorder(own.world.machine);
+        own.world.machine.recorder.record = recorder.record.bind(recorder);
+        own.takeOver();
+        const sample = { environment: (await own.world.production()).id, at: own.world.machine.clock.now() };
+        await own.report([fill({ ...sample, ...emptyTrafficCounts() }, GOOD)]);
+        await own.world.advance("30s");
+      });
+      const { world, own, next } = test;
+      const begunAt = world.machine.clock.now();
+      const step = { deploymentId: next, name: "release", attempt: 1, stepKey: "", status: "done", begunAt };
+      await world.machine.database.change((change) => change.insertInto("step").values(step).execute());
+      if (isStored) await own.report([]);
+      own.takeOver();
+      for (let round = 0; round < 6; round++) {
+        await own.report(own.samples({ requests: 0 }).map((each) => fill(each, [404, 20])));
+        await world.advance("10s");
+      }
+      assert.equal((await own.view(next)).state, isStored ? "rolled-back" : "passed");
+      const detail = JSON.stringify(await world.views.deployment(next));
+      assert.equal(detail.includes("before the release command is unknown"), !isStored);
     });
 });

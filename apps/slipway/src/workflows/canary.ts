@@ -46,6 +46,10 @@ import {
   type RequestRef,
 } from "./request-precedence.ts";
 
+const LOST_HISTORY_WARNING =
+  "The traffic before the release command is unknown, because this replica took over recently. " +
+  "The canary cannot detect a migration that breaks both versions, so check the application's error rate.";
+
 interface Decision {
   readonly isNeeded: boolean;
   readonly note: string;
@@ -133,7 +137,11 @@ export async function rollOutCanary(ctx: Context, deps: WorkflowDeps, claim: Req
   const { deployment } = claim.request;
   for (const { name, index } of await ctx.run("begin canary", () => begin(deps, claim))) {
     const describe = ({ note }: Decision): string => note;
-    const { isNeeded } = await runDeployStep(ctx, deps, { deployment, name, describe }, ({ signal }) =>
+    const warn = async (): Promise<readonly string[]> =>
+      index === 0 && (await readCanary(deps.database.read, deployment))?.isHistoryLost === true
+        ? [LOST_HISTORY_WARNING]
+        : [];
+    const { isNeeded } = await runDeployStep(ctx, deps, { deployment, name, describe, warn }, ({ signal }) =>
       observe(deps, claim, index, signal),
     );
     if (!isNeeded) return;
