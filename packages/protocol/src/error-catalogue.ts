@@ -255,7 +255,7 @@ export const errorCatalogue = {
     hint: "No work was started. Retry shortly. For details, run holdfast health.",
   },
   "not-leader": {
-    status: 503,
+    status: 409,
     source: "ingress",
     message: "This replica is not the leader",
     hint: "Nothing was changed. Repeat the operation on the replica that engine.cluster.leader names.",

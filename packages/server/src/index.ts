@@ -55,7 +55,7 @@ export type {
   ClusterOptions,
   EmbeddedCluster,
   LeadershipTerm,
-} from "./hosts/embedded/cluster/cluster-api.ts";
+} from "./hosts/embedded/cluster-api.ts";
 export type { KafkaOptions } from "./hosts/embedded/embedded-kafka.ts";
 export type { OutboxOptions } from "./hosts/embedded/embedded-outbox.ts";
 export { Holdfast, type HoldfastOptions } from "./hosts/embedded/holdfast.ts";

@@ -6,7 +6,7 @@ import { openDataDirectory } from "@holdfast/storage/data-directory";
 import { type MetricSample, systemClock } from "../../base/index.ts";
 import { Engine, type EngineOptions } from "../../runtime/index.ts";
 import { type ClientBackend, directBackend } from "./client-backend.ts";
-import type { EmbeddedCluster } from "./cluster/cluster-api.ts";
+import type { EmbeddedCluster } from "./cluster-api.ts";
 import type { InProcessConsoleServer } from "./embedded-console.ts";
 import { type LeaderServiceDeps, type LeaderServices, startLeaderServices } from "./leader-services.ts";
 

@@ -39,7 +39,7 @@ import {
   type SettingOverrides,
   warnOfMissingUnits,
 } from "../../runtime/index.ts";
-import type { ClusterOptions, EmbeddedCluster } from "./cluster/cluster-api.ts";
+import type { ClusterOptions, EmbeddedCluster } from "./cluster-api.ts";
 import { bindEmbeddedConsole, type ConsoleOptions } from "./embedded-console.ts";
 import { type EmbeddedHost, type EmbeddedHostSetup, openSingleHost } from "./embedded-host.ts";
 import type { KafkaOptions } from "./embedded-kafka.ts";

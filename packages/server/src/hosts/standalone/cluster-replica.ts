@@ -30,6 +30,7 @@ import {
   checkpointLogId,
   type CheckpointStorage,
   ClusterMember,
+  type ClusterMemberState,
   type ClusterNode,
   cpuTimeMs,
   createStandby,
@@ -113,6 +114,8 @@ export abstract class ClusterReplica implements ClusterAdmin {
   #repair: LogRepair | undefined;
   /** The current leader if this server cannot reach it, and otherwise undefined. */
   #unreachableLeader: ClusterNode | undefined;
+  /** Undefined once the warning about `#unreachableLeader` has been logged. */
+  #stateWhenUnreachable: ClusterMemberState | undefined;
   /** The last log position that `#recordLastEntry` recorded. */
   #recordedPosition = 0;
   /** The backend's warning when `#logBackendWarning` last ran. */
@@ -187,7 +190,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
 
   /** Joins the cluster until `opened` is disposed of. Resolves once this replica has caught up with the log. */
   protected start(opened: AsyncDisposableStack): Promise<void> {
-    const { log, node, client, partition } = this.#parts;
+    const { node, client, partition } = this.#parts;
     opened.defer(() => this.#eligibility.close());
     opened.use(this.partition);
     opened.defer(() => this.member.close(() => this.#closing.abort()));
@@ -201,16 +204,14 @@ export abstract class ClusterReplica implements ClusterAdmin {
       onInterrupted: () => partition?.shared?.tell({ kind: "silent" }),
       onSilent: (leader) => {
         this.#unreachableLeader = leader;
-        if (leader === undefined) return;
-        log.warn(
-          `Requests to this server are waiting: ${unreachableLeaderText(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
-        );
+        this.#stateWhenUnreachable = this.member.state;
       },
     });
     opened.defer(stopReporting);
     this.#logBackendWarning();
     const recording = setInterval(() => {
       this.#recordLastEntry();
+      this.#warnOfUnreachableLeader();
       this.#logBackendWarning();
     }, RECORD_ENTRY_MS).unref();
     opened.defer(() => clearInterval(recording));
@@ -252,6 +253,25 @@ export abstract class ClusterReplica implements ClusterAdmin {
       ...(unfit === undefined ? {} : { unfit }),
       ...(disk !== undefined && isDiskNearlyFull(disk) ? { lastFreeBytes: disk.freeBytes } : {}),
     };
+  }
+
+  /** Warns only if a leader is still appending. A dead leader is unreachable too, but is about to be replaced. */
+  #warnOfUnreachableLeader(): void {
+    const before = this.#stateWhenUnreachable;
+    const { role, leader, epoch, position } = this.member.state;
+    if (
+      before === undefined ||
+      this.#unreachableLeader === undefined ||
+      role === "leading" ||
+      leader === undefined
+    )
+      return;
+    this.#stateWhenUnreachable = this.member.state;
+    if (epoch !== before.epoch || position === before.position) return;
+    this.#stateWhenUnreachable = undefined;
+    this.#parts.log.warn(
+      `Requests to this server are waiting: ${unreachableLeaderText(leader)}. If the leader is running, set its cluster.host to an address that the other servers can reach`,
+    );
   }
 
   /** Logs the backend's warning whenever it changes, for example after a failover of the database. */

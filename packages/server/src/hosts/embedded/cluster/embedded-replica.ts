@@ -21,11 +21,11 @@ import {
 } from "../../standalone/shared-log-setup.ts";
 import type { ClientBackend } from "../client-backend.ts";
 import type { OperationArgs, OperationName, OperationOutput } from "../client-operations.ts";
+import type { ClusterLeader, ClusterOptions, EmbeddedCluster, LeadershipTerm } from "../cluster-api.ts";
 import type { InProcessConsoleServer } from "../embedded-console.ts";
 import type { EmbeddedHost, EmbeddedHostSetup } from "../embedded-host.ts";
 import { type LeaderServices, startLeaderServices } from "../leader-services.ts";
 import { EmbeddedStreams } from "../local-streams.ts";
-import type { ClusterLeader, ClusterOptions, EmbeddedCluster, LeadershipTerm } from "./cluster-api.ts";
 import { createLeadershipTerm } from "./leadership-term.ts";
 import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts";
 import { RequestExecutor } from "./request-executor.ts";

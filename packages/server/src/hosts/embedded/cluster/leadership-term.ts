@@ -6,7 +6,7 @@ import { HoldfastError } from "@holdfast/protocol";
 
 import { isShutdown } from "../../../admin/index.ts";
 import type { Engine } from "../../../runtime/index.ts";
-import type { LeadershipTerm } from "./cluster-api.ts";
+import type { LeadershipTerm } from "../cluster-api.ts";
 
 export function createLeadershipTerm(engine: Engine, term: Omit<LeadershipTerm, "confirm">): LeadershipTerm {
   const { signal } = term;

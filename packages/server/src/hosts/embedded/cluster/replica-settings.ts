@@ -8,10 +8,10 @@ import { durationOptionToString, type HandlerEndpoint, MINUTE, readLimitOption }
 import { configError } from "../../../base/index.ts";
 import { checkOutboxConfig } from "../../../ingress/index.ts";
 import { loadConfig, type LoadedConfig } from "../../standalone/config.ts";
+import type { ClusterOptions } from "../cluster-api.ts";
 import type { EmbeddedHostSetup } from "../embedded-host.ts";
 import { readKafkaOptions } from "../embedded-kafka.ts";
 import { readOutboxOptions } from "../embedded-outbox.ts";
-import type { ClusterOptions } from "./cluster-api.ts";
 
 /** The longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;

@@ -7,8 +7,8 @@ import { isShutdown } from "../../../admin/index.ts";
 import { decodeProcedureValue, encodeProcedureValue } from "../../../cluster/index.ts";
 import { rejectedRecordError } from "../../../runtime/index.ts";
 import { OPERATIONS, type OperationArgs, type OperationName, runOperation } from "../client-operations.ts";
+import type { LeadershipTerm } from "../cluster-api.ts";
 import type { LeaderServices } from "../leader-services.ts";
-import type { LeadershipTerm } from "./cluster-api.ts";
 import {
   type ClientMessage,
   type LeaderMessage,

@@ -238,7 +238,7 @@ function mayHaveEffect({ request, sentIn }: Pending): boolean {
 /** The input of a restart is stored as JSON, but serialization would drop the `toJSON` methods of the application's classes. */
 function applyToJson(value: unknown): unknown {
   if (typeof value !== "object" || value === null || isRawJsonNumber(value)) return value;
-  if ("toJSON" in value && typeof value.toJSON === "function") return value.toJSON();
+  if ("toJSON" in value && typeof value.toJSON === "function") return Reflect.apply(value.toJSON, value, []);
   if (Array.isArray(value)) return value.map(applyToJson);
   return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, applyToJson(item)]));
 }

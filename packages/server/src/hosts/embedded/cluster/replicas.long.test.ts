@@ -1,0 +1,345 @@
+/** Tests the API of replicas that run in one process, with a shared log in PostgreSQL. */
+
+import assert from "node:assert/strict";
+import { createReadStream } from "node:fs";
+import { DatabaseSync } from "node:sqlite";
+import { after, before, describe, it, type TestContext } from "node:test";
+
+import { event, handler, object, raw, service, TerminalError, workflow } from "@holdfast/sdk";
+import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
+import { z } from "zod";
+
+import { PeerClient } from "../../../cluster/index.ts";
+import { copyToShared, Holdfast, isSharedLogEmpty, restoreBackup, writeBackupFile } from "../../../index.ts";
+import { formatEvents } from "../testing/stream-harness.ts";
+
+const noted = event<{ topic: string }>("noted", { key: ({ topic }) => topic });
+const notes = object("notes", {
+  add: handler({ on: noted }, async (ctx, note) => {
+    const all = [...((await ctx.state.get("all")) ?? []), note];
+    ctx.state.set("all", all);
+    return all;
+  }),
+});
+const tools = service("tools", {
+  echo: async (_ctx, input) => input,
+  size: handler({ input: raw }, async (_ctx, bytes) => bytes.length),
+  fail: async () => {
+    throw new TerminalError("declined");
+  },
+  ask: async (ctx, stream: string) => {
+    const { id, promise } = ctx.awakeable();
+    ctx.stream(stream).write(id);
+    ctx.stream(stream).write(await promise);
+    return "done";
+  },
+});
+const approval = workflow("approval", { promises: { decision: z.string() } }, async (ctx) =>
+  ctx.promise("decision"),
+);
+const services = [notes, tools, approval];
+
+async function handOver(from: Holdfast, to: Holdfast): Promise<void> {
+  await until(() => from.cluster.handOver());
+  await to.cluster.whenLeader();
+}
+
+/** Lets the leader record its next `count` proposals, and withholds their outcomes. Later proposals are dropped. */
+function loseResponses(t: TestContext, { engine }: Holdfast, count: number): Promise<unknown> {
+  const propose = engine.propose.bind(engine);
+  const proposals: Array<Promise<unknown>> = [];
+  t.mock.method(engine, "propose", (body, documents) => {
+    if (documents?.[0]?.key.startsWith("client-requests/") !== true) return propose(body, documents);
+    if (proposals.length < count) proposals.push(propose(body, documents));
+    return new Promise(() => {});
+  });
+  return until(() => proposals.length === count).then(() => Promise.all(proposals));
+}
+
+describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs PostgreSQL" }, () => {
+  let folder: TemporaryDirectory;
+  let postgres: PostgresServer;
+  let count = 0;
+  before(async () => {
+    folder = new TemporaryDirectory();
+    postgres = await PostgresServer.start();
+  });
+  after(async () => {
+    await postgres.stop();
+    folder[Symbol.dispose]();
+  });
+  const newLog = () => postgres.url(`log_${count++}`);
+  const open = async (t: TestContext, cluster, options = {}) => {
+    const engine = await Holdfast.open({
+      dir: folder.file(`replica-${count++}`),
+      services,
+      cluster: { takeOverAfter: "1m", ...cluster },
+      log() {},
+      onWarning() {},
+      ...options,
+    });
+    t.after(() => engine.close());
+    return engine;
+  };
+  const openPair = async (t: TestContext, options = {}, followerOptions = options) => {
+    const log = newLog();
+    const leader = await open(t, { log, address: "first" }, options);
+    await leader.cluster.whenLeader();
+    return { leader, follower: await open(t, { log, address: "second" }, followerOptions) };
+  };
+
+  for (const role of ["leader", "follower"])
+    it(`the client works on a ${role}`, async (t) => {
+      const warnings = [];
+      const pair = await openPair(t, { onWarning: (message) => warnings.push(message) });
+      const engine: Holdfast = pair[role];
+      const value = { at: new Date(5), big: 1n, text: "x".repeat(1_000_000) };
+      assert.deepEqual(await engine.call(tools.echo, value), value);
+      assert.equal(await engine.call(tools.size, Buffer.from("abc")), 3);
+      await assert.rejects(engine.call(tools.size, {}), TypeError);
+      await assert.rejects(engine.call(tools.fail), { name: "InvocationFailedError", message: "declined" });
+      const numbers = Array.from({ length: 50 }, (_, index) => index);
+      assert.deepEqual(
+        (await Promise.all(numbers.map((each) => engine.call(notes.add, "a", each)))).at(-1),
+        numbers,
+      );
+      await engine.emit(noted, { topic: "b" });
+      assert.deepEqual(await engine.call(notes.add, "b", 1), [{ topic: "b" }, 1]);
+
+      const run = engine.workflow(approval, "a");
+      await assert.rejects(run.attach(), { status: 404 });
+      const { invocationId } = await pair.leader.workflow(approval, "a").submit();
+      assert.deepEqual(await Array.fromAsync(engine.list({ service: "approval" }), ({ id }) => id), [
+        invocationId,
+      ]);
+      assert.equal((await run.submit()).status, "PreviouslyAccepted");
+      assert.equal(await run.output(), undefined);
+      const decision = engine.promise(approval, "a", "decision");
+      assert.equal(await decision.resolve("yes"), true);
+      assert.deepEqual(decision.peek(), { value: "yes" });
+      assert.equal(await decision.reject("no"), false);
+      assert.equal(await run.attach(), "yes");
+
+      const delayed = await engine.send(tools.echo, 1, { delay: "1d" });
+      assert.equal(engine.describe(delayed.invocationId).status, "scheduled");
+      await delayed.act("reschedule", { delay: "2d" });
+      await delayed.cancel();
+      await assert.rejects(delayed.attach(), { status: 409 });
+      await engine.send(tools.ask, "s");
+      const token = await engine.streamToken("s", { cancel: true });
+      for await (const _ of engine.stream("s", { token })) break;
+      assert.equal(await engine.cancelStream("s", { token }), 1);
+
+      await engine.schedules.create("nightly", tools.echo, { cron: "0 2 * * *" });
+      assert.equal((await engine.schedules.get("nightly")).name, "nightly");
+      await engine.setLimitRules({ "handler:missing/*": 1 });
+      assert.match(warnings.join(), /matches no registered handler/);
+      await engine.pauseCalls("handler:tools/*", { because: "maintenance", refuse: true });
+      await assert.rejects(engine.call(tools.echo, 1), /maintenance/);
+      await engine.resumeCalls("handler:tools/*");
+      assert.deepEqual([await engine.subscriptions.list(), await engine.sinceNames()], [[], []]);
+      assert.deepEqual(await engine.unserved(), await pair.leader.unserved());
+    });
+
+  it("readers and waiting callers continue after a handover, and the console moves", async (t) => {
+    const { leader, follower } = await openPair(t, { console: { port: 0 } });
+    const both = [leader, follower];
+    const statuses = () =>
+      Promise.all(both.map(async ({ consoleUrl }) => (await fetch(`${consoleUrl}/cluster`)).status));
+    const { invocationId } = await follower.send(tools.ask, "s");
+    await follower.call(tools.echo, 1);
+    const results = both.map((engine) => engine.handle(invocationId).attach());
+    const readers = both.map((engine) => engine.stream("s", { invocationId }));
+    const [id] = formatEvents(await Promise.all(readers.map(async (reader) => (await reader.next()).value)));
+    const rests = readers.map((reader) => Array.fromAsync(reader));
+    const list = leader.list()[Symbol.asyncIterator]();
+    const listed = (await list.next()).value.id;
+    assert.deepEqual([await statuses(), follower.cluster.leader.address], [[200, 409], "first"]);
+
+    await handOver(leader, follower);
+    assert.equal(await leader.resolveAwakeable(id, "reply"), true);
+    assert.deepEqual(await Promise.all(results), ["done", "done"]);
+    for (const rest of rests) assert.equal(formatEvents(await rest)[0], "reply");
+    assert.deepEqual(await Array.fromAsync(list, (each) => each.id === listed), [false]);
+    assert.deepEqual([await statuses(), leader.cluster.leader.address], [[409, 200], "second"]);
+    await follower.cluster.confirmLeadership();
+    for (const call of [
+      () => leader.cluster.confirmLeadership(),
+      () => leader.backup(),
+      () => leader.checkpoint(),
+    ])
+      await assert.rejects(call, { code: "not-leader" });
+    assert.match(await leader.metrics(), /^holdfast_cluster_leading 0$/m);
+  });
+
+  it("a request whose response was lost gets its recorded outcome", async (t) => {
+    const { leader, follower } = await openPair(t);
+    const recorded = loseResponses(t, leader, 5);
+    const submitted = follower.workflow(approval, "a").submit();
+    const resolved = follower.promise(approval, "a", "decision").resolve("yes");
+    const added = follower.call(notes.add, "a", 1);
+    const started = assert.rejects(follower.setLimitRules({ acme: 1 }), { code: "outcome-unknown" });
+    // Only the first of these events is recorded.
+    const payloads = [1, 2].map((number) => ({ topic: "a", number }));
+    const emitted = follower.emitAll(payloads.map((payload) => ({ event: noted, payload })));
+    await recorded;
+    const unstarted = follower.setLimitRules({ acme: 2 });
+    await handOver(leader, follower);
+    assert.deepEqual([(await submitted).status, await resolved, await added], ["Accepted", true, [1]]);
+    assert.deepEqual(
+      (await emitted).map(({ status }) => status),
+      ["Accepted", "Accepted"],
+    );
+    assert.deepEqual(await leader.call(notes.add, "a", 2), [1, ...payloads, 2]);
+    await Promise.all([started, unstarted]);
+  });
+
+  it("a request that is repeated over a new connection to the same leader runs once", async (t) => {
+    const request = t.mock.method(PeerClient.prototype, "request");
+    const links = () =>
+      request.mock.calls.map(({ result }) => result).filter(({ method }) => method === "POST");
+    const { leader, follower } = await openPair(t);
+    const propose = leader.engine.propose.bind(leader.engine);
+    t.mock.method(leader.engine, "propose", async (body, documents) => {
+      if (body.kind === "invoke" && !links()[0].destroyed) {
+        links()[0].destroy();
+        await follower.sinceNames();
+      }
+      return propose(body, documents);
+    });
+    await follower.call(notes.add, "a", 1);
+    assert.deepEqual(await follower.call(notes.add, "a", 2), [1, 2]);
+    assert.ok(links().length > 1);
+  });
+
+  it("a slow onLeader keeps the leadership, and delays the services", async (t) => {
+    const log = newLog();
+    const [elected, prepared] = [Promise.withResolvers(), Promise.withResolvers()];
+    const load = t.mock.fn(() => services);
+    const onLeader = (term) => {
+      elected.resolve(term);
+      return prepared.promise;
+    };
+    const leader = await open(t, { log, onLeader }, { services: load });
+    const term = await elected.promise;
+    const follower = await open(t, { log, takeOverAfter: "3s", requestTimeout: "4s" });
+    const waiting = leader.call(notes.add, "a", 1);
+    await assert.rejects(follower.call(notes.add, "a", 2), { code: "not-ready" });
+    await term.confirm();
+    assert.deepEqual(
+      [load.mock.callCount(), follower.cluster.leader, follower.cluster.logId],
+      [0, undefined, term.logId],
+    );
+    prepared.resolve();
+    await waiting;
+    assert.deepEqual(await follower.call(notes.add, "a", 3), [1, 3]);
+    await leader.close();
+    await assert.rejects(term.confirm(), { code: "not-leader" });
+    await assert.rejects(leader.call(tools.echo, 1), { code: "shutting-down" });
+  });
+
+  it("only the current leader reads the outbox", async (t) => {
+    const path = folder.file("outbox.db");
+    using db = new DatabaseSync(path, { timeout: 60_000 });
+    db.exec(`CREATE TABLE holdfast_outbox (id integer PRIMARY KEY, handler, object_key, input, delay, scope, limit_key,
+      idempotency_key, queue, created_at, claim, error)`);
+    const { leader, follower } = await openPair(t, { outbox: { url: `sqlite:${path}` } });
+    for (const [index, reader] of [leader, follower].entries()) {
+      if (reader === follower) await handOver(leader, follower);
+      db.exec(
+        `INSERT INTO holdfast_outbox (handler, object_key, input) VALUES ('notes/add', 'a', '${index}')`,
+      );
+      await until(() => db.prepare("SELECT 1 FROM holdfast_outbox").get() === undefined);
+      await until(async () => /^holdfast_outbox_started_total 1$/m.test(await reader.metrics()));
+    }
+    assert.deepEqual(await leader.call(notes.add, "a", 2), [0, 1, 2]);
+  });
+
+  it("a follower warns if it cannot reach a running leader", async (t) => {
+    const { request } = PeerClient.prototype;
+    t.mock.method(PeerClient.prototype, "request", function (this: PeerClient, node, options) {
+      return request.call(this, node, { ...options, signal: AbortSignal.abort() });
+    });
+    const warnings: string[] = [];
+    const { follower } = await openPair(t, { onWarning: (message) => warnings.push(message) });
+    await until(() => warnings.some((message) => message.includes("set its cluster.host")));
+    assert.match(follower.cluster.notReadyReason, /unreachable/);
+  });
+
+  it("an error in onLeader fails the engine", async (t) => {
+    const { promise, resolve: onFailed } = Promise.withResolvers();
+    const onLeadershipLost = t.mock.fn();
+    await open(
+      t,
+      { log: newLog(), onLeader: () => Promise.reject(new Error("no database")), onLeadershipLost },
+      { onFailed },
+    );
+    assert.match((await promise).message, /no database/);
+    assert.equal(onLeadershipLost.mock.callCount(), 0);
+  });
+
+  it("work that needs new code survives a term of a replica with old code", async (t) => {
+    const version = (step: string) =>
+      workflow("order", { promises: { paid: z.boolean() } }, async (ctx) => [
+        await ctx.run(step, () => step),
+        await ctx.promise("paid"),
+      ]);
+    const order = version("new");
+    const { leader, follower } = await openPair(
+      t,
+      { services: [order, tools] },
+      { services: [version("old")] },
+    );
+    const changed = await leader.send(order, "a");
+    const added = await leader.send(tools.ask, "s");
+    const [id] = formatEvents([(await leader.stream("s").next()).value]);
+    const delayed = await leader.send(tools.echo, "late", { delay: "1d" });
+    await handOver(leader, follower);
+    await assert.rejects(leader.call(tools.echo, 1), { code: "service-not-found" });
+    await leader.promise(order, "a", "paid").resolve(true);
+    await leader.resolveAwakeable(id, 1);
+    await delayed.act("reschedule", { delay: "0s" });
+    const handles = [changed, added, delayed];
+    await until(() =>
+      handles.every(({ invocationId }) =>
+        ["paused", "backing-off", "completed"].includes(follower.describe(invocationId).status),
+      ),
+    );
+    await follower.close();
+    assert.deepEqual(await Promise.all(handles.map((each) => each.attach())), [
+      ["new", true],
+      "done",
+      "late",
+    ]);
+  });
+
+  it("a directory moves into a shared log, and a leader's backup restores as a directory", async (t) => {
+    const [dir, log] = [folder.file("single"), newLog()];
+    {
+      await using single = await Holdfast.open({ dir, services });
+      await single.call(notes.add, "a", 1);
+    }
+    await assert.rejects(open(t, { log }, { dir }), { code: "config-invalid" });
+    assert.equal(await isSharedLogEmpty(log), true);
+    const copy = () => copyToShared({ directory: dir, url: log, onNotice() {} });
+    const copied = await copy();
+    assert.equal(await isSharedLogEmpty(log), false);
+    const leader = await open(t, { log });
+    await leader.call(notes.add, "a", 2);
+    assert.deepEqual(await copy(), copied);
+    await using backup = await leader.backup();
+    await writeBackupFile(folder.file("backup.tar"), backup);
+    await restoreBackup(createReadStream(folder.file("backup.tar")), folder.file("restored"));
+    await using restored = await Holdfast.open({ dir: folder.file("restored"), services });
+    assert.deepEqual(await restored.call(notes.add, "a", 3), [1, 2, 3]);
+  });
+
+  it("rejects invalid options before it joins", async (t) => {
+    const log = newLog();
+    await assert.rejects(open(t, {}), /cluster.log must be/);
+    await assert.rejects(open(t, { log, takeOverAfter: "soon" }), /cluster.takeOverAfter/);
+    await assert.rejects(open(t, { log }, { services: [{}] }), /not a definition/);
+    await assert.rejects(open(t, { log }, { outbox: {} }), /outbox must be/);
+    assert.equal(await isSharedLogEmpty(log), true);
+  });
+});

@@ -1,0 +1,42 @@
+import assert from "node:assert/strict";
+import { it } from "node:test";
+
+import { CompletionWaiters } from "../../../runtime/index.ts";
+import { RequestRouter, type RequestRouterDeps } from "./request-router.ts";
+
+function createRouter(connect: RequestRouterDeps["connect"]): RequestRouter {
+  return new RequestRouter({
+    timeoutMs: 1,
+    completions: new CompletionWaiters(),
+    connect,
+    hasApplied: () => true,
+    whyNotReady: () => "the cluster has no leader",
+    onWarning: assert.fail,
+  });
+}
+
+it("a request that times out is reported as unknown only if it was sent", async () => {
+  await assert.rejects(createRouter(({ onClose }) => onClose()).run("cancel", ["id"]), { code: "not-ready" });
+  await assert.rejects(createRouter(({ onOpen }) => onOpen(1, () => {})).run("cancel", ["id"]), {
+    code: "outcome-unknown",
+  });
+});
+
+it("repeats reads but not writes after the replica has skipped log entries", async () => {
+  let link;
+  const router = createRouter((listener) => (link = listener).onOpen(1, () => {}));
+  const write = router.run("cancel", ["id"]);
+  void router.run("result", ["id"]);
+  router.reportSkippedEntries();
+  const repeated = [];
+  link.onOpen(2, ({ name }) => repeated.push(name));
+  assert.deepEqual(repeated, ["result"]);
+  await assert.rejects(write, { code: "outcome-unknown" });
+});
+
+it("a signal ends the wait for a leader", async () => {
+  const controller = new AbortController();
+  const waiting = createRouter(() => {}).run("catchUp", [], controller.signal);
+  controller.abort(new Error("stopped"));
+  await assert.rejects(waiting, /stopped/);
+});
