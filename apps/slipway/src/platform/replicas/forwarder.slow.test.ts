@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import dns from "node:dns";
 import { createServer, type IncomingHttpHeaders, type Server } from "node:http";
+import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { it, type TestContext } from "node:test";
 
@@ -69,6 +71,26 @@ it("holds a large push until there is a leader", async (test) => {
   const body = "x".repeat(3_000_000);
   const response = await fetch(`${url}/git/shop.git/git-receive-pack`, { method: "POST", body });
   assert.equal((await response.text()).length, body.length);
+});
+
+it("reads the rest of an upload that the leader has rejected", async (test) => {
+  const rejecting = createServer((_, response) => response.writeHead(401).end());
+  const leader = { ...(await startLeader(test)), url: await listen(test, rejecting) };
+  const { hostname, port } = new URL(await startStandby(test, () => leader));
+  const body = Buffer.alloc(40_000_000);
+  const socket = connect(Number(port), hostname);
+  socket.write(`PUT /v2/shop HTTP/1.1\r\nHost: test\r\nContent-Length: ${body.length}\r\n\r\n`);
+  // Many clients read the response only after they have sent the whole request.
+  await new Promise((resolve, reject) => socket.on("error", reject).write(body, resolve));
+  assert.match(await text(socket.end()), /^HTTP\/1.1 401/);
+});
+
+it("stops holding a request if the connection to the leader never opens", async (test) => {
+  const leader = { ...(await startLeader(test)), url: "http://leader.invalid" };
+  const url = await startStandby(test, () => leader, 1_000);
+  const lookup = test.mock.method(dns, "lookup", () => undefined);
+  assert.match(await (await fetch(url)).text(), /leader_unavailable.*Retry shortly/);
+  assert.equal(lookup.mock.callCount(), 1);
 });
 
 it("replaces only its own local token, keeps the host, and never forwards twice", async (test) => {

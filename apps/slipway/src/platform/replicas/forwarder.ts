@@ -20,6 +20,7 @@ import { FORWARDED_HEADER, ROLE_HEADER } from "../../web/api/replica-headers.ts"
 
 const HOLD_MS = 30_000;
 const RETRY_MS = 100;
+const CONNECT_MS = 5_000;
 /** The largest body that is kept for a repetition, and the total for all requests. Other bodies are streamed and sent once. */
 const BODY_BYTES_MAX = 1024 ** 2;
 const BUFFERED_BYTES_MAX = 64 * 1024 ** 2;
@@ -92,6 +93,8 @@ export class ApiForwarder {
       );
       await pipeline(reply, response);
     } finally {
+      // The leader can respond before it has read the body, but some clients read nothing until they have sent it.
+      request.unpipe().resume();
       this.#open.delete(response);
       if (isRepeatable) this.#bufferedBytes -= bytes;
     }
@@ -124,13 +127,20 @@ export class ApiForwarder {
           agent: false,
           signal: AbortSignal.any([target.signal, closed.signal]),
         }).on("error", () => undefined);
+        const startedAt = performance.now();
+        let connectedAt: number | undefined;
+        const timer = setTimeout(() => onward.destroy(new Error("The connection timed out.")), CONNECT_MS);
         const send = (): void => {
+          clearTimeout(timer);
+          connectedAt = performance.now();
           wasSent = true;
           if (body === undefined) request.pipe(onward);
           else onward.end(body);
         };
         onward.once("socket", (socket) => socket.once("connect", send));
         const [reply] = (await once(onward, "response").catch(() => [])) as readonly IncomingMessage[];
+        clearTimeout(timer);
+        heldMs += (connectedAt ?? performance.now()) - startedAt;
         // A 503 says that nothing was changed, which may not be true of the earlier copy.
         if (reply !== undefined && !(isRepetition && reply.statusCode === 503)) return reply;
         onward.destroy();
