@@ -19,12 +19,13 @@ type Deps = Pick<OperationDeps, "database" | "secrets" | "clock">;
 
 /** Stored encrypted, because a result can be a new token. */
 interface Acceptance {
+  readonly at: number;
   readonly inputDigest: string;
   readonly reads: Record<string, unknown>;
   readonly result?: unknown;
 }
 
-interface RequestContext extends Acceptance {
+interface RequestContext extends Pick<Acceptance, "inputDigest" | "reads"> {
   readonly deps: Deps;
   readonly id: string;
 }
@@ -64,7 +65,10 @@ export function acceptOnce<Result>(
     const earlier = await findAcceptance(change, request);
     if (earlier !== undefined) return earlier.result as Result;
     const result = await accept(change);
-    const sealed = deps.secrets.seal(JSON.stringify({ inputDigest, reads, result }), id);
+    const sealed = deps.secrets.seal(
+      JSON.stringify({ at: deps.clock.now(), inputDigest, reads, result }),
+      id,
+    );
     await putRecord(change, dayPrefix(deps, 0) + id, sealed);
     const expired = await change
       .selectFrom("namedRecord")
@@ -87,6 +91,8 @@ async function findAcceptance(
     const sealed = await getRecord<string>(reader, dayPrefix(deps, offset) + id);
     if (sealed === undefined) continue;
     const acceptance = JSON.parse(deps.secrets.open(sealed, id)) as Acceptance;
+    // The engine keeps its keys for a day. A later repetition would start a second invocation with the first one's IDs.
+    if (deps.clock.now() - acceptance.at >= DAY_MS) continue;
     if (acceptance.inputDigest === inputDigest) return acceptance;
     throw new RefusedError(
       "conflict",

@@ -14,6 +14,7 @@ import { oneOffCommandRoutes } from "./one-off-command-routes.ts";
 import { ApiError, toProblemDetails } from "./problem-details.ts";
 import { previewRoutes, projectRoutes, trafficRoutes } from "./project-routes.ts";
 import { readRouteInput } from "./read-input.ts";
+import { isRepeatableWithKey } from "./repeatable-requests.ts";
 import type { ApiBackend, ApiRoute } from "./route.ts";
 import { projectEventRoutes, openApiRoute, slipwayServerRoutes, monitoringRoutes } from "./server-routes.ts";
 import { requireSourceBuilds, enforceTokenScope } from "./token-scope-checks.ts";
@@ -161,7 +162,9 @@ export class SlipwayApiServer {
         origin: new URL(req.url).origin,
         bytes: body,
       } as never);
-    const key = route.method === "GET" || route.role === "none" ? "" : (headers.get("idempotency-key") ?? "");
+    const takesKey =
+      route.method !== "GET" && route.role !== "none" && isRepeatableWithKey(route.method, route.path);
+    const key = takesKey ? (headers.get("idempotency-key") ?? "") : "";
     const identity = [principal.tokenId, route.method, req.path, key];
     const result = await (key === ""
       ? handle()

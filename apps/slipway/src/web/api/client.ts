@@ -494,7 +494,10 @@ export class SlipwayClient {
         return await this.#callOnce(method, to, request, FAILOVER_MS);
       } catch (error) {
         if (!(error instanceof SlipwayError && error.code === "no_response")) throw error;
-        await this.withoutRetries().whoAmI();
+        // The probe's own error could claim that nothing was changed.
+        await this.withoutRetries()
+          .whoAmI()
+          .catch(() => Promise.reject(error));
       }
     }
   }

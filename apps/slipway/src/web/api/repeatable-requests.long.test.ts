@@ -52,15 +52,44 @@ describe("a command with an idempotency key", () => {
     assert.deepEqual(await api.client.audit(), audit);
   });
 
-  it("is rejected with other parameters, and expires after more than a day", async () => {
+  it("is rejected with other parameters, and is pruned after it has expired", async () => {
     await using api = await ApiHarness.open();
     const set = (key: string, value: string) => keyedClient(api, key).setVariable(shop, "NAME", { value });
     await set("one", "first");
-    await api.world.advance("24h");
+    await api.world.advance("1439m");
     await assert.rejects(set("one", "second"), { status: 409 });
-    await api.world.advance("24h");
+    await api.world.advance("1441m");
     await set("two", "third");
     assert.equal((await listRecords(api.world.core.database.read, "requests/")).length, 1);
+  });
+
+  it("is a new command after 24 hours, when the engine has forgotten the first", async () => {
+    await using api = await ApiHarness.open();
+    const keyed = keyedClient(api, "one");
+    await keyed.setVariable(shop, "NAME", { value: "first" });
+    const first = await keyed.deleteProject("shop");
+    await api.client.restoreProject("shop");
+    await api.world.advance("25h");
+    await keyed.setVariable(shop, "NAME", { value: "second" });
+    assert.equal((await keyed.deleteProject("shop")).dueAt, first.dueAt + 25 * 3_600_000);
+  });
+
+  it("is repeated if it times out and the database then becomes unavailable", async (test) => {
+    test.mock.method(AbortSignal, "timeout", () => AbortSignal.abort());
+    const problem = { status: 503, code: "database_away", detail: "No changes were made." };
+    const replies = [
+      () => Promise.reject(new Error("timed out")),
+      () => Response.json(problem, { status: 503, headers: { "Content-Type": "application/problem+json" } }),
+      () => Response.json({ outcome: "switch" }),
+    ];
+    const client = new SlipwayClient(
+      {
+        retry: (send, server) => retryOnGatewayError(send, () => undefined, 60_000, server),
+        fetch: async () => replies.shift()?.() ?? assert.fail("unexpected request"),
+      },
+      { hasReplicas: true },
+    );
+    assert.equal((await client.rollBack(shop)).outcome, "switch");
   });
 
   it("is repeated by the client of a replica after a proxy's error and a lost connection", async () => {
