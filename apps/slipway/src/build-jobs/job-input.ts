@@ -7,7 +7,7 @@ import { TerminalError } from "@holdfast/sdk";
 
 import { readProcfile } from "../app-files/procfile.ts";
 import { readAppTextFile } from "../app-files/text-files.ts";
-import { requireDockerfile } from "../builders/app-source.ts";
+import { appDirectory, requireDockerfile } from "../builders/app-source.ts";
 import { toBuildahDockerfile } from "../builders/dockerfile/dockerfile-translation.ts";
 import { parseBaseName, readDockerfile } from "../builders/dockerfile/image-build.ts";
 import { readImageSettings } from "../builders/image-settings.ts";
@@ -40,16 +40,11 @@ export async function inspectBuildSource(
   request: BuildRequest,
 ) {
   const { folder = "", variables = {}, plain = [] } = request;
-  if (folder.split(/[/\\]/).includes(".."))
-    throw buildJobError(
-      "source_not_found",
-      'The "folder" of the deployment must be a directory inside the source.',
-    );
   const temporary = await mkdtemp(join(workDirectory, "source-"));
   try {
     const root = join(temporary, "root");
     await store.unpack(request.source, root);
-    const directory = join(root, folder);
+    const directory = appDirectory(root, folder);
     const { build } = parseSlipwayJson(readAppTextFile(join(directory, SLIPWAY_JSON)));
     const name = posix.join(folder, requireDockerfile(directory, build));
     const text = readDockerfile(root, name);

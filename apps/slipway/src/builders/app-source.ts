@@ -1,5 +1,5 @@
 import { existsSync, readdirSync, statSync } from "node:fs";
-import { basename, join, posix, relative, resolve } from "node:path";
+import { basename, join, posix, relative, resolve, sep } from "node:path";
 
 import { TerminalError } from "@holdfast/sdk";
 
@@ -145,6 +145,13 @@ export function locateAppSource(directory: string): Pick<AppUploadSelection, "ro
   const root = findAppWorkspaceRoot(resolve(directory));
   const folder = relative(root, resolve(directory)).replaceAll("\\", "/");
   return { root, folder: folder === "" ? undefined : folder };
+}
+
+/** Returns the application's directory in an unpacked source. `folder` comes from the client. */
+export function appDirectory(root: string, folder: string): string {
+  if (join(".", folder).split(sep)[0] === "..")
+    throw notFound('The "folder" of the deployment must be a directory inside the source.');
+  return join(root, folder);
 }
 
 function notFound(message: string): TerminalError {

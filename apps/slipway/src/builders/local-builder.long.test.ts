@@ -67,6 +67,12 @@ describe("the builder", () => {
     "slipway.json": JSON.stringify({ build: line, start: "./serve" }),
   });
 
+  it("rejects a folder that leaves the source", async () => {
+    for (const folder of ["..", "/../other", "app/../../other"])
+      await assert.rejects(build(command("true"), signal, { folder }), { message: /inside the source/ });
+    await build(command("true"), signal, { folder: "app/.." });
+  });
+
   it("warns before the build about variables found only in the example file, even for a cached build", async () => {
     const files = {
       ...command("echo building"),

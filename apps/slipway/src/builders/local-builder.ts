@@ -16,7 +16,7 @@ import type {
 } from "../model/interfaces/builder.ts";
 import type { FileTreeStore } from "../model/interfaces/file-tree-store.ts";
 import { diskFullError, isDiskFull, requireFreeSpace } from "../storage/free-space.ts";
-import { findDockerfile } from "./app-source.ts";
+import { appDirectory, findDockerfile } from "./app-source.ts";
 import { BuildCacheIndex, type CachedBuild } from "./build-cache.ts";
 import { buildEnvironment, cacheDirName } from "./build-environment.ts";
 import { BUILD_LIMITS, type BuildLimits, BuildLimitMonitor, sizeOnDisk } from "./build-limits.ts";
@@ -149,7 +149,7 @@ export class LocalBuilder implements AppBuilder {
     const { request, root, log } = build;
     const { folder = "" } = request;
     const { store, workDirectory, images } = this.#options;
-    const directory = join(root, folder);
+    const directory = appDirectory(root, folder);
     const text = readAppTextFile(join(directory, SLIPWAY_JSON));
     const settings = parseSlipwayJson(text);
     const dockerfile = images && findDockerfile(directory, settings.build);
