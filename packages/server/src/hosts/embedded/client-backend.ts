@@ -15,9 +15,9 @@ export interface ClientBackend {
   /** The engine whose tables this process reads. A replica replaces it after each term, and throws `not-ready` meanwhile. */
   readonly readable: Engine;
   readonly streams: EmbeddedStreams;
-  /** Returns false once `readable` no longer returns this engine. */
-  isReadable(engine: Engine): boolean;
-  /** Operations start in the order of these calls. May throw synchronously. */
+  /** Returns false once `readable` no longer returns this engine. Undefined if the engine is never replaced. */
+  isReadable?(engine: Engine): boolean;
+  /** Operations start in the order of these calls, except a replica's "once" operations. May throw synchronously. */
   run<Name extends OperationName>(name: Name, ...args: OperationArgs<Name>): OperationOutput<Name>;
 }
 
@@ -36,7 +36,6 @@ export function directBackend(
   return {
     readable: engine,
     streams: new EmbeddedStreams(engine),
-    isReadable: () => true,
     run: (name, ...args) => runOperation(context, name, args),
   };
 }

@@ -26,6 +26,7 @@ export type EmbeddedHostSetup = Omit<LeaderServiceDeps, "consoleServer" | "clust
     readonly dir: string;
     readonly services: readonly Servable[] | (() => readonly Servable[]);
   };
+  readonly drainMs: number;
   readonly onFailed: (reason: Error) => void;
   readonly bindConsole: () => Promise<InProcessConsoleServer | undefined>;
   readonly createEndpoints: (services: readonly Servable[]) => ReadonlyMap<string, HandlerEndpoint>;

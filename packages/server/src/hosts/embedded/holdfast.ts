@@ -40,20 +40,21 @@ import {
   warnOfMissingUnits,
 } from "../../runtime/index.ts";
 import type { ClusterOptions, EmbeddedCluster } from "./cluster-api.ts";
+import { EmbeddedReplica } from "./cluster/embedded-replica.ts";
 import { bindEmbeddedConsole, type ConsoleOptions } from "./embedded-console.ts";
 import { type EmbeddedHost, type EmbeddedHostSetup, openSingleHost } from "./embedded-host.ts";
 import type { KafkaOptions } from "./embedded-kafka.ts";
 import type { OutboxOptions } from "./embedded-outbox.ts";
 import { LocalClient } from "./local-client.ts";
 
-export type HoldfastOptions = {
+export type HoldfastOptions<Services = readonly Servable[]> = {
   /** The directory for the log and checkpoints. It is created if needed. Only one process can use it at a time. */
   readonly dir: string;
   /**
    * The definitions to serve, created with the SDK's `service`, `object` and `workflow`. With `cluster`, this can be a function,
    * which is called each time `onLeader` has resolved.
    */
-  readonly services: readonly Servable[] | (() => readonly Servable[]);
+  readonly services: Services;
   /** Runs this engine as one of several replicas with a shared log. `dir` is then a cache. See docs/guides/replicas.md. */
   readonly cluster?: ClusterOptions | undefined;
   /**
@@ -165,7 +166,9 @@ export class Holdfast extends LocalClient {
    * const engine = await Holdfast.open({ dir: "./data", services: [greeter] });
    * console.log(await engine.call(greeter.greet, "Ada"));
    */
-  static async open(options: HoldfastOptions): Promise<Holdfast> {
+  static async open(
+    options: HoldfastOptions<readonly Servable[] | (() => readonly Servable[])>,
+  ): Promise<Holdfast> {
     if (typeof options.dir !== "string")
       throw new TypeError('dir must be the path of the data directory, e.g. "./data".');
     await using opened = new AsyncDisposableStack();
@@ -186,6 +189,7 @@ export class Holdfast extends LocalClient {
       options,
       processMeter,
       onWarning,
+      drainMs: validated.drainMs,
       onFailed: options.onFailed ?? exitWith,
       bindConsole: async () =>
         options.console === undefined
@@ -216,7 +220,7 @@ export class Holdfast extends LocalClient {
     const host =
       cluster === undefined
         ? await openSingleHost(setup, opened)
-        : await (await import("./cluster/embedded-replica.ts")).EmbeddedReplica.open(cluster, setup, opened);
+        : await EmbeddedReplica.open(cluster, setup, opened);
     return new Holdfast({ dir, running: opened.move(), processMeter, host, onWarning });
   }
 

@@ -494,10 +494,11 @@ async function* eachInvocation(
   backend: ClientBackend,
   filter: InvocationFilter,
 ): AsyncGenerator<InvocationSummary, void, undefined> {
-  const yielded = new Set<string>();
+  const yielded = backend.isReadable === undefined ? undefined : new Set<string>();
   let query = await backend.run("addWaitInfo", parseCallFilter(filter, ""));
   for (;;) {
     const engine = backend.readable;
+    const isReplaced = (): boolean => backend.isReadable?.(engine) === false;
     const now = Math.max(engine.now(), engine.tables.meta.now);
     query = { ...query, createdBefore: Math.min(now + 1, query.createdBefore ?? Infinity) };
     try {
@@ -505,16 +506,16 @@ async function* eachInvocation(
         for (const { id } of matches) {
           // Check the filter again, because the caller may have changed the invocation since the search.
           const row = await rowIfMatching(engine, query, id);
-          if (!backend.isReadable(engine)) break;
+          if (isReplaced()) break;
           const summary = row && describeInvocation(engine, id);
-          if (summary === undefined || yielded.has(id)) continue;
-          yielded.add(id);
+          if (summary === undefined || yielded?.has(id) === true) continue;
+          yielded?.add(id);
           yield summary;
         }
       }
-      if (backend.isReadable(engine)) return;
+      if (!isReplaced()) return;
     } catch (error) {
-      if (backend.isReadable(engine)) throw error;
+      if (!isReplaced()) throw error;
     }
     await backend.run("catchUp");
   }

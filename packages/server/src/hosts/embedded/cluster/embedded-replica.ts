@@ -98,9 +98,11 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     replica = new EmbeddedReplica({ ...shared, settings, setup, consoleServer });
     opened.adopt(replica, (part) => part.#stopClients());
     await replica.start(opened);
-    return opened.adopt(replica, (part) => {
+    return opened.adopt(replica, async (part) => {
       part.#isClosing = true;
       part.retire();
+      // A leader's engine completes its accepted requests, and its running steps may still make new ones.
+      if (part.#term === undefined) await part.#router.drain(setup.drainMs);
     });
   }
 

@@ -212,6 +212,13 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     assert.ok(links().length > 1);
   });
 
+  it("a closing follower waits for the requests that it has sent", async (t) => {
+    const { leader, follower } = await openPair(t, { drainTimeout: "1m" });
+    await follower.call(notes.add, "a", 1);
+    const [{ invocationId }] = await Promise.all([follower.send(notes.add, "a", 2), follower.close()]);
+    assert.deepEqual(await leader.handle(invocationId).attach(), [1, 2]);
+  });
+
   it("a slow onLeader keeps the leadership, and delays the services", async (t) => {
     const log = newLog();
     const [elected, prepared] = [Promise.withResolvers(), Promise.withResolvers()];

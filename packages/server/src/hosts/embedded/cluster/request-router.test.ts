@@ -34,6 +34,16 @@ it("repeats reads but not writes after the replica has skipped log entries", asy
   await assert.rejects(write, { code: "outcome-unknown" });
 });
 
+it("a closing replica reports shutting-down only for work that has not started", async () => {
+  const router = createRouter(({ onOpen }) => onOpen(1, () => {}));
+  const sent = assert.rejects(router.run("cancel", ["id"]), { code: "outcome-unknown" });
+  const drained = router.drain(0);
+  await assert.rejects(router.run("cancel", ["other"]), { code: "shutting-down" });
+  await Promise.all([sent, drained]);
+  router.close();
+  await assert.rejects(router.run("result", ["id"]), { code: "outcome-unknown" });
+});
+
 it("a signal ends the wait for a leader", async () => {
   const controller = new AbortController();
   const waiting = createRouter(() => {}).run("catchUp", [], controller.signal);

@@ -68,7 +68,7 @@ export class RequestRouter {
   #link: { readonly epoch: number; readonly send: Send<ClientMessage> } | undefined;
   /** True while a link is open, is being opened, or is about to be retried. */
   #isConnecting = false;
-  #isClosed = false;
+  #state: "open" | "draining" | "closed" = "open";
 
   constructor(deps: RequestRouterDeps) {
     this.#deps = deps;
@@ -79,11 +79,18 @@ export class RequestRouter {
     args: readonly unknown[],
     signal?: ReadStreamOptions["signal"],
   ): Promise<unknown> {
-    if (this.#isClosed) throw new HoldfastError("shutting-down");
+    if (this.#state !== "open" && name !== "result") throw new HoldfastError("shutting-down");
     signal?.throwIfAborted();
     const awaitedId = name === "result" ? String(args[0]) : undefined;
     const started = awaitedId === undefined ? undefined : this.#started.get(awaitedId);
     if (started?.result !== undefined) return started.result;
+    // `shutting-down` would tell a caller to repeat a call that has been accepted.
+    if (this.#state === "closed")
+      throw new HoldfastError(
+        "outcome-unknown",
+        {},
+        { message: "The engine closed before the result arrived" },
+      );
     const portable = name === "act" ? applyToJson(args) : args;
     const request = { sequence: ++this.#sequence, name, args: encodeProcedureValue(portable), recorded: [] };
     const pending: Pending = { ...Promise.withResolvers(), request, cleanup: new DisposableStack() };
@@ -142,9 +149,23 @@ export class RequestRouter {
     for (const pending of this.#pending.values()) if (mayHaveEffect(pending)) this.#settle(pending);
   }
 
+  /** Starts no further writes, and waits up to `ms` for the outcomes of those that were sent. */
+  async drain(ms: number): Promise<void> {
+    if (this.#state !== "open") return;
+    this.#state = "draining";
+    const sent: Array<Promise<unknown>> = [];
+    for (const pending of this.#pending.values()) {
+      if (mayHaveEffect(pending)) sent.push(pending.promise);
+      else if (pending.request.name !== "result") this.#settle(pending);
+    }
+    const timer = setTimeout(() => this.close(), Math.min(ms, this.#deps.timeoutMs));
+    await Promise.allSettled(sent);
+    clearTimeout(timer);
+  }
+
   /** As without a cluster, promises that wait for the result of an invocation never settle. */
   close(): void {
-    this.#isClosed = true;
+    this.#state = "closed";
     for (const pending of this.#pending.values()) {
       if (pending.request.name === "result" && !this.#responses.has(pending)) this.#remove(pending);
       else this.#settle(pending);
@@ -216,7 +237,7 @@ export class RequestRouter {
   #noResponseError(pending: Pending): HoldfastError {
     const message = "The leader did not confirm the request, which may have taken effect";
     if (mayHaveEffect(pending)) return new HoldfastError("outcome-unknown", {}, { message });
-    if (this.#isClosed) return new HoldfastError("shutting-down");
+    if (this.#state !== "open") return new HoldfastError("shutting-down");
     const reason = this.#deps.whyNotReady() ?? "the leader is starting or unreachable";
     return new HoldfastError("not-ready", { reason }, { hint: "No work was started. Retry shortly." });
   }
