@@ -7,13 +7,20 @@
  */
 
 import type { SlipwayDb } from "../../database/database.ts";
+import { getRecord } from "../../database/named-records.ts";
 import type { BackupStatus } from "../../model/backup-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import type { SlipwayClock } from "../../model/interfaces/clock.ts";
 import type { BackupConfig, EnvVars } from "../config.ts";
 import { BackupBucket, type StoredBackup } from "./backup-bucket.ts";
 import type { SlipwayBackup } from "./make-backup.ts";
-import { databaseScheduleState, directoryScheduleState, type BackupScheduleState } from "./schedule-state.ts";
+import {
+  BACKUP_STATUS_RECORD,
+  databaseScheduleState,
+  directoryScheduleState,
+  type BackupScheduleState,
+} from "./schedule-state.ts";
+import { readBackupStatus } from "./status-file.ts";
 
 const FIRST_RETRY_MS = 10_000;
 const RETRY_MS_MAX = 30 * 60_000;
@@ -52,8 +59,14 @@ export class BackupScheduler {
 
   /** Replicas pass their database, so that the next leader continues the schedule. */
   start(create: CreateBackup, database?: SlipwayDb): void {
-    if (database !== undefined) this.#state = databaseScheduleState(database);
-    this.#running = this.#run(create);
+    if (database === undefined) {
+      this.#running = this.#run(create, readBackupStatus(this.#options.dataDirectory));
+      return;
+    }
+    this.#state = databaseScheduleState(database);
+    this.#running = getRecord<BackupStatus>(database.read, BACKUP_STATUS_RECORD)
+      .catch(() => undefined) // The next attempt rebuilds a status that cannot be read.
+      .then((saved) => this.#run(create, saved));
   }
 
   /** Aborts the backup that is in progress. */
@@ -62,9 +75,7 @@ export class BackupScheduler {
     await this.#running;
   }
 
-  async #loadStatus(): Promise<void> {
-    // The next attempt rebuilds a status that cannot be read.
-    const saved = await this.#state.readStatus().catch(() => undefined);
+  #restoreStatus(saved: BackupStatus | undefined): void {
     if (saved?.to !== this.#status.to) return;
     const { last, startedAt } = saved;
     const message = "Slipway stopped before the backup finished.";
@@ -72,10 +83,10 @@ export class BackupScheduler {
     this.#status = { ...this.#status, last, failure };
   }
 
-  async #run(create: CreateBackup): Promise<void> {
+  async #run(create: CreateBackup, saved: BackupStatus | undefined): Promise<void> {
     const { clock, everyMs, onWarning } = this.#options;
     const { signal } = this.#closing;
-    await this.#loadStatus();
+    this.#restoreStatus(saved);
     for (let failures = 0; !signal.aborted;) {
       let waitMs: number;
       try {

@@ -3,25 +3,23 @@
 import { join } from "node:path";
 
 import type { SlipwayDb } from "../../database/database.ts";
-import { getRecord, putRecord } from "../../database/named-records.ts";
+import { putRecord } from "../../database/named-records.ts";
 import type { BackupStatus } from "../../model/backup-status.ts";
 import { loadS3KeyPrefixes } from "../../storage/bucket-prefixes.ts";
 import { readRecordedPrefixes } from "../../storage/recorded-prefixes.ts";
-import { BACKUP_STATUS_DIR, readBackupStatus, writeBackupStatus } from "./status-file.ts";
+import { BACKUP_STATUS_DIR, writeBackupStatus } from "./status-file.ts";
 
 export const BACKUP_STATUS_RECORD = "backup/status";
 
 export interface BackupScheduleState {
   /** A restored or copied installation gets a new ID, so it never deletes the backups of the original. */
   installationId(): Promise<string>;
-  readStatus(): Promise<BackupStatus | undefined>;
   writeStatus(status: BackupStatus): Promise<void>;
 }
 
 export function directoryScheduleState(directory: string): BackupScheduleState {
   return {
     installationId: async () => (await loadS3KeyPrefixes(join(directory, BACKUP_STATUS_DIR))).own,
-    readStatus: () => Promise.resolve(readBackupStatus(directory)),
     writeStatus: (status) => writeBackupStatus(directory, status),
   };
 }
@@ -33,7 +31,6 @@ export function databaseScheduleState(database: SlipwayDb): BackupScheduleState 
       if (prefixes === undefined) throw new Error("The database records no bucket prefix.");
       return prefixes.own;
     },
-    readStatus: () => getRecord(database.read, BACKUP_STATUS_RECORD),
     writeStatus: (status) => database.change((change) => putRecord(change, BACKUP_STATUS_RECORD, status)),
   };
 }
