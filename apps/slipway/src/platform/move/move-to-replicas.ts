@@ -37,6 +37,7 @@ import {
   SLIPWAY_DB,
 } from "../database/database-location.ts";
 import { openMysql, openSlipwayDb } from "../database/open-database.ts";
+import { stopDetachedProcesses } from "../detached-processes.ts";
 import { exportDataDirectory } from "../export-data-directory.ts";
 import { openReplicaBlobReader } from "../open-artifact-stores.ts";
 import { assignToReplicas, readInstallation } from "../replicas/installation.ts";
@@ -94,6 +95,8 @@ export function moveToReplicas(config: ReplicaConfig, onProgress: OnProgress): P
     }
     const key = checkSecretsKeyFile(join(dataDirectory, "secrets.key"), config.secretsKey);
     onProgress("The move is committed. Slipway no longer starts on this data directory.");
+    // An edge proxy that outlived the server would serve its last routes indefinitely.
+    await stopDetachedProcesses(dataDirectory);
     const url = toSharedLogUrl(config.sharedLog);
     await copyToShared({ directory: join(dataDirectory, "engine"), url, onNotice: onProgress });
     onProgress("Copied the workflows to the shared log.");
