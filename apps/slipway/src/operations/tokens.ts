@@ -38,6 +38,8 @@ const USE_RECORDED_MS = 60_000;
 /** Manages the access tokens of remote users and programs. */
 export class AccessTokenOperations {
   readonly #deps: Pick<OperationDeps, "database" | "clock">;
+  /** The tokens whose `usedAt` is being written. Requests that were held during a failover all read the same outdated value. */
+  readonly #recordingUse = new Set<string>();
   readonly #removalListeners = new Set<(id: string) => void>();
 
   constructor(deps: Pick<OperationDeps, "database" | "clock">) {
@@ -123,8 +125,11 @@ export class AccessTokenOperations {
     ).executeTakeFirst();
     if (row === undefined) return undefined;
     const usedAt = clock.now();
-    if (usedAt - (row.usedAt ?? 0) >= USE_RECORDED_MS) {
-      await database.change((change) => updateRow(change, "token", row.id, { usedAt }));
+    if (usedAt - (row.usedAt ?? 0) >= USE_RECORDED_MS && !this.#recordingUse.has(row.id)) {
+      this.#recordingUse.add(row.id);
+      await database
+        .change((change) => updateRow(change, "token", row.id, { usedAt }))
+        .finally(() => this.#recordingUse.delete(row.id));
     }
     return toView(row);
   }
