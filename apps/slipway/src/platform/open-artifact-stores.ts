@@ -1,10 +1,12 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { HoldfastError, openBucket, type S3Options } from "@holdfast/server";
 import { sql } from "kysely";
 
 import type { DbReader, SlipwayDb } from "../database/database.ts";
+import type { MysqlRow } from "../database/mysql/session.ts";
 import { errorSummary } from "../model/error-messages.ts";
 import type { BlobStore } from "../model/interfaces/blobs.ts";
 import type { Leadership } from "../model/interfaces/leadership.ts";
@@ -18,18 +20,20 @@ import {
   copyUploadsToBucket,
   type BucketLocation,
 } from "../storage/bucket-blob-store.ts";
-import { loadS3KeyPrefixes, hasUsedBucket } from "../storage/bucket-prefixes.ts";
+import { loadS3KeyPrefixes, hasUsedBucket, type S3KeyPrefixes } from "../storage/bucket-prefixes.ts";
 import { DeletionFence } from "../storage/deletion-fence.ts";
 import { FolderBlobStore } from "../storage/folder-blob-store.ts";
 import { FolderObjectStore } from "../storage/folder-upload-store.ts";
 import { claimPrefixes, readRecordedPrefixes, type RecordedPrefixes } from "../storage/recorded-prefixes.ts";
 import { UsageError, type BucketConfig, type Config } from "./config.ts";
+import { identifyDatabase } from "./database/database-identity.ts";
 
 /**
  * Retry settings for the bucket, about four seconds in total. Longer outages are retried by the workflows, where users can
  * see the wait.
  */
 const TIMEOUTS = { attemptsMax: 5, firstRetryMs: 250, responseMsMax: 15_000 };
+const IDENTIFY_MS = 5_000;
 
 export type StoreConfig = Pick<Config, "dataDirectory" | "store" | "environment">;
 
@@ -56,6 +60,8 @@ export interface StoreDeps {
   readonly database: SlipwayDb;
   readonly secrets: SecretCipher;
   readonly leadership: Leadership | undefined;
+  /** The result of `identifyDatabase` when this replica joined. */
+  readonly joinedDatabase?: string | undefined;
   readonly onWarning: (message: string) => void;
 }
 
@@ -109,12 +115,13 @@ async function openDirectoryStores(
 /** Uses only a scratch directory that starts empty, so the files of an earlier run have no effect. */
 async function openReplicaStores(
   config: ReplicaStoreConfig,
-  { database, secrets, leadership, onWarning }: StoreDeps & { readonly leadership: Leadership },
+  deps: StoreDeps & { readonly leadership: Leadership },
   signal: AbortSignal,
 ): Promise<Omit<ArtifactStores, "closeStore">> {
+  const { database, secrets, leadership, onWarning } = deps;
   const scratch = join(config.dataDirectory, "work", "store");
   await rm(scratch, { recursive: true, force: true });
-  const prefixes = await claimPrefixes(database, await identifyDatabase(config, database.read));
+  const prefixes = await holdPrefixes(config, deps, signal);
   if (prefixes.isNew && prefixes.inherited.length > 0) {
     onWarning(
       `The database has a new address or server, so it may be a copy. Slipway writes under the new prefix ${prefixes.own}, and treats ${prefixes.inherited.join(", ")} as read-only.`,
@@ -149,12 +156,30 @@ async function openReplicaStores(
   };
 }
 
-/** Returns what a copy of the rows does not carry over: the address, and the server's UUID, which MariaDB lacks. */
-async function identifyDatabase({ database }: ReplicaStoreConfig, read: DbReader): Promise<string> {
-  const { rows } = await sql<Record<string, string>>`show variables like 'server_uuid'`.execute(
-    read.withoutPlugins(),
-  );
-  return JSON.stringify([database?.host, database?.port, database?.database, rows[0]?.["Value"]]);
+/** Claims the prefixes, and keeps recording database failovers, so that replicas that start later recognize the new server. */
+async function holdPrefixes(
+  config: ReplicaStoreConfig,
+  { database, joinedDatabase, onWarning }: StoreDeps,
+  signal: AbortSignal,
+): Promise<S3KeyPrefixes> {
+  const select = async (text: string): Promise<readonly MysqlRow[]> =>
+    (await sql.raw<MysqlRow>(text).execute(database.read.withoutPlugins())).rows;
+  let recorded = await identifyDatabase(config.database, select);
+  const prefixes = await claimPrefixes(database, recorded, joinedDatabase);
+  const follow = async (): Promise<void> => {
+    while (!signal.aborted) {
+      try {
+        await sleep(IDENTIFY_MS, undefined, { signal, ref: false });
+        const current = await identifyDatabase(config.database, select);
+        if (current !== recorded) await claimPrefixes(database, current, recorded);
+        recorded = current;
+      } catch (error) {
+        if (!signal.aborted) onWarning(`Could not record the database server: ${errorSummary(error)}`);
+      }
+    }
+  };
+  void follow();
+  return prefixes;
 }
 
 /** Opens the blobs that the rows of replicas refer to. Changes nothing, and rejects deletions. */

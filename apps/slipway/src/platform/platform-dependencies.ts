@@ -57,6 +57,8 @@ export interface LeaderParts {
   readonly leadership: Leadership;
   /** The URL at which other replicas reach this replica's API. */
   readonly address: string;
+  /** See `StoreDeps`. */
+  readonly joinedDatabase: string | undefined;
   /** Lets interrupted workflows resume. */
   readonly startEngine: (services: readonly Servable[]) => Promise<Holdfast>;
 }
@@ -80,6 +82,7 @@ export async function openPlatformDeps(
     database,
     secrets,
     leadership,
+    joinedDatabase: leader?.joinedDatabase,
     onWarning: events.onWarning,
   });
   const { store, objects, deploymentsDirectory, logArchive } = stores;

@@ -169,12 +169,13 @@ export class BucketUploadStore implements UploadStore {
 
   async has(key: string): Promise<boolean> {
     if (await this.#folder.has(key)) return true;
-    return (await this.#location.bucket.sizeOf(this.#objectKey(key)).catch(throwStoreDown)) !== undefined;
+    return (await this.#find(key)) !== undefined;
   }
 
   async fetch(key: string, file: string): Promise<BlobInfo> {
     if (await this.#folder.has(key)) return this.#folder.fetch(key, file);
-    const content = await this.#location.bucket.get(this.#objectKey(key)).catch(throwStoreDown);
+    const found = this.#location.inherited.length > 0 ? await this.#find(key) : undefined;
+    const content = await this.#location.bucket.get(found ?? this.#objectKey(key)).catch(throwStoreDown);
     return writeUpload(file, content).catch(throwStoreDown);
   }
 
@@ -183,20 +184,28 @@ export class BucketUploadStore implements UploadStore {
     await this.#location.bucket.remove(this.#objectKey(key)).catch(throwStoreDown);
   }
 
+  /** The upload's URL may have been issued before the prefix changed. */
+  async #find(key: string): Promise<string | undefined> {
+    const { bucket, own, inherited } = this.#location;
+    for (const name of [own, ...inherited].map((prefix) => uploadObjectKey(prefix, key)))
+      if ((await bucket.sizeOf(name).catch(throwStoreDown)) !== undefined) return name;
+    return undefined;
+  }
+
   #objectKey(key: string): string {
-    return uploadObjectKey(this.#location, key);
+    return uploadObjectKey(this.#location.own, key);
   }
 }
 
 /** Copies the complete uploads in a directory to the place where a `BucketUploadStore` finds them. Idempotent. */
 export async function copyUploadsToBucket(directory: string, location: BucketLocation): Promise<void> {
   for (const { key, path } of await listUploadFiles(directory)) {
-    const [name, { size }] = [uploadObjectKey(location, key), await stat(path)];
+    const [name, { size }] = [uploadObjectKey(location.own, key), await stat(path)];
     if ((await location.bucket.sizeOf(name).catch(throwStoreDown)) !== size)
       await location.bucket.put(name, readFileData(path), size).catch(throwStoreDown);
   }
 }
 
-function uploadObjectKey({ own }: BucketLocation, key: string): string {
-  return `${own}uploads/${key}`;
+function uploadObjectKey(prefix: string, key: string): string {
+  return `${prefix}uploads/${key}`;
 }

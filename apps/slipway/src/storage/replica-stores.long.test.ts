@@ -3,6 +3,7 @@ import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { after, afterEach, before, describe, it, type TestContext } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 import { lacksMariadb, MariadbServer } from "@holdfast/testkit/mariadb";
@@ -25,6 +26,7 @@ import { KeyFileSecretCipher } from "../secrets/secret-encryption.ts";
 import { BucketHarness } from "../testing/bucket-harness.ts";
 import { treeBlobKey } from "./blob-tree-store.ts";
 import { putBlob } from "./blobs.contract.ts";
+import { readRecordedPrefixes } from "./recorded-prefixes.ts";
 import { ALL, writeTree } from "./trees.contract.ts";
 
 const QUERY = { deployment: "shop-1", source: "build", signal: new AbortController().signal };
@@ -166,12 +168,33 @@ describe("the stores of replicas", { skip: s3Program() === undefined ? S3_MISSIN
     assert.deepEqual(await objects(), []);
   });
 
+  it("keeps the prefix if a leader or a standby has seen the database change its server", async (t) => {
+    const { config, deps, database, elect, objects, warnings } = await openInstallation(t);
+    const owners = async () => (await readRecordedPrefixes(database.read)).owners;
+    // MariaDB has no server UUID, so change another part of the identity.
+    config.database = { ...config.database };
+    const first = await elect();
+    await putSource(first, "shop-1");
+    const [joinedDatabase] = await owners();
+    config.database.host = "second";
+    while ((await owners()).length < 2) await sleep(50, undefined, { signal: t.signal });
+    first.closeStore();
+    (await elect()).closeStore();
+
+    config.database.host = "third";
+    Object.assign(deps, { joinedDatabase });
+    await (await elect()).store.release("shop-1");
+    assert.deepEqual([await objects(), warnings], [[], []]);
+  });
+
   it("lets neither an empty database nor a copy delete the objects of production", async (t) => {
     const production = await openInstallation(t);
     const leader = await production.elect();
     const digest = await putSource(leader, "shop-1");
     writeLog(leader, "one");
     await leader.logArchive.saveAll();
+    const options = { bytes: 1, expiresAt: Date.now() + 3_600_000, api: "http://localhost" };
+    await fetch(await leader.objects.addressFor("sent", options), { method: "PUT", body: "x" });
     const stored = await production.objects();
 
     const staging = await openInstallation(t, production.place);
@@ -183,6 +206,9 @@ describe("the stores of replicas", { skip: s3Program() === undefined ? S3_MISSIN
     assert.match(staging.warnings.join(), /may be a copy/);
     await assertStored(copy, digest);
     assert.equal((await readerOf(copy).read(QUERY, 9)).entries[0].text, "one");
+    assert.ok(await copy.objects.has("sent"));
+    assert.equal((await copy.objects.fetch("sent", new TemporaryDirectory().file("upload"))).bytes, 1);
+    await copy.objects.delete("sent");
     await copy.store.release("shop-1");
     await copy.removeLogs("shop-1");
     await copy.logArchive.saveAll();

@@ -14,6 +14,7 @@ import { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
 import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
 import { KeyFileSecretCipher } from "../../secrets/secret-encryption.ts";
 import { UsageError, type Config } from "../config.ts";
+import { identifyDatabase } from "../database/database-identity.ts";
 import { locateDatabase } from "../database/database-location.ts";
 import type { DbOutageOptions } from "../database/open-database.ts";
 import { engineOptions } from "../engine-options.ts";
@@ -59,6 +60,7 @@ export class Replica {
   #secrets: KeyFileSecretCipher | undefined = undefined;
   #local: ForwardTarget | undefined = undefined;
   #engine: Holdfast | undefined = undefined;
+  #joinedDatabase: string | undefined = undefined;
   #port = 0;
   #term = 0;
   #isResigning = false;
@@ -156,7 +158,10 @@ export class Replica {
     const { onWarning, onDatabase } = this.#options;
     for (let reported = ""; ; await sleep(RETRY_MS)) {
       try {
-        return await openInstallation(this.#config);
+        const installation = await openInstallation(this.#config);
+        await using client = new AutocommitClient(this.#config.database);
+        this.#joinedDatabase ??= await identifyDatabase(this.#config.database, (text) => client.run(text));
+        return installation;
       } catch (error) {
         if (!(error instanceof DatabaseError) || error.code !== "database_away") throw error;
         if (error.message === reported) continue;
@@ -219,7 +224,7 @@ export class Replica {
       await engine.cluster?.whenLeader();
       return engine;
     };
-    return { ...parts, address, startEngine };
+    return { ...parts, address, joinedDatabase: this.#joinedDatabase, startEngine };
   }
 
   #onDeposed(): void {
