@@ -11,7 +11,6 @@ import { dataDirFlags, type Config } from "../platform/config.ts";
 import { lockDataDir, type DataDirectoryLock } from "../platform/data-lock.ts";
 import type { PlatformCallbacks } from "../platform/platform-dependencies.ts";
 import { Platform } from "../platform/platform.ts";
-import type { Replica, ReplicaOptions } from "../platform/replicas/replica.ts";
 import {
   formatCliCommand,
   deploymentTitle,
@@ -27,6 +26,7 @@ import { serveDashboardPage } from "../web/dashboard/dashboard-page.ts";
 import { GitServer } from "../web/git/git-server.ts";
 import { GitPushDeployer } from "../web/git/push-deployments.ts";
 import type { ImageRegistryServer } from "../web/registry/registry-server.ts";
+import type { Replica, ReplicaOptions } from "../web/replica/replica.ts";
 import { abortOnStopSignal } from "./stop-signals.ts";
 import { type Terminal, watchKeyPresses } from "./terminal.ts";
 
@@ -355,7 +355,7 @@ async function createReplica(
   options: Omit<ReplicaOptions, "stopping">,
 ): Promise<Replica | undefined> {
   if (config.sharedLog === undefined) return undefined;
-  const module = await import("../platform/replicas/replica.ts");
+  const module = await import("../web/replica/replica.ts");
   abortOnStopSignal(quit);
   return new module.Replica(config, { ...options, stopping: quit.signal });
 }

@@ -1,11 +1,9 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 
-import { readMovedMarker } from "./move/moved-marker.ts";
-
 /**
- * Thrown when a backup cannot be created or restored, or a data directory cannot be moved. The first line of the message gives the cause, and later lines suggest
- * fixes.
+ * Thrown when a backup cannot be created or restored, or a data directory cannot be moved. The first line of the message gives
+ * the cause, and later lines suggest fixes.
  */
 export class BackupError extends Error {
   override readonly name = "BackupError";
@@ -36,18 +34,4 @@ export const RESTORED_MARKER = "restored";
 
 export function isNewlyRestored(directory: string): boolean {
   return existsSync(join(directory, RESTORED_MARKER));
-}
-
-/** Throws if the directory was moved to replicas, or holds a partial restore. */
-export function requireUsableDataDir(directory: string): void {
-  if (readMovedMarker(directory) !== undefined)
-    throw new BackupError(
-      "directory_moved",
-      `${directory} was moved to replicas, and cannot be used again.\nStart the replicas with empty data directories. If the move was interrupted, first run move-to-replicas again.`,
-    );
-  if (!existsSync(join(directory, RESTORING_MARKER))) return;
-  throw new BackupError(
-    "restore_unfinished",
-    `A restore into ${directory} has not finished.\nIf it was interrupted, run it again.`,
-  );
 }

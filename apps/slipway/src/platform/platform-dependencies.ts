@@ -69,7 +69,7 @@ export async function openPlatformDeps(
   events: PlatformCallbacks,
   leader?: LeaderParts,
 ): Promise<PlatformDeps> {
-  const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
+  const { dataDirectory: owner } = config;
   const clock = slipwaySystemClock;
   const workDirectory = join(owner, "work");
   await rm(workDirectory, { recursive: true, force: true });
@@ -85,11 +85,68 @@ export async function openPlatformDeps(
     joinedDatabase: leader?.joinedDatabase,
     onWarning: events.onWarning,
   });
-  const { store, objects, deploymentsDirectory, logArchive } = stores;
+  const { store, objects } = stores;
   const hasClusters = config.kubernetes.length > 0;
   const canRun = config.containers !== undefined || hasClusters;
   const images = new ImageResolver({ ...config, ...stores, database, workDirectory, canRun, hasClusters });
   const recorder = new SlipwayDbStepRecorder({ database, clock });
+  const { onWarning } = events;
+  const runtimes = await openRuntimes(config, events, {
+    database,
+    secrets,
+    leadership,
+    stores,
+    images,
+    workDirectory,
+  });
+  const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
+  const { regions, edge, folders } = runtimes;
+  const desired = new DesiredStatePublisher({ database, secrets, regions, edge, ...hostNames, onWarning });
+  const workspace = {
+    remove: stores.removeLogs,
+    removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
+  };
+  const repositories = new GitRepositories(join(owner, "git"), { isCache: leader !== undefined });
+  const uploads = new AppSourceProvider({
+    objects,
+    database,
+    store,
+    recorder,
+    repositories,
+    workDirectory,
+    dataDirectory: owner,
+    buildsImages: canRun,
+    needsDockerfile: config.builds !== undefined,
+  });
+  const own = { database, secrets, store, recorder, ...runtimes, desired, workspace, uploads };
+  return {
+    ...own,
+    ...stores,
+    leadership,
+    hasBucket: config.store !== undefined,
+    images,
+    repositories,
+    clock,
+    ...hostNames,
+    instancesMax: config.instancesMax,
+    dataDirectory: owner,
+  };
+}
+
+/** Opens the parts that build, run and serve applications. */
+async function openRuntimes(
+  config: Config,
+  events: PlatformCallbacks,
+  parts: Pick<PlatformDeps, "database" | "leadership" | "images"> & {
+    readonly secrets: KeyFileSecretCipher;
+    readonly stores: ArtifactStores;
+    readonly workDirectory: string;
+  },
+) {
+  const { dataDirectory: owner, environment, healthTimeoutMs, lingerMs } = config;
+  const { database, secrets, leadership, stores, images, workDirectory } = parts;
+  const { store, deploymentsDirectory, logArchive } = stores;
+  const clock = slipwaySystemClock;
   const logPath = (name: string, deployment: string): string =>
     join(deploymentsDirectory, deployment, `${name}.log`);
   const { regions: local, folders } = openLocalRegions({
@@ -125,41 +182,7 @@ export async function openPlatformDeps(
     regions,
     onWarning,
   });
-  const hostNames = { baseDomain: LOCAL_DOMAIN, publicDomains: config.publicDomains };
-  const { edge } = proxy;
-  const desired = new DesiredStatePublisher({ database, secrets, regions, edge, ...hostNames, onWarning });
-  const workspace = {
-    remove: stores.removeLogs,
-    removeFiles: (environment: string): Promise<void> => folders.deleteFiles(environment),
-  };
-  const repositories = new GitRepositories(join(owner, "git"), { isCache: leader !== undefined });
-  const uploads = new AppSourceProvider({
-    objects,
-    database,
-    store,
-    recorder,
-    repositories,
-    workDirectory,
-    dataDirectory: owner,
-    buildsImages: canRun,
-    needsDockerfile: config.builds !== undefined,
-  });
-  const own = { database, secrets, store, recorder, regions, builder, ...proxy, desired, workspace, uploads };
-  return {
-    ...own,
-    ...stores,
-    leadership,
-    hasBucket: config.store !== undefined,
-    folders,
-    images,
-    repositories,
-    clock,
-    ...hostNames,
-    instancesMax: config.instancesMax,
-    caches,
-    deploymentsDirectory,
-    dataDirectory: owner,
-  };
+  return { ...proxy, regions, folders, builder, caches };
 }
 
 async function openContainers(

@@ -4,7 +4,6 @@ import { join, resolve } from "node:path";
 import type { Command } from "commander";
 
 import { closestKnownName } from "../../model/closest-name.ts";
-import { requireUsableDataDir } from "../../platform/backup-error.ts";
 import {
   dataDirFlags,
   resolveDataDir,
@@ -14,6 +13,7 @@ import {
   type SettingFlags,
 } from "../../platform/config.ts";
 import { DataLockedError, lockDataDir, readSlipwayProcessInfo } from "../../platform/data-lock.ts";
+import { requireUsableDataDir } from "../../platform/database/usable-data-dir.ts";
 import { quotePathArgument, stopSlipwayHint } from "../../text/shell-hints.ts";
 import { CliExitCode, type SlipwayCli, type CliActionWrapper } from "../command-context.ts";
 import { explicitServerUrl } from "../connection.ts";

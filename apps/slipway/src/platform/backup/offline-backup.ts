@@ -5,11 +5,12 @@ import { backup as copyRows } from "node:sqlite";
 import { backUpDirectory as backUpEngine, type PackedBackup } from "@holdfast/server";
 
 import { copyDatabaseToSqlite } from "../../database/copy-rows.ts";
-import { BackupError, requireUsableDataDir } from "../backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import type { Config } from "../config.ts";
 import { lockDataDir } from "../data-lock.ts";
 import { locateDatabase, SLIPWAY_DB } from "../database/database-location.ts";
 import { openSlipwayDb } from "../database/open-database.ts";
+import { requireUsableDataDir } from "../database/usable-data-dir.ts";
 import { openBlobStore } from "../open-artifact-stores.ts";
 import { ENGINE_BACKUP_FILE, makeBackup } from "./make-backup.ts";
 import { openSqliteReadSnapshot } from "./sqlite-copy.ts";

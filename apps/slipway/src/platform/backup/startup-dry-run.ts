@@ -12,10 +12,11 @@ import { formatMysqlAddress } from "../../database/mysql/address.ts";
 import { MUST_RUN_STATUSES, DEPLOYING_STATUSES } from "../../model/deployment-status.ts";
 import { errorSummary } from "../../model/error-messages.ts";
 import { checkSecretsKeyFile } from "../../secrets/key-file.ts";
-import { BackupError, requireUsableDataDir } from "../backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import type { Config, DatabaseConfig } from "../config.ts";
 import { SLIPWAY_DB } from "../database/database-location.ts";
 import { requireMatchingDbKind } from "../database/open-database.ts";
+import { requireUsableDataDir } from "../database/usable-data-dir.ts";
 import { openSqliteReadSnapshot } from "./sqlite-copy.ts";
 
 export interface BackupStartupRehearsal extends Pick<Rehearsal, "lastRecordAt" | "invocations" | "problems"> {

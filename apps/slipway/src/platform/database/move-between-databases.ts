@@ -15,7 +15,6 @@ import { DatabaseError, dbRejectedError } from "../../database/database-error.ts
 import { SlipwayDb, openSqliteDialect } from "../../database/database.ts";
 import { formatMysqlAddress, type MysqlAddress } from "../../database/mysql/address.ts";
 import { NO_DATABASE_OWNER, DB_OWNER_TABLE } from "../../database/mysql/ownership.ts";
-import { requireUsableDataDir } from "../backup-error.ts";
 import type { DatabaseConfig } from "../config.ts";
 import { lockDataDir } from "../data-lock.ts";
 import {
@@ -26,6 +25,7 @@ import {
   SLIPWAY_DB,
 } from "./database-location.ts";
 import { openMysql, openSlipwayDb } from "./open-database.ts";
+import { requireUsableDataDir } from "./usable-data-dir.ts";
 
 /**
  * Returns the number of rows moved, or undefined if they are already at the target. Throws `DatabaseError` or

@@ -13,9 +13,9 @@ import { TestData } from "../../testing/slipway-process.ts";
 import type { SlipwayClient } from "../../web/api/client.ts";
 import { command, serve, writeShop } from "../backup/testing/backup-harness.ts";
 import { locateDatabase } from "../database/database-location.ts";
+import { readMovedMarker } from "../database/moved-marker.ts";
 import { isEdgeRunning } from "../detached-processes.ts";
 import { unpackGolden } from "../upgrade/testing/golden.ts";
-import { readMovedMarker } from "./moved-marker.ts";
 import { startDeployment, startMoveHarness, type MoveHarness } from "./testing/move-harness.ts";
 
 const skip = lacksMariadb() ?? (s3Program() === undefined && S3_MISSING);

@@ -25,7 +25,7 @@ import { parseRunPlan } from "../../model/run-plan.ts";
 import { importRegionStateFiles } from "../../runtimes/kubernetes/region-state.ts";
 import { checkSecretsKeyFile, SecretsKeyError } from "../../secrets/key-file.ts";
 import { treeBlobKey } from "../../storage/blob-tree-store.ts";
-import { BackupError, requireUsableDataDir } from "../backup-error.ts";
+import { BackupError } from "../backup-error.ts";
 import { copyRestoredMarker } from "../backup/after-restore.ts";
 import { BACKUP_STATUS_RECORD } from "../backup/schedule-state.ts";
 import { rehearseEngine } from "../backup/startup-dry-run.ts";
@@ -36,14 +36,15 @@ import {
   readDbOwner,
   SLIPWAY_DB,
 } from "../database/database-location.ts";
+import { readMovedMarker, writeMovedMarker } from "../database/moved-marker.ts";
 import { openMysql, openSlipwayDb } from "../database/open-database.ts";
+import { requireUsableDataDir } from "../database/usable-data-dir.ts";
 import { stopDetachedProcesses } from "../detached-processes.ts";
 import { exportDataDirectory } from "../export-data-directory.ts";
 import { openReplicaBlobReader } from "../open-artifact-stores.ts";
 import { assignToReplicas, readInstallation } from "../replicas/installation.ts";
 import type { ReplicaConfig } from "../replicas/settings.ts";
 import { moveRejectedError, requireMovable } from "./move-checks.ts";
-import { readMovedMarker, writeMovedMarker } from "./moved-marker.ts";
 
 const POLL_MS = 500;
 

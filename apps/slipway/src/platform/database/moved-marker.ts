@@ -7,7 +7,7 @@ import { readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
 
 import { replaceFileSync } from "../../secrets/private-files.ts";
-import { SLIPWAY_DB } from "../database/database-location.ts";
+import { SLIPWAY_DB } from "./database-location.ts";
 
 const HEADING = "This data directory was moved to replicas. Do not delete or edit this file.";
 /** Larger than the marker for MySQL, and not a multiple of any SQLite page size. */

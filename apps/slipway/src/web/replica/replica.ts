@@ -12,18 +12,23 @@ import { DatabaseError } from "../../database/database-error.ts";
 import { toSharedLogUrl } from "../../database/mysql/address.ts";
 import { AutocommitClient } from "../../database/mysql/autocommit-client.ts";
 import { listenerUrl, listenOnFreePort } from "../../network/listen.ts";
+import { UsageError, type Config } from "../../platform/config.ts";
+import { identifyDatabase } from "../../platform/database/database-identity.ts";
+import { locateDatabase } from "../../platform/database/database-location.ts";
+import type { DbOutageOptions } from "../../platform/database/open-database.ts";
+import { engineOptions } from "../../platform/engine-options.ts";
+import type { LeaderParts } from "../../platform/platform-dependencies.ts";
+import {
+  foreignLogError,
+  mismatchError,
+  openInstallation,
+  type Installation,
+} from "../../platform/replicas/installation.ts";
+import { openLeaderDatabase } from "../../platform/replicas/leader-database.ts";
+import { LeaderWatch } from "../../platform/replicas/leader-watch.ts";
+import { requireReplicaConfig, type ReplicaConfig } from "../../platform/replicas/settings.ts";
 import { KeyFileSecretCipher } from "../../secrets/secret-encryption.ts";
-import { UsageError, type Config } from "../config.ts";
-import { identifyDatabase } from "../database/database-identity.ts";
-import { locateDatabase } from "../database/database-location.ts";
-import type { DbOutageOptions } from "../database/open-database.ts";
-import { engineOptions } from "../engine-options.ts";
-import type { LeaderParts } from "../platform-dependencies.ts";
 import { ApiForwarder, type ForwardTarget } from "./forwarder.ts";
-import { foreignLogError, mismatchError, openInstallation, type Installation } from "./installation.ts";
-import { openLeaderDatabase } from "./leader-database.ts";
-import { LeaderWatch } from "./leader-watch.ts";
-import { requireReplicaConfig, type ReplicaConfig } from "./settings.ts";
 
 const RETRY_MS = 1_000;
 /** Longer than the engine's default, because a needless takeover restarts a process. */

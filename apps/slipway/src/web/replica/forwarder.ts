@@ -12,11 +12,11 @@ import { buffer } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import { setTimeout as sleep } from "node:timers/promises";
 
-import { extractToken, PID_HEADER, rejectOtherProcess } from "../../web/api/access.ts";
-import { API_REQUEST_MS } from "../../web/api/api-server.ts";
-import { ApiError, toProblemDetails } from "../../web/api/problem-details.ts";
-import { isRepeatableWithKey } from "../../web/api/repeatable-requests.ts";
-import { FORWARDED_HEADER, ROLE_HEADER } from "../../web/api/replica-headers.ts";
+import { extractToken, PID_HEADER, rejectOtherProcess } from "../api/access.ts";
+import { API_REQUEST_MS } from "../api/api-server.ts";
+import { ApiError, toProblemDetails } from "../api/problem-details.ts";
+import { isRepeatableWithKey } from "../api/repeatable-requests.ts";
+import { FORWARDED_HEADER, ROLE_HEADER } from "../api/replica-headers.ts";
 
 const HOLD_MS = 30_000;
 const RETRY_MS = 100;
