@@ -24,6 +24,7 @@ describe("a log that other servers can take over", () => {
   it("is appended to before a read is answered from the tables or a delayed attempt starts", async () => {
     const harness = await PartitionHarness.open();
     const { processor, log } = harness;
+    processor.takeOver();
     const told: string[] = [];
     const ask = (): void => {
       const reject = ({ code }: { readonly code: string }): number => told.push(code);
