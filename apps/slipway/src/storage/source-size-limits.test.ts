@@ -85,8 +85,10 @@ it("rejects a small Git commit that expands beyond the limit, before the checkou
     const lines = Array.from({ length: 10 }, (_, name) => `${entry}\t${name}\n`);
     entry = `040000 tree ${await git(["mktree"], lines.join(""))}`;
   }
+  const author = ["-c", "user.name=Test", "-c", "user.email=test@example.com"];
+  const commit = await git([...author, "commit-tree", entry.slice(-40)], "Expand");
   const folder = join(root, "checkout");
-  await assert.rejects(repositories.checkOut("shop", entry.slice(-40), folder), { code: "upload_too_large" });
+  await assert.rejects(repositories.checkOut("shop", commit, folder), { code: "upload_too_large" });
   assert.equal(existsSync(join(folder, "0")), false);
 });
 
