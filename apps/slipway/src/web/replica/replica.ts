@@ -31,7 +31,7 @@ import { KeyFileSecretCipher } from "../../secrets/secret-encryption.ts";
 import { ApiForwarder, type ForwardTarget } from "./forwarder.ts";
 
 const RETRY_MS = 1_000;
-/** Longer than the engine's default, because a needless takeover restarts a process. */
+/** Lets a standby lead within 15 seconds of a crash. A lower value risks needless takeovers, which restart a process. */
 const TAKEOVER_MS = 4_000;
 /** How long a leader delays its handover for requests that its successor cannot continue. */
 const UNREPEATABLE_DRAIN_MS = 10_000;

@@ -17,7 +17,7 @@ export interface ClientBackend {
   readonly streams: EmbeddedStreams;
   /** Returns false once `readable` no longer returns this engine. Undefined if the engine is never replaced. */
   isReadable?(engine: Engine): boolean;
-  /** Operations start in the order of these calls, except a replica's "once" operations. May throw synchronously. */
+  /** Operations start in the order of these calls. May throw synchronously. */
   run<Name extends OperationName>(name: Name, ...args: OperationArgs<Name>): OperationOutput<Name>;
 }
 

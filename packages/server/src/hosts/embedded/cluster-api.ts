@@ -9,7 +9,7 @@ export type ClusterOptions = {
   readonly host?: string | undefined;
   /** The port for the other replicas. Default: a free port. */
   readonly port?: number | undefined;
-  /** The time without a heartbeat after which this replica takes over. Default: "1500ms". */
+  /** The time without a heartbeat after which this replica takes over. A blocked event loop sends none. Default: "10s". */
   readonly takeOverAfter?: string | number | undefined;
   /** How long a call waits for a leader to accept it. The wait for its result has no limit. Default: "1m". */
   readonly requestTimeout?: string | number | undefined;

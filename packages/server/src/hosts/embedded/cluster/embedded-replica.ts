@@ -3,7 +3,7 @@
 import { describeError, type HandlerEndpoint, HoldfastError } from "@holdfast/protocol";
 import { LogFailedError } from "@holdfast/storage";
 
-import { ServerLog } from "../../../base/index.ts";
+import { ServerLog, systemClock } from "../../../base/index.ts";
 import { LEADER_RECONNECT_MS, PeerClient, PeerServer } from "../../../cluster/index.ts";
 import { type Engine, type EngineOptions, readDocument } from "../../../runtime/index.ts";
 import {
@@ -31,6 +31,7 @@ import { readReplicaSettings, type ReplicaSettings } from "./replica-settings.ts
 import { RequestExecutor } from "./request-executor.ts";
 import { acceptRequestLinks, type LinkListener, openRequestLink } from "./request-link.ts";
 import { RequestRouter } from "./request-router.ts";
+import { warnOfStalls } from "./stall-warning.ts";
 
 /** The key of the document in which each leader stores its `ClusterLeader`. */
 const LEADER_DOCUMENT = "embedded-leader";
@@ -231,6 +232,8 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     if (this.#isClosing) throw new HoldfastError("shutting-down");
     this.#term = term;
     this.#termStartedAt = engine.now() + 1;
+    const { values, setup } = this.#deps;
+    warnOfStalls(systemClock, values["cluster.takeOverAfter"], term.signal, setup.onWarning);
     await onLeader?.(term);
     term.signal.throwIfAborted();
     return loadEndpoints();

@@ -15,6 +15,8 @@ import { readOutboxOptions } from "../embedded-outbox.ts";
 
 /** The longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
+/** Longer than a server's default, because the application's synchronous code delays the heartbeats. */
+const DEFAULT_TAKE_OVER_AFTER = "10s";
 
 export type ReplicaSettings = ClusterOptions & {
   readonly config: LoadedConfig;
@@ -42,7 +44,7 @@ export async function readReplicaSettings(
     "cluster.name": cluster.name,
     "cluster.host": cluster.host,
     "cluster.port": cluster.port,
-    "cluster.takeOverAfter": durationOptionToString(cluster.takeOverAfter),
+    "cluster.takeOverAfter": durationOptionToString(cluster.takeOverAfter ?? DEFAULT_TAKE_OVER_AFTER),
     "cluster.checkpointEntries": cluster.checkpointEntries,
   });
   const config = loadConfig({

@@ -9,6 +9,7 @@ import { event, handler, object, raw, service, TerminalError, workflow } from "@
 import { postgresPrograms, PostgresServer, TemporaryDirectory, until } from "@holdfast/testkit";
 import { z } from "zod";
 
+import { systemClock } from "../../../base/index.ts";
 import { PeerClient } from "../../../cluster/index.ts";
 import { copyToShared, Holdfast, isSharedLogEmpty, restoreBackup, writeBackupFile } from "../../../index.ts";
 import { formatEvents } from "../testing/stream-harness.ts";
@@ -174,16 +175,14 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
 
   it("a request whose response was lost gets its recorded outcome", async (t) => {
     const { leader, follower } = await openPair(t);
-    const recorded = loseResponses(t, leader, 5);
+    const recorded = loseResponses(t, leader, 4);
     const submitted = follower.workflow(approval, "a").submit();
     const resolved = follower.promise(approval, "a", "decision").resolve("yes");
     const added = follower.call(notes.add, "a", 1);
-    const started = assert.rejects(follower.setLimitRules({ acme: 1 }), { code: "outcome-unknown" });
     // Only the first of these events is recorded.
     const payloads = [1, 2].map((number) => ({ topic: "a", number }));
     const emitted = follower.emitAll(payloads.map((payload) => ({ event: noted, payload })));
     await recorded;
-    const unstarted = follower.setLimitRules({ acme: 2 });
     await handOver(leader, follower);
     assert.deepEqual([(await submitted).status, await resolved, await added], ["Accepted", true, [1]]);
     assert.deepEqual(
@@ -191,7 +190,50 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
       ["Accepted", "Accepted"],
     );
     assert.deepEqual(await leader.call(notes.add, "a", 2), [1, ...payloads, 2]);
+  });
+
+  it("the next leader runs a rule change only if it never started, and runs the calls behind it", async (t) => {
+    const { leader, follower } = await openPair(t);
+    const recorded = loseResponses(t, leader, 1);
+    const started = assert.rejects(follower.setLimitRules({ acme: 1 }), { code: "outcome-unknown" });
+    const added = follower.call(notes.add, "a", 1);
+    await recorded;
+    const unstarted = follower.setLimitRules({ acme: 2 });
+    await handOver(leader, follower);
     await Promise.all([started, unstarted]);
+    assert.deepEqual(await added, [1]);
+  });
+
+  it("operations start in the order of the calls, as without a cluster", async (t) => {
+    await using single = await Holdfast.open({ dir: folder.file("ordered"), services });
+    const { leader, follower } = await openPair(t);
+    for (const engine of [single, leader, follower])
+      await Promise.all([
+        engine.send(tools.echo, 1),
+        engine.pauseCalls("handler:tools/*", { because: "maintenance", refuse: true }),
+        assert.rejects(engine.send(tools.echo, 2), /maintenance/),
+        engine.resumeCalls("handler:tools/*"),
+        engine.call(tools.echo, 3),
+      ]);
+  });
+
+  it("a rule change that cannot be recorded fails without blocking later calls", async (t) => {
+    const { leader, follower } = await openPair(t);
+    t.mock.method(leader.engine, "propose", () => Promise.reject(new Error("overloaded")), { times: 1 });
+    await Promise.all([
+      assert.rejects(follower.pauseCalls("handler:tools/*", { because: "test", refuse: true }), /overloaded/),
+      follower.call(tools.echo, 1),
+    ]);
+  });
+
+  it("a leader warns of a stall that exceeds the default takeover timeout", async (t) => {
+    const warnings: string[] = [];
+    const onWarning = (message: string) => warnings.push(message);
+    const leader = await open(t, { log: newLog(), takeOverAfter: undefined }, { onWarning });
+    await leader.cluster.whenLeader();
+    const { elapsed } = systemClock;
+    t.mock.method(systemClock, "elapsed", () => elapsed() + 11_000);
+    await until(() => warnings.some((message) => /blocked.* for \d{5} ms\. After 10000 ms/.test(message)));
   });
 
   it("a request that is repeated over a new connection to the same leader runs once", async (t) => {

@@ -29,6 +29,8 @@ type Session = {
   highest: number;
   /** The requests whose responses the client has not acknowledged. It repeats them after it reconnects. */
   readonly responses: Map<number, Promise<OperationResponse | undefined>>;
+  /** Resolves when the latest request starts. Undefined if no request is waiting to start. Never rejects. */
+  lastStart?: Promise<unknown> | undefined;
 };
 
 type RecordObserver = (record: Omit<LogRecord, "at">, outcome: ApplyOutcome) => void;
@@ -55,7 +57,7 @@ export class RequestExecutor implements LinkAcceptor {
         const { sequence } = message;
         if (sequence > session.highest) {
           session.highest = sequence;
-          session.responses.set(sequence, this.#execute(clientId, message, warn));
+          session.responses.set(sequence, this.#execute(clientId, session, message, warn));
         }
         void session.responses.get(sequence)?.then((response) => response && respond(response));
       }
@@ -65,6 +67,7 @@ export class RequestExecutor implements LinkAcceptor {
   /** Returns undefined if the term ends first. The client then repeats the request in the next term. Never rejects. */
   async #execute(
     clientId: string,
+    session: Session,
     { sequence, name, args, recorded }: OperationRequest,
     warn: (message: string) => void,
   ): Promise<OperationResponse | undefined> {
@@ -87,7 +90,15 @@ export class RequestExecutor implements LinkAcceptor {
       if (!Object.hasOwn(OPERATIONS, name))
         throw new HoldfastError("not-ready", { reason: `the leader's version does not support "${name}"` });
       const { recovery } = OPERATIONS[name];
-      if (recovery === "once") await propose({ kind: "keep-documents" });
+      // A "once" operation starts when its marker is durable. The client's later requests must not overtake it.
+      const marker = recovery === "once" ? propose({ kind: "keep-documents" }) : undefined;
+      if (marker !== undefined || session.lastStart !== undefined) {
+        const start = Promise.allSettled([marker, session.lastStart]).then(([own]) => own);
+        session.lastStart = start;
+        const marked = await start;
+        if (session.lastStart === start) session.lastStart = undefined;
+        if (marked.status === "rejected") throw marked.reason;
+      }
       const context = { engine, host: this.services, warn, recorded, propose };
       const output = await runOperation(
         context,
@@ -95,7 +106,7 @@ export class RequestExecutor implements LinkAcceptor {
         decodeProcedureValue(args) as OperationArgs<OperationName>,
       );
       // A caller that has read its result from the log needs no response.
-      if (this.#sessions.get(clientId)?.responses.has(sequence) !== true) return undefined;
+      if (!session.responses.has(sequence)) return undefined;
       result = encodeProcedureValue({ output });
       state.isConfirmed = recovery === "replay";
     } catch (error) {
