@@ -66,6 +66,8 @@ export const copy: CliCommand = defineCommand({
         out.print("Copy complete.");
         const location = isToShared ? `--log ${shellQuote(redactUrl(to))}` : `--data ${to}`;
         const count = isToShared && partitions !== undefined ? ` --partitions ${partitions}` : "";
+        if (isToShared && partitions === undefined)
+          out.print("For an embedded engine, set cluster.log to this URL instead of starting a server.");
         out.print(`To start the server: holdfast serve ${escapeLine(location)}${count}`);
       });
     } catch (error) {

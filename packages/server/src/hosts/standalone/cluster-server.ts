@@ -85,7 +85,7 @@ export async function startInCluster(options: ServerOptions, input: StartupConte
   // The supervisor of a partition has already checked the layout and agreed on the keys.
   const [entries] = await openLogWithRetries(
     address,
-    async (store) => partition ?? joinUnpartitionedLog(store, directory.path),
+    async (store) => partition ?? joinUnpartitionedLog(store, directory.path, "standalone"),
   );
   opened.defer(() => entries.close());
   const listeners = await openListeners(prepared, tls, partition?.peers);

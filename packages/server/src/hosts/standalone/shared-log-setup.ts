@@ -33,6 +33,8 @@ const RETRY_MS = 500;
 /** The name of the agreed value that `log copy` sets when all partitions have arrived. */
 export const LOG_COPY_COMPLETE_KEY = "is copied";
 const SECRET = "secret of the servers";
+/** The name of the agreed value that records whether servers or embedded replicas use the log. */
+const HOST_KIND = "host kind";
 /** The name of the agreed value that contains the identity key. */
 export const IDENTITY_KEY_NAME = "identity.pem";
 /** The generation of the directories that hold copies of shared logs. New local logs start at 1. */
@@ -132,10 +134,23 @@ export async function requirePartitionLogs(
   }
 }
 
-/** Prepares a server that has one partition. */
-export async function joinUnpartitionedLog(entries: SharedLogStore, directory: string): Promise<void> {
+/** Prepares a server that has one partition, or an embedded replica. The first to join determines which kind may use the log. */
+export async function joinUnpartitionedLog(
+  entries: SharedLogStore,
+  directory: string,
+  kind: "standalone" | "embedded",
+): Promise<void> {
   const conflict = await partitionedLogError(entries);
   if (conflict !== undefined) throw conflict;
+  // A leader of one kind cannot serve the followers of the other.
+  const own = Buffer.from(kind);
+  if (!own.equals(await entries.agree(HOST_KIND, own)))
+    throw configError(
+      kind === "embedded"
+        ? "This shared log belongs to standalone servers, so an embedded engine cannot join it"
+        : "This shared log belongs to the embedded replicas of an application, so a server cannot join it",
+      "Use a separate log. To move the data, run holdfast log copy into a directory, and from there into a new log.",
+    );
   await agreeOnIdentity(entries, directory);
 }
 

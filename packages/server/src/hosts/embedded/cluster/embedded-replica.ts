@@ -78,7 +78,7 @@ export class EmbeddedReplica extends ClusterReplica implements EmbeddedHost, Cli
     const { name, path } = directory;
     const consoleServer = await setup.bindConsole();
     const [entries] = await openLogWithRetries({ url: options.log, log }, (store) =>
-      joinUnpartitionedLog(store, path),
+      joinUnpartitionedLog(store, path, "embedded"),
     );
     opened.defer(() => entries.close());
     const { secret, logId } = await agreeOnClusterSecret(entries, path);

@@ -11,7 +11,15 @@ import { z } from "zod";
 
 import { systemClock } from "../../../base/index.ts";
 import { PeerClient } from "../../../cluster/index.ts";
-import { copyToShared, Holdfast, isSharedLogEmpty, restoreBackup, writeBackupFile } from "../../../index.ts";
+import {
+  copyToShared,
+  Holdfast,
+  isSharedLogEmpty,
+  loadConfig,
+  restoreBackup,
+  startServer,
+  writeBackupFile,
+} from "../../../index.ts";
 import { formatEvents } from "../testing/stream-harness.ts";
 
 const noted = event<{ topic: string }>("noted", { key: ({ topic }) => topic });
@@ -381,6 +389,25 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     await restoreBackup(createReadStream(folder.file("backup.tar")), folder.file("restored"));
     await using restored = await Holdfast.open({ dir: folder.file("restored"), services });
     assert.deepEqual(await restored.call(notes.add, "a", 3), [1, 2, 3]);
+  });
+
+  it("servers and embedded replicas cannot join each other's logs", async (t) => {
+    const serve = async (log: string) => {
+      const settings = {
+        data: folder.file(`server-${count++}`),
+        "log.url": log,
+        "ingress.port": 0,
+        "admin.port": 0,
+      };
+      const server = await startServer({ config: loadConfig({ arguments: settings }), onLog() {} });
+      t.after(() => server.close());
+    };
+    const [embedded, standalone] = [newLog(), newLog()];
+    await open(t, { log: embedded });
+    await assert.rejects(serve(embedded), { code: "config-invalid", message: /a server cannot join/ });
+    await serve(standalone);
+    await assert.rejects(open(t, { log: standalone }), /an embedded engine cannot join/);
+    await serve(standalone);
   });
 
   it("rejects invalid options before it joins", async (t) => {
