@@ -96,7 +96,10 @@ export async function sharedLogMetadata(
   entries: SharedLogStore,
   secret: Uint8Array,
 ): Promise<Map<string, Uint8Array>> {
-  const values = new Map([[SECRET, secret]]).set(LOG_NONEMPTY_KEY, new Uint8Array(0));
+  // A repair stores the values in this order. See `joinUnpartitionedLog`.
+  const kind = await awaitLogRequest(entries.recall(HOST_KIND));
+  const values = new Map<string, Uint8Array>(kind === undefined ? [] : [[HOST_KIND, kind]]);
+  values.set(SECRET, secret).set(LOG_NONEMPTY_KEY, new Uint8Array(0));
   const identity = await awaitLogRequest(entries.recall(IDENTITY_KEY_NAME));
   return identity === undefined ? values : values.set(IDENTITY_KEY_NAME, identity);
 }
@@ -143,8 +146,9 @@ export async function joinUnpartitionedLog(
   const conflict = await partitionedLogError(entries);
   if (conflict !== undefined) throw conflict;
   // A leader of one kind cannot serve the followers of the other.
-  const own = Buffer.from(kind);
-  if (!own.equals(await entries.agree(HOST_KIND, own)))
+  // The kind is stored before the secret, so a log with only a secret belongs to servers of an earlier version.
+  const proposed = (await entries.recall(SECRET)) === undefined ? kind : "standalone";
+  if (!Buffer.from(kind).equals(await entries.agree(HOST_KIND, Buffer.from(proposed))))
     throw configError(
       kind === "embedded"
         ? "This shared log belongs to standalone servers, so an embedded engine cannot join it"
