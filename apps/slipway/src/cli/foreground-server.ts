@@ -326,6 +326,7 @@ export class SlipwayForegroundRunner {
     const { view, platform, api, lock, command, replica } = this.#parts;
     view.close();
     const close = async (): Promise<void> => {
+      // Disconnect first. The forwarder then repeats open requests, and never sees the errors of the closing engine.
       await api.close();
       await platform.close({ keep: command.keepApps });
     };

@@ -54,7 +54,7 @@ export async function readReplicaSettings(
   if (existsSync(join(dir, "log")))
     throw configError(
       `${dir} contains the data of an engine without a cluster`,
-      "Use an empty directory. To keep the data, first move it into the shared log with copyToShared.",
+      "Use an empty directory. To keep the data, first move it into the shared log with `holdfast log copy DIRECTORY URL` or copyToShared.",
     );
   if (outbox !== undefined) await checkOutboxConfig(readOutboxOptions(outbox));
   await readKafkaOptions(kafka);

@@ -269,6 +269,20 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
     assert.deepEqual(await leader.handle(invocationId).attach(), [1, 2]);
   });
 
+  for (const [role, other] of [
+    ["leader", "follower"],
+    ["follower", "leader"],
+  ])
+    it(`a closing ${role} rejects its waiting callers, and their invocations continue`, async (t) => {
+      const warnings: string[] = [];
+      const pair = await openPair(t, { onWarning: (message) => warnings.push(message) });
+      const handle = await pair[role].send(approval, "a");
+      await Promise.all([assert.rejects(handle.attach(), { code: "outcome-unknown" }), pair[role].close()]);
+      assert.doesNotMatch(warnings.join(), /still pending/);
+      await pair[other].promise(approval, "a", "decision").resolve("yes");
+      assert.equal(await pair[other].handle(handle.invocationId).attach(), "yes");
+    });
+
   it("a slow onLeader keeps the leadership, and delays the services", async (t) => {
     const log = newLog();
     const [elected, prepared] = [Promise.withResolvers(), Promise.withResolvers()];
@@ -376,7 +390,7 @@ describe("embedded replicas", { skip: postgresPrograms() === undefined && "needs
       await using single = await Holdfast.open({ dir, services });
       await single.call(notes.add, "a", 1);
     }
-    await assert.rejects(open(t, { log }, { dir }), { code: "config-invalid" });
+    await assert.rejects(open(t, { log }, { dir }), { code: "config-invalid", hint: /holdfast log copy/ });
     assert.equal(await isSharedLogEmpty(log), true);
     const copy = () => copyToShared({ directory: dir, url: log, onNotice() {} });
     const copied = await copy();

@@ -44,6 +44,14 @@ it("a closing replica reports shutting-down only for work that has not started",
   await assert.rejects(router.run("result", ["id"]), { code: "outcome-unknown" });
 });
 
+it("closing rejects the callers that wait for a result, with or without a leader", async () => {
+  for (const router of [createRouter(({ onOpen }) => onOpen(1, () => {})), createRouter(() => {})]) {
+    const result = router.run("result", ["id"]);
+    router.close();
+    await assert.rejects(result, { code: "outcome-unknown" });
+  }
+});
+
 it("a signal ends the wait for a leader", async () => {
   const controller = new AbortController();
   const waiting = createRouter(() => {}).run("catchUp", [], controller.signal);

@@ -84,13 +84,7 @@ export class RequestRouter {
     const awaitedId = name === "result" ? String(args[0]) : undefined;
     const started = awaitedId === undefined ? undefined : this.#started.get(awaitedId);
     if (started?.result !== undefined) return started.result;
-    // `shutting-down` would tell a caller to repeat a call that has been accepted.
-    if (this.#state === "closed")
-      throw new HoldfastError(
-        "outcome-unknown",
-        {},
-        { message: "The engine closed before the result arrived" },
-      );
+    if (this.#state === "closed") throw closedBeforeResultError();
     const portable = name === "act" ? applyToJson(args) : args;
     const request = { sequence: ++this.#sequence, name, args: encodeProcedureValue(portable), recorded: [] };
     const pending: Pending = { ...Promise.withResolvers(), request, cleanup: new DisposableStack() };
@@ -163,13 +157,10 @@ export class RequestRouter {
     clearTimeout(timer);
   }
 
-  /** As without a cluster, promises that wait for the result of an invocation never settle. */
+  /** Settles every request, including those that wait for the result of an invocation. */
   close(): void {
     this.#state = "closed";
-    for (const pending of this.#pending.values()) {
-      if (pending.request.name === "result" && !this.#responses.has(pending)) this.#remove(pending);
-      else this.#settle(pending);
-    }
+    for (const pending of this.#pending.values()) this.#settle(pending);
   }
 
   #connect(): void {
@@ -235,6 +226,7 @@ export class RequestRouter {
   }
 
   #noResponseError(pending: Pending): HoldfastError {
+    if (pending.request.name === "result") return closedBeforeResultError();
     const message = "The leader did not confirm the request, which may have taken effect";
     if (mayHaveEffect(pending)) return new HoldfastError("outcome-unknown", {}, { message });
     if (this.#state !== "open") return new HoldfastError("shutting-down");
@@ -250,6 +242,11 @@ export class RequestRouter {
     this.#link?.send({ acknowledged: sequence });
     return pending;
   }
+}
+
+/** `shutting-down` would tell a caller to repeat a call that has been accepted. */
+function closedBeforeResultError(): HoldfastError {
+  return new HoldfastError("outcome-unknown", {}, { message: "The engine closed before the result arrived" });
 }
 
 function mayHaveEffect({ request, sentIn }: Pending): boolean {
