@@ -246,6 +246,17 @@ describe("the Helm chart", { skip: toolMissing("helm") }, () => {
     });
   });
 
+  it("accepts numbers as build quantities, and rejects an invalid unit", async () => {
+    const server = { config: { store: REPLICATED.store, registry: REPLICATED.registry } };
+    const requests = { cpu: 2, memory: "1.5Gi" };
+    const objects = await render({ server, builds: { enabled: true, requests } });
+    assert.deepEqual(JSON.parse(objects["ConfigMap/slipway"].data["config.json"]).builds.requests, requests);
+    await assert.rejects(
+      render({ server, builds: { enabled: true, limits: { memory: "4GB" } } }),
+      /builds.limits.memory/,
+    );
+  });
+
   it("rejects incomplete values for replicas, builds and a move", async () => {
     const withConfig = (changes) => ({ server: { config: { ...REPLICATED, ...changes } } });
     for (const [values, message] of [

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 
+import { DEPLOY_FAILURES } from "../model/failure-codes.ts";
 import { buildJobOutcome } from "./job-outcome.ts";
 import { encodeBuildReport, parseBuildReport } from "./job-protocol.ts";
 
@@ -41,6 +42,13 @@ for (const [name, job, pod, expected] of CASES)
     const outcome = buildJobOutcome({ metadata, status: job }, pod && ({ metadata, status: pod } as never));
     assert.equal(outcome?.kind === "failed" ? outcome.error.code : outcome?.kind, expected);
   });
+
+test("the hint for a Job that ran out of memory names its limits", () => {
+  const pod = { metadata, status: stopped({ exitCode: 137, reason: "OOMKilled" }) };
+  const outcome = buildJobOutcome({ metadata }, pod as never);
+  assert.ok(outcome?.kind === "failed");
+  assert.match(DEPLOY_FAILURES[outcome.error.code].hint, /builds\.limits/);
+});
 
 test("a long report fits into a termination message, and keeps its last line", () => {
   const long = "€".repeat(5_000);

@@ -17,11 +17,16 @@ test("one build limit can change without removing the others", () => {
   });
 });
 
+test("a quantity can be a number", () => {
+  assert.equal(read({ requests: { cpu: 0.5 } })?.requests["cpu"], "0.5");
+});
+
 test("an invalid builds setting names the problem", () => {
   assert.throws(() => read({ image: undefined }), /--builds requires "image"/);
   assert.throws(() => read({ timeot: 5 }), /"timeot". Expected: timeout/);
   assert.throws(() => read({ timeout: 0 }), /"timeout" to be an integer/);
-  assert.throws(() => read({ limits: { memory: "4 GB" } }), /"limits" to be an object such as/);
+  assert.throws(() => read({ limits: "4Gi" }), /"limits" to be an object such as/);
+  assert.throws(() => read({ limits: { memory: "4GB" } }), /"limits.memory" to be a quantity .* it is "4GB"/);
   assert.throws(() => read({}, { store: "" }), /requires --store/);
   assert.throws(() => read({}, { kubernetes: '{"eu":{"namespace":"builds"}}' }), /their own namespace/);
 });

@@ -37,6 +37,8 @@ const LIMITS = { cpu: "2", memory: "4Gi", "ephemeral-storage": "20Gi" };
 /** An omitted request would equal its limit. Some nodes report no disk capacity, and accept no pod that requests any. */
 const REQUESTS = { cpu: "250m", memory: "512Mi", "ephemeral-storage": "0" };
 const INTEGER_MAX = 86_400;
+/** The chart's values.schema.json has the same pattern. */
+const QUANTITY = /^\d+(\.\d+)?([mkMGT]|[KMGT]i)?$/;
 
 const matches = (pattern: RegExp) => (value: unknown) => typeof value === "string" && pattern.test(value);
 const listOf = (isValid: Rule[0]) => (value: unknown) => Array.isArray(value) && value.every(isValid);
@@ -49,10 +51,7 @@ const INTEGER: Rule = [
   (value) => Number.isInteger(value) && Number(value) >= 1 && Number(value) <= INTEGER_MAX,
   `an integer from 1 to ${INTEGER_MAX}`,
 ];
-const RESOURCES: Rule = [
-  recordOf((value) => /^\d+(\.\d+)?([mkMGT]|[KMGT]i)?$/.test(String(value))),
-  `an object such as ${JSON.stringify(LIMITS)}`,
-];
+const RESOURCES: Rule = [isRecordLike, `an object such as ${JSON.stringify(LIMITS)}`];
 const RULES: Readonly<Record<keyof BuildJobSettings, Rule>> = {
   namespace: [
     matches(K8S_NAMESPACE_PATTERN),
@@ -77,7 +76,7 @@ const RULES: Readonly<Record<keyof BuildJobSettings, Rule>> = {
  * Parses the setting and applies the defaults. The result is itself a valid setting. A relative path is resolved against
  * `from`.
  *
- * @throws Error whose message is meant to follow the setting's name. It never quotes a value.
+ * @throws Error whose message is meant to follow the setting's name. It quotes no value that could be a secret.
  */
 export function parseBuildJobSettings(value: unknown, from: string): BuildJobSettings {
   if (!isRecordLike(value))
@@ -97,10 +96,21 @@ export function parseBuildJobSettings(value: unknown, from: string): BuildJobSet
     throw new Error('has a "context", but no "kubeconfig"');
   return {
     ...settings,
-    limits: { ...LIMITS, ...limits },
-    requests: { ...REQUESTS, ...requests },
+    limits: { ...LIMITS, ...parseQuantities("limits", limits) },
+    requests: { ...REQUESTS, ...parseQuantities("requests", requests) },
     ...(kubeconfig !== undefined && { kubeconfig: resolve(from, kubeconfig.replace(/^~(?=\/)/, homedir)) }),
   };
+}
+
+function parseQuantities(key: string, values: Readonly<Record<string, unknown>> | undefined): Strings {
+  return Object.fromEntries(
+    Object.entries(values ?? {}).map(([name, value]) => {
+      if (QUANTITY.test(String(value))) return [name, String(value)];
+      throw new Error(
+        `requires "${key}.${name}" to be a quantity such as 2, "500m" or "4Gi", but it is ${JSON.stringify(value)}`,
+      );
+    }),
+  );
 }
 
 interface OtherSettings {

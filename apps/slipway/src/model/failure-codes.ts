@@ -57,7 +57,7 @@ export const DEPLOY_FAILURES = {
   },
   build_oom: {
     meaning: "The build ran out of memory.",
-    hint: "Reduce the build's parallelism, or build on a larger machine.",
+    hint: "Reduce the build's parallelism, or give it more memory: raise builds.limits for a build Job, and otherwise use a larger machine.",
   },
   build_timeout: {
     meaning: "The build timed out or was waiting for interactive input.",
