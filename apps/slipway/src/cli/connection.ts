@@ -11,6 +11,7 @@ import {
 } from "../platform/config.ts";
 import { isProcessAlive, readSlipwayProcessInfo } from "../platform/data-lock.ts";
 import {
+  ReplicaOutageError,
   SlipwayClient,
   SlipwayError,
   type ServerTraits,
@@ -119,6 +120,7 @@ function portAddress({ url, data, controlPort = "" }: CliConnectOptions): string
 export function isGatewayError(
   error: unknown,
 ): error is SlipwayError & { readonly code: "unexpected_answer" } {
+  if (error instanceof ReplicaOutageError) return true;
   return (
     error instanceof SlipwayError &&
     error.code === "unexpected_answer" &&
@@ -145,7 +147,7 @@ function isFailoverError(error: unknown, isRepetition: boolean): boolean {
   const code = error instanceof SlipwayError ? error.code : undefined;
   if (code === "database_away_meanwhile" || (code === "database_away" && isRepetition)) return true;
   if (error instanceof SlipwayError && error.status === STATUS_MISDIRECTED) return false;
-  return isServerDownError(error) || isResponseTimeout(error) || isUnrouted(error);
+  return isServerDownError(error) || isResponseTimeout(error);
 }
 
 /**

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { appendFileSync, mkdirSync } from "node:fs";
+import { join } from "node:path";
 import { it } from "node:test";
 
 import { SlipwayCli } from "./command-context.ts";
@@ -25,4 +27,34 @@ it("deploy succeeds if only the request for the address times out", async (test)
     return status();
   });
   assert.deepEqual([await watchDeployment(context, detail), request.mock.callCount()], [0, 1]);
+});
+
+it("deploy prints each build line once, before the build's result, if the stream is lost", async (test) => {
+  await using harness = await CommandHarness.open();
+  const id = await harness.api.world.deploy();
+  mkdirSync(join(harness.api.logs, id), { recursive: true });
+  const append = (text: string) => appendFileSync(join(harness.api.logs, id, "build.log"), text);
+  let output = "";
+  const context = new SlipwayCli(harness.caller({ write: (text) => (output += text) }), {});
+  const { client } = context;
+  const detail = await client.deployment(id);
+  const followLog = client.followLog.bind(client);
+  const steps = [{ ...detail.steps[0], name: "build" }];
+  let isLost = false;
+  test.mock.method(client, "followLog", async function* (...input: Parameters<typeof followLog>) {
+    if (isLost) return;
+    append("line 1\n");
+    for await (const lines of followLog(...input)) {
+      yield lines;
+      append("line 2\nline 3\n");
+      isLost = true;
+      throw new Error("The stream was lost.");
+    }
+  });
+  test.mock.method(client, "withoutRetries", () => client);
+  test.mock.method(client, "deployment", async () =>
+    isLost ? { ...detail, steps } : { ...detail, status: "building", steps: [] },
+  );
+  assert.equal(await watchDeployment(context, detail), 0);
+  assert.deepEqual(output.match(/line \d|✓ build/g), ["line 1", "line 2", "line 3", "✓ build"]);
 });

@@ -13,6 +13,7 @@ import {
 import { CliProgress } from "../text/deploy-progress-display.ts";
 import { deployImpactLines } from "../text/environment-plan-report.ts";
 import { SlipwayError } from "../web/api/client.ts";
+import { BuildOutputFollower } from "./build-output-follower.ts";
 import { CliExitCode, type SlipwayCli } from "./command-context.ts";
 import {
   isResponseTimeout,
@@ -26,11 +27,6 @@ import { environmentUrl } from "./resolve-target.ts";
 const RECONNECT_MS = 500;
 /** How long to wait for a local Slipway. A restart takes seconds, and scripts should not hang if Slipway stays down. */
 const LOCAL_RESTART_MS = 30_000;
-/**
- * The number of existing build log lines to show when watching starts. The limit is high enough to cover everything that a
- * build has written by then.
- */
-const BUILD_LINES = 500;
 
 export function printWatchHint(context: SlipwayCli, started: WithEnvPlan<DeploymentDetail>): void {
   context.result(started, () =>
@@ -65,42 +61,30 @@ export async function watchDeployment(
     view.print(
       [deploymentTitle(started, "deploying", terminal.style), ...deployImpactLines(started.plan)].join("\n"),
     );
-  const stopOutput = new AbortController();
-  const output = isPrinted ? showBuild(context, started.id, view, stopOutput.signal) : undefined;
+  const output = isPrinted
+    ? new BuildOutputFollower(started.id, (line) => view.printOutput(line), signal)
+    : undefined;
   const interrupts = promptOnInterrupt({ context, view, deployment: started.id, leave: () => stop.abort() });
   try {
     const ended = await followDeployment({
-      read: () => readWithRetry(context, started.id, { view, signal, timeoutMs }),
+      read: async () => {
+        const detail = await readWithRetry(context, started.id, { view, signal, timeoutMs });
+        if (detail !== undefined) await output?.update(context.client, detail);
+        return detail;
+      },
       onChange: (detail) => isPrinted && view.show(detail),
       signal,
     });
     view.close();
     if (ended === undefined) return reportDetached(context, started.id, signal);
-    // The report omits lines that were already printed, so stop the build output first.
-    stopOutput.abort();
-    await output;
+    // The report omits lines that were already printed, so finish the build output first.
+    await output?.drain(context.client);
     await printOutcome(context, ended, view.recentOutput);
     return toExitCode(ended);
   } finally {
-    stopOutput.abort();
     interrupts.close();
     view.close();
-    await output;
-  }
-}
-
-/** Streams the build log alongside the steps. An unreadable log does not stop the steps from being shown. */
-async function showBuild(
-  { client }: SlipwayCli,
-  id: string,
-  view: CliProgress,
-  signal: AbortSignal,
-): Promise<void> {
-  try {
-    for await (const lines of client.followLog(id, { source: "build", lines: BUILD_LINES, signal }))
-      for (const line of lines) view.printOutput(line);
-  } catch {
-    // Slipway has restarted in the meantime. `followDeployment` reports that.
+    await output?.stop();
   }
 }
 

@@ -1,6 +1,7 @@
 import { readdirSync } from "node:fs";
 import { join } from "node:path";
 
+import { StoreUnavailableError } from "../model/interfaces/blobs.ts";
 import type { SlipwayClock } from "../model/interfaces/clock.ts";
 import { ALL_LOGS_SOURCE, BUILD_LOG_ID, parseLogSource, type LogSource } from "../model/log-sources.ts";
 import { readAppLog, type AppLogCursor, type LogLocation } from "../runtimes/local/log-reader.ts";
@@ -92,6 +93,27 @@ export class DeploymentLogReader {
     };
   }
 
+  /** Returns the next lines after a cursor, without waiting for new ones. */
+  async readAfter(selection: DeploymentLogQuery, after: string): Promise<AppLogPage> {
+    const { deployment, source, signal } = selection;
+    for (let positions = parseCursor(source, after); ;) {
+      const { lines, end, hasMore } = await mergeLogsAfter(await this.#selectLogs(selection), positions);
+      if (lines.length > 0) await this.makeResumable(deployment);
+      if (lines.length > 0 || !hasMore || signal.aborted) return toPage(source, lines, end);
+      positions = end;
+    }
+  }
+
+  /**
+   * Stores the lines that have been read, however slow the store is. The next leader copies unstored lines from their pod again,
+   * so a resumed stream would repeat them. Only an outage of the bucket is ignored, so that it does not hide live output.
+   */
+  async makeResumable(deployment: string): Promise<void> {
+    await this.#archive?.saveDeployment(deployment).catch((error: unknown) => {
+      if (!(error instanceof StoreUnavailableError)) throw error;
+    });
+  }
+
   /** Returns the cursor at the current end of one log, or undefined if the log does not exist. */
   async endOf(deployment: string, source: string): Promise<string | undefined> {
     const { end } = readAppLog(await this.#locate(deployment, source), 0);
@@ -111,7 +133,7 @@ export class DeploymentLogReader {
       const { lines, end, hasMore } = await mergeLogsAfter(await this.#selectLogs(selection), positions);
       positions = end;
       if (lines.length > 0) {
-        await this.#archive?.flushDeployment(selection.deployment);
+        await this.makeResumable(selection.deployment);
         yield toPage(source, lines, end);
       }
       if (!hasMore) await this.#clock.sleep(POLL_MS, signal).catch(() => undefined);

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { it } from "node:test";
+import { setTimeout as sleep } from "node:timers/promises";
 
 import { TemporaryDirectory } from "@holdfast/testkit";
 
@@ -24,7 +25,7 @@ async function openInstallation() {
   const store = await FolderBlobStore.open(root.file("bucket"));
   let current = 0;
   /** Starts a leader with an empty directory. */
-  const elect = () => {
+  const elect = (waitMsMax = 600_000) => {
     const epoch = ++current;
     const leadership = { epoch, confirm: async () => assert.equal(epoch, current) };
     const [directory, blobs] = [root.file(`leader-${epoch}`), new FolderBlobStore(root.file("bucket"))];
@@ -32,7 +33,7 @@ async function openInstallation() {
     const archive = new BlobLogArchive(
       { database, blobs, leadership, directory },
       (text) => warnings.push(text),
-      600_000,
+      waitMsMax,
     );
     const path = join(directory, "shop-1", "fra.log");
     const write = (line: string, at: number, bytesMax?: number) => {
@@ -92,6 +93,28 @@ it("serves local lines during an outage, and continues from a cursor beyond the 
   Reflect.deleteProperty(second.blobs, "get");
   second.write("next", 3);
   assert.deepEqual(texts((await second.reader.follow(QUERY, page.end).next()).value), ["next"]);
+});
+
+it("a stream waits for a slow store, so that the next leader does not repeat its lines", async () => {
+  const { elect, store } = await openInstallation();
+  const { blobs, reader, write } = elect(0);
+  blobs.put = (...input) => sleep(50).then(() => store.put(...input));
+  write("one", 1);
+  const { end } = (await reader.follow(QUERY, undefined).next()).value;
+  const second = elect();
+  assert.equal(await second.archive.position(second.path, "pod"), "1");
+  second.write("two", 2);
+  assert.deepEqual(texts(await second.reader.readAfter(QUERY, end)), ["two"]);
+});
+
+it("a stream continues without the bucket, but not if the leader cannot commit", async (test) => {
+  const { elect, database } = await openInstallation();
+  const { blobs, reader, write } = elect();
+  write("one", 1);
+  test.mock.method(database, "change", () => Promise.reject(new Error("fenced")));
+  await assert.rejects(reader.follow(QUERY, undefined).next(), /fenced/);
+  blobs.put = unavailable;
+  assert.deepEqual(texts((await reader.follow(QUERY, undefined).next()).value), ["one"]);
 });
 
 it("bounds the chunks of a growing log, and reports a missing one", async () => {

@@ -61,7 +61,12 @@ export class BlobLogArchive implements LogArchive {
   }
 
   flushDeployment(deployment: string): Promise<void> {
-    return this.#waitBriefly(this.#logsOf(deployment).save());
+    return this.#waitBriefly(this.saveDeployment(deployment));
+  }
+
+  /** Unlike `flushDeployment`, resolves only once the output is stored. */
+  saveDeployment(deployment: string): Promise<void> {
+    return this.#logsOf(deployment).save();
   }
 
   segments(path: string): readonly LogSegment[] {

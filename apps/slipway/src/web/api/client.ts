@@ -77,6 +77,11 @@ export class SlipwayError extends Error {
   }
 }
 
+/** A proxy responded at a URL at which a replica has responded before. Its status depends on the proxy, and may be 404. */
+export class ReplicaOutageError extends SlipwayError {
+  readonly isOutage = true;
+}
+
 export interface EnvRef {
   readonly project: string;
   /** Default: "production". */
@@ -136,6 +141,7 @@ type ActionBody = IfRevision & { readonly reason?: string };
 
 interface Request {
   readonly query?: Readonly<Record<string, string | number | undefined>> | undefined;
+  readonly headers?: Readonly<Record<string, string>>;
   readonly body?: unknown;
   readonly key?: string | undefined;
   /** True if sending the request twice is harmless. The default is true for GET, and for a request with a key. */
@@ -208,7 +214,7 @@ export class SlipwayClient {
     if (isBucketUploadUrl(url)) return putIntoBucket(fetch, url, content);
     await retry(async () => {
       const response = await fetch(url, { method: "PUT", body: content });
-      if (!response.ok) throw await readError(response);
+      if (!response.ok) throw await readError(response, this.#server);
     }, this.#server);
   }
 
@@ -368,6 +374,14 @@ export class SlipwayClient {
     return this.#call("GET", path`/v1/deployments/${deployment}/logs`, { query: { ...query } });
   }
 
+  /** Returns the page after an `end` cursor or an event ID. It is empty at the end of the log, and on older servers. */
+  logAfter(deployment: string, source: string, cursor: string): Promise<AppLogTextPage> {
+    return this.#call("GET", path`/v1/deployments/${deployment}/logs`, {
+      query: { source },
+      headers: { "Last-Event-ID": cursor },
+    });
+  }
+
   /** Like `log`, but with the time and source of each line. */
   logEntries(deployment: string, query: LogQuery & { readonly before?: string } = {}): Promise<AppLogPage> {
     return this.#call("GET", path`/v1/deployments/${deployment}/logs`, {
@@ -510,7 +524,7 @@ export class SlipwayClient {
   ): Promise<Result> {
     const timeout = ms === undefined ? undefined : AbortSignal.timeout(ms);
     try {
-      const response = await this.#send(method, to, request, {}, timeout);
+      const response = await this.#send(method, to, request, request.headers, timeout);
       return (response.status === 204 ? undefined : await response.json()) as Result;
     } catch (error) {
       if (ms === undefined || timeout?.aborted !== true) throw error;
@@ -550,7 +564,7 @@ export class SlipwayClient {
     if (response.headers.has(ROLE_HEADER)) this.#server.hasReplicas = true;
     if (response.ok) this.#server.hasReplicas ??= false;
     if (response.ok) return response;
-    throw await readError(response);
+    throw await readError(response, this.#server);
   }
 }
 
@@ -588,11 +602,16 @@ async function putIntoBucket(send: typeof fetch, url: string, body: Blob): Promi
     throw storeError(response.status, `rejected the source upload: ${code ?? `status ${response.status}`}`);
 }
 
-async function readError(response: Response): Promise<SlipwayError> {
+async function readError(response: Response, server: ServerTraits): Promise<SlipwayError> {
   const text = await response.text();
   const isOurs = response.headers.get("content-type")?.startsWith("application/problem+json") === true;
   if (isOurs) return new SlipwayError(JSON.parse(text) as ProblemDetails);
   const detail = `Received a response with status ${response.status} that did not come from Slipway.`;
-  const hint = "Check the server URL and any proxies in front of Slipway.";
-  return new SlipwayError({ detail, status: response.status, code: "unexpected_answer", hint });
+  const hint =
+    "If Slipway is restarting, retry when it is ready. Otherwise, check the server URL and any proxies in front of Slipway.";
+  // Waiting cannot help a request that is too large for the proxy.
+  const isOutage =
+    server.hasReplicas === true && !response.headers.has(ROLE_HEADER) && response.status !== 413;
+  const ErrorClass = isOutage ? ReplicaOutageError : SlipwayError;
+  return new ErrorClass({ detail, status: response.status, code: "unexpected_answer", hint });
 }

@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as settle } from "node:timers/promises";
 
+import { SlipwayClient } from "./client.ts";
 import { followSseStream } from "./follow-sse-stream.ts";
+import { ROLE_HEADER } from "./replica-headers.ts";
 
 test("a stream that is waiting to reconnect ends immediately when it is aborted", async (t) => {
   t.mock.timers.enable({ apis: ["setTimeout"] });
@@ -11,4 +13,21 @@ test("a stream that is waiting to reconnect ends immediately when it is aborted"
   await settle();
   stop.abort();
   assert.deepEqual(await Promise.race([next, settle("it still waits")]), { done: true, value: undefined });
+});
+
+test("a proxy's 404 interrupts a replica's stream, but fails a first request", async () => {
+  const headers = { [ROLE_HEADER]: "leader" };
+  const responses = [
+    new Response("", { status: 404 }),
+    new Response("", { status: 404 }),
+    new Response('data: {"lines":["one"]}\n\n', { headers }),
+    new Response("", { status: 404, headers }),
+  ];
+  const fetch = async () => responses.shift() ?? assert.fail("unexpected request");
+  await assert.rejects(new SlipwayClient({ fetch }).followLog("shop-1").next(), { hint: /restarting/ });
+  const client = new SlipwayClient({ fetch }, { hasReplicas: true });
+  const stream = client.followLog("shop-1");
+  assert.deepEqual((await stream.next()).value, ["one"]);
+  await stream.return(undefined);
+  await assert.rejects(client.followLog("shop-1").next(), { status: 404 });
 });

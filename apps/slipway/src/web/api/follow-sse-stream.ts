@@ -14,6 +14,8 @@ export interface FollowSseOptions {
   readonly signal?: AbortSignal;
   /** The ID of the event after which the stream starts. */
   readonly lastEventId?: string | undefined;
+  /** Called with the ID of an event before its data is yielded. */
+  readonly onEventId?: (id: string) => void;
   /** How long to keep reconnecting before throwing the error, in milliseconds. Unlimited by default. */
   readonly patienceMs?: number;
   /** Called with true when the server responds, and with false when the connection is lost. `error` is the cause, if known. */
@@ -35,6 +37,7 @@ export async function* followSseStream(
   {
     signal = new AbortController().signal,
     lastEventId,
+    onEventId,
     patienceMs = Number.POSITIVE_INFINITY,
     onConnection = () => undefined,
   }: FollowSseOptions = {},
@@ -56,13 +59,15 @@ export async function* followSseStream(
         lostAt = undefined;
         waitMs = WAIT_MS;
         lastId = id ?? lastId;
+        if (id !== undefined) onEventId?.(id);
         if (kind === "end") return;
         if (data !== undefined) yield data;
       }
     } catch (error) {
       if (signal.aborted) return;
       // Do not retry a request that the server rejected.
-      const isRejected = error instanceof Error && "status" in error && Number(error.status) < 500;
+      const isRejected =
+        error instanceof Error && "status" in error && Number(error.status) < 500 && !("isOutage" in error);
       lostAt ??= Date.now();
       if (isRejected || Date.now() - lostAt >= patienceMs) throw error;
       failure = error;

@@ -64,9 +64,12 @@ export function slipwayLogRoutes({ views, logs }: ApiBackend): readonly ApiRoute
         const first =
           after === null
             ? await logs.read({ ...selection, signal }, lines, before)
-            : { entries: [], end: after };
+            : query.follow === "false"
+              ? await logs.readAfter({ ...selection, signal }, after)
+              : { entries: [], end: after };
         const hasEntries = query.entries === "true";
         if (query.follow === "false") return hasEntries ? first : toLogView(first);
+        if (after === null) await logs.makeResumable(deployment);
         // With `entries`, an empty first page tells the client that the log is empty so far.
         const known = first.entries.length > 0 || (hasEntries && after === null) ? [first] : [];
         return sseResponse((stop) =>
