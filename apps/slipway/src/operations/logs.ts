@@ -16,6 +16,8 @@ import {
 } from "./log-merge.ts";
 
 const POLL_MS = 250;
+/** Shorter than the client's timeout for a request to a replica. */
+const SAVE_MS_MAX = 10_000;
 const KINDS: readonly LogSource["kind"][] = ["build", "web", "worker"];
 
 export interface DeploymentLogLine {
@@ -105,11 +107,15 @@ export class DeploymentLogReader {
   }
 
   /**
-   * Stores the lines that have been read, however slow the store is. The next leader copies unstored lines from their pod again,
-   * so a resumed stream would repeat them. Only an outage of the bucket is ignored, so that it does not hide live output.
+   * Stores the lines that have been read. The next leader copies unstored lines from their pod again, so a resumed stream
+   * would repeat them. An unavailable or unresponsive store is ignored, so that it does not hide live output.
    */
   async makeResumable(deployment: string): Promise<void> {
-    await this.#archive?.saveDeployment(deployment).catch((error: unknown) => {
+    if (this.#archive === undefined) return;
+    const timeout = Promise.withResolvers<void>();
+    const timer = setTimeout(timeout.resolve, SAVE_MS_MAX);
+    const saved = this.#archive.saveDeployment(deployment).finally(() => clearTimeout(timer));
+    await Promise.race([saved, timeout.promise]).catch((error: unknown) => {
       if (!(error instanceof StoreUnavailableError)) throw error;
     });
   }

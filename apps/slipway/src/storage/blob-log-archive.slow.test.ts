@@ -107,6 +107,15 @@ it("a stream waits for a slow store, so that the next leader does not repeat its
   assert.deepEqual(texts(await second.reader.readAfter(QUERY, end)), ["two"]);
 });
 
+it("a stream continues if the bucket does not respond", async (test) => {
+  const { elect } = await openInstallation();
+  const { blobs, reader, write } = elect();
+  write("one", 1);
+  test.mock.timers.enable({ apis: ["setTimeout"] });
+  blobs.put = () => new Promise(() => test.mock.timers.tick(10_000));
+  assert.deepEqual(texts((await reader.follow(QUERY, undefined).next()).value), ["one"]);
+});
+
 it("a stream continues without the bucket, but not if the leader cannot commit", async (test) => {
   const { elect, database } = await openInstallation();
   const { blobs, reader, write } = elect();
