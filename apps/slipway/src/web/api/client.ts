@@ -609,9 +609,11 @@ async function readError(response: Response, server: ServerTraits): Promise<Slip
   const detail = `Received a response with status ${response.status} that did not come from Slipway.`;
   const hint =
     "If Slipway is restarting, retry when it is ready. Otherwise, check the server URL and any proxies in front of Slipway.";
-  // Waiting cannot help a request that is too large for the proxy.
+  // A proxy without a ready backend responds with 404 or a server error. Waiting cannot help a request that it rejects.
   const isOutage =
-    server.hasReplicas === true && !response.headers.has(ROLE_HEADER) && response.status !== 413;
+    server.hasReplicas === true &&
+    !response.headers.has(ROLE_HEADER) &&
+    (response.status === 404 || response.status >= 500);
   const ErrorClass = isOutage ? ReplicaOutageError : SlipwayError;
   return new ErrorClass({ detail, status: response.status, code: "unexpected_answer", hint });
 }

@@ -31,3 +31,14 @@ test("a proxy's 404 interrupts a replica's stream, but fails a first request", a
   await stream.return(undefined);
   await assert.rejects(client.followLog("shop-1").next(), { status: 404 });
 });
+
+test("a proxy's rejection ends a replica's stream", async () => {
+  for (const status of [401, 403, 413]) {
+    const responses = [new Response("", { status }), new Response('data: {"lines":["one"]}\n\n')];
+    const client = new SlipwayClient(
+      { fetch: async () => responses.shift() ?? assert.fail("unexpected request") },
+      { hasReplicas: true },
+    );
+    await assert.rejects(client.followLog("shop-1").next(), { status });
+  }
+});
