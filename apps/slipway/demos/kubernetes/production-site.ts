@@ -58,13 +58,18 @@ export async function startServices(harness: DemoHarness, mysql: MariadbOptions 
   const [first, second, database, store] = await Promise.all([
     node("first"),
     node("second"),
-    harness.own(() => MariadbServer.start(folder("mariadb"), databaseTls, mysql)),
+    harness.own(() =>
+      MariadbServer.start(folder("mariadb"), [...databaseTls, "--skip-name-resolve"], {
+        ...mysql,
+        host: HOST_ADDRESS,
+      }),
+    ),
     harness.own(() => S3Server.prepare(folder("s3"))),
     pusher.pushSlipway(),
     harness.own(() => startDns(cluster)),
   ]);
   await startKubeProxy(cluster, first);
-  await database.createDatabase("secret", "slipway");
+  await createDatabase(database, "slipway");
   store.addBucket("slipway");
   await store.start();
   await prepareCluster(cluster, folder("volume"), store.credentialsText);
@@ -75,7 +80,7 @@ export async function startServices(harness: DemoHarness, mysql: MariadbOptions 
   };
   const images = `${await relay(new URL(`http://${registry.host}`).port, tls)}/team`;
   const config = {
-    database: `mysql://slipway@${await relay(database.port)}/slipway?password-file=${SECRETS}/mysql-password`,
+    database: `mysql://slipway@${HOST_ADDRESS}:${database.port}/slipway?password-file=${SECRETS}/mysql-password`,
     store: "s3://slipway/store",
     storeEndpoint: `https://${await relay(new URL(store.endpoint).port, tls)}`,
     storeCredentialsFile: `${SECRETS}/s3-credentials`,
@@ -85,6 +90,12 @@ export async function startServices(harness: DemoHarness, mysql: MariadbOptions 
     backupEvery: "1m",
   };
   return { cluster, nodes: [first, second], database, store, pusher, tls, images, config };
+}
+
+/** Creates a database, and a user of the same name that can connect from any pod. */
+export async function createDatabase(server: MariadbServer, name: string): Promise<void> {
+  await server.createDatabase("secret", name);
+  await server.query(`RENAME USER ${name}@'127.0.0.1' TO ${name}@'%'`);
 }
 
 /** Installs or upgrades the chart with Slipway's image of this version, and waits until every pod is ready. */

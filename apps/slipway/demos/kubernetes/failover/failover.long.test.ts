@@ -332,10 +332,7 @@ async function checkLoad({ harness }, load, version, wasSentToDisabledPod = () =
       [...load.targets].every((target) => load.successes[target] >= before[target] + 10),
     );
     const recent = await load.takeFailures();
-    assert.deepEqual(
-      recent.filter((failure) => !wasSentToDisabledPod(failure)),
-      [],
-    );
+    assert.deepEqual(recent.filter((failure) => !wasSentToDisabledPod(failure)).slice(0, 10), []);
     failures.push(...recent);
     return recent.length === 0;
   });

@@ -13,7 +13,14 @@ import { helm, startIngressController } from "../../../test-servers/kubernetes-t
 import { HOST_ADDRESS } from "../../../test-servers/network-namespace.ts";
 import type { DemoHarness } from "../../demo-harness.ts";
 import { SLIPWAY_CHART } from "../cluster-setup.ts";
-import { INGRESS_ADDRESSES, relay, SECRETS, SERVER_ENV, startServices } from "../production-site.ts";
+import {
+  createDatabase,
+  INGRESS_ADDRESSES,
+  relay,
+  SECRETS,
+  SERVER_ENV,
+  startServices,
+} from "../production-site.ts";
 import { Checkpoints, DOMAIN, routedDeployment } from "./checkpoints.ts";
 import { writeGoImage } from "./go-application.ts";
 
@@ -46,7 +53,7 @@ export async function startFailoverSite(harness: DemoHarness) {
     startIngress("us"),
     Checkpoints.start(cluster, tls),
     pusher.push("golang:1", goImage),
-    database.createDatabase("secret", "slipway_log"),
+    createDatabase(database, "slipway_log"),
     addSecrets(cluster, { "first-token": token }),
   ]);
   // The CLI is the only client of this relay that is not a pod.
