@@ -268,6 +268,17 @@ export const AREAS: readonly Area[] = [
     dependsOn: [`${SLIPWAY}proxy/`, `${SLIPWAY}runtimes/kubernetes/`, "apps/slipway/test-servers/kubernetes"],
   },
   {
+    name: "slipway-replicas",
+    minutes: 5,
+    paths: [
+      `${SLIPWAY}platform/replicas/`,
+      `${SLIPWAY}platform/move/`,
+      `${SLIPWAY}web/replica/`,
+      `${SLIPWAY}storage/replica-stores.`,
+    ],
+    dependsOn: [`${SLIPWAY}database/mysql/`, `${SLIPWAY}storage/`, `${SERVER}hosts/embedded/cluster/`],
+  },
+  {
     name: "slipway-build-jobs",
     minutes: 6,
     paths: ["apps/slipway/demos/kubernetes/builds/", `${SLIPWAY}build-jobs/`],
@@ -279,7 +290,7 @@ export const AREAS: readonly Area[] = [
   },
   {
     name: "slipway-failover",
-    minutes: 12,
+    minutes: 11,
     paths: ["apps/slipway/demos/kubernetes/failover/"],
     dependsOn: [
       "deploy/helm/slipway/",
