@@ -58,10 +58,11 @@ export class CanaryRecorder {
 
   async #storeFor(deployment: string, measurements: readonly CanaryMeasurement[]): Promise<void> {
     const { database, desired, clock } = this.#deps;
-    await this.#storeHistory(deployment, await runningCanary(database.read, deployment));
+    const history = await this.#missingHistory(deployment, await runningCanary(database.read, deployment));
     const hasNewRoute = await database.change(async (change) => {
       const canary = await runningCanary(change, deployment);
       if (canary === undefined) return false;
+      if (canary.run === history?.run) Object.assign(canary, history);
       const now = clock.now();
       const { spreadsRegions } = canary;
       recordCanaryMeasurements(deployment, canary, measurements, now);
@@ -75,20 +76,31 @@ export class CanaryRecorder {
   }
 
   async #storeHistories(): Promise<void> {
-    const rows = await this.#deps.database.read
+    const { database } = this.#deps;
+    const rows = await database.read
       .selectFrom("request")
       .innerJoin("deployment", "deployment.id", "request.id")
       .select(["deployment.id", "deployment.canary"])
       .where("request.endedAs", "is", null)
       .where("deployment.canary", "is not", null)
       .execute();
-    for (const { id, canary } of rows) await this.#storeHistory(id, parseCanaryState(canary));
+    for (const { id, canary } of rows) {
+      const history = await this.#missingHistory(id, parseCanaryState(canary));
+      if (history === undefined) continue;
+      await database.change(async (change) => {
+        const current = await readCanary(change, id);
+        if (current?.run === history.run) await writeCanary(change, id, { ...current, ...history });
+      });
+    }
   }
 
-  /** Sets `Canary.beforeRelease` once the release command has begun, or the rollout has started without one. */
-  async #storeHistory(deployment: string, canary: Canary | undefined): Promise<void> {
-    if (canary?.state !== "pending" && canary?.state !== "running") return;
-    if (canary.beforeRelease !== undefined) return;
+  /** Returns the history to store, once the release command has begun, or the rollout has started without one. */
+  async #missingHistory(
+    deployment: string,
+    canary: Canary | undefined,
+  ): Promise<Pick<Canary, "run" | "beforeRelease" | "isHistoryLost"> | undefined> {
+    if (canary?.state !== "pending" && canary?.state !== "running") return undefined;
+    if (canary.beforeRelease !== undefined) return undefined;
     const { database } = this.#deps;
     const release = await database.read
       .selectFrom("step")
@@ -98,14 +110,12 @@ export class CanaryRecorder {
       .where("step.name", "=", "release")
       .orderBy("step.begunAt")
       .executeTakeFirst();
-    if (release === undefined && canary.state === "pending") return;
+    if (release === undefined && canary.state === "pending") return undefined;
     const counts = release && (await this.#readHistory(release.environmentId, release.begunAt));
-    await database.change(async (change) => {
-      const current = await readCanary(change, deployment);
-      if (current?.run !== canary.run) return;
-      current.beforeRelease = counts ?? null;
-      if (counts === null) current.isHistoryLost = true;
-      await writeCanary(change, deployment, current);
-    });
+    return {
+      run: canary.run,
+      beforeRelease: counts ?? null,
+      ...(counts === null && { isHistoryLost: true }),
+    };
   }
 }
