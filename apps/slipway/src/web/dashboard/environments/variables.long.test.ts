@@ -40,6 +40,8 @@ describe("variables in the dashboard", IN_BROWSER, () => {
     await page.keyboard.type("\nthird");
     await press(page, "Save");
     await listed("third");
+    // An event can update the list before the response arrives and clears the form.
+    await page.getByRole("button", { name: "Save", exact: true, disabled: false }).waitFor();
   });
 
   test("Enter saves the value, and only Shift+Enter adds a line", async () => {
