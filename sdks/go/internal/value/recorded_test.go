@@ -26,6 +26,9 @@ type image struct {
 	At     time.Time        `json:"at,omitzero"`
 }
 
+// Only reflection reads the embedded struct, which staticcheck would report as unused.
+var _ = image{}.formerFields
+
 func TestRecordedDropsNothing(t *testing.T) {
 	const all = `"layers":[],"byName":{},"base":null,"extra":1,"at":"2030-01-01T00:00:00Z"`
 	for data, wantPath := range map[string]string{ // "-" if the value decodes
