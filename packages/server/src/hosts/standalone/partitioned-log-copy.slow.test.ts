@@ -149,6 +149,19 @@ it("moves no log unless all can be loaded, and uses the replicas of a stopped se
   assert.deepEqual(await increment(t, server), [2, 2]);
 });
 
+it("uses the replicas of a stopped server that does not hold partition 0", async (t) => {
+  const { folder, source, logs, options, lead } = await prepare(t);
+  await copyToShared(options(source));
+  await lead();
+  const server = folder.file("server");
+  const path = partitionDirectory(server, SHARED_LOG_DIR_GENERATION, 1);
+  mkdirSync(path, { recursive: true });
+  await restoreStore(new MemoryEntryStore(logs[1]).files.read([...logs[1].files.keys()][0]), path);
+  logs[1].files.clear();
+  await copyToDirectory(options(server));
+  assert.deepEqual(await increment(t, server), [2, 2]);
+});
+
 it("loads checkpoints from an object store into a new directory", async (t) => {
   const { folder, source, logs, options, lead } = await prepare(t);
   await copyToShared(options(source));

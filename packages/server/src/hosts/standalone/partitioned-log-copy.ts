@@ -151,10 +151,9 @@ async function copyPartitions(
 ): Promise<Copied> {
   const { directory, url } = options;
   const { layout } = marker;
-  // A stopped server's replicas are reused, so that the copy needs no shared checkpoint.
-  const generation = existsSync(partitionDirectory(directory, SHARED_LOG_DIR_GENERATION, 0))
-    ? SHARED_LOG_DIR_GENERATION
-    : GENERATION;
+  // A stopped server's replicas are reused, so that those partitions need no shared checkpoint.
+  const replicas = partitionDirectories(directory, { ...layout, generation: SHARED_LOG_DIR_GENERATION });
+  const generation = replicas.some((path) => existsSync(path)) ? SHARED_LOG_DIR_GENERATION : GENERATION;
   const paths = partitionDirectories(directory, { ...layout, generation });
   const hasData =
     readLayoutFile(directory) !== undefined ||
