@@ -170,3 +170,17 @@ tests:
           - { labels: '{alertname="HoldfastSubscriptionFailing"}', value: 1 }
           - { labels: '{alertname="HoldfastMemoryLow"}', value: 1 }
           - { labels: '{alertname="HoldfastNobodyLeads"}', value: 1 }
+
+  - name: a partition without a running copy raises a page, but only in a cluster
+    interval: 1m
+    input_series:
+      - { series: 'holdfast_cluster_leading{job="cluster",instance="a",partition="0"}', values: "1x5" }
+      - { series: 'holdfast_partition_up{job="cluster",instance="a",partition="0"}', values: "1x5" }
+      - { series: 'holdfast_partition_up{job="cluster",instance="b",partition="0"}', values: "0x5" }
+      - { series: 'holdfast_partition_up{job="cluster",instance="b",partition="1"}', values: "0x5" }
+      - { series: 'holdfast_partition_up{job="single",instance="c",partition="1"}', values: "0x5" }
+    promql_expr_test:
+      - expr: sum by (alertname, job, partition) (ALERTS{alertstate="firing"})
+        eval_time: 5m
+        exp_samples:
+          - { labels: '{alertname="HoldfastNobodyLeads", job="cluster", partition="1"}', value: 1 }

@@ -186,7 +186,10 @@ groups:
 
       # These two alerts apply only to servers that share a log.
       - alert: HoldfastNobodyLeads
-        expr: sum by (job, partition) (holdfast_cluster_leading) == 0
+        # A partition has no holdfast_cluster_leading while none of its copies is running.
+        expr: >-
+          sum by (job, partition) (holdfast_cluster_leading) == 0
+          or (max by (job, partition) (holdfast_partition_up) == 0 and on (job) holdfast_cluster_leading)
         for: 1m
         labels: { severity: page }
         annotations:
@@ -207,8 +210,8 @@ groups:
         for: 5m
         labels: { severity: ticket }
         annotations:
-          summary: "{{ $labels.instance }} is the only server left in its cluster"
-          action: "No server can take over if this one fails. Start another server with the same --log option. Run `holdfast cluster` to list the followers."
+          summary: "{{ $labels.instance }} is the only server left {{ if $labels.partition }}with a copy of partition {{ $labels.partition }}{{ else }}in its cluster{{ end }}"
+          action: "No server can take over immediately if this one fails. Start another server with the same --log option. Run `holdfast cluster` to list the followers."
 
       # A limit, budget, certificate or disk that will soon affect callers, or a clock that was set back.
       - alert: HoldfastProblem
