@@ -10,7 +10,9 @@ import { holdfast, HOLDFAST_PROGRAM, holdfastProcesses, portArguments } from "./
 import { HOST, type ServerLocation } from "./processes.ts";
 import { RunningCluster, type ClusterKind, type LogSystem } from "./running-cluster.ts";
 
-const NO_POSTGRES =
+/** MySQL's default size of the redo log replaces the small one of the tests. */
+export const MYSQL_SETTINGS: readonly string[] = ["--innodb-redo-log-capacity=100M"];
+export const NO_POSTGRES =
   "PostgreSQL not found: initdb and postgres are not on PATH or in Debian's default location";
 const NO_NATS = "NATS server not found: go install github.com/nats-io/nats-server/v2@v2.15.3";
 
@@ -118,8 +120,7 @@ async function startDatabase(hasStandby: boolean): Promise<LogSystem> {
 }
 
 async function startMysql(): Promise<LogSystem> {
-  // MySQL's default size of the redo log replaces the small one of the tests.
-  const pair = await MysqlPair.start("MySQL", { settings: ["--innodb-redo-log-capacity=100M"] });
+  const pair = await MysqlPair.start("MySQL", { settings: MYSQL_SETTINGS });
   return {
     url: pair.url(),
     pids: [pair.primary.pid, pair.replica.pid],
