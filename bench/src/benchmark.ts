@@ -7,6 +7,7 @@ import type { Contender, ContenderName } from "./contenders/contender.ts";
 import { measureCeiling } from "./load/generator-ceiling.ts";
 import { LoadGenerator } from "./load/load-generator.ts";
 import { describeMachine } from "./machine/machine.ts";
+import { hasOnlyLoopback } from "./machine/network-namespace.ts";
 import { SyncMeter } from "./machine/sync-baseline.ts";
 import type { Options } from "./options.ts";
 import { scenarioLabel, type ContenderRecord, type Results, type ScenarioRecord } from "./report/results.ts";
@@ -16,13 +17,16 @@ import type { Cell } from "./scenarios/cell.ts";
 
 const WARMUP_SHARE = 0.25;
 
+/** The contenders that cannot run, each with the reason. */
+export type Absences = ReadonlyMap<ContenderName, string>;
+
 export interface Listener {
   onProgress(text: string): void;
   /** Called after each scenario with all results so far, which also list the missing scenarios. */
   onScenario(record: ScenarioRecord, results: Results): void;
 }
 
-export async function runBenchmark(options: Options, listener: Listener): Promise<Results> {
+export async function runBenchmark(options: Options, absent: Absences, listener: Listener): Promise<Results> {
   using temporary = new TemporaryDirectory();
   const directory = temporary.path;
   const { durationMs } = options;
@@ -33,10 +37,7 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   const pool = stack.adopt(new ContenderPool(directory), (all) => all.stop());
 
   const cells = chosenCells(options);
-  const contenders = contendersNamed(options.contenders, options.postgres).filter((each) =>
-    cells.some((cell) => isParticipant(each, cell)),
-  );
-  const absent = await findAbsent(contenders);
+  const contenders = chosenContenders(options);
   floor.sample();
   const generator = await measureCeiling(load, directory);
   const runner = new CellRunner({
@@ -60,6 +61,7 @@ export async function runBenchmark(options: Options, listener: Listener): Promis
   const resultsSoFar = (): Results => ({
     machine,
     date,
+    loopbackOnly: hasOnlyLoopback(),
     quick: options.quick,
     rounds: options.rounds,
     durationMs,
@@ -100,16 +102,24 @@ function chosenCells({ only }: Options): readonly Cell[] {
   );
 }
 
-async function findAbsent(contenders: readonly Contender[]): Promise<ReadonlyMap<ContenderName, string>> {
+function chosenContenders(options: Options): readonly Contender[] {
+  const cells = chosenCells(options);
+  return contendersNamed(options.contenders, options.postgres).filter((each) =>
+    cells.some((cell) => isParticipant(each, cell)),
+  );
+}
+
+/** Installs and builds the contenders, except those in `known`. Only the first installation needs the network. */
+export async function installContenders(options: Options, known: Absences): Promise<Absences> {
   const absent = new Map<ContenderName, string>();
-  for (const contender of contenders) {
-    const reason = await contender.absence();
+  for (const contender of chosenContenders(options)) {
+    const reason = known.get(contender.name) ?? (await contender.absence());
     if (reason !== undefined) absent.set(contender.name, reason);
   }
   return absent;
 }
 
-function recordOf(contender: Contender, absent: ReadonlyMap<ContenderName, string>): ContenderRecord {
+function recordOf(contender: Contender, absent: Absences): ContenderRecord {
   const reason = absent.get(contender.name);
   return {
     version: contender.version(),

@@ -13,6 +13,7 @@ import { figuresOf } from "./report/results.ts";
 import { readResults } from "./report/write-report.ts";
 
 const PROGRAM = fileURLToPath(new URL("main.ts", import.meta.url));
+const SCALING = fileURLToPath(new URL("partitions/scaling.ts", import.meta.url));
 
 test("a run produces results, and an interrupted run keeps them and lists the missing scenarios", async (t) => {
   const json = join(temporaryDirectory(t), "results.json");
@@ -27,10 +28,22 @@ test("a run produces results, and an interrupted run keeps them and lists the mi
     stderr,
     /The run ended early\. Not measured: .*stored @ 50\. The others are in .*results\.json/,
   );
-  const { scenarios, missing = [], generator, floor } = readResults(json);
+  const { scenarios, missing = [], generator, floor, loopbackOnly } = readResults(json);
+  assert.equal(loopbackOnly, !stderr.includes("The contenders can reach the network"));
   assert.ok(generator.perSecond > 0 && floor.samples > 0);
   assert.ok((figuresOf(scenarios[0]?.holdfast)?.median ?? 0) > 0);
   assert.ok(missing.includes("stored @ 50"));
+});
+
+test("the scaling benchmark counts the appends of both setups", async () => {
+  const sizes = ["--rounds", "1", "--workflows", "300", "--warm-up", "300"];
+  await using run = new Child({
+    command: process.execPath,
+    args: [SCALING, "--only", "partitions-local", ...sizes],
+  });
+  const { code, stdout } = await run.ended;
+  assert.equal(code, 0);
+  assert.match(stdout, /^\| Appends \| [1-9][^|]+\| [1-9]/m);
 });
 
 test("every stall scenario completes and verifies its work", async (t) => {

@@ -6,12 +6,16 @@ import { fileURLToPath } from "node:url";
 
 import { atExit, runCommand } from "@holdfast/testkit";
 
-import { runBenchmark, scenarioNames, scenariosOf } from "./benchmark.ts";
+import { installContenders, runBenchmark, scenarioNames, scenariosOf, type Absences } from "./benchmark.ts";
+import type { ContenderName } from "./contenders/contender.ts";
+import { hasOnlyLoopback, restartInNetworkNamespace } from "./machine/network-namespace.ts";
 import { HELP, readOptions, type Options } from "./options.ts";
 import { headerText, scenarioText } from "./report/table.ts";
 import { readResults, resultsName, writeReport, writeResults } from "./report/write-report.ts";
 
 const BUILD = fileURLToPath(new URL("../../tools/package/library.mjs", import.meta.url));
+/** Set after the restart in a network namespace, where a failed installation cannot be retried. */
+const ABSENCES_VARIABLE = "HOLDFAST_BENCH_ABSENCES";
 
 await runCommand(HELP, main);
 
@@ -28,10 +32,26 @@ async function main(): Promise<number> {
   return measure(options);
 }
 
-async function measure(options: Options): Promise<number> {
+/** Installs the contenders, and then restarts the program without network access if possible. */
+async function prepare(options: Options): Promise<Absences> {
+  const inherited = process.env[ABSENCES_VARIABLE];
+  if (inherited !== undefined)
+    return installContenders(options, new Map(JSON.parse(inherited) as Array<[ContenderName, string]>));
   // Build first, because users run the compiled program. A checkout with modified sources would run those sources instead,
   // which takes more time and memory.
   execFileSync(process.execPath, [BUILD], { stdio: ["ignore", "ignore", "inherit"] });
+  const absent = await installContenders(options, new Map());
+  if (hasOnlyLoopback()) return absent;
+  const reason =
+    options.postgres === undefined
+      ? restartInNetworkNamespace({ [ABSENCES_VARIABLE]: JSON.stringify([...absent]) })
+      : "the run uses an external PostgreSQL server";
+  console.error(`The contenders can reach the network, because ${reason}.`);
+  return absent;
+}
+
+async function measure(options: Options): Promise<number> {
+  const absent = await prepare(options);
   let missing = scenariosOf(options);
   let file = options.json;
   const forget = atExit(() => {
@@ -41,7 +61,7 @@ async function measure(options: Options): Promise<number> {
         : ` The others are in ${file}.`;
     console.error(`\nThe run ended early. Not measured: ${missing.join(", ")}.${kept}`);
   });
-  const results = await runBenchmark(options, {
+  const results = await runBenchmark(options, absent, {
     onProgress: (text) => {
       if (process.stderr.isTTY) process.stderr.write(`\r\u001B[K${text}`);
     },

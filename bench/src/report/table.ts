@@ -20,6 +20,7 @@ export function headerText(results: Omit<Results, "scenarios">): string {
   const { machine, floor, generator, contenders } = results;
   const lines = [
     `${machine.cpu}, ${machine.cores} cores, ${megabytes(machine.memoryBytes)}, ${machine.kernel}, ${machine.fileSystem}, Node ${machine.node}, load ${shortNumber(machine.loadBefore)}`,
+    `network: ${results.loopbackOnly === true ? "loopback only" : "not isolated"}`,
     `fdatasync of 4 KiB: p50 ${shortNumber(floor.p50)} ms, p99 ${shortNumber(floor.p99)} ms`,
     `load generator against an empty server: ${shortNumber(generator.perSecond)}/s at ${generator.connections} connections, ${shortNumber(generator.cpuMicrosPerOp)} µs of CPU per request, ${Math.round(generator.cpuShare * 100)} % of one core`,
     ...Object.entries(contenders).map(([name, { version, present, reason }]) =>
