@@ -70,6 +70,20 @@ describe("a scrub", () => {
     assert.equal(result.pages, "intact");
   });
 
+  it("ends although rows are appended faster than it checks them", async () => {
+    using growing = new TemporaryDirectory();
+    using opened = new DisposableStack();
+    await using store = await SqliteStore.open({ dir: growing.path });
+    const storePath = growing.file("checkpoint.db");
+    const file = opened.adopt(openSync(storePath, "r"), closeSync);
+    using database = new DatabaseSync(storePath, { readOnly: true });
+    const scrub = scrubStore({ database, path: storePath, file, sliceMs: 0 });
+    for (let slice = 1; !scrub.next().done; slice++) {
+      assert.ok(slice < 100, "the scrub follows the appended rows");
+      await store.commit([row(`inv_a${slice}`, {}), row(`inv_b${slice}`, {})], slice);
+    }
+  });
+
   it("accepts journal keys above 2^53, which occur after 8.4 million invocations", async () => {
     writeFileSync(path, intact);
     {

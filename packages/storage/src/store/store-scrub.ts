@@ -89,8 +89,7 @@ export function* scrubStore(options: ScrubOptions): Generator<void, void, undefi
     yield* scrubPages(options);
     for (const check of TABLE_CHECKS) {
       ({ table } = check);
-      for (let key = scrubRows(options, check); key !== undefined; key = scrubRows(options, check, key))
-        yield;
+      yield* scrubTable(options, check);
       yield;
     }
   } catch (error) {
@@ -112,6 +111,23 @@ function* scrubPages({ database, path, file }: ScrubOptions): Generator<void, vo
   if (found !== undefined) throw storeCorruptError(path, found, found.what);
 }
 
+/** Leaves appended rows to the next scrub, because a busy server appends them faster than they are checked. */
+function* scrubTable(options: ScrubOptions, check: TableCheck): Generator<void, void, undefined> {
+  const select = options.database.prepare(`${selectKeys(check)} ORDER BY ${check.column} DESC LIMIT 1`);
+  select.setReadBigInts(true);
+  const lastKey = () => select.get()?.["scanned"] as Key | undefined;
+  const end = lastKey();
+  for (let key = scrubRows(options, check); key !== undefined; key = scrubRows(options, check, key)) {
+    // Damage can make `end` too small. The table then does not appear to have grown, and the scan continues.
+    if (end !== undefined && isAscending(end, key) && isAscending(key, lastKey() ?? key)) return;
+    yield;
+  }
+}
+
+function selectKeys({ table, column }: TableCheck): string {
+  return `SELECT ${column === "key" ? "CAST(key AS BLOB)" : column} AS scanned FROM ${table}`;
+}
+
 /** Checks one slice of rows. Returns the last key, or undefined at the end of the table. */
 function scrubRows(
   { database, path, sliceMs }: ScrubOptions,
@@ -119,9 +135,9 @@ function scrubRows(
   after?: Key,
 ): Key | undefined {
   const { table, column } = check;
-  const [selected, bound] = column === "key" ? ["CAST(key AS BLOB)", "CAST(? AS TEXT)"] : [column, "?"];
+  const bound = column === "key" ? "CAST(? AS TEXT)" : "?";
   const where = after === undefined ? "" : `WHERE ${column} > ${bound}`;
-  const scan = database.prepare(`SELECT ${selected} AS scanned FROM ${table} ${where} ORDER BY ${column}`);
+  const scan = database.prepare(`${selectKeys(check)} ${where} ORDER BY ${column}`);
   scan.setReadBigInts(true);
   const lookup = database.prepare(check.lookup);
   const deadline = performance.now() + sliceMs;
