@@ -64,6 +64,7 @@ export {
 export type { CallTree, CallTreeNode, CallTreeOptions } from "./admin/call-tree.ts";
 export type {
   ClusterInfo,
+  ClusterMemberInfo,
   ClusterPartitionInfo,
   ClusterServerInfo,
   ConfigEntryInfo,

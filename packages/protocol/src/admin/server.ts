@@ -97,11 +97,20 @@ export type ClusterInfo = {
   readonly servers: readonly ClusterServerInfo[];
   /** Present if there are several partitions. The other fields then describe partition 0. */
   readonly partitions?: readonly ClusterPartitionInfo[];
+  /** The number of servers that should hold each partition. Absent if every server holds all data. */
+  readonly replicas?: number;
+  /** The servers to which partitions can be assigned, including those that hold none. Present with `replicas`. */
+  readonly members?: readonly ClusterMemberInfo[];
 };
+
+/** A server that is down keeps its assignment for `cluster.replaceAfter`. */
+export type ClusterMemberInfo = { readonly name: string; readonly status: "up" | "down" };
 
 /** The log of one partition. If its leader did not respond, `servers` is empty and the numbers are absent. */
 export type ClusterPartitionInfo = {
   readonly id: number;
+  /** The servers to which the partition is assigned. `servers` lists the actual copies. Present with `replicas`. */
+  readonly holders?: readonly string[];
   readonly epoch?: number;
   readonly position?: number;
   readonly checkpointPosition?: number;

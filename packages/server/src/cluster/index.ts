@@ -21,7 +21,7 @@ export {
 export { createForwarder, serveForwardedRequests, routePeerRequests } from "./forwarding.ts";
 export { checkLogBeforeHandover, type HandoverRisk } from "./handover-check.ts";
 export { saveLastSeenLogEntry, verifyLastSeenLogEntry } from "./last-seen-entry.ts";
-export { LeaderMoveDebounce, planLeaderMoves } from "./leader-balance.ts";
+export { HANDOVER_COOLDOWN_MS, LeaderMoveDebounce, planLeaderMoves } from "./leader-balance.ts";
 export { cpuTimeMs, LeaderEligibility } from "./leader-eligibility.ts";
 export { type LeaderTerm, LeaderWatch } from "./leader-watch.ts";
 export { LocalSocketServer } from "./local-socket.ts";
@@ -40,7 +40,15 @@ export {
   type PeerHandler,
   PeerServer,
 } from "./peer-link.ts";
-export { probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
+export { pingLeader, probeLeaderAppend, serveAppendProbe } from "./leader-append-probe.ts";
 export { openStoreReplica, storeReplicaLocation, requireNoOwnLog } from "./store-replica.ts";
 export { defaultCheckpointTriggers, SharedCheckpoints } from "./shared-checkpoints.ts";
 export { createStandby, type StandbyOptions } from "./standby.ts";
+export {
+  type ClusterAssignment,
+  isCopyReplaced,
+  lacksSuccessor,
+  temporaryHolder,
+  toClusterAssignment,
+} from "./copy-rules.ts";
+export { type CopyStatus, type LeaderHint, type MemberReport, Membership } from "./membership.ts";

@@ -1,5 +1,7 @@
 /** Lets a follower ask a silent leader whether it is waiting for an append. See `LeaderTimeout`. */
 
+import type { IncomingMessage } from "node:http";
+
 import type { SharedLog } from "@holdfast/storage/shared";
 
 import type { ClusterNode } from "./node.ts";
@@ -10,18 +12,29 @@ const HEADER = "x-holdfast-pending-append";
 const REQUEST_MS = 2_000;
 
 /** Returns undefined if the leader is not appending, does not respond, or runs an older version. */
-export function probeLeaderAppend(
+export async function probeLeaderAppend(
   client: PeerClient,
   leader: ClusterNode,
   epoch: number,
 ): Promise<number | undefined> {
+  const bytes = (await sendProbe(client, leader, epoch))?.headers[HEADER];
+  return bytes === undefined ? undefined : Number(bytes);
+}
+
+/** Returns true if the leader responds at all. */
+export async function pingLeader(client: PeerClient, leader: ClusterNode): Promise<boolean> {
+  return (await sendProbe(client, leader, 0)) !== undefined;
+}
+
+function sendProbe(
+  client: PeerClient,
+  leader: ClusterNode,
+  epoch: number,
+): Promise<IncomingMessage | undefined> {
   return new Promise((resolve) => {
     client
       .request(leader, { headers: { [HEADER]: epoch }, signal: AbortSignal.timeout(REQUEST_MS) })
-      .on("response", (response) => {
-        const bytes = response.resume().headers[HEADER];
-        resolve(bytes === undefined ? undefined : Number(bytes));
-      })
+      .on("response", (response) => resolve(response.resume()))
       .on("error", () => resolve(undefined))
       .end();
   });

@@ -5,6 +5,9 @@
 
 import type { Clock } from "../base/index.ts";
 
+/** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
+export const HANDOVER_COOLDOWN_MS = 600_000;
+
 export type LeaderDistribution = {
   /** The name of the server that leads each partition, or undefined if it is unknown. */
   readonly leaders: ReadonlyArray<string | undefined>;

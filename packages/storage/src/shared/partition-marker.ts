@@ -12,6 +12,7 @@ import type { SharedLogStore } from "./shared-log-store.ts";
 
 /** No program supports this edition, so servers from before partitions reject the log. */
 const EDITION = 0xffff;
+const DEFAULT_REPLICAS = 2;
 
 export type PartitionLayoutMarker = {
   /** Distinguishes this log from all others. */
@@ -19,6 +20,8 @@ export type PartitionLayoutMarker = {
   readonly layout: PartitionLayout;
   /** True if the partitions start with the data of a directory, and are unusable until all of it has arrived. */
   readonly isCopy: boolean;
+  /** The default number of servers that hold each partition. Older versions omit it, and keep a copy on every server. */
+  readonly replicas?: number;
 };
 
 /** Returns undefined if the log is empty or has one partition. */
@@ -45,7 +48,7 @@ export async function putPartitionMarker(
   isCopy: boolean,
   id: string = newPartitionMarkerId(),
 ): Promise<PartitionLayoutMarker | undefined> {
-  const marker = { id, layout, isCopy };
+  const marker = { id, layout, isCopy, replicas: DEFAULT_REPLICAS };
   const { bytes } = encodeSharedLogEntry({
     kind: "moved",
     edition: EDITION,

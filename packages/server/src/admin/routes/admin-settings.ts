@@ -3,7 +3,6 @@ import type {
   AlertTestReport,
   CompatibilityReport,
   ClusterInfo,
-  ClusterPartitionInfo,
   ConfigEntryInfo,
   HealthInfo,
   AcknowledgeIncidentRequest,
@@ -30,7 +29,9 @@ export interface ClusterAdmin {
   readonly fencingId: string;
   info(): ClusterInfo;
   /** Set if there are several partitions. */
-  readonly partition?: { partitions(): Promise<readonly ClusterPartitionInfo[]> } | undefined;
+  readonly partition?:
+    | { info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> }
+    | undefined;
   /** Returns the reason why a handover could lose work, if there is one. */
   checkLog(): Promise<{ readonly message: string } | undefined>;
   /** Hands leadership over to another server. */

@@ -12,11 +12,43 @@ test("a follower is no rebalancing target while the leader has an older edition"
   const log = await open(5);
   using partition = ClusterPartitionHost.of(
     { peers: { placement: { partition: 1 } }, shared: { onRest() {}, tell() {} } },
-    { member: { log, isStandingBy: true, state: { role: "following" }, whyBehind() {} }, takeOverMs: 1_000 },
+    {
+      member: { log, isStandingBy: true, state: { role: "following" }, whyBehind() {} },
+      isFit: () => true,
+      takeOverMs: 1_000,
+    },
   );
   for (const edition of [4, 5]) {
     assert.equal(await (await open(edition)).lead(), true);
     await log.next();
     assert.equal(partition.isCandidate, edition === 5);
+  }
+});
+
+test("an operator's handover prefers an assigned holder, and otherwise accepts any follower", () => {
+  for (const [preferred, expected] of [
+    [["own", "absent", "z"], "z"],
+    [["own", "absent"], "a"],
+  ]) {
+    let rest, successor;
+    const node = { name: "own" };
+    using _ = ClusterPartitionHost.of(
+      {
+        peers: { placement: { partition: 0, count: 1 }, watchOf: () => ({ lead: { node } }) },
+        shared: {
+          onRest: (listener) => (rest = listener),
+          tell() {},
+          assignment: () => ({ leaders: [preferred] }),
+        },
+      },
+      {
+        node,
+        member: { handOver: (to) => (successor = to) },
+        roster: { hasSuccessor: true, candidates: ["a", "z"] },
+        isFit: () => true,
+      },
+    );
+    rest();
+    assert.equal(successor, expected);
   }
 });

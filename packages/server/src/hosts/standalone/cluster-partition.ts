@@ -2,10 +2,12 @@
 
 import type { IncomingHttpHeaders } from "node:http";
 
-import { MINUTE, type ClusterInfo, type ClusterPartitionInfo } from "@holdfast/protocol";
+import { MINUTE, type ClusterInfo } from "@holdfast/protocol";
 
 import { type ServerLog, systemClock } from "../../base/index.ts";
 import {
+  type ClusterAssignment,
+  HANDOVER_COOLDOWN_MS,
   type ClusterMember,
   type ClusterNode,
   type FollowerRoster,
@@ -25,8 +27,6 @@ const LEADERS_HEADER = "x-holdfast-leaders";
 const BALANCE_MS = 250;
 /** A move must stay in the plan for this multiple of `cluster.takeOverAfter`. */
 const STEADY_TAKE_OVERS = 2;
-/** After an operator's handover, a server gets no partitions for this long, unless it restarts. */
-const COOLDOWN_MS = 10 * MINUTE;
 /** How long a move delays new attempts while it waits for running steps to end. */
 const QUIESCE_MS = 1_000;
 /** The delay after a postponed move doubles from the first value to the second. */
@@ -55,6 +55,7 @@ export class ClusterPartitionHost implements Disposable {
   #moveAt = 0;
   #postponeMs = POSTPONE_MS_MIN;
   #whyBehind: string | undefined;
+  #isFit = true;
 
   /** Returns undefined if the server has one partition. */
   static of(
@@ -83,6 +84,11 @@ export class ClusterPartitionHost implements Disposable {
   get isCandidate(): boolean {
     const { member } = this.#parts;
     return !this.#isCoolingDown && member.isStandingBy && member.log?.followsOlderEdition !== true;
+  }
+
+  /** Undefined if the server holds every partition. */
+  get assignment(): ClusterAssignment | undefined {
+    return this.#parts.shared.assignment();
   }
 
   get #isCoolingDown(): boolean {
@@ -127,12 +133,15 @@ export class ClusterPartitionHost implements Disposable {
     engine.partitions?.serve(INFO, info);
   }
 
-  async partitions(): Promise<readonly ClusterPartitionInfo[]> {
+  async info(): Promise<Pick<ClusterInfo, "partitions" | "replicas" | "members">> {
     const results = (await this.#engine?.partitions?.callAll(INFO, undefined, { timeoutMs: INFO_MS })) ?? [];
-    return results.map((each, id) => ({
+    const { assignment } = this;
+    const partitions = results.map((each, id) => ({
       id,
       ...(each.status === "fulfilled" ? each.value : { servers: [] }),
+      ...(assignment && { holders: assignment.holders[id] ?? [] }),
     }));
+    return { partitions, ...(assignment && { replicas: assignment.replicas, members: assignment.members }) };
   }
 
   /** Makes all processes of this server hand over their partitions. */
@@ -141,7 +150,7 @@ export class ClusterPartitionHost implements Disposable {
   }
 
   #startCooldown(): void {
-    this.#cooldownUntil = systemClock.elapsed() + COOLDOWN_MS;
+    this.#cooldownUntil = systemClock.elapsed() + HANDOVER_COOLDOWN_MS;
     const { member, roster } = this.#parts;
     // If all other servers are resting too, any of them takes over.
     if (roster.hasSuccessor) void member.handOver(this.#successor());
@@ -154,9 +163,15 @@ export class ClusterPartitionHost implements Disposable {
 
   #successor(): string | undefined {
     const { node, roster, isFit } = this.#parts;
+    const candidates = [...roster.candidates, ...(isFit() && !this.#isCoolingDown ? [node.name] : [])];
+    const preferred = this.assignment?.leaders[this.number];
+    const to = preferred?.find((name) => candidates.includes(name));
+    if (to !== undefined) return to === node.name ? undefined : to;
+    // Only an operator's handover moves a partition to a server to which it is not assigned.
+    if (preferred !== undefined && !this.#isCoolingDown) return undefined;
     const moves = planLeaderMoves({
       leaders: this.#leaderTerms().map((term) => term?.node.name),
-      candidates: [...roster.candidates, ...(isFit() ? [node.name] : [])],
+      candidates,
       leaving: this.#isCoolingDown ? node.name : undefined,
     });
     return moves.get(this.number);
@@ -166,9 +181,11 @@ export class ClusterPartitionHost implements Disposable {
   #reportProgress(): void {
     const { member, shared } = this.#parts;
     const reason = member.whyBehind();
-    if (!member.hasStarted || reason === this.#whyBehind) return;
+    const isFit = this.#parts.isFit();
+    if (!member.hasStarted || (reason === this.#whyBehind && isFit === this.#isFit)) return;
+    this.#isFit = isFit;
     this.#whyBehind = reason;
-    shared.tell({ kind: "behind", reason });
+    shared.tell({ kind: "behind", reason, isFit });
   }
 
   async #balance(): Promise<void> {

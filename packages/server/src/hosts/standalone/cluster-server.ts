@@ -3,28 +3,10 @@
  * forwards requests to the leader.
  */
 
-import { HoldfastError } from "@holdfast/protocol";
 import type { SharedLogStore } from "@holdfast/storage/shared";
 
-import {
-  adminAuthenticator,
-  inProcessAdminFetch,
-  isConsoleRequest,
-  METRICS_RPC,
-  readAdminTokens,
-  sendConsolePage,
-  sendMetrics,
-} from "../../admin/index.ts";
-import {
-  verifyOrigin,
-  type HttpHandler,
-  type HttpRequest,
-  type HttpResponse,
-  type MetricSample,
-  EventLoopLagMeter,
-  sendError,
-  systemClock,
-} from "../../base/index.ts";
+import { inProcessAdminFetch, METRICS_RPC } from "../../admin/index.ts";
+import { type HttpHandler, type MetricSample, EventLoopLagMeter, systemClock } from "../../base/index.ts";
 import {
   createForwarder,
   type PartitionPeers,
@@ -45,6 +27,7 @@ import {
 import { handleEngineFailure, engineOptions } from "./engine-options.ts";
 import { HttpListeners } from "./http-listeners.ts";
 import { logServerStarted } from "./lifecycle-logging.ts";
+import { withLocalConsole, withLocalMetrics } from "./local-admin-routes.ts";
 import { openMemberDirectory, type MemberDataDirectory } from "./member-data-directory.ts";
 import { drainWithOtherPartitions } from "./partition-host.ts";
 import { collectPartitionMetrics, serveProcessMetrics } from "./partition-process-metrics.ts";
@@ -249,41 +232,20 @@ class ClusterServer extends ClusterReplica {
         },
         onInternalError,
       });
-    const admin = handlerFor("admin");
     this.#forwarding = {
       ingress: handlerFor("ingress"),
-      admin: (req, res) => {
-        if (isMetricsRequest(req)) void this.#sendMetrics(req, res);
-        else if (isConsoleRequest(req))
-          sendConsolePage(rules.admin, req, res).catch((error: unknown) =>
-            sendError(res, error, "admin", onInternalError),
-          );
-        else admin(req, res);
-      },
+      admin: this.#withMetrics(withLocalConsole(prepared, handlerFor("admin"))),
     };
     this.#receive(this.#forwarding);
   }
 
-  /** Sends only this server's metrics. The collector scrapes each server separately. */
-  async #sendMetrics(req: HttpRequest, res: HttpResponse): Promise<void> {
-    const { config, log } = this.#parts.prepared;
-    const { values } = config;
-    try {
-      verifyOrigin(originRules(values).admin, req);
-      const identify = adminAuthenticator(
-        values["admin.token"] || undefined,
-        readAdminTokens(values["admin.tokens"]),
-      );
-      if (identify(req.headers.authorization) === undefined) throw new HoldfastError("unauthorized");
-      const { partition } = this.#parts.options;
-      sendMetrics(
-        req,
-        res,
-        partition === undefined ? this.#followerSamples() : await collectPartitionMetrics(partition),
-      );
-    } catch (error) {
-      sendError(res, error, "admin", log.internalError);
-    }
+  #withMetrics(others: HttpHandler): HttpHandler {
+    const { partition } = this.#parts.options;
+    const measure = async (): Promise<readonly MetricSample[]> =>
+      partition?.shared === undefined
+        ? this.#followerSamples()
+        : await collectPartitionMetrics(partition.peers.client, partition.shared.siblings());
+    return withLocalMetrics(this.#parts.prepared, measure, others);
   }
 
   #followerSamples(): readonly MetricSample[] {
@@ -297,9 +259,7 @@ class ClusterServer extends ClusterReplica {
     const { ingress, admin } = listeners;
     ingress.gate.open(handlers.ingress);
     // The leader's own route would report the leaders of all partitions, wherever they run.
-    const withOwnMetrics: HttpHandler = (req, res) =>
-      isMetricsRequest(req) ? void this.#sendMetrics(req, res) : handlers.admin(req, res);
-    admin.gate.open(this.partition === undefined ? handlers.admin : withOwnMetrics);
+    admin.gate.open(this.partition === undefined ? handlers.admin : this.#withMetrics(handlers.admin));
   }
 
   protected engineOptions(parts: ReplicaEngineDeps): EngineOptions {
@@ -340,10 +300,6 @@ class ClusterServer extends ClusterReplica {
       },
     };
   }
-}
-
-function isMetricsRequest({ method, url = "" }: HttpRequest): boolean {
-  return method === "GET" && /^\/metrics(\?|$)/.test(url);
 }
 
 // Opens the ports of a cluster server, which may share its machine with other servers.

@@ -28,6 +28,8 @@ export type HttpListener = { readonly server: HttpServer; readonly gate: HttpSta
 export class HttpListeners implements HealthProbes {
   /** Set once the data has been loaded. */
   engine: { health(): Pick<EngineHealth, "status" | "reason" | "refusal"> } | undefined;
+  /** While true, each response closes its connection, so that clients move to another process without a failed request. */
+  isDraining = false;
   readonly budget: ReceiveBudget;
   readonly #requests = new HttpStatusCounter();
   readonly #onInternalError: (error: unknown) => void;
@@ -89,6 +91,10 @@ export class HttpListeners implements HealthProbes {
     return [...this.#open.values()];
   }
 
+  get hasConnections(): boolean {
+    return this.all.some(({ server }) => server.use.connections > 0);
+  }
+
   /** The ingress URL, or "" if there is no ingress port. */
   get ingressUrl(): string {
     return this.#open.get("ingress")?.server.url ?? "";
@@ -118,7 +124,10 @@ export class HttpListeners implements HealthProbes {
   async #listen(source: Source, values: Config, tls: ListenerTls): Promise<HttpListener> {
     const gate = new HttpStartupGate(source, this, this.#onInternalError);
     const options: HttpServerOptions = {
-      handler: gate.handle,
+      handler: (req, res) => {
+        if (this.isDraining) res.shouldKeepAlive = false;
+        gate.handle(req, res);
+      },
       source,
       host: values[`${source}.host`],
       port: values[`${source}.port`],

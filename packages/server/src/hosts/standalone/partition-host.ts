@@ -1,6 +1,7 @@
 /** Connects a server that is one partition of several to its supervisor and to the other partitions. */
 
 import {
+  type ClusterAssignment,
   type ClusterNode,
   LocalSocketServer,
   type PartitionLeader,
@@ -34,8 +35,8 @@ export type SiblingProcessMessage =
   | { readonly kind: "address"; readonly node: ClusterNode }
   /** Another server has named the leader of a partition. */
   | ({ readonly kind: "heard"; readonly partition: number } & PartitionLeader)
-  /** The result of `ClusterMember.whyBehind` has changed. */
-  | { readonly kind: "behind"; readonly reason: string | undefined }
+  /** The result of `ClusterMember.whyBehind`, or the fitness to lead, has changed. */
+  | { readonly kind: "behind"; readonly reason: string | undefined; readonly isFit: boolean }
   /** The leader of this partition has stopped responding. */
   | { readonly kind: "silent" }
   /** An operator has asked this server to hand over its partitions. */
@@ -44,8 +45,10 @@ export type SiblingProcessMessage =
 export type SharedLogServerInfo = {
   /** The name of the server, which all of its processes use. */
   readonly name: string;
-  /** The addresses of the server's processes, by partition. */
-  readonly siblings: ReadonlyMap<number, ClusterNode>;
+  /** The partitions that the server holds, with the addresses of their processes if known. */
+  readonly siblings: () => ReadonlyMap<number, ClusterNode | undefined>;
+  /** Undefined if the server holds every partition. */
+  readonly assignment: () => ClusterAssignment | undefined;
   readonly tell: (notice: SiblingProcessMessage) => void;
   readonly onRest: (listener: () => void) => void;
 };

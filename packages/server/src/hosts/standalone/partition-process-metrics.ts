@@ -12,19 +12,17 @@ import {
   type PeerClient,
   type PeerHandler,
 } from "../../cluster/index.ts";
-import type { PartitionHostHooks } from "./partition-host.ts";
 
 const SAMPLES_HEADER = "x-holdfast-samples";
 const SAMPLES_MS = 2_000;
 
 /** Omits the metrics of a process that does not respond. */
-export async function collectPartitionMetrics({
-  peers,
-  shared,
-}: PartitionHostHooks): Promise<readonly MetricSample[]> {
-  const all = Array.from({ length: peers.placement.count }, async (_, partition) => {
-    const node = shared?.siblings.get(partition);
-    const own = node && (await samplesOf(peers.client, node, partition).catch(() => undefined));
+export async function collectPartitionMetrics(
+  client: PeerClient,
+  siblings: ReadonlyMap<number, ClusterNode | undefined>,
+): Promise<readonly MetricSample[]> {
+  const all = [...siblings].map(async ([partition, node]) => {
+    const own = node && (await samplesOf(client, node, partition).catch(() => undefined));
     return [...(own ?? []), toSample("holdfast_partition_up", Number(own !== undefined))].map((each) => ({
       ...each,
       partition,

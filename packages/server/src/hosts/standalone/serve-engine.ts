@@ -233,8 +233,13 @@ function watchIncidents(
 }
 
 /** Returns the handlers that forward a request to each partition, or undefined if there is only one. */
-function forwardersOf(
-  { peers, config: { values }, listeners: { closing, budget }, log }: Omit<ServeEngineDeps, "authenticate">,
+export function forwardersOf(
+  {
+    peers,
+    config: { values },
+    listeners: { closing, budget },
+    log,
+  }: Pick<ServeEngineDeps, "peers" | "config" | "listeners" | "log">,
   source: keyof ApiHttpHandlers,
 ): readonly HttpHandler[] | undefined {
   const name = `${source}.bodyBytesMax` as const;

@@ -389,6 +389,19 @@ export const settings = {
     "Time without a heartbeat from the leader after which another server takes over",
     SECOND,
   ),
+  "cluster.replicas": {
+    ...count(
+      0,
+      "Number of servers that hold each partition, if there are several partitions. It must be at least 2. " +
+        "0 selects the cluster's default, which is 2, or all servers if a version without this setting created the shared log",
+    ),
+    min: 0,
+  },
+  "cluster.replaceAfter": durationSetting(
+    2 * MINUTE,
+    "Time without a heartbeat from a server after which its partitions are assigned to other servers",
+    SECOND,
+  ),
   "cluster.checkpoints": stringSetting(
     "",
     "Location of the shared checkpoints: s3://bucket/prefix (with backup.endpoint and backup.region). If empty, they are " +

@@ -137,12 +137,12 @@ export function wrapBackendErrors(entries: SharedLogStore): SharedLogStore {
 }
 
 /**
- * Connects to the shared log at `address`, or to the log of one of its partitions. Rejects with `LogUnreachableError`, or
- * with `config-invalid` and a suggested fix. A missing log is created unless `mustExist` is set.
+ * Connects to the shared log at `address`, to the log of one of its partitions, or to its membership log. Rejects with
+ * `LogUnreachableError`, or with `config-invalid` and a suggested fix. A missing log is created unless `mustExist` is set.
  */
 export async function openSharedLog(
   address: string,
-  partition?: number,
+  partition?: number | "members",
   { mustExist = false }: { readonly mustExist?: boolean } = {},
 ): Promise<SharedLogStore> {
   const scheme = /^\s*([a-z]+:)\/\//i.exec(address)?.[1]?.toLowerCase() ?? "";
@@ -162,7 +162,7 @@ export async function openSharedLog(
       });
     return await (partition === undefined
       ? openMainLog((inspect) => backend.open(address, "", inspect))
-      : backend.open(address, `_p${partition}`));
+      : backend.open(address, partition === "members" ? "_members" : `_p${partition}`));
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ERR_MODULE_NOT_FOUND")
       throw configError(

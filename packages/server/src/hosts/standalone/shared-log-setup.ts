@@ -4,7 +4,7 @@ import { hash, randomBytes } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
 import { isDeepStrictEqual } from "node:util";
 
-import { evenLayout, type PartitionLayout } from "@holdfast/engine";
+import { evenLayout } from "@holdfast/engine";
 import { HoldfastError } from "@holdfast/protocol";
 import {
   type SharedLogStore,
@@ -52,7 +52,7 @@ export async function openLogWithRetries<Result>(
     url,
     partition,
     log,
-  }: { readonly url: string; readonly partition?: number | undefined; readonly log: ServerLog },
+  }: { readonly url: string; readonly partition?: number | "members" | undefined; readonly log: ServerLog },
   check: (entries: SharedLogStore) => Promise<Result>,
 ): Promise<readonly [SharedLogStore, Result]> {
   const until = performance.now() + RETRY_TIMEOUT_MS;
@@ -168,7 +168,7 @@ export async function partitionedLogError(entries: SharedLogStore): Promise<Hold
 export async function joinPartitionedLog(
   { values, sources }: LoadedConfig,
   log: ServerLog,
-): Promise<{ readonly layout: PartitionLayout; readonly secret: Uint8Array }> {
+): Promise<{ readonly marker: PartitionLayoutMarker; readonly secret: Uint8Array }> {
   const { data, "partitions.count": count } = values;
   const pinned = [...new Set(values["partitions.pinned"])].toSorted();
   const address = { url: values["log.url"], log };
@@ -178,15 +178,55 @@ export async function joinPartitionedLog(
       (await putPartitionMarker(entries, evenLayout(count, pinned), false)) ??
       (await readLogPartitionMarker(entries));
     if (marker === undefined) throw partitionCountError(1, count);
-    const { layout } = marker;
     await requirePartitionLayout(entries, marker, { values, sources });
     const { secret } = await agreeOnClusterSecret(entries, data);
     await requirePartitionLogs(entries, address, count);
     await agreeOnIdentity(entries, data);
-    return { layout, secret };
+    return { marker, secret };
   });
   await opened.close();
   return joined;
+}
+
+export type MembershipLog = {
+  readonly store: SharedLogStore;
+  readonly cluster: string;
+  readonly replicas: number;
+  readonly replaceMs: number;
+};
+
+/** Returns undefined if this server holds every partition. It then needs no further tables, streams or privileges. */
+export async function openMembershipLog(
+  { values }: LoadedConfig,
+  marker: PartitionLayoutMarker,
+  log: ServerLog,
+): Promise<MembershipLog | undefined> {
+  const replicas = values["cluster.replicas"] || marker.replicas;
+  if (replicas === undefined) return undefined;
+  try {
+    const [store] = await openLogWithRetries(
+      { url: values["log.url"], partition: "members", log },
+      requireNoData,
+    );
+    return { store, cluster: marker.id, replicas, replaceMs: values["cluster.replaceAfter"] };
+  } catch (error) {
+    if (!(error instanceof HoldfastError)) throw error;
+    const problem = `the membership log, whose name ends in _members, is unusable. ${error.message}`;
+    if (values["cluster.replicas"] !== 0)
+      throw configError(`cluster.replicas is set, but ${problem}`, error.hint);
+    log.warn(`This server holds every partition, because ${problem}. ${error.hint}`);
+    return undefined;
+  }
+}
+
+/** Heartbeats would destroy another installation's log that happens to have the name of the membership log. */
+async function requireNoData(entries: SharedLogStore): Promise<void> {
+  const keys = [await entries.recall(SECRET), await entries.recall(LOG_COPY_COMPLETE_KEY)];
+  if (keys.some((key) => key !== undefined) || (await entries.files.list()).length > 0)
+    throw configError(
+      "Another installation has a log with that name",
+      "Move one of the installations with holdfast log copy.",
+    );
 }
 
 /** Rejects unless the partitions are complete and have the layout that the settings specify. */

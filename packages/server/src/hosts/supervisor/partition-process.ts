@@ -6,7 +6,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { DirectoryLockedError, requirePartitionData } from "@holdfast/storage/data-directory";
 
 import { systemClock } from "../../base/index.ts";
-import { type ClusterNode, PartitionPeers } from "../../cluster/index.ts";
+import { PartitionPeers } from "../../cluster/index.ts";
 import type { HttpListeners } from "../standalone/http-listeners.ts";
 import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 import type { RunningServer, ServerOptions } from "../standalone/running-server.ts";
@@ -16,6 +16,7 @@ import type {
   PartitionExitError,
   PartitionStartMessage,
   MessageFromSupervisor,
+  ServerStatusMessage,
 } from "./process-messages.ts";
 
 /** How long a start waits for the process of a previous supervisor to exit, and the retry interval, in ms. */
@@ -26,9 +27,15 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
   let peers: PartitionPeers | undefined;
   let listeners: HttpListeners | undefined;
   let rest: (() => void) | undefined;
-  const siblings = new Map<number, ClusterNode>();
+  let status: ServerStatusMessage | undefined;
   const onRest = (listener: () => void): void => void (rest = listener);
   const notify = (notice: SiblingProcessMessage): void => sendToSupervisor({ kind: "notice", notice });
+  const shared = {
+    siblings: () => status?.siblings ?? new Map(),
+    assignment: () => status?.assignment,
+    tell: notify,
+    onRest,
+  };
   const stopping = Promise.withResolvers<void>();
   const phases: Array<() => void> = [];
   followSupervisor();
@@ -51,7 +58,7 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
           },
           waitForSiblings: (ms) => endStopPhase(phases, ms),
           onLeader: (leader) => sendToSupervisor({ kind: "leader", ...leader }),
-          shared: name === undefined ? undefined : { name, siblings, tell: notify, onRest },
+          shared: name === undefined ? undefined : { ...shared, name },
         },
       });
       sendToSupervisor({ kind: "ready", recovery: server.engine.recovery });
@@ -73,17 +80,17 @@ export function runPartitionProcess(describe: (error: unknown, data: string) => 
         return handle ? listeners?.adopt(message.port, handle as Socket) : undefined;
       case "leader":
         return peers?.watchOf(message.partition).update(message);
-      case "address":
-        return void siblings.set(message.partition, message.node);
       case "silent":
         return peers?.watchOf(message.partition).interrupt();
-      case "readiness":
+      case "status":
+        status = message;
         if (peers !== undefined) peers.whyNotReady = message.reason;
         return;
       case "rest":
         return rest?.();
       case "ping":
-        return sendToSupervisor({ kind: "pong" });
+        if (listeners !== undefined) listeners.isDraining = message.isDraining;
+        return sendToSupervisor({ kind: "pong", hasConnections: listeners?.hasConnections === true });
       case "stop-phases":
         return phases[message.count - 1]?.();
       case "stop":

@@ -3,7 +3,7 @@
 import type { OwnPartition } from "@holdfast/engine";
 
 import type { LogLine } from "../../base/index.ts";
-import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
+import type { ClusterAssignment, ClusterNode, PartitionLeader } from "../../cluster/index.ts";
 import type { RecoveryStats } from "../../runtime/index.ts";
 import type { LoadedConfig } from "../standalone/config.ts";
 import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
@@ -21,18 +21,24 @@ export type PartitionStartMessage = {
   readonly epoch: number;
 };
 
+export type ServerStatusMessage = {
+  readonly kind: "status";
+  /** The reason why the server is not ready. */
+  readonly reason: string | undefined;
+  readonly siblings: ReadonlyMap<number, ClusterNode | undefined>;
+  readonly assignment: ClusterAssignment | undefined;
+};
+
 export type MessageFromSupervisor =
   | PartitionStartMessage
   /** Comes with a socket. The process responds with `accepted`. */
   | { readonly kind: "connection"; readonly port: ListenerName }
   | ({ readonly kind: "leader"; readonly partition: number } & PartitionLeader)
-  | { readonly kind: "address"; readonly partition: number; readonly node: ClusterNode }
   | { readonly kind: "silent"; readonly partition: number }
   | { readonly kind: "rest" }
-  /** `reason` is undefined if all processes are ready. */
-  | { readonly kind: "readiness"; readonly reason: string | undefined }
-  /** The process responds with `pong`. */
-  | { readonly kind: "ping" }
+  | ServerStatusMessage
+  /** The process responds with `pong`. See `HttpListeners.isDraining`. */
+  | { readonly kind: "ping"; readonly isDraining: boolean }
   /** All running processes have ended this many phases of the shutdown. */
   | { readonly kind: "stop-phases"; readonly count: number }
   | { readonly kind: "stop" };
@@ -52,7 +58,7 @@ export type PartitionToSupervisor =
   | { readonly kind: "listening" }
   | { readonly kind: "ready"; readonly recovery: RecoveryStats }
   | { readonly kind: "accepted" }
-  | { readonly kind: "pong" }
+  | { readonly kind: "pong"; readonly hasConnections: boolean }
   | { readonly kind: "stop-phase-ended" }
   | ({ readonly kind: "leader" } & PartitionLeader)
   | { readonly kind: "notice"; readonly notice: SiblingProcessMessage }

@@ -9,16 +9,18 @@ import type { SupervisedPartition } from "./supervised-partition.ts";
 /** The number of connections that can wait for a process. Further ones are closed. */
 const WAITING_MAX = 10_000;
 
+export type ConnectionTarget = Pick<SupervisedPartition, "number" | "canAccept" | "accept">;
+
 export class SharedPort {
   readonly #name: ListenerName;
   readonly #server: Server;
   /** Returns the processes that may serve a new connection. */
-  readonly #candidates: () => readonly SupervisedPartition[];
+  readonly #candidates: () => readonly ConnectionTarget[];
   readonly #waiting = new Set<Socket>();
   /** The partition that got the previous connection. */
   #previous = -1;
 
-  private constructor(name: ListenerName, candidates: () => readonly SupervisedPartition[]) {
+  private constructor(name: ListenerName, candidates: () => readonly ConnectionTarget[]) {
     this.#name = name;
     this.#candidates = candidates;
     this.#server = createServer({ pauseOnConnect: true }, (socket) => {
@@ -31,7 +33,7 @@ export class SharedPort {
   static async listen(
     name: ListenerName,
     { host, port }: { readonly host: string; readonly port: number },
-    candidates: () => readonly SupervisedPartition[],
+    candidates: () => readonly ConnectionTarget[],
     onInternalError: (error: unknown) => void,
   ): Promise<SharedPort> {
     const shared = new SharedPort(name, candidates);

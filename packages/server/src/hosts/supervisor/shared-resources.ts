@@ -14,7 +14,12 @@ import { loadIdentityKey, identityKeyPath } from "../../runtime/index.ts";
 import type { LoadedConfig } from "../standalone/config.ts";
 import { openMemberDirectory } from "../standalone/member-data-directory.ts";
 import { openPartitionLayout } from "../standalone/partition-layout.ts";
-import { joinPartitionedLog, SHARED_LOG_DIR_GENERATION } from "../standalone/shared-log-setup.ts";
+import {
+  joinPartitionedLog,
+  type MembershipLog,
+  openMembershipLog,
+  SHARED_LOG_DIR_GENERATION,
+} from "../standalone/shared-log-setup.ts";
 
 const PORT_MAX = 65_535;
 
@@ -27,6 +32,8 @@ export type SupervisorResources = {
   readonly secret: Uint8Array;
   /** The name of the server, if its log is shared. */
   readonly name?: string;
+  /** Undefined if the server holds every partition. */
+  readonly membershipLog?: MembershipLog | undefined;
 };
 
 export function openSharedResources(
@@ -64,5 +71,15 @@ async function openShared(
   opened.defer(() => lock.release());
   requireNoOwnLog(path);
   const config = { ...input, values: { ...input.values, data: path } };
-  return { config, name, generation: SHARED_LOG_DIR_GENERATION, ...(await joinPartitionedLog(config, log)) };
+  const { marker, secret } = await joinPartitionedLog(config, log);
+  const membershipLog = await openMembershipLog(config, marker, log);
+  opened.defer(() => membershipLog?.store.close());
+  return {
+    config,
+    name,
+    generation: SHARED_LOG_DIR_GENERATION,
+    layout: marker.layout,
+    secret,
+    membershipLog,
+  };
 }

@@ -34,13 +34,14 @@ async function supervise(t, first: string) {
     onReadiness() {},
     onFree() {},
   });
-  partition.started.catch(() => {});
+  const started = partition.start();
+  started.catch(() => {});
   t.after(() => partition.stop(0));
   await starting.promise;
   const tick = () => {
     for (const wake of Array.from(timers)) if (timers.delete(wake)) wake();
   };
-  return { partition, events, tick };
+  return { partition, started, events, tick };
 }
 
 for (const [how, code] of [
@@ -48,10 +49,10 @@ for (const [how, code] of [
   ["blocks forever", "Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)"],
 ])
   it(`replaces a process that ${how} during its first start`, options, async (t) => {
-    const { partition, events, tick } = await supervise(t, code);
+    const { partition, started, events, tick } = await supervise(t, code);
     const frozen = partition.pid;
     await until(() => (tick(), events.includes("partition-unresponsive")));
-    assert.deepEqual(await partition.started, { records: 1, continued: 0 });
+    assert.deepEqual(await started, { records: 1, continued: 0 });
     assert.equal(isRunning(frozen), false);
   });
 
@@ -76,7 +77,7 @@ it("a process is not ready while it is behind or does not respond", options, asy
 
 it("ends a shutdown phase when every process has ended it or has exited", options, async (t) => {
   const start = async (onStop: string) => {
-    const { partition } = await supervise(
+    const { partition, started } = await supervise(
       t,
       `process.removeAllListeners("message").on("message", ({ kind, count }) => {
         if (kind === "stop") { ${onStop} }
@@ -84,7 +85,7 @@ it("ends a shutdown phase when every process has ended it or has exited", option
       });
       process.send({ kind: "ready" });`,
     );
-    await partition.started;
+    await started;
     return partition;
   };
   const [early, late] = [await start('process.send({ kind: "stop-phase-ended" })'), await start("")];

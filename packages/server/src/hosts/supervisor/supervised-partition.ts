@@ -1,10 +1,15 @@
-/** The supervisor's handle to one partition. It starts the partition's process, and replaces a process that exits or hangs. */
+/**
+ * The supervisor's handle to one partition. It tracks the leader. While the server holds the partition, it also runs the
+ * partition's process, and replaces a process that exits or hangs.
+ */
 
 import { spawn, type ChildProcess } from "node:child_process";
 import type { Socket } from "node:net";
 
+import { MINUTE } from "@holdfast/protocol";
+
 import { EXIT_SOFTWARE_ERROR, type LogLine, type ServerLog, systemClock } from "../../base/index.ts";
-import type { ClusterNode, PartitionLeader } from "../../cluster/index.ts";
+import type { ClusterNode, CopyStatus, PartitionLeader } from "../../cluster/index.ts";
 import type { RecoveryStats } from "../../runtime/index.ts";
 import type { SiblingProcessMessage } from "../standalone/partition-host.ts";
 import { PartitionStartError } from "./partition-start-error.ts";
@@ -20,6 +25,9 @@ import type {
 /** The delay before a restart doubles from the first value to the second, until a process has run for the third, in ms. */
 const [RESTART_MS_MIN, RESTART_MS_MAX, STABLE_MS] = [50, 10_000, 60_000];
 
+/** A copy counts as failed after this many consecutive processes have exited before they were ready. */
+const EXITS_MAX = 3;
+
 const LOADING = "it is loading its data";
 
 /** The command that calls `runPartitionProcess`. */
@@ -33,7 +41,7 @@ export type PartitionRunnerDeps = {
   /** Called when the process needs the leaders of all partitions. */
   readonly onLoaded: () => void;
   readonly onLeader: () => void;
-  /** Called when `whyNotReady` has changed. */
+  /** Called when `whyNotReady` or `isHeld` has changed. */
   readonly onReadiness: () => void;
   readonly onNotice: (notice: SiblingProcessMessage) => void;
   /** Called instead of a restart if the shared log has moved to a directory. */
@@ -44,14 +52,20 @@ export type PartitionRunnerDeps = {
 
 export class SupervisedPartition {
   readonly number: number;
-  /** Resolves when the first process is ready, and rejects if it exits before that. A frozen one is replaced. */
-  readonly started: Promise<RecoveryStats>;
   leader: PartitionLeader = { leader: undefined, epoch: 0 };
   /** The address of the process, if its log is shared. */
   address: ClusterNode | undefined;
   /** The reason why the process is not ready, as a sentence fragment. */
   whyNotReady: string | undefined = LOADING;
   #whyBehind: string | undefined;
+  #isFit = true;
+  #isHeld = false;
+  /** True if the copy was added while the server was running. */
+  #isAdded = false;
+  #isNew = false;
+  #isDraining = false;
+  #hasConnections = false;
+  #exits = 0;
   readonly #parts: PartitionRunnerDeps;
   readonly #starting = Promise.withResolvers<RecoveryStats>();
   #child: ChildProcess | undefined;
@@ -74,8 +88,66 @@ export class SupervisedPartition {
   constructor(parts: PartitionRunnerDeps) {
     this.#parts = parts;
     this.number = parts.start.placement.partition;
-    this.started = this.#starting.promise;
+  }
+
+  /** Resolves when the first process is ready, and rejects if it exits before that. A frozen one is replaced. */
+  start(): Promise<RecoveryStats> {
+    this.#isHeld = true;
     this.#spawn();
+    return this.#starting.promise;
+  }
+
+  /** Starts the partition on a running server, and retries if that fails. `isNew` is true if the disk has no copy yet. */
+  add({ isNew }: { readonly isNew: boolean }): void {
+    this.#isAdded = true;
+    this.#isNew = isNew;
+    this.#hasBeenReady = this.#isStopping = this.#isDraining = false;
+    this.#stopPhases = this.#exits = 0;
+    this.#restartMs = RESTART_MS_MIN;
+    this.start().catch(() => undefined);
+    this.#parts.onReadiness();
+  }
+
+  /** Stops the process while the server keeps running. */
+  async release(): Promise<void> {
+    this.#isHeld = false;
+    this.#parts.onReadiness();
+    await SupervisedPartition.stopAll(
+      [this],
+      this.#parts.start.config.values["session.drainTimeout"] + MINUTE,
+    );
+    this.address = undefined;
+  }
+
+  get isHeld(): boolean {
+    return this.#isHeld;
+  }
+
+  get isLoadingNewCopy(): boolean {
+    return this.#isNew && !this.#hasBeenReady;
+  }
+
+  /** False while an added copy loads. Otherwise, the loss of one server would take the others out of the load balancer. */
+  get affectsReadiness(): boolean {
+    return this.#isHeld && (this.#hasBeenReady || !this.#isAdded);
+  }
+
+  get status(): CopyStatus {
+    if (!this.isReady && this.#exits >= EXITS_MAX) return "failed";
+    return this.whyNotReady === undefined && this.#isFit ? "current" : "behind";
+  }
+
+  get isDraining(): boolean {
+    return this.#isDraining;
+  }
+
+  /** A draining process gets no new client connections, and closes each of its own after the next response. */
+  setDraining(isDraining: boolean): void {
+    this.#isDraining = isDraining;
+  }
+
+  get hasConnections(): boolean {
+    return this.#hasConnections || this.#endHandover !== undefined;
   }
 
   get pid(): number | undefined {
@@ -160,10 +232,12 @@ export class SupervisedPartition {
     this.#child = child;
     this.#exited = exited.promise;
     this.#isUnresponsive = false;
+    if (this.#parts.start.name !== undefined)
+      this.#write("info", "partition-spawned", `is starting in process ${child.pid}`, { pid: child.pid });
     const isActive = watchCpuActivity(child.pid);
     const ping = (): void => {
       if (!this.isReady && isActive()) this.#pings?.onResponse();
-      this.tell({ kind: "ping" });
+      this.tell({ kind: "ping", isDraining: this.#isDraining });
       this.#updateReadiness();
     };
     this.#pings = new SupervisorPingWatch(systemClock, ping, () => this.#killUnresponsive());
@@ -174,6 +248,7 @@ export class SupervisedPartition {
     child.on("error", (error) => (failure ??= exitFailure(`could not be started: ${error.message}`)));
     child.on("close", (code, signal) => {
       if (performance.now() - spawnedAt > STABLE_MS) this.#restartMs = RESTART_MS_MIN;
+      this.#exits = this.isReady ? 0 : this.#exits + 1;
       this.#onExit(failure ?? exitFailure(`exited with ${signal ?? `code ${code}`}`));
       exited.resolve();
     });
@@ -192,18 +267,21 @@ export class SupervisedPartition {
       case "ready":
         this.#phase = "ready";
         this.#pings?.onResponse();
-        if (this.#hasBeenReady) this.#write("info", "partition-restarted", "is ready again");
+        if (this.#hasBeenReady || this.#exits > 0)
+          this.#write("info", "partition-restarted", "is ready again");
         this.#hasBeenReady = true;
         this.#updateReadiness();
         this.#starting.resolve(message.recovery);
         return parts.onFree();
       case "accepted":
+        this.#hasConnections = true;
         this.#endHandover?.(true);
         return parts.onFree();
       case "stop-phase-ended":
         this.#stopPhases += 1;
         return this.#onStopPhase?.();
       case "pong":
+        this.#hasConnections = message.hasConnections;
         this.#pings?.onResponse();
         return this.#updateReadiness();
       case "leader":
@@ -211,6 +289,7 @@ export class SupervisedPartition {
       case "notice":
         if (message.notice.kind !== "behind") return parts.onNotice(message.notice);
         this.#whyBehind = message.notice.reason;
+        this.#isFit = message.notice.isFit;
         return this.#updateReadiness();
       case "log":
         return parts.onLog(message.line);
@@ -237,10 +316,12 @@ export class SupervisedPartition {
     this.#child = undefined;
     this.#phase = "spawned";
     this.#whyBehind = undefined;
+    this.#isFit = true;
+    this.#hasConnections = false;
     this.#updateReadiness();
     if (this.isLeading) this.leader = { ...this.leader, leader: undefined };
     this.#endHandover?.(false);
-    if (this.#isStopping || !(this.#hasBeenReady || this.#isUnresponsive))
+    if (this.#isStopping || !(this.#hasBeenReady || this.#isAdded || this.#isUnresponsive))
       return this.#starting.reject(new PartitionStartError(this.number, failure));
     if (failure.error === "data-moved")
       return this.#parts.onMoved(new PartitionStartError(this.number, failure));
@@ -250,9 +331,19 @@ export class SupervisedPartition {
     this.#restartMs = Math.min(2 * this.#restartMs, RESTART_MS_MAX);
   }
 
-  #write(level: "info" | "error", kind: string, text: string): void {
-    this.#parts.log.write(level, kind, `Partition ${this.number} ${text}`, { partition: this.number });
+  #write(level: "info" | "error", kind: string, text: string, fields: object = {}): void {
+    this.#parts.log.write(level, kind, `Partition ${this.number} ${text}`, {
+      ...fields,
+      partition: this.number,
+    });
   }
+}
+
+/** See `SharedLogServerInfo.siblings`. */
+export function heldAddresses(
+  partitions: readonly SupervisedPartition[],
+): ReadonlyMap<number, ClusterNode | undefined> {
+  return new Map(partitions.filter(({ isHeld }) => isHeld).map(({ number, address }) => [number, address]));
 }
 
 function exitFailure(what: string): PartitionExitError {

@@ -5,7 +5,7 @@ import { HoldfastError, MINUTE } from "@holdfast/protocol";
 import { partitionDirectory } from "@holdfast/storage/data-directory";
 
 import { inProcessAdminFetch } from "../../admin/index.ts";
-import { listenerUrl, type LogLine, ReceiveBudget, systemClock } from "../../base/index.ts";
+import { configError, listenerUrl, type LogLine, ReceiveBudget, systemClock } from "../../base/index.ts";
 import { createForwarder, LeaderWatch, PeerClient } from "../../cluster/index.ts";
 import type { RecoveryStats } from "../../runtime/index.ts";
 import type { Config, LoadedConfig } from "../standalone/config.ts";
@@ -18,10 +18,12 @@ import { originRules, allowedAdminHosts } from "../standalone/serve-engine.ts";
 import { prepareServer, createLogSink } from "../standalone/server.ts";
 import { openSharedLog } from "../standalone/shared-log-backend.ts";
 import { LeaderHintVerifier } from "./leader-hints.ts";
+import { openPartialReplication, type PartialReplication } from "./partial-replication.ts";
 import type { ListenerName, MessageFromSupervisor } from "./process-messages.ts";
-import { SharedPort } from "./shared-port.ts";
+import { type ConnectionTarget, SharedPort } from "./shared-port.ts";
 import { openSharedResources } from "./shared-resources.ts";
 import {
+  heldAddresses,
   SupervisedPartition,
   type PartitionSpawnCommand,
   type PartitionRunnerDeps,
@@ -30,6 +32,9 @@ import {
 /** The supervisor logs these events once for the whole server. */
 const SERVER_EVENTS: ReadonlySet<string> = new Set(["started", "stopping", "stopped"]);
 
+/** How long a starting server waits to learn the leaders of the partitions that it does not hold. */
+const LEADERS_MS = 5_000;
+
 export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarning" | "onFailed"> & {
   readonly program: PartitionSpawnCommand;
 };
@@ -37,11 +42,11 @@ export type SupervisorOptions = Pick<ServerOptions, "config" | "onLog" | "onWarn
 export type RunningSupervisor = Omit<RunningServer, "engine"> & {
   /** The sum over all partitions. */
   readonly recovery: RecoveryStats;
-  /** The process ID of each partition. It is undefined while the process is being replaced. */
+  /** The process ID of each partition. It is undefined while the process is being replaced, or if the server has no copy. */
   readonly pids: ReadonlyArray<number | undefined>;
 };
 
-/** Resolves when every partition is ready. Rejects with `PartitionStartError` if one of them cannot start. */
+/** Resolves when the server's partitions are ready. Rejects with `PartitionStartError` if one of them cannot start. */
 export async function startSupervisor({
   program,
   ...options
@@ -51,30 +56,32 @@ export async function startSupervisor({
   rejectUnsupported(input.values);
   await using opened = new AsyncDisposableStack();
   opened.defer(() => log.close());
-  const { config, layout, generation, secret, name } = await openSharedResources(input, log, opened);
+  const resources = await openSharedResources(input, log, opened);
+  const { config, layout, generation, secret, name } = resources;
   const { values } = config;
   const partitions: SupervisedPartition[] = [];
-  opened.defer(() => SupervisedPartition.stopAll(partitions, values["session.drainTimeout"] + MINUTE));
-  const listen = async (
-    port: ListenerName,
-    candidates: () => readonly SupervisedPartition[],
-  ): Promise<SharedPort> =>
-    opened.adopt(await openPort(config, port, candidates, log.internalError), (each) => each.close());
-  const ingress = await listen("ingress", () => preferLeading(partitions));
-  const admin = await listen("admin", () => partitions.slice(COORDINATOR_ID, COORDINATOR_ID + 1));
   const coordinator = new LeaderWatch(systemClock);
-  const write = createLogSink(options);
-  const onMoved = (error: Error): void => handleEngineFailure(options, log, error);
-  const server = {
+  const server: Server = {
     program,
     log,
-    write,
-    onMoved,
+    write: createLogSink(options),
+    onMoved: (error) => handleEngineFailure(options, log, error),
     partitions,
-    hints: new Map<number, LeaderHintVerifier>(),
+    hints: new Map(),
     coordinator,
-    ports: [admin, ingress],
+    ports: [],
   };
+  const onSilent = (partition: SupervisedPartition): void => relay({ kind: "silent" }, partition, server);
+  const onChange = (): void => shareStatus(server);
+  server.replication = await openPartialReplication(resources, { ...server, onChange, onSilent }, opened);
+  opened.defer(() => stopPartitions(server, values["session.drainTimeout"] + MINUTE));
+  const listen = async (port: ListenerName): Promise<SharedPort> =>
+    opened.adopt(
+      await openPort(config, port, () => connectionTargets(server, port), log.internalError),
+      (each) => each.close(),
+    );
+  const [ingress, admin] = [await listen("ingress"), await listen("admin")];
+  server.ports.push(admin, ingress);
   for (let partition = 0; partition < layout.count; partition++) {
     const placement = { ...layout, partition };
     const data = partitionDirectory(values.data, generation, partition);
@@ -83,10 +90,7 @@ export async function startSupervisor({
       supervise({ config: partitionConfig(config, placement, own), placement, secret, name }, server),
     );
   }
-  const recoveries = await Promise.all(partitions.map(({ started }) => started));
-  const sum = (field: keyof RecoveryStats): number =>
-    recoveries.reduce((total, each) => total + each[field], 0);
-  const recovery = { records: sum("records"), continued: sum("continued") };
+  const recovery = await startPartitions(server, opened);
   const client = opened.adopt(new PeerClient(secret), (part) => part.close());
   const running = opened.move();
   const urlFor = (api: ListenerName, { port }: SharedPort): string =>
@@ -117,8 +121,28 @@ type Server = Pick<PartitionRunnerDeps, "program" | "log" | "onMoved"> & {
   readonly partitions: readonly SupervisedPartition[];
   readonly hints: Map<number, LeaderHintVerifier>;
   readonly coordinator: LeaderWatch;
-  readonly ports: readonly SharedPort[];
+  readonly ports: SharedPort[];
+  replication?: PartialReplication | undefined;
 };
+
+async function startPartitions(server: Server, opened: AsyncDisposableStack): Promise<RecoveryStats> {
+  const { partitions, replication } = server;
+  const starting = ((await replication?.copies.join()) ?? partitions).map((each) => each.start());
+  shareStatus(server);
+  void replication?.copies.run();
+  opened.defer(() => replication?.copies.leave());
+  const recoveries = await Promise.all(starting);
+  await Promise.all(
+    partitions.map(async ({ number }) => replication?.gateway.peers.watchOf(number).next(LEADERS_MS)),
+  );
+  const sum = (field: keyof RecoveryStats): number =>
+    recoveries.reduce((total, each) => total + each[field], 0);
+  return { records: sum("records"), continued: sum("continued") };
+}
+
+async function stopPartitions({ partitions, replication }: Server, ms: number): Promise<void> {
+  await Promise.all([replication?.gateway.listeners.close(), SupervisedPartition.stopAll(partitions, ms)]);
+}
 
 function supervise(start: PartitionRunnerDeps["start"], server: Server): SupervisedPartition {
   const { program, log, partitions } = server;
@@ -132,15 +156,15 @@ function supervise(start: PartitionRunnerDeps["start"], server: Server): Supervi
     onLog: (line) => {
       if (!SERVER_EVENTS.has(line.kind)) server.write(withPartitionPrefix(line, number));
     },
-    onReadiness: () => shareReadiness(partitions),
+    onReadiness: () => shareStatus(server),
     onLoaded: () => {
-      shareReadiness(partitions);
-      for (const { number: other, leader, address } of partitions) {
+      shareStatus(server);
+      for (const { number: other, leader } of partitions)
         partition.tell({ kind: "leader", partition: other, ...leader });
-        if (address !== undefined) partition.tell({ kind: "address", partition: other, node: address });
-      }
     },
     onLeader: () => {
+      server.replication?.gateway.peers.watchOf(number).update(partition.leader);
+      server.replication?.copies.wake();
       if (number === COORDINATOR_ID) server.coordinator.update(partition.leader);
       for (const other of partitions) other.tell({ kind: "leader", partition: number, ...partition.leader });
     },
@@ -158,20 +182,29 @@ function supervise(start: PartitionRunnerDeps["start"], server: Server): Supervi
   return partition;
 }
 
-/** Any process can receive a probe, so each one must know whether all are ready. */
-function shareReadiness(partitions: readonly SupervisedPartition[]): void {
-  const first = partitions.find(({ whyNotReady }) => whyNotReady !== undefined);
-  const reason = first && `partition ${first.number} is not ready: ${first.whyNotReady}`;
-  for (const each of partitions) each.tell({ kind: "readiness", reason });
+/** Any process can receive a probe or a scrape, so each one must know about all others. */
+function shareStatus({ partitions, replication }: Server): void {
+  const counted = partitions.filter(({ affectsReadiness }) => affectsReadiness);
+  const first = counted.find(({ whyNotReady }) => whyNotReady !== undefined);
+  // A server without copies has no other way to learn of new leaders.
+  const problem = counted.length === 0 ? replication?.copies.problem : undefined;
+  const reason = first
+    ? `partition ${first.number} is not ready: ${first.whyNotReady}`
+    : problem && `the shared log is unreachable: ${problem}`;
+  if (replication !== undefined) replication.gateway.peers.whyNotReady = reason;
+  const status = { reason, siblings: heldAddresses(partitions), assignment: replication?.assignment };
+  for (const each of partitions) each.tell({ kind: "status", ...status });
 }
 
-function relay(
-  notice: SiblingProcessMessage,
-  from: SupervisedPartition,
-  { partitions, hints, coordinator }: Server,
-): void {
+function relay(notice: SiblingProcessMessage, from: SupervisedPartition, server: Server): void {
+  const { partitions, hints, coordinator, replication } = server;
   if (notice.kind === "heard") return void hints.get(notice.partition)?.check(notice);
-  if (notice.kind === "address") from.address = notice.node;
+  if (notice.kind === "address") {
+    from.address = notice.node;
+    return shareStatus(server);
+  }
+  if (notice.kind === "rest") replication?.copies.startCooldown();
+  if (notice.kind === "silent") replication?.gateway.peers.watchOf(from.number).interrupt();
   if (notice.kind === "silent" && from.number === COORDINATOR_ID) coordinator.interrupt();
   for (const other of partitions) other.tell({ ...notice, partition: from.number } as MessageFromSupervisor);
 }
@@ -180,7 +213,7 @@ function relay(
 function openPort(
   { values, sources }: LoadedConfig,
   name: ListenerName,
-  candidates: () => readonly SupervisedPartition[],
+  candidates: () => readonly ConnectionTarget[],
   onInternalError: (error: unknown) => void,
 ): Promise<SharedPort> {
   const listen = (port: number): Promise<SharedPort> =>
@@ -193,6 +226,11 @@ function openPort(
 }
 
 function rejectUnsupported(values: Config): void {
+  if (values["cluster.replicas"] === 1)
+    throw configError(
+      "cluster.replicas is 1, so no server could take over a partition without first loading it",
+      "Set cluster.replicas to 2 or more.",
+    );
   if (values["ids.formerSecret"] === "") return;
   const message = "ids.formerSecret cannot be used with several partitions";
   const hint = "Remove ids.formerSecret, or use one partition.";
@@ -200,13 +238,17 @@ function rejectUnsupported(values: Config): void {
 }
 
 /**
- * A follower would add a hop to each request, so it gets connections only if no process leads. A process that is still
- * loading its data gets them only if no process is ready, so that probes are answered.
+ * A follower would add a hop to each request, so it gets connections only if no process leads. If no process is ready, the
+ * gateway gets them. Without a gateway, a process that is still loading its data does, so that probes are answered.
  */
-function preferLeading(partitions: readonly SupervisedPartition[]): readonly SupervisedPartition[] {
-  const ready = partitions.filter(({ isReady }) => isReady);
+function connectionTargets(
+  { partitions, replication }: Server,
+  port: ListenerName,
+): readonly ConnectionTarget[] {
+  const all = port === "admin" ? partitions.slice(COORDINATOR_ID, COORDINATOR_ID + 1) : partitions;
+  const ready = all.filter(({ isReady, isDraining }) => isReady && !isDraining);
   const leading = ready.filter(({ isLeading }) => isLeading);
-  return [leading, ready].find(({ length }) => length > 0) ?? partitions;
+  return [leading, ready].find(({ length }) => length > 0) ?? (replication ? [replication.gateway] : all);
 }
 
 function withPartitionPrefix(line: LogLine, partition: number): LogLine {

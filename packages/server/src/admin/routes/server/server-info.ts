@@ -182,6 +182,6 @@ function clusterOf({ settings }: AdminRequest): ClusterAdmin {
 async function infoOf(cluster: ClusterAdmin): Promise<ClusterInfo> {
   return {
     ...cluster.info(),
-    ...(cluster.partition && { partitions: await cluster.partition.partitions() }),
+    ...(await cluster.partition?.info()),
   };
 }

@@ -1,0 +1,55 @@
+/** The admin requests that a cluster server serves itself, even if another server is the leader. */
+
+import { HoldfastError } from "@holdfast/protocol";
+
+import {
+  adminAuthenticator,
+  isConsoleRequest,
+  readAdminTokens,
+  sendConsolePage,
+  sendMetrics,
+} from "../../admin/index.ts";
+import {
+  type HttpHandler,
+  type HttpRequest,
+  type HttpResponse,
+  type MetricSample,
+  sendError,
+  verifyOrigin,
+} from "../../base/index.ts";
+import type { StartupContext } from "./running-server.ts";
+import { originRules } from "./serve-engine.ts";
+
+type Context = Pick<StartupContext, "config" | "log">;
+
+/** Serves only this server's metrics, because the collector scrapes each server separately. */
+export function withLocalMetrics(
+  { config: { values }, log }: Context,
+  measure: () => Promise<readonly MetricSample[]>,
+  others: HttpHandler,
+): HttpHandler {
+  const send = async (req: HttpRequest, res: HttpResponse): Promise<void> => {
+    verifyOrigin(originRules(values).admin, req);
+    const identify = adminAuthenticator(
+      values["admin.token"] || undefined,
+      readAdminTokens(values["admin.tokens"]),
+    );
+    if (identify(req.headers.authorization) === undefined) throw new HoldfastError("unauthorized");
+    sendMetrics(req, res, await measure());
+  };
+  return (req, res) => {
+    if (req.method !== "GET" || !/^\/metrics(\?|$)/.test(req.url ?? "")) others(req, res);
+    else send(req, res).catch((error: unknown) => sendError(res, error, "admin", log.internalError));
+  };
+}
+
+export function withLocalConsole({ config, log }: Context, others: HttpHandler): HttpHandler {
+  const rules = originRules(config.values).admin;
+  return (req, res) => {
+    if (!isConsoleRequest(req)) others(req, res);
+    else
+      sendConsolePage(rules, req, res).catch((error: unknown) =>
+        sendError(res, error, "admin", log.internalError),
+      );
+  };
+}

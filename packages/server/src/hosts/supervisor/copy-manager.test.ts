@@ -1,0 +1,256 @@
+import assert from "node:assert/strict";
+import { mkdirSync, readdirSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { it } from "node:test";
+
+import { partitionDirectory } from "@holdfast/storage/data-directory";
+import { seededRandom, temporaryDirectory, until } from "@holdfast/testkit";
+
+import { EntryMemory, MemoryEntryStore } from "../../../../storage/src/testing/memory-entry-store.ts";
+import { Membership } from "../../cluster/membership.ts";
+import { CopyManager } from "./copy-manager.ts";
+
+const SEED = Number(process.env.HOLDFAST_SEED ?? 1);
+const [PARTITIONS, REPLACE_S] = [6, 60];
+
+/** Real managers, membership and directories, with a manual clock and without processes. */
+function createCluster(t, memory = new EntryMemory()) {
+  const root = temporaryDirectory(t);
+  const servers = new Map();
+  const events: string[] = [];
+  let [now, removing] = [0, 0];
+  const pathOf = (name, number) => partitionDirectory(join(root, name), 0, number);
+  const start = async (name, { replicas = 2, status = "current" } = {}) => {
+    // No two servers have the same time.
+    const offset = 1e9 * servers.size;
+    const clock = { elapsed: () => now + offset };
+    const partitions = Array.from({ length: PARTITIONS }, (_, number) => ({
+      number,
+      status,
+      isHeld: false,
+      isReady: true,
+      leader: { leader: { name: `leader of ${name}` }, epoch: 1 },
+      add() {
+        this.isHeld = true;
+        mkdirSync(pathOf(name, number), { recursive: true });
+      },
+      release() {
+        this.isHeld = false;
+        removing++;
+      },
+      setDraining(value) {
+        this.isDraining = value;
+      },
+    }));
+    const store = new MemoryEntryStore(memory);
+    const membership = new Membership({
+      clock,
+      store,
+      name,
+      cluster: "id",
+      partitions: PARTITIONS,
+      replaceMs: REPLACE_S * 1_000,
+    });
+    const write = (_level, kind) => {
+      events.push(kind);
+      if (kind === "copy-removed") removing--;
+    };
+    const manager = new CopyManager({
+      clock,
+      name,
+      replicas,
+      membership,
+      partitions,
+      data: join(root, name),
+      log: { write, warn() {} },
+      onSync() {},
+    });
+    for (const each of await manager.join()) each.add();
+    servers.set(name, { manager, membership, partitions });
+    return servers.get(name);
+  };
+  const run = async (seconds) => {
+    for (let left = seconds; left > 0; left--) {
+      now += 1_000;
+      for (const { manager } of servers.values()) await manager.step();
+      if (removing > 0) await until(() => removing === 0, "the removals", { pauseMs: 1 });
+    }
+  };
+  const settle = async (names) => {
+    for (const name of names) await start(name);
+    await run(10);
+    events.length = 0;
+  };
+  const holdersOf = (number) =>
+    [...servers.keys()].filter((name) => servers.get(name).partitions[number].isHeld);
+  const copies = () => Array.from({ length: PARTITIONS }, (_, number) => holdersOf(number).length).join("");
+  return { memory, servers, events, pathOf, start, run, settle, holdersOf, copies };
+}
+
+it("a restart of one server or of all moves no data", async (t) => {
+  const { servers, events, start, run, settle, copies } = createCluster(t);
+  await settle("abcd");
+  for (const name of "abcd") {
+    servers.delete(name);
+    await run(REPLACE_S / 2);
+    await start(name);
+  }
+  servers.clear();
+  await run(10 * REPLACE_S);
+  for (const name of "abcd") await start(name).then(() => run(1));
+  await run(2 * REPLACE_S);
+  assert.deepEqual([events, copies()], [[], "222222"]);
+});
+
+it("one server loads a partition that has lost all holders, and a second follows after the timeout", async (t) => {
+  const { servers, run, settle, holdersOf, copies } = createCluster(t);
+  await settle("abcdef");
+  for (const name of holdersOf(0)) servers.delete(name);
+  await run(10);
+  assert.equal(holdersOf(0).length, 1);
+  await run(REPLACE_S + 10);
+  assert.equal(copies(), "222222");
+});
+
+it("another server holds a partition while the processes of its holders fail", async (t) => {
+  const { servers, run, settle, holdersOf, copies } = createCluster(t);
+  await settle("abcd");
+  const holders = holdersOf(0);
+  for (const [status, expected] of [
+    ["failed", "322222"],
+    ["current", "222222"],
+  ]) {
+    for (const name of holders) servers.get(name).partitions[0].status = status;
+    await run(10);
+    assert.equal(copies(), expected);
+  }
+});
+
+it("a stopping last holder waits until another server has the partition", async (t) => {
+  const { servers, run, settle, holdersOf } = createCluster(t);
+  await settle("abc");
+  const [first, last] = holdersOf(0);
+  servers.delete(first);
+  await run(10);
+  servers.get(last).partitions[0].isLeading = true;
+  const leaving = servers
+    .get(last)
+    .manager.leave()
+    .then(() => holdersOf(0).length);
+  await servers.get(last).manager.step();
+  assert.equal(await Promise.race([leaving, new Promise((resolve) => setTimeout(resolve, 50))]), undefined);
+  await run(3);
+  assert.equal(await leaving, 2);
+});
+
+for (const [reason, names, blocked, cleared] of [
+  ["its replacement is behind", "c", { status: "behind" }, { status: "current" }],
+  ["it leads", "ab", { isLeading: true }, { isLeading: false }],
+  ["it has client connections", "ab", { hasConnections: true }, { hasConnections: false }],
+  ["it cannot follow the log", "ab", { whyNotReady: "stuck" }, { whyNotReady: undefined }],
+] as const)
+  it(`a surplus copy stays while ${reason}`, async (t) => {
+    const { servers, events, pathOf, start, run, settle, copies } = createCluster(t);
+    await settle("ab");
+    await start("c");
+    const affected = names.split("").flatMap((name) => servers.get(name).partitions);
+    for (const each of affected) Object.assign(each, blocked);
+    await run(60);
+    assert.deepEqual(events, []);
+    for (const each of affected) Object.assign(each, cleared);
+    await run(10);
+    assert.deepEqual([copies(), readdirSync(dirname(pathOf("a", 0))).length], ["222222", 4]);
+  });
+
+it("a surplus copy stays if its replacement has just died", async (t) => {
+  const { servers, events, start, run, settle } = createCluster(t);
+  await settle("ab");
+  await (await start("c")).manager.step();
+  servers.delete("c");
+  await run(2 * REPLACE_S);
+  assert.deepEqual(events, []);
+});
+
+it("a start finishes an interrupted removal", async (t) => {
+  const { pathOf, start } = createCluster(t);
+  mkdirSync(`${pathOf("a", 3)}.removed`, { recursive: true });
+  writeFileSync(join(`${pathOf("a", 3)}.removed`, "checkpoint.db"), "");
+  await start("a");
+  assert.equal(
+    readdirSync(dirname(pathOf("a", 0)))
+      .toSorted()
+      .join(""),
+    "012345",
+  );
+});
+
+it("an outage of the backend moves nothing, even if one server reconnects first", async (t) => {
+  const { memory, servers, events, run, settle } = createCluster(t);
+  await settle("abcd");
+  memory.isStandbyAway = true;
+  await run(3 * REPLACE_S);
+  memory.standbyReturns("catches up");
+  const late = [...servers].slice(1);
+  for (const [name] of late) servers.delete(name);
+  await run(12);
+  for (const entry of late) servers.set(...entry);
+  await run(20);
+  assert.deepEqual(events, []);
+});
+
+it("running servers restore a purged or damaged membership log", async (t) => {
+  const { memory, events, start, run, settle } = createCluster(t);
+  await settle("abcd");
+  memory.entries.clear();
+  await run(20);
+  memory.add(Buffer.from("{"));
+  await run(20);
+  assert.deepEqual([events, (await start("e")).membership.state.members.length], [[], 5]);
+});
+
+it("a server on a copy of the backend ignores the original's leaders, and loads everything", async (t) => {
+  const original = createCluster(t);
+  await original.settle("abc");
+  const copy = createCluster(t);
+  const restore = () => Object.assign(copy.memory, structuredClone(original.memory));
+  restore();
+  const { manager } = await copy.start("x");
+  for (let second = 0; second < 20; second++) {
+    if (second === 2) await original.run(20).then(restore);
+    await copy.run(1);
+    assert.deepEqual(
+      manager.leaderHints(0).filter(({ name }) => name !== "leader of x"),
+      [],
+    );
+  }
+  assert.equal(copy.copies(), "111111");
+  assert.equal(original.servers.get("a").manager.leaderHints(0).length, 2);
+});
+
+it("the highest number of replicas wins", async (t) => {
+  const { start, run, settle, copies } = createCluster(t);
+  await settle("abc");
+  for (const [replicas, expected] of [
+    [3, "333333"],
+    [2, "222222"],
+  ]) {
+    await start("d", { replicas });
+    await run(10);
+    assert.equal(copies(), expected);
+  }
+});
+
+it(`converges and stays bounded while servers change their names (seed ${SEED})`, async (t) => {
+  const { memory, servers, start, run, copies } = createCluster(t);
+  const random = seededRandom(SEED);
+  for (let step = 0; step < 25; step++) {
+    if (servers.size > 2 + 3 * random())
+      servers.delete([...servers.keys()][Math.floor(random() * servers.size)]);
+    await run(Math.floor(15 * random()));
+    await start(`s${step}`);
+  }
+  await run(2 * REPLACE_S);
+  assert.equal(copies(), "222222");
+  assert.equal(servers.get("s24").membership.state.members.length, servers.size);
+  assert.ok(memory.last > 500 && memory.entries.size <= 128, `${memory.entries.size} of ${memory.last}`);
+});

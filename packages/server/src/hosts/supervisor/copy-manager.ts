@@ -1,0 +1,221 @@
+/** Adds and removes this server's copies of partitions, so that they follow the cluster's assignment. */
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { describeError, MINUTE } from "@holdfast/protocol";
+
+import type { Clock, ServerLog } from "../../base/index.ts";
+import {
+  HANDOVER_COOLDOWN_MS,
+  isCopyReplaced,
+  lacksSuccessor,
+  type LeaderHint,
+  type MemberReport,
+  type Membership,
+  temporaryHolder,
+} from "../../cluster/index.ts";
+import { awaitLogRequest } from "../standalone/shared-log-backend.ts";
+import { findCopies, removeCopy } from "./copy-directories.ts";
+import type { SupervisedPartition } from "./supervised-partition.ts";
+
+const POLL_MS = 200;
+/** The maximum random delay after another server has won a position. */
+const CONFLICT_MS = 50;
+/** A starting server loads no temporary copy for this long, because the holders may be starting too. */
+const START_MS = 6_000;
+/** How long client connections can delay the removal of a copy. */
+const DRAIN_MS = 10 * MINUTE;
+/** How long a stopping server waits for its last heartbeat, and for other servers to load what only it holds. */
+const [LEAVE_MS, SUCCESSOR_MS] = [1_000, 10_000];
+
+export type CopyManagerDeps = {
+  readonly clock: Pick<Clock, "elapsed">;
+  readonly log: ServerLog;
+  readonly name: string;
+  readonly data: string;
+  readonly replicas: number;
+  readonly membership: Membership;
+  readonly partitions: readonly SupervisedPartition[];
+  /** Called after each attempt to read the membership log. */
+  readonly onSync: () => void;
+};
+
+/** The `Clock.elapsed` times at which a copy became surplus, and at which its connections had ended. */
+type Removal = { readonly since: number; drainedAt?: number; finishing?: Promise<void> };
+
+export class CopyManager {
+  /** The reason why the membership log is unreachable. */
+  problem: string | undefined;
+  readonly #deps: CopyManagerDeps;
+  readonly #removals = new Map<number, Removal>();
+  #joinedAt = 0;
+  #cooldownUntil = 0;
+  #phase: "running" | "leaving" | "closed" = "running";
+  #wake = Promise.withResolvers<void>();
+
+  constructor(deps: CopyManagerDeps) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Joins the cluster, and returns the partitions to start with. They include every copy on the disk, because such a copy can
+   * detect and repair a loss in the shared log.
+   */
+  async join(): Promise<readonly SupervisedPartition[]> {
+    const { clock, data, membership, name, partitions } = this.#deps;
+    const stored = await findCopies(data, partitions.length);
+    const copies = Object.fromEntries(stored.map((number) => [number, { status: "behind" } as const]));
+    while (!(await awaitLogRequest(membership.sync({ ...this.#report(), copies }))))
+      await sleep(Math.random() * CONFLICT_MS);
+    this.#joinedAt = clock.elapsed();
+    return partitions.filter(
+      ({ number }) => number in copies || membership.state.holders[number]?.includes(name),
+    );
+  }
+
+  /** Calls `step` until the manager is closed. */
+  async run(): Promise<void> {
+    while (this.#phase !== "closed") {
+      const wake = (this.#wake = Promise.withResolvers());
+      const isSynced = await this.step().catch(this.#deps.log.internalError);
+      const timer = setTimeout(wake.resolve, isSynced === false ? Math.random() * CONFLICT_MS : POLL_MS);
+      await wake.promise;
+      clearTimeout(timer);
+    }
+  }
+
+  /** Returns the result of `Membership.sync`, or undefined if it has failed. No copy changes unless it succeeds. */
+  async step(): Promise<boolean | undefined> {
+    const { log, membership, partitions, onSync } = this.#deps;
+    let isSynced: boolean | undefined;
+    try {
+      isSynced = await membership.sync(this.#report());
+      this.problem = undefined;
+    } catch (error) {
+      if (this.problem === undefined && this.#phase === "running")
+        log.warn(
+          `The membership log is unreachable, so copies of partitions cannot move. Retrying: ${describeError(error)}`,
+        );
+      this.problem = describeError(error);
+    }
+    if (isSynced === true && this.#phase === "running") for (const each of partitions) this.#adjust(each);
+    if (this.#phase !== "closed") onSync();
+    return isSynced;
+  }
+
+  /** Publishes a change without waiting for the next poll. */
+  wake(): void {
+    this.#wake.resolve();
+  }
+
+  startCooldown(): void {
+    this.#cooldownUntil = this.#deps.clock.elapsed() + HANDOVER_COOLDOWN_MS;
+  }
+
+  /** Returns the leaders of a partition according to the servers that are known to use this log. */
+  leaderHints(partition: number): readonly LeaderHint[] {
+    const { membership } = this.#deps;
+    return membership.state.members
+      .filter(({ name }) => membership.seenAt(name) !== undefined)
+      .flatMap(({ copies }) => copies[partition]?.leader ?? []);
+  }
+
+  /** Announces that this server is stopping. It keeps its assignment, so a restart moves no data. */
+  async leave(): Promise<void> {
+    const { clock, membership, name, partitions } = this.#deps;
+    const startedAt = clock.elapsed();
+    const waitWhile = async (ms: number, isPending: () => boolean): Promise<void> => {
+      while (this.problem === undefined && clock.elapsed() - startedAt < ms && isPending()) await sleep(10);
+    };
+    this.#phase = "leaving";
+    this.wake();
+    await waitWhile(LEAVE_MS, () =>
+      membership.state.members.some((each) => each.name === name && !each.isDown),
+    );
+    await waitWhile(SUCCESSOR_MS, () =>
+      partitions.some(({ isLeading, number }) => isLeading && lacksSuccessor(membership.state, number, name)),
+    );
+    await Promise.all([...this.#removals.values()].flatMap(({ finishing }) => finishing ?? []));
+  }
+
+  /** Ends the heartbeats. Call it after the processes have stopped, because they need to learn new leaders until then. */
+  close(): void {
+    this.#phase = "closed";
+    this.wake();
+  }
+
+  #report(): MemberReport {
+    const { clock, partitions, replicas } = this.#deps;
+    const copies = partitions
+      .filter(({ isHeld }) => isHeld)
+      .map(({ number, status, isReady, leader: { leader, epoch } }) => {
+        return [
+          number,
+          { status, ...(isReady && leader && { leader: { name: leader.name, epoch } }) },
+        ] as const;
+      });
+    return {
+      replicas,
+      copies: Object.fromEntries(copies),
+      isCoolingDown: clock.elapsed() < this.#cooldownUntil,
+      isDown: this.#phase !== "running",
+    };
+  }
+
+  #adjust(partition: SupervisedPartition): void {
+    const { clock, membership, name } = this.#deps;
+    const { number } = partition;
+    const now = clock.elapsed();
+    const holders = membership.state.holders[number] ?? [];
+    const removal = this.#removals.get(number) ?? { since: now };
+    if (removal.finishing !== undefined) return;
+    if (!partition.isHeld) {
+      if (holders.includes(name)) this.#add(partition, "it is assigned to this server");
+      else if (now - this.#joinedAt >= START_MS && temporaryHolder(membership.state, number) === name)
+        this.#add(partition, "none of its holders is available");
+      return;
+    }
+    // A copy that cannot follow the log may have entries that the log has lost.
+    const isSurplus = partition.whyNotReady === undefined || partition.isLoadingNewCopy;
+    partition.setDraining(isSurplus && this.#isReplaced(partition));
+    if (!partition.isDraining) return void this.#removals.delete(number);
+    this.#removals.set(number, removal);
+    if (partition.hasConnections && now - removal.since < DRAIN_MS) return;
+    const drainedAt = (removal.drainedAt ??= now);
+    // A holder that has just died still counts as up, so each one must send another heartbeat.
+    if (holders.every((holder) => (membership.seenAt(holder) ?? 0) > drainedAt))
+      removal.finishing = this.#remove(partition).finally(() => this.#removals.delete(number));
+  }
+
+  #isReplaced({ number, isLeading, leader }: SupervisedPartition): boolean {
+    const { membership, name } = this.#deps;
+    return !isLeading && leader.leader !== undefined && isCopyReplaced(membership.state, number, name);
+  }
+
+  #add(partition: SupervisedPartition, reason: string): void {
+    const { number } = partition;
+    this.#deps.log.write("info", "copy-added", `Loading a copy of partition ${number}, because ${reason}`, {
+      partition: number,
+    });
+    partition.add({ isNew: true });
+  }
+
+  async #remove(partition: SupervisedPartition): Promise<void> {
+    const { data, log } = this.#deps;
+    const { number, leader } = partition;
+    await partition.release();
+    // The process may have taken over just before it stopped.
+    if (partition.leader.epoch !== leader.epoch || !this.#isReplaced(partition))
+      return partition.add({ isNew: false });
+    try {
+      await removeCopy(data, number);
+      log.write("info", "copy-removed", `Removed the copy of partition ${number}, which other servers hold`, {
+        partition: number,
+      });
+    } catch (error) {
+      log.warn(
+        `The unused copy of partition ${number} could not be deleted: ${describeError(error)}. The next start retries`,
+      );
+    }
+  }
+}

@@ -1,0 +1,80 @@
+/** The parts that a supervisor adds if its server holds only some partitions. */
+
+import { isDeepStrictEqual } from "node:util";
+
+import { type ServerLog, systemClock } from "../../base/index.ts";
+import { type ClusterAssignment, Membership, pingLeader, toClusterAssignment } from "../../cluster/index.ts";
+import { CopyManager } from "./copy-manager.ts";
+import { type Gateway, openGateway } from "./gateway.ts";
+import type { LeaderHintVerifier } from "./leader-hints.ts";
+import type { SupervisorResources } from "./shared-resources.ts";
+import { heldAddresses, type SupervisedPartition } from "./supervised-partition.ts";
+
+const PING_MS = 1_000;
+/** The number of consecutive lost pings after which the connections to a leader count as broken. */
+const LOST_MAX = 3;
+
+export type PartialReplicationDeps = {
+  readonly log: ServerLog;
+  readonly partitions: readonly SupervisedPartition[];
+  readonly hints: ReadonlyMap<number, LeaderHintVerifier>;
+  /** Called when `assignment` or `copies.problem` has changed. */
+  readonly onChange: () => void;
+  readonly onSilent: (partition: SupervisedPartition) => void;
+};
+
+export type PartialReplication = {
+  readonly copies: CopyManager;
+  readonly gateway: Gateway;
+  assignment?: ClusterAssignment;
+};
+
+/** Returns undefined if the server holds every partition. */
+export async function openPartialReplication(
+  resources: SupervisorResources,
+  deps: PartialReplicationDeps,
+  opened: AsyncDisposableStack,
+): Promise<PartialReplication | undefined> {
+  const { config, layout, name, membershipLog } = resources;
+  if (name === undefined || membershipLog === undefined) return undefined;
+  const { log, partitions, hints } = deps;
+  const { data } = config.values;
+  const common = { ...membershipLog, clock: systemClock, name };
+  const membership = new Membership({ ...common, partitions: layout.count });
+  let { state } = membership;
+  let problem: string | undefined;
+  const onSync = (): void => {
+    // A process that follows its log reports the leader itself.
+    for (const { number, whyNotReady } of partitions)
+      if (whyNotReady !== undefined && copies.problem === undefined)
+        void hints.get(number)?.checkNow(copies.leaderHints(number));
+    if (state === membership.state && problem === copies.problem) return;
+    const before = [replication.assignment, problem];
+    [state, problem] = [membership.state, copies.problem];
+    replication.assignment = toClusterAssignment(state);
+    if (!isDeepStrictEqual(before, [replication.assignment, problem])) deps.onChange();
+  };
+  const copies: CopyManager = new CopyManager({ ...common, log, data, membership, partitions, onSync });
+  opened.defer(() => copies.close());
+  const hasProcess = (): boolean => partitions.some(({ isReady, isDraining }) => isReady && !isDraining);
+  const gateway = await openGateway(
+    { ...resources, log, hasProcess, siblings: () => heldAddresses(partitions) },
+    opened,
+  );
+  opened.use(pingRemoteLeaders(gateway, deps));
+  const replication: PartialReplication = { copies, gateway };
+  return replication;
+}
+
+/** Detects broken connections to the leaders that no local follower reports to. */
+function pingRemoteLeaders({ peers }: Gateway, { partitions, onSilent }: PartialReplicationDeps): Disposable {
+  const losses = new WeakMap<object, number>();
+  const ping = async (partition: SupervisedPartition): Promise<void> => {
+    const { leader: term } = partition;
+    if (partition.isReady || term.leader === undefined) return;
+    const lost = (await pingLeader(peers.client, term.leader)) ? 0 : (losses.get(term) ?? 0) + 1;
+    losses.set(term, lost % LOST_MAX);
+    if (lost === LOST_MAX && partition.leader === term) onSilent(partition);
+  };
+  return setInterval(() => partitions.forEach((each) => void ping(each)), PING_MS).unref();
+}
