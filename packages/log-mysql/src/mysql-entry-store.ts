@@ -7,7 +7,7 @@
  * still decides which entry counts.
  *
  * A visible row is not necessarily on a replica, for example after a crash of the primary. Every read that returns rows is
- * therefore followed by a proof in the same session.
+ * therefore followed by a proof in the same session, except for `readUnconfirmed`.
  */
 
 import { hash } from "node:crypto";
@@ -27,7 +27,7 @@ import { MysqlLogConnection, MYSQL_LARGE_TIMEOUT_MS } from "./connection.ts";
 import { DISK_FULL, DUPLICATE_KEY, NULL_VALUE, mysqlErrno, SetupError, TABLE_FULL } from "./errors.ts";
 import { IS_WRITABLE_SQL, type MysqlPrimary, type MysqlResultRow } from "./primary-session.ts";
 import { MYSQL_PROXY_HINT } from "./proxy-detection.ts";
-import { REPLICATION_POLICIES } from "./replication.ts";
+import { ReadOnlyError, REPLICATION_POLICIES } from "./replication.ts";
 import { loadMysqlDriver } from "./session.ts";
 import { mysqlSharedFiles } from "./shared-files.ts";
 import {
@@ -189,19 +189,32 @@ class MysqlEntryStore implements SharedLogStore {
   }
 
   read(from: number): Promise<readonly StoredLogEntry[]> {
-    const { entry } = this.#tables;
-    const next = `FROM ${entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position`;
     return this.#reader.run(async (session) => {
-      const lengths = await session.select(`SELECT length ${next} LIMIT ${READ_MAX}`, [from]);
-      let [count, total] = [0, 0];
-      while (count < lengths.length && total < READ_BYTES) total += Number(lengths[count++]?.[0]);
-      if (count === 0) return [];
-      const rows = await session.select(`SELECT position, length, bytes ${next} LIMIT ${count}`, [from]);
-      const entries: StoredLogEntry[] = [];
-      for (const row of rows) entries.push(await this.#entryOf(session, row));
-      await session.prove();
+      const entries = await this.#selectEntries(session, from);
+      if (entries.length > 0) await session.prove();
       return entries;
     }, MYSQL_LARGE_TIMEOUT_MS);
+  }
+
+  readUnconfirmed(from: number): Promise<readonly StoredLogEntry[]> {
+    return this.#reader.run((session) => this.#selectEntries(session, from), MYSQL_LARGE_TIMEOUT_MS);
+  }
+
+  async #selectEntries(session: MysqlPrimary, from: number): Promise<readonly StoredLogEntry[]> {
+    const next = `FROM ${this.#tables.entry} WHERE position >= CAST(? AS SIGNED) ORDER BY position`;
+    const lengths = await session.select(`SELECT length ${next} LIMIT ${READ_MAX}`, [from]);
+    let [count, total] = [0, 0];
+    while (count < lengths.length && total < READ_BYTES) total += Number(lengths[count++]?.[0]);
+    if (count === 0) return [];
+    const rows = await session.select(
+      `SELECT position, length, bytes, ${IS_WRITABLE_SQL} ${next} LIMIT ${count}`,
+      [from],
+    );
+    // A demoted primary keeps its sessions, and receives entries with any delay.
+    if (Number(rows[0]?.[3]) === 0) throw new ReadOnlyError();
+    const entries: StoredLogEntry[] = [];
+    for (const row of rows) entries.push(await this.#entryOf(session, row));
+    return entries;
   }
 
   /** If parts are missing, the entry fails its checksum. The caller then finds that it was trimmed, or reports the damage. */

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import { after, before, describe, it } from "node:test";
 
+import { SharedLog } from "@holdfast/storage/shared";
 import { until } from "@holdfast/testkit";
 import { lacksMysql, MysqlPair } from "@holdfast/testkit/mysql-pair";
 
@@ -38,6 +39,24 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
     };
 
     testSharedLogIn(flavor, (name) => openMysqlLogStore(pair.url(`prefix=${name}`)));
+
+    it("an append is one commit, and a follower commits nothing", async (t) => {
+      const logOn = async (writer: string) =>
+        SharedLog.open({ store: await open(t, "steady"), writer, edition: 1, now: () => 0 });
+      const commits = async () => Number(await pair.status("yes_tx"));
+      const leader = await logOn("leader");
+      await leader.lead();
+      const follower = await logOn("follower");
+      const start = await commits();
+      for (let position = 2; position <= 11; position++) {
+        await leader.append({ position, payload: randomBytes(100) }, position - 1);
+        await follower.poll();
+        assert.equal(follower.tail(), position - 1);
+      }
+      assert.equal((await commits()) - start, 10);
+      await follower.next();
+      assert.deepEqual([follower.tail(), (await commits()) - start], [11, 11]);
+    });
 
     it("servers that start concurrently create the tables once", async (t) => {
       const stores = await Promise.all([1, 2, 3, 4].map(() => open(t, "together")));
@@ -141,9 +160,12 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       const store = await open(t, "", pair.url("prefix=demoted").replace("//holdfast", "//admin"));
       await store.put(1, Buffer.from("a"));
       await store.range();
+      const follower = await open(t, "demoted");
+      await follower.readUnconfirmed(1);
       await setting(t, "read_only", 1);
       await assert.rejects(store.put(2, Buffer.from("b")), /read-only/);
       await assert.rejects(store.range(), /read-only/);
+      await assert.rejects(follower.readUnconfirmed(1), /read-only/);
       assert.equal(await count("demoted_entry"), 1);
     });
 

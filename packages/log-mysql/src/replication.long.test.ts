@@ -58,6 +58,7 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
         .then((found) => (outcome = found));
       await until(() => leader.trouble);
       assert.equal(await lastOn(pair.primary), 2);
+      assert.deepEqual([await follower.poll(), follower.lastRead.position], [[], 2]);
       const attempts = {
         follow: () => follower.next(),
         range: () => stores[0].range(),

@@ -4,7 +4,7 @@
  *
  * A visible row is not necessarily durable. PostgreSQL can expose rows that the synchronous standby does not have. This
  * happens after a crash, or when a session is cancelled or terminated while it is waiting for the standby. A failover would
- * lose those rows. Each read that returns rows therefore also locks a row. The lock counts as a write, so the statement
+ * lose those rows. Each confirmed read therefore also locks a row. The lock counts as a write, so the statement
  * returns only once the standby has every row that the statement saw. A separate statement could not prove this, because it
  * might reach a different database.
  */
@@ -246,11 +246,19 @@ class PostgresEntryStore implements SharedLogStore {
     }
   }
 
-  async read(from: number): Promise<readonly StoredLogEntry[]> {
+  read(from: number): Promise<readonly StoredLogEntry[]> {
+    return this.#read(from, this.#proof);
+  }
+
+  readUnconfirmed(from: number): Promise<readonly StoredLogEntry[]> {
+    return this.#read(from, "true");
+  }
+
+  async #read(from: number, proof: string): Promise<readonly StoredLogEntry[]> {
     const next = `SELECT position, bytes FROM ${this.#schema}.entry WHERE position >= $1::bigint ORDER BY position LIMIT ${READ_MAX}`;
     const sized = `SELECT *, sum(length(bytes)) OVER (ORDER BY position) - length(bytes) AS before FROM (${next}) AS next`;
     const rows = await this.#proven(
-      `SELECT position::float8, bytes, ${this.#proof} FROM (${sized}) AS sized WHERE before < ${READ_BYTES} ORDER BY position`,
+      `SELECT position::float8, bytes, ${proof} FROM (${sized}) AS sized WHERE before < ${READ_BYTES} ORDER BY position`,
       [from],
       READ_MS,
     );

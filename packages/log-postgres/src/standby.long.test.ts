@@ -50,6 +50,8 @@ describe("while the synchronous standby is down", { skip }, () => {
     void leader.append({ position: 2, payload: Buffer.from("a call") }, 1).then((found) => (outcome = found));
     await until(() => primary.query(`SELECT pg_cancel_backend(pid) ${WAITING}`).length > 0);
     await until(() => primary.query("SELECT max(position) FROM holdfast.entry")[0] === "2");
+    // A commit would wait for the standby.
+    assert.deepEqual([await follower.poll(), follower.lastRead.position], [[], 2]);
     const attempts = {
       follow: () => follower.next(),
       lead: () => follower.lead(),

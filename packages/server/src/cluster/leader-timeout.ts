@@ -45,6 +45,11 @@ export class LeaderTimeout {
     return this.#options.clock.elapsed() - (this.#pausedAt ?? this.#entryAt);
   }
 
+  /** True if the leader has missed a heartbeat. */
+  get isOverdue(): boolean {
+    return this.#options.clock.elapsed() - this.#entryAt >= OVERDUE_MS;
+  }
+
   /** Returns a warning for a takeover from a responsive leader that could not store a large entry. */
   slowEntryWarning(): string | undefined {
     const { clock, takeOverMs } = this.#options;
@@ -63,12 +68,12 @@ export class LeaderTimeout {
   }
 
   /**
-   * Returns the value of `ms` at which the leader counts as failed. Call this after each read that finds no entry, with the time
+   * Returns the value of `ms` at which the leader counts as failed. Call this after each read that finds no new entry, with the time
    * at which the read started. Rejects if the backend accepts no writes.
    */
   async timeoutMs(readAt: number): Promise<number> {
     const { clock, takeOverMs, probe } = this.#options;
-    if (clock.elapsed() - this.#entryAt < OVERDUE_MS) return takeOverMs;
+    if (!this.isOverdue) return takeOverMs;
     // The response is not awaited, so a dead or frozen leader delays nothing.
     if (!this.#isAsking) void this.#probe();
     await probe();

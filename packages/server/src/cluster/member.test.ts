@@ -220,11 +220,11 @@ it("a follower is behind until it has caught up, and while it cannot read new en
   await member.start();
   assert.deepEqual([...reasons, member.whyBehind()], ["it is catching up with the shared log", undefined]);
   member.retire();
-  const read = t.mock.method(store, "read", async () => []);
+  for (const method of ["read", "readUnconfirmed"]) t.mock.method(store, method, async () => []);
   await append(other);
   await ticksUntil(() => clock.elapsed() > 20_000);
   assert.match(member.whyBehind(), /cannot read the shared log after position 201/);
-  read.mock.restore();
+  t.mock.restoreAll();
   await ticksUntil(() => member.state.position > 201);
   assert.equal(member.whyBehind(), undefined);
 });
@@ -279,3 +279,43 @@ for (const bytes of [100, 3_000_000])
     assert.equal(await hasCrashed, true);
     assert.match(warnings.join(), bytes === 100 ? /^$/ : /entry of 3000000 bytes.*2 MB per second/);
   });
+
+it("a follower causes no commit until the leader is silent, and the withheld entry does not delay its takeover", async (t) => {
+  const memory = new EntryMemory();
+  const leader = await openLog(memory, "two 10.0.0.2:1");
+  await leader.lead();
+  const [clock, store, applied] = [hurriedClock(), new MemoryEntryStore(memory), []];
+  const { promise: tookOverAt, resolve } = Promise.withResolvers<number>();
+  const member = memberOn(memory, {
+    clock,
+    openLog: () => SharedLog.open({ store, writer: "one 10.0.0.1:1", edition: 1 }),
+    openStandby: async (log) => ({
+      ...standbyOn(log),
+      follow: ({ position }) => applied.push(position),
+      lead: async () => resolve(clock.elapsed()),
+    }),
+  });
+  t.after(() => member.close());
+  await member.start();
+  await append(leader);
+  await ticksUntil(() => applied.length === 1);
+  const committing = ["read", "range", "put", "agree", "recall"].map((name) => t.mock.method(store, name));
+  for (let beats = 0; beats < 5; beats++) {
+    await append(leader);
+    const beatAt = clock.elapsed();
+    await ticksUntil(() => clock.elapsed() >= beatAt + 500);
+  }
+  assert.equal(applied.at(-1), 6);
+  member.expectEntry(7);
+  await ticksUntil(() => applied.at(-1) === 7);
+  assert.deepEqual(
+    committing.flatMap(({ mock }) => mock.calls),
+    [],
+  );
+  await append(leader);
+  await ticksUntil(() => member.log.lastRead.position === 8);
+  const readAt = clock.elapsed();
+  const waitedMs = (await tookOverAt) - readAt;
+  assert.ok(waitedMs >= 1_400 && waitedMs <= 1_600, String(waitedMs));
+  assert.deepEqual(applied, [2, 3, 4, 5, 6, 7, 8]);
+});

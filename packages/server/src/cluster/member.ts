@@ -117,8 +117,10 @@ export class ClusterMember {
   #hasCaughtUp = false;
   /** The time at which this server last read an entry, or started to follow. */
   #progressAt = 0;
-  /** The position of an entry that is known to exist. It shortens one pause between polls. */
-  #expectedPosition = 0;
+  /** The highest position that a leader has reported as durable. */
+  #durablePosition = 0;
+  /** True if a caller is waiting for that position. It shortens one pause between polls. */
+  #isEntryExpected = false;
   #endPollPause: (() => void) | undefined;
 
   constructor(options: ClusterMemberOptions) {
@@ -209,9 +211,13 @@ export class ClusterMember {
     this.#restUntil = Infinity;
   }
 
-  /** Makes a follower read the log without waiting for its next poll, because an entry exists at this position. */
+  /**
+   * Makes a follower apply the log up to this position without waiting for its next poll. A leader that `state` has named must
+   * have reported the position as durable.
+   */
   expectEntry(position: number): void {
-    this.#expectedPosition = Math.max(this.#expectedPosition, position);
+    this.#durablePosition = Math.max(this.#durablePosition, position);
+    this.#isEntryExpected = true;
     this.#endPollPause?.();
   }
 
@@ -284,12 +290,16 @@ export class ClusterMember {
       if (failure !== undefined) throw new LogFailedError(failure.message, { cause: failure });
       try {
         const readAt = clock.elapsed();
-        const batches = await log.next();
+        const { mark } = log.lastRead;
+        // `poll` withholds the newest entry, so it needs a leader that will append another one.
+        const isSteady = this.#hasCaughtUp && this.state.leader !== undefined && !silence.isOverdue;
+        const batches = await (isSteady ? log.poll(this.#durablePosition) : log.next());
         for (const [index, batch] of batches.entries()) {
           standby.follow(batch);
           if (index % APPLIED_PER_TICK === APPLIED_PER_TICK - 1) await this.#pause(0);
         }
-        if (batches.length > 0) {
+        // The timeout starts when an entry is first read. Confirming it later says nothing about the leader.
+        if (log.lastRead.mark !== mark) {
           silence = this.#recordProgress(log);
           this.#recordProblem(undefined);
           this.#setRole("following");
@@ -312,7 +322,7 @@ export class ClusterMember {
         const overdueMs = silence.ms - timeoutMs;
         const isDue = overdueMs >= INELIGIBLE_DELAY_MS || (overdueMs >= 0 && whyIneligible() === undefined);
         const warning = silence.slowEntryWarning();
-        if (isDue && clock.elapsed() >= this.#restUntil && (await log.lead())) {
+        if (isDue && batches.length === 0 && clock.elapsed() >= this.#restUntil && (await log.lead())) {
           if (warning !== undefined) this.#options.onWarning(warning);
           return end;
         }
@@ -430,8 +440,8 @@ export class ClusterMember {
   }
 
   #pauseBeforePoll(log: SharedLog): Promise<void> {
-    const isBehind = log.tail() < this.#expectedPosition;
-    this.#expectedPosition = 0;
+    const isBehind = this.#isEntryExpected && log.tail() < this.#durablePosition;
+    this.#isEntryExpected = false;
     if (isBehind) return this.#pause(0);
     return new Promise((resolve) => {
       this.#endPollPause = resolve;

@@ -85,6 +85,22 @@ export function testEntryStore(name: string, factory: () => Promise<EntriesUnder
       assert.deepEqual(await positionsFrom(store, 1), [1, 2, 3]);
     });
 
+    check("polls return each entry once, at the latest when it has a successor", async (_system, store) => {
+      const leader = await leading(store);
+      const follower = await SharedLog.open({ store, writer: "follower", edition: 1 });
+      const batches = [];
+      for (const position of [2, 3, 4]) {
+        await leader.append({ position, payload: bytesOf(position) }, position - 1);
+        while (follower.lastRead.position < position) batches.push(...(await follower.poll()));
+        assert.ok(follower.tail() >= position - 1);
+      }
+      batches.push(...(await follower.poll(4)));
+      assert.deepEqual(
+        batches.map(({ position }) => position),
+        [2, 3, 4],
+      );
+    });
+
     check("a probe stores nothing", async (_system, store) => {
       const log = await leading(store);
       await log.probe();

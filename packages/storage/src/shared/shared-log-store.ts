@@ -55,6 +55,10 @@ export interface SharedLogStore {
    */
   read(from: number): Promise<readonly StoredLogEntry[]>;
   /**
+   * Like `read`, but never writes to the backend, so a failover could still lose the entries. Absent if `read` needs no write.
+   */
+  readUnconfirmed?(from: number): Promise<readonly StoredLogEntry[]>;
+  /**
    * Like `read`, but reads from another replica. Absent if the backend hides its replicas and keeps them consistent
    * automatically.
    */

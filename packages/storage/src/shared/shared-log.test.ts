@@ -379,3 +379,46 @@ test("an append succeeds although every transfer of its entry is late", async ()
   assert.ok(log.pendingBytes > size);
   assert.deepEqual([await appending, await append(log), log.pendingBytes], ["ok", "ok", undefined]);
 });
+
+for (const later of [0, 2])
+  test(`a poll never returns an entry that a failover replaces, with ${later} later entries`, async () => {
+    const memory = new EntryMemory();
+    const one = await leading(memory);
+    const follower = await openLog(memory, "follower");
+    memory.isStandbyAway = true;
+    await Promise.all([append(one), one.close()]);
+    assert.deepEqual([await follower.poll(1), follower.lastRead.position], [[], 2]);
+    await assert.rejects(follower.next());
+    memory.standbyReturns("is promoted");
+    const two = await leading(memory, "two");
+    for (let count = 0; count < later; count++) await append(two, 7);
+    const batches = [...(await follower.poll()), ...(await follower.next())];
+    assert.deepEqual(
+      batches.map(({ payload }) => payload.length),
+      [0, 7, 7].slice(0, later + 1),
+    );
+    assert.deepEqual(follower.lastRead, two.end);
+  });
+
+test("a poll does not withhold a change of the leader", async () => {
+  const memory = new EntryMemory();
+  const one = await leading(memory);
+  const follower = await openLog(memory, "follower");
+  await append(one);
+  await follower.poll();
+  await one.resign();
+  assert.deepEqual([(await follower.poll()).length, follower.end.kind], [2, "end"]);
+  await leading(memory, "two");
+  assert.deepEqual([(await follower.poll()).length, follower.end.writer], [1, "two"]);
+});
+
+test("a poll reports damaged and trimmed entries", async () => {
+  const memory = new EntryMemory();
+  const one = await leading(memory);
+  const follower = await openLog(memory, "follower");
+  for (let count = 0; count < 3; count++) await append(one);
+  memory.entries.get(2)[60] ^= 1;
+  await assert.rejects(follower.poll(), LogCorruptError);
+  await one.trim(3);
+  await assert.rejects(follower.poll(), LogTrimmedError);
+});

@@ -12,7 +12,8 @@
  * rejected or identical to the intended entry. This requires that nothing in an entry changes between attempts.
  *
  * Only one `put` is in flight at a time. With two, the first could be lost and the second could arrive after a new leader
- * has stored one entry. The second would then be at the next position, and would be stored.
+ * has stored one entry. The second would then be at the next position, and would be stored. Followers also rely on this
+ * rule: an entry is sent only after its predecessor is durable, so it confirms the entry whose mark it contains.
  */
 
 import { randomBytes } from "node:crypto";
@@ -41,7 +42,7 @@ import {
   type DecodedEntry,
 } from "./entry-codec.ts";
 import type { SharedLogStore, StoredLogEntry } from "./shared-log-store.ts";
-import { readVerifiedEntries } from "./verified-read.ts";
+import { readVerifiedEntries, verifyEntries } from "./verified-read.ts";
 
 /** The range of delays before an unknown outcome is looked up again, in milliseconds. */
 const RETRY_MS_MIN = 10;
@@ -97,6 +98,8 @@ export class SharedLog implements PartitionLog {
   readonly #wait: (ms: number) => Promise<void>;
   #first: number;
   #end: LastSharedLogEntry;
+  /** The entry after `#end`, if `poll` has read it but does not know that it is durable. */
+  #unconfirmed: DecodedEntry | undefined;
   #followsOlderEdition = false;
   /** The marks of the entries that a checkpoint may still need. */
   readonly #marks = new Map<number, LogEntryHash>();
@@ -162,6 +165,11 @@ export class SharedLog implements PartitionLog {
 
   get end(): LastSharedLogEntry {
     return this.#end;
+  }
+
+  /** Like `end`, but includes an entry that `poll` has withheld. A failover of the backend can lose that entry. */
+  get lastRead(): LastSharedLogEntry {
+    return this.#unconfirmed ?? this.#end;
   }
 
   /** True if the last entry that `next` returned is from a program that cannot read this program's entries. */
@@ -302,8 +310,40 @@ export class SharedLog implements PartitionLog {
   async next(): Promise<readonly LogBatch[]> {
     this.#requireNotMoved();
     const stored = await this.#store.read(this.tail() + 1);
-    if (stored.length === 0) return [];
-    const entries = await this.#readEntries(this.tail() + 1, this.#end.mark, stored);
+    return this.#accept(
+      stored.length === 0 ? [] : await this.#readEntries(this.tail() + 1, this.#end.mark, stored),
+    );
+  }
+
+  /**
+   * Like `next`, but causes no write in the backend while the leader stays the same. It withholds the newest entry until that has
+   * a successor, so call `next` if the leader is silent.
+   *
+   * `durablePosition` also releases the entry. It must come from the leader of `end.epoch` or an earlier one. A leader never
+   * sends two different batches for one position, so its report identifies the entry.
+   */
+  async poll(durablePosition = 0): Promise<readonly LogBatch[]> {
+    if (this.#store.readUnconfirmed === undefined) return await this.next();
+    this.#requireNotMoved();
+    const { position, mark } = this.lastRead;
+    const stored = await this.#store.readUnconfirmed(position + 1);
+    const entries = this.#unconfirmed === undefined ? [] : [this.#unconfirmed];
+    try {
+      entries.push(...verifyEntries(stored, position + 1, mark));
+    } catch {
+      // A failover may have replaced the withheld entry. Only a confirmed read can show that the log is damaged or trimmed.
+      return await this.next();
+    }
+    // A change of the leader must not wait for another entry.
+    if (entries.some(({ kind, edition }) => kind !== "records" || edition > this.#options.edition))
+      return await this.next();
+    const unconfirmed = this.tail() + entries.length > durablePosition ? entries.pop() : undefined;
+    return this.#accept(entries, unconfirmed);
+  }
+
+  /** Advances the log over durable entries of other servers. */
+  #accept(entries: readonly DecodedEntry[], unconfirmed?: DecodedEntry): readonly LogBatch[] {
+    this.#unconfirmed = unconfirmed;
     for (const entry of entries) {
       this.#marks.set(entry.position, entry.mark);
       this.#end = toLogEnd(entry);
@@ -362,6 +402,7 @@ export class SharedLog implements PartitionLog {
     await this.#store.agree(LOG_NONEMPTY_KEY, EMPTY);
     this.#epoch = begin.end.epoch;
     this.#isLeading = true;
+    this.#unconfirmed = undefined;
     this.#advance(begin.end);
     this.#last = this.#end;
     return true;

@@ -28,7 +28,8 @@ export async function readVerifiedEntries(
   }
 }
 
-function verifyEntries(
+/** Decodes consecutive entries. Throws if one is missing or damaged, or does not follow from its predecessor. */
+export function verifyEntries(
   stored: readonly StoredLogEntry[],
   from: number,
   before?: LogEntryHash,

@@ -113,14 +113,24 @@ export class MemoryEntryStore implements SharedLogStore {
   read(from: number): Promise<readonly StoredLogEntry[]> {
     const memory = this.#memory;
     return this.#carry(() => {
-      const stored: StoredLogEntry[] = [];
-      for (let at = Math.max(from, memory.first); at <= memory.last && stored.length < READ_MAX; at++) {
-        const bytes = memory.entries.get(at);
-        if (bytes !== undefined) stored.push({ position: at, bytes: bytes.slice() });
-      }
+      const stored = this.#visibleEntries(from);
       if (stored.length > 0 || memory.doubtful !== undefined) memory.requireStandby();
       return stored;
     });
+  }
+
+  readUnconfirmed(from: number): Promise<readonly StoredLogEntry[]> {
+    return this.#carry(() => this.#visibleEntries(from));
+  }
+
+  #visibleEntries(from: number): readonly StoredLogEntry[] {
+    const { first, last, entries, doubtful } = this.#memory;
+    const stored: StoredLogEntry[] = [];
+    for (let at = Math.max(from, first); at <= last + 1 && stored.length < READ_MAX; at++) {
+      const bytes = at > last ? doubtful : entries.get(at);
+      if (bytes !== undefined) stored.push({ position: at, bytes: bytes.slice() });
+    }
+    return stored;
   }
 
   trim(upTo: number): Promise<void> {

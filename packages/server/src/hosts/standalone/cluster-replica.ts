@@ -246,7 +246,7 @@ export abstract class ClusterReplica implements ClusterAdmin {
     const disk = diskSpace(this.#parts.directory.path);
     return {
       since,
-      position,
+      position: this.member.log?.lastRead.position ?? position,
       now: systemClock.now(),
       build: BUILD_ID,
       ...(this.partition?.isCandidate === true ? { isCandidate: true } : {}),
