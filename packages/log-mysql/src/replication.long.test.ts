@@ -206,6 +206,16 @@ for (const flavor of ["MySQL", "MariaDB"] as const)
       assert.match(unconfirmed.caution, /can lose committed writes/);
     });
 
+    it("optional replication confirms the first commit after it is enabled, without the Performance Schema", async (t) => {
+      const { pair, open } = await start(t, NEVER_MS, ["--performance-schema=OFF"]);
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_enabled = OFF`);
+      await pair.replica.kill();
+      const store = await open(pair.url("replication=optional"));
+      assert.equal(await store.put(1, bytes), "stored");
+      await pair.primary.query(`SET GLOBAL ${pair.prefix}_timeout = 1, GLOBAL ${pair.prefix}_enabled = ON`);
+      await assert.rejects(store.put(2, bytes), /no semi-synchronous replica/);
+    });
+
     it("a database that the binary log omits is rejected", async (t) => {
       const { open } = await start(t, NEVER_MS, ["--binlog-do-db=other"]);
       await assert.rejects(open(), /binary log includes/);

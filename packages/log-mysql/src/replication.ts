@@ -7,7 +7,8 @@
  * a replica has acknowledged that commit. The binary log is sequential, so the replica also has all earlier commits.
  */
 
-import { SetupError, UnavailableError } from "./errors.ts";
+import { mysqlErrno, SetupError, UnavailableError } from "./errors.ts";
+import type { RunSql } from "./session.ts";
 
 /** Variables or status variables by lowercase name. The names of the semi-synchronous ones have no prefix. */
 export type MysqlServerVariables = ReadonlyMap<string, string>;
@@ -44,6 +45,21 @@ const PACKET_MIN = 4 * 1024 * 1024;
 export const MYSQL_SHOW_VARIABLES_SQL: string = `SHOW VARIABLES WHERE ${variableFilter(SETTINGS)}`;
 export const MYSQL_KILL_STATUS_FILTER_SQL: string = variableFilter(KILLS);
 export const SHOW_STATUS_SQL: string = `SHOW GLOBAL STATUS WHERE ${MYSQL_KILL_STATUS_FILTER_SQL}`;
+const SELECT_STATUS =
+  "SELECT Variable_name, Variable_value FROM performance_schema.global_status WHERE Variable_name";
+
+/**
+ * Returns the cheapest statement that reads the replication status. In MySQL, `SHOW` first copies every status variable to a
+ * temporary table, which doubles its cost. MariaDB needs `SHOW`, because the Performance Schema does not count kills.
+ */
+export async function chooseStatusSql(query: RunSql): Promise<string> {
+  // Only MariaDB executes the comment. A server can also lack the table, deny access to it, or leave it empty.
+  const rows = await query(`${SELECT_STATUS} = 'Uptime' /*M! AND FALSE */`).catch((error: unknown) => {
+    if (mysqlErrno(error) === undefined) throw error;
+    return [];
+  });
+  return rows.length === 0 ? SHOW_STATUS_SQL : `${SELECT_STATUS} LIKE 'rpl_semi_sync%'`;
+}
 
 function variableFilter(others: readonly string[]): string {
   return `Variable_name LIKE 'rpl_semi_sync%' OR Variable_name IN ('${others.join("', '")}')`;
