@@ -4,6 +4,8 @@ import module from "node:module";
 // Enable Node's compile cache, which makes the next start several times faster. bin/holdfast.mjs has already enabled it, but
 // other programs may start this file directly.
 module.enableCompileCache?.();
+// A thread takes about as long to start as the server's code takes to load, so do both concurrently.
+if (process.argv[2] === "serve") (await import("@holdfast/server/log-thread")).startSpareLogThread();
 const { processCliEnvironment } = await import("./process-environment.ts");
 const { runHoldfastCli } = await import("./run-command-line.ts");
 

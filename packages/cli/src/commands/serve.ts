@@ -8,15 +8,10 @@ import {
   type RegisterDeploymentRequest,
   type RegisterDeploymentResponse,
 } from "@holdfast/protocol";
-import {
-  startServer,
-  type ClusterPart,
-  type LoadedConfig,
-  type ServerOptions,
-  rehearse,
-  type Rehearsal,
-} from "@holdfast/server";
+import type { ClusterPart, LoadedConfig, Rehearsal, ServerOptions } from "@holdfast/server";
+import { holdSpareLogThread } from "@holdfast/server/log-thread";
 import { hasPartitions } from "@holdfast/server/partitions";
+import { startServer } from "@holdfast/server/serve";
 import type { RunningSupervisor } from "@holdfast/server/supervisor";
 
 import { type CliCommand, defineCommand, stringFlag, listOption } from "../command.ts";
@@ -27,7 +22,7 @@ import { createCliLogSink } from "../server/log-sink.ts";
 import { loadServerConfig, serverOptionSpecs, inProcessAdmin } from "../server/server-options.ts";
 import { createShutdownSignal, waitForAbort } from "../server/shutdown-signal.ts";
 import { engineFailureExitCode, toStartupError } from "../server/start-failure.ts";
-import { tuneV8 } from "../server/v8-tuning.ts";
+import { saveCompiledCode, tuneV8 } from "../server/v8-tuning.ts";
 import { cliSpawnCommand } from "../shared/cli-spawn-command.ts";
 
 export const serve: CliCommand = defineCommand({
@@ -67,7 +62,6 @@ export const serve: CliCommand = defineCommand({
     });
     const log = createCliLogSink(config.values["logging.format"], { out, environment });
     const isNew = startsEmpty(config);
-    tuneV8();
     const server = await start({
       config,
       onFailed: (reason) => {
@@ -83,6 +77,8 @@ export const serve: CliCommand = defineCommand({
     });
     announce(server, config, isNew, out);
     log.release();
+    // Do not wait for the exit, because a server may be killed.
+    saveCompiledCode();
     const { force, breaking, release } = options;
     const registered = options["service-url"].map((url) =>
       register(
@@ -106,6 +102,9 @@ export const serve: CliCommand = defineCommand({
 type StartedServer = Omit<RunningSupervisor, "pids"> & Partial<Pick<RunningSupervisor, "pids">>;
 
 async function start(options: ServerOptions): Promise<StartedServer> {
+  // Node's built-in code cache is valid only for the default V8 flags. Without it, a thread takes twice as long to start.
+  using _spare = await holdSpareLogThread();
+  tuneV8();
   if (!hasPartitions(options.config)) {
     const server = await startServer(options);
     return Object.assign(server, { recovery: server.engine.recovery });
@@ -236,6 +235,7 @@ async function registerWhenReachable(
 }
 
 async function reportRehearsal(config: LoadedConfig, out: CliOutput): Promise<ExitCode> {
+  const { rehearse } = await import("@holdfast/server");
   const report = await rehearse(config).catch((error: unknown) => {
     throw toStartupError(error, config.values.data);
   });

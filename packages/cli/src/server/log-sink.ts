@@ -1,6 +1,6 @@
 /** Routes the log output of a server that runs inside the CLI. */
 import { escapeLine } from "@holdfast/protocol";
-import { logTo, type LogLine } from "@holdfast/server";
+import { logTo, type LogLine } from "@holdfast/server/serve";
 
 import type { CliOutput } from "../output/output.ts";
 import type { CliEnv } from "../process-environment.ts";

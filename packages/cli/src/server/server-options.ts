@@ -1,6 +1,6 @@
 /** Options of the commands that start a server, and their conversion to settings. */
 import { connect, type AdminClient } from "@holdfast/client";
-import { loadConfig, settings, type LoadedConfig } from "@holdfast/server";
+import { loadConfig, settings, type LoadedConfig } from "@holdfast/server/serve";
 
 import { type CliOptionSpecs, type OptionValues, stringFlag, listOption } from "../command.ts";
 import type { CliEnv } from "../process-environment.ts";

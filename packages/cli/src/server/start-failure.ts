@@ -1,3 +1,4 @@
+import { PartitionStartError } from "@holdfast/server/partitions";
 /** Converts server startup errors (data directory, addresses) to a message, a hint and an exit code. */
 import {
   DirectoryLockedError,
@@ -12,8 +13,7 @@ import {
   StoreCorruptError,
   StoreFormatError,
   StoreUpgradeError,
-} from "@holdfast/server";
-import { PartitionStartError } from "@holdfast/server/partitions";
+} from "@holdfast/server/serve";
 
 import { CliError } from "../cli-error.ts";
 import { ExitCode } from "../exit-code.ts";

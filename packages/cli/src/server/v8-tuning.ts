@@ -1,9 +1,17 @@
 /** Configures V8 for a process that runs only a server. An embedded engine must not change V8 flags. */
+import { flushCompileCache } from "node:module";
 import { setFlagsFromString } from "node:v8";
 
 export function tuneV8(): void {
-  disablePretenuring();
+  setPretenuring(false);
   detachFirstBuffer();
+}
+
+/** Stores compiled code after `tuneV8`. V8 records its flags with the code, and the next start loads it with the defaults. */
+export function saveCompiledCode(): void {
+  setPretenuring(true);
+  flushCompileCache();
+  setPretenuring(false);
 }
 
 /**
@@ -15,11 +23,12 @@ function detachFirstBuffer(): void {
 }
 
 /**
- * Disables pretenuring. After a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
+ * With pretenuring, after a burst in which many invocations stay in memory, V8 would allocate all later ones in the old
  * generation. Everything that they refer to would then survive until a full collection, which lengthens every pause.
  */
-function disablePretenuring(): void {
+function setPretenuring(isEnabled: boolean): void {
   // V8 aborts the process if a flag changes after the user has frozen the flags.
-  if (process.execArgv.some((flag) => /^--freeze[-_]flags/.test(flag))) return;
-  setFlagsFromString("--no-allocation-site-pretenuring");
+  // Also keep a value that the user has chosen.
+  if (process.execArgv.some((flag) => /^--freeze[-_]flags|site[-_]pretenuring$/.test(flag))) return;
+  setFlagsFromString(`--${isEnabled ? "" : "no-"}allocation-site-pretenuring`);
 }

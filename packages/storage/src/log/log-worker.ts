@@ -2,11 +2,11 @@
  * The log's thread. It takes the pending requests, writes and syncs them, and responds. Between requests, it prepares the
  * next segment and writes seals.
  *
- * The thread never returns to its event loop. It sleeps until the mailbox wakes it.
+ * After its first message, the thread never returns to its event loop. It sleeps until the mailbox wakes it.
  */
 
 import { randomBytes } from "node:crypto";
-import { parentPort, receiveMessageOnPort, workerData, type MessagePort } from "node:worker_threads";
+import { parentPort, receiveMessageOnPort, type MessagePort } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 
 import { NONCE_BYTES } from "./frame.ts";
@@ -29,11 +29,7 @@ const SEAL_AFTER_MS = 20;
 /** The idle time after which the log frees disk space, in milliseconds. */
 const GIVE_BACK_AFTER_MS = 60_000;
 
-function main(): void {
-  const port = parentPort;
-  if (port === null) throw new Error("Cannot run the log writer: not in a worker thread");
-
-  const options = workerData as LogWorkerOptions;
+function main(port: MessagePort, options: LogWorkerOptions): void {
   const disk = new NodeDisk();
   const host = openHost(disk, options, (reply) => port.postMessage(toWorkerMessage(reply)));
   if (host !== undefined) serve(host, port, new LogWriterMailboxReceiver(options.mailbox));
@@ -136,4 +132,6 @@ function openHost(
   }
 }
 
-main();
+const parent = parentPort;
+if (parent === null) throw new Error("Cannot run the log writer: not in a worker thread");
+parent.once("message", (options: LogWorkerOptions) => main(parent, options));

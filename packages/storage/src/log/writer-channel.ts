@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import type { Worker } from "node:worker_threads";
 
-import { startWorker } from "../start-worker.ts";
 import { packLogFrameGroup } from "./frame-group.ts";
+import { takeLogThread } from "./log-thread.ts";
 import { LogWriter } from "./log-writer.ts";
 import { LogFailedError, type BatchToAppend } from "./log.ts";
 import type { LogWriterOptions } from "./open-log-directory.ts";
@@ -49,11 +49,8 @@ export class ThreadLogWriter implements LogWriterLink {
   #isHeld = true;
 
   constructor(options: Omit<LogWorkerOptions, "mailbox">, onReply: (reply: LogWriterReply) => void) {
-    const workerData: LogWorkerOptions = { ...options, mailbox: this.#mailbox.memory };
-    this.#worker = startWorker(new URL("./log-worker.ts", import.meta.url), {
-      workerData,
-      name: "holdfast-log",
-    });
+    this.#worker = takeLogThread();
+    this.#worker.postMessage({ ...options, mailbox: this.#mailbox.memory } satisfies LogWorkerOptions);
     this.#exited = once(this.#worker, "exit").catch(() => undefined);
     this.#worker.on("message", (message: LogWorkerReply) => {
       const reply: LogWriterReply =
