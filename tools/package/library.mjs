@@ -178,14 +178,31 @@ async function compile(build) {
       if (!name.endsWith(".map")) {
         const code = hasMap
           ? text
-          : text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "").replaceAll(MEMBER_COMMENT, "");
+          : toAscii(text.replace(/^\/\/# sourceMappingURL=.*\n$/m, "").replaceAll(MEMBER_COMMENT, ""));
         files.set(name, Buffer.from(withOptionalImports(code)));
       } else if (hasMap) files.set(name, contents);
     }
   }
+  for (const name of [LOADER_FILE, "code-cache.cjs"]) {
+    files.set(`node/${name}`, readFileSync(join(root, HERE, name)));
+    inputs.add(`${HERE}/${name}`);
+  }
   completeEntryPoints(files);
   files.set(`node/${LICENSES_FILE}`, Buffer.from(licensesOf(root, inputs)));
   return { files, inputs };
+}
+
+/**
+ * Escapes the characters that esbuild keeps in regular expressions and comments. A single one makes V8 store the whole file
+ * with two bytes per character.
+ *
+ * @param {string} code
+ */
+function toAscii(code) {
+  return code.replaceAll(
+    /[\u0080-\uffff]/g,
+    (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, "0")}`,
+  );
 }
 
 /**
@@ -194,7 +211,6 @@ async function compile(build) {
  * @param {Map<string, Uint8Array>} files
  */
 function completeEntryPoints(files) {
-  files.set(`node/${LOADER_FILE}`, readFileSync(join(root, HERE, LOADER_FILE)));
   for (const entry of Object.keys(LIBRARY)) {
     const code = new TextDecoder().decode(files.get(`node/${entry}.js`));
     // No line is added, so that the source map stays valid.

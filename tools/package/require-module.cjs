@@ -9,7 +9,9 @@ const { readFileSync } = require("node:fs");
 const { join } = require("node:path");
 const { pathToFileURL } = require("node:url");
 
-const IMPORT = /(?<=^|\.check\.js"; )import (?:(?:\* as )?(\w+),? )?(?:(\{[^}]*\}) )?(?:from )?("[^"]+");/gm;
+// One pattern with a literal prefix finds all three uses of `import`, because every start of a server converts 4 MB.
+const IMPORT =
+  /import(?:(?<=^import|\.check\.js"; import) (?:(?:\* as )?(\w+),? )?(?:(\{[^}]*\}) )?(?:from )?("[^"]+");|(?<=\bimport)\((?=["\s])|\.meta\.resolve\()/gm;
 const EXPORT = /^export (\{[^}]*\});$/m;
 
 const modules = new Map();
@@ -35,15 +37,22 @@ function load(specifier) {
 
 /** @param {string} code */
 function toFunctionBody(code) {
-  return code
-    .replaceAll(IMPORT, (_, namespace, names, specifier) => {
-      const targets = [namespace, names?.replaceAll(" as ", ": ")].filter(Boolean);
-      const loaded = `__load(${specifier});`;
-      return targets.map((target) => `const ${target} = ${loaded}`).join("") || loaded;
-    })
-    .replace(EXPORT, (_, names) => `return ${names.replaceAll(/([\w$]+) as ([\w$]+)/g, "$2: $1")};`)
-    .replaceAll(/\bimport\((?=["\s])/g, "__import(")
-    .replaceAll("import.meta.resolve(", "__meta.resolve(");
+  const exportsAt = Math.max(0, code.lastIndexOf("\nexport {"));
+  const end = code
+    .slice(exportsAt)
+    .replace(EXPORT, (_, names) => `return ${names.replaceAll(/([\w$]+) as ([\w$]+)/g, "$2: $1")};`);
+  return convertImports(code.slice(0, exportsAt)) + convertImports(end);
 }
 
-module.exports = load;
+/** @param {string} code */
+function convertImports(code) {
+  return code.replaceAll(IMPORT, (text, namespace, names, specifier) => {
+    if (specifier === undefined) return text === "import(" ? "__import(" : "__meta.resolve(";
+    const targets = [namespace, names?.replaceAll(" as ", ": ")].filter(Boolean);
+    const loaded = `__load(${specifier});`;
+    return targets.map((target) => `const ${target} = ${loaded}`).join("") || loaded;
+  });
+}
+
+// code-cache.cjs uses the same conversion.
+module.exports = Object.assign(load, { meta, toFunctionBody });

@@ -17,7 +17,9 @@ const INIT_MAJOR_MIN = 20;
 const isWindows = process.platform === "win32";
 const self = fileURLToPath(import.meta.url);
 const root = join(dirname(self), "../../..");
+const compiled = join(root, "dist/node/command.js");
 const args = process.argv.slice(2);
+const isServer = args[0] === "serve" || args[0] === "partition-process";
 
 /**
  * The environment variable that holds the pid of the launcher. The launcher is a CLI process that runs on an outdated Node
@@ -29,10 +31,7 @@ const PARENT_POLL_MS = 200;
 const { bun, deno, node: version } = process.versions;
 if (bun === undefined && deno === undefined && isNewEnough(version)) {
   endWithLauncher();
-  // The compile cache halves the startup time of later runs. Enable the cache before importing main.ts, because importing
-  // the first uncached TypeScript file loads the compiler.
-  module.enableCompileCache?.();
-  await import(pathToFileURL(await programFile()).href);
+  await runProgram();
 } else {
   const node = findInstalledNode();
   // `init` may run on an old Node, because it adds a newer Node to the project.
@@ -77,13 +76,24 @@ function quoted(word) {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
+async function runProgram() {
+  const file = await programFile();
+  if (file === compiled) {
+    const { enableCodeCache, runAsScripts } = createRequire(compiled)("./code-cache.cjs");
+    const directory = enableCodeCache();
+    if (isServer) return await runAsScripts(directory);
+  }
+  // Enable the cache before importing main.ts, because importing the first uncached TypeScript file loads the compiler.
+  else module.enableCompileCache();
+  return await import(pathToFileURL(file).href);
+}
+
 async function programFile() {
-  const compiled = join(root, "dist/node/command.js");
   const source = join(dirname(self), "../src/main.ts");
   if (!existsSync(source)) return compiled;
   // Use the compiled program only for `serve`, because only a server runs long enough for its memory use to matter. `dev` is
   // excluded because it loads handlers that import the checkout's sources.
-  if (args[0] !== "serve" && args[0] !== "partition-process") return source;
+  if (!isServer) return source;
   const { isCurrentBuild } = await import("./current-build.mjs");
   return isCurrentBuild(join(root, "dist"), root) ? compiled : source;
 }

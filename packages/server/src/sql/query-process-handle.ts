@@ -4,6 +4,7 @@
  */
 
 import { spawn, type ChildProcess } from "node:child_process";
+import { lstatSync } from "node:fs";
 import module from "node:module";
 import { dirname } from "node:path";
 
@@ -30,9 +31,18 @@ function environment(): NodeJS.ProcessEnv {
   // Node appends a version-specific directory to the configured path. Other runtimes may lack this function.
   const cache = module.getCompileCacheDir?.();
   return {
-    ...(cache === undefined ? {} : { NODE_COMPILE_CACHE: dirname(cache) }),
+    ...(cache === undefined || !isOwnDirectory(cache) ? {} : { NODE_COMPILE_CACHE: dirname(cache) }),
     ...(process.platform === "win32" ? { SystemRoot: process.env["SystemRoot"] } : {}),
   };
+}
+
+/** Since the start, the system may have deleted the cache as an old temporary file, and another user may have recreated it. */
+function isOwnDirectory(path: string): boolean {
+  try {
+    return lstatSync(path).uid === (process.geteuid?.() ?? 0);
+  } catch {
+    return false; // The query process runs without a cache.
+  }
 }
 
 export class QueryProcess {
