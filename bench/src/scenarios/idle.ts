@@ -25,7 +25,6 @@ export const idleCells: readonly Cell[] = [
     connections: 0,
     unit: "ms",
     better: "lower",
-    roundsMax: 3,
     quickRoundsMax: 1,
     measure: measureStartUp,
   },
