@@ -65,12 +65,14 @@ export class Http2Exchange implements EndpointStream {
       watcher.responded();
       this.#notify(() => this.#listener.onHead(headers[":status"] ?? 0, headers));
     });
+    const onData = (chunk: Uint8Array): void => {
+      if (!this.#isOver) this.#listener.onData(chunk);
+    };
     stream.on("data", (chunk: Uint8Array) => {
-      const notify = (): void => this.#notify(() => this.#listener.onData(chunk));
       // On a `leaderFencedSocket`, headers and data can arrive together. The "response" event is then still in the `nextTick`
       // queue, so defer the data until after it.
-      if (this.#hasHead) notify();
-      else process.nextTick(notify);
+      if (this.#hasHead) onData(chunk);
+      else process.nextTick(onData, chunk);
     });
     stream.on("drain", () => this.#notify(() => this.#listener.onWritable()));
     stream.on("end", () => {

@@ -2,8 +2,6 @@
 
 import { createPublicKey, sign, type KeyObject } from "node:crypto";
 
-import { encodeBase64Url } from "@holdfast/protocol";
-
 const KEY_PREFIX = "publickeyv1_";
 /** How long a token is valid before and after its creation, in seconds. */
 const VALIDITY_S = 60;
@@ -54,13 +52,13 @@ export class RestateRequestSigner {
       ...(key === "" ? {} : { sub: key }),
     };
     const signed = `${this.#header}.${base64UrlJson(claims)}`;
-    const signature = encodeBase64Url(sign(null, Buffer.from(signed), this.#privateKey));
+    const signature = sign(null, Buffer.from(signed), this.#privateKey).toString("base64url");
     return { "x-restate-signature-scheme": "v1", "x-restate-jwt-v1": `${signed}.${signature}` };
   }
 }
 
 function base64UrlJson(value: object): string {
-  return encodeBase64Url(Buffer.from(JSON.stringify(value)));
+  return Buffer.from(JSON.stringify(value)).toString("base64url");
 }
 
 /** Base58 encoding as used by Bitcoin: big-endian, without look-alike characters. */

@@ -8,6 +8,8 @@ import { ProtocolError } from "@holdfast/protocol";
 export const FRAME_HEADER_SIZE = 8;
 /** The initial buffer size for an incomplete body. It is small, so that a declared length alone cannot consume memory. */
 const FIRST_BODY_BYTES = 64 * 1024;
+/** Up to this size, a loop copies bytes faster than creating a view of them. */
+const LOOP_COPY_BYTES_MAX = 64;
 const EMPTY = new Uint8Array(0);
 
 export type RestateFrame = {
@@ -29,6 +31,11 @@ export function writeRestateFrame(into: Uint8Array, at: number, type: number, bo
   into[at + 7] = body.length;
   into.set(body, at + FRAME_HEADER_SIZE);
   return at + FRAME_HEADER_SIZE + body.length;
+}
+
+function copyBytes(from: Uint8Array, start: number, into: Uint8Array, at: number, count: number): void {
+  if (count > LOOP_COPY_BYTES_MAX) into.set(from.subarray(start, start + count), at);
+  else for (let index = 0; index < count; index++) into[at + index] = from[start + index] ?? 0;
 }
 
 export class RestateFrameReader {
@@ -68,7 +75,7 @@ export class RestateFrameReader {
   #takeHeader(chunk: Uint8Array, position: number): number {
     if (this.#headerFilled === FRAME_HEADER_SIZE) return position;
     const count = Math.min(FRAME_HEADER_SIZE - this.#headerFilled, chunk.length - position);
-    this.#header.set(chunk.subarray(position, position + count), this.#headerFilled);
+    copyBytes(chunk, position, this.#header, this.#headerFilled, count);
     this.#headerFilled += count;
     if (this.#headerFilled < FRAME_HEADER_SIZE) return position + count;
     if (this.#length > this.#bodyBytesMax) {
@@ -90,7 +97,7 @@ export class RestateFrameReader {
       larger.set(this.#body.subarray(0, this.#bodyFilled), 0);
       this.#body = larger;
     }
-    this.#body.set(chunk.subarray(position, position + count), this.#bodyFilled);
+    copyBytes(chunk, position, this.#body, this.#bodyFilled, count);
     this.#bodyFilled = filled;
     return position + count;
   }

@@ -52,6 +52,7 @@ import { SentNotifications } from "./sent-notifications.ts";
 const CHUNK_BYTES = 64 * 1024;
 /** How long to wait for the response to end. An SDK ends the response after it has read the end of the request. */
 const DRAIN_TIMEOUT_MS = 5_000;
+const RESOLVED = Promise.resolve();
 
 export type RestateSessionOptions = {
   readonly clock: Clock;
@@ -184,7 +185,8 @@ export class RestateSession implements SdkSession, HttpExchangeEvents {
   #schedulePump(): void {
     if (this.#isPumpScheduled) return;
     this.#isPumpScheduled = true;
-    queueMicrotask(() => {
+    // Unlike a promise, `queueMicrotask` creates an async resource for every call.
+    void RESOLVED.then(() => {
       this.#isPumpScheduled = false;
       this.#pump();
     });
@@ -217,7 +219,8 @@ export class RestateSession implements SdkSession, HttpExchangeEvents {
       this.#sentNotifications.record(next);
       frames.push({ type: next.type, body });
     }
-    const chunk = new Uint8Array(bytes);
+    // Small buffers come from a pool, which avoids a native allocation per write. The frames overwrite every byte.
+    const chunk = Buffer.allocUnsafe(bytes);
     let at = 0;
     for (const { type, body } of frames) at = writeRestateFrame(chunk, at, type, body);
     return chunk;
@@ -257,7 +260,7 @@ export class RestateSession implements SdkSession, HttpExchangeEvents {
     const { protocolVersion } = this.#options;
     if (isAwaitingOnFrame(frame, protocolVersion)) {
       // These messages can be very frequent, so they are decoded only on request.
-      this.#awaitingOn = frame.body.slice();
+      this.#awaitingOn = frame.body;
       this.#steps.reported(this.#awaitingOn);
       return;
     }

@@ -39,11 +39,17 @@ const REQUEST_TIMEOUT_MS = 10_000;
 export class RestateTransport implements DeploymentLink {
   readonly #options: RestateTransportOptions;
   readonly #base: URL;
+  readonly #commonHeaders: Readonly<Record<string, string>>;
   readonly #transport: HttpTransport;
 
   constructor(options: RestateTransportOptions) {
     this.#options = options;
     this.#base = new URL(options.url);
+    this.#commonHeaders = {
+      ...normalizeHeaders(Object.entries(options.headers)),
+      ...RESTATE_ENDPOINT_HEADERS,
+      host: hostHeaderFor(this.#base, options.headers),
+    };
     this.#transport = this.#createHttpTransport();
   }
 
@@ -105,14 +111,12 @@ export class RestateTransport implements DeploymentLink {
 
   /** Sends a request outside of an attempt. `path` is relative to the deployment's URL. Rejects with a `NoAnswer`. */
   post(path: string, body: Uint8Array, timeoutMs: number): Promise<BufferedEndpointResponse> {
-    const { clock, headers, signer, messageBytesMax } = this.#options;
+    const { clock, signer, messageBytesMax } = this.#options;
     const request: HttpExchangeHead = {
       method: "POST",
       path: this.#fullPath(path),
       headers: {
-        ...normalizeHeaders(Object.entries(headers)),
-        ...RESTATE_ENDPOINT_HEADERS,
-        host: hostHeaderFor(this.#base, headers),
+        ...this.#commonHeaders,
         "content-type": "application/octet-stream",
         // Except for discovery and attempts, SDKs verify the signature against the full request path.
         ...signer?.headersFor(this.#prefix + path, ""),
@@ -131,19 +135,14 @@ export class RestateTransport implements DeploymentLink {
   }
 
   #headers(start: StartMessage, { version, trace }: RestateAttemptInfo): Readonly<Record<string, string>> {
-    const { headers, signer } = this.#options;
     const mediaType = restateProtocolMediaType(version);
-    return {
-      ...normalizeHeaders(Object.entries(headers)),
-      ...RESTATE_ENDPOINT_HEADERS,
-      host: hostHeaderFor(this.#base, headers),
-      "content-type": mediaType,
-      accept: mediaType,
-      ...trace(),
-      "x-restate-invocation-id": start.invocationId,
-      ...(start.key === "" ? {} : { "x-restate-service-key": escapedKey(start.key) }),
-      ...signer?.headersFor(invokePath(start), start.key),
-    };
+    // Several spreads in one object literal would take V8's slow path for every attempt.
+    const headers: Record<string, string> = Object.assign({}, this.#commonHeaders, trace());
+    headers["content-type"] = mediaType;
+    headers.accept = mediaType;
+    headers["x-restate-invocation-id"] = start.invocationId;
+    if (start.key !== "") headers["x-restate-service-key"] = escapedKey(start.key);
+    return Object.assign(headers, this.#options.signer?.headersFor(invokePath(start), start.key));
   }
 
   close(): void {
