@@ -154,7 +154,7 @@ export class Engine implements EngineAccess {
       meters: processor.meters,
       attemptsMax: limits.attemptsMax,
       journalBudgetBytes: limits.journalBudgetBytes,
-      submit: (body, done) => processor.submit(body, done),
+      submit: (body, done, urgency) => processor.submit(body, done, urgency),
       requestTick: () => processor.requestTick(),
       position: () => processor.durablePosition,
       whenLeading: (act) => processor.whenLeading(act),

@@ -36,6 +36,7 @@ import {
 } from "@holdfast/protocol";
 
 import type { AttemptOutcomeLabel, BodyTaskDispatcher, Clock, HandlerMeters } from "../../base/index.ts";
+import type { RecordUrgency } from "../processor/batcher.ts";
 import type { EngineClock } from "../processor/engine-clock.ts";
 import { type EventBarrier, isEmitEventMessage } from "../processor/event-barrier.ts";
 import { eventRecipients } from "../processor/event-recipients.ts";
@@ -111,7 +112,7 @@ type InvokerOptions = {
   /** See `JournalMemoryBudget`. */
   readonly journalBudgetBytes: number;
   /** Throws if the record cannot be encoded. */
-  readonly submit: (body: RecordBody, done: () => void) => void;
+  readonly submit: (body: RecordBody, done: () => void, urgency?: RecordUrgency) => void;
   /** Requests a call to `flush` at the end of the current tick. */
   readonly requestTick: () => void;
   readonly position: () => number;
@@ -496,13 +497,17 @@ export class Invoker implements EffectRunner {
     const called = attempt.span?.calls(taken.record.childIds);
     // Waiting for durability keeps the records in separate batches, so their effects are spread over ticks too.
     const continues = attempt.hasPending;
+    // Restate's SDKs send the start of a step separately, and do not wait for it. A short step's result can share its sync.
+    const expectsResult =
+      attempt.usesRestateSdk && !continues && taken.record.messages.at(-1)?.type === MessageType.Run;
+    const onDurable = (): void => {
+      attempt.session?.consumed(taken.bytes);
+      called?.();
+      if (continues && this.#continued.delete(attempt) && !this.#closed)
+        this.#dirty.add(attempt, attempt.meter);
+    };
     try {
-      this.#options.submit(taken.record, () => {
-        attempt.session?.consumed(taken.bytes);
-        called?.();
-        if (continues && this.#continued.delete(attempt) && !this.#closed)
-          this.#dirty.add(attempt, attempt.meter);
-      });
+      this.#options.submit(taken.record, onDurable, expectsResult ? "deferrable" : "urgent");
       if (attempt.barrier !== undefined && taken.record.messages.some(isEmitEventMessage))
         attempt.barrier.emitted(attempt.id);
       if (continues) this.#continued.add(attempt);

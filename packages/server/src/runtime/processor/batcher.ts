@@ -11,6 +11,7 @@ import {
   type Effect,
   type LogRecord,
   type ApplyOutcome,
+  type RecordBody,
   type Tables,
 } from "@holdfast/engine";
 import type { ByteParts } from "@holdfast/engine/byte-parts";
@@ -109,7 +110,8 @@ export class RecordBatcher {
   #tickScheduled = false;
   /** True if a caller is waiting for a record in the open batch. */
   #isOpenUrgent = false;
-  #isDeferring = false;
+  /** Cancels the timer that limits the wait of the `deferrable` records in the open batch. */
+  #stopDeferring: (() => void) | undefined;
   /** Handlers are expected to send records until this time, from `Clock.elapsed`. */
   #expectedUntil = Number.NEGATIVE_INFINITY;
   /** Cancels the timer that limits the wait of the `joining` records in the open batch. */
@@ -237,12 +239,7 @@ export class RecordBatcher {
   }
 
   #wait(): void {
-    if (this.#isDeferring) return;
-    this.#isDeferring = true;
-    this.#deps.clock.after(DEFERRABLE_MS, () => {
-      this.#isDeferring = false;
-      this.hurry();
-    });
+    this.#stopDeferring ??= this.#deps.clock.after(DEFERRABLE_MS, () => this.hurry());
   }
 
   /** Schedules the end-of-tick work, which runs `beforeClose` and then closes the open batch. */
@@ -273,6 +270,8 @@ export class RecordBatcher {
     this.#nextPosition += 1;
     this.#open = newBatch(this.#nextPosition, this.#spareWriters.pop() ?? BinaryWriter.referencing());
     this.#isOpenUrgent = false;
+    this.#stopDeferring?.();
+    this.#stopDeferring = undefined;
     this.#stopJoining?.();
     this.#stopJoining = undefined;
     // The period starts when the batch is durable.
@@ -372,9 +371,11 @@ function newBatch(position: number, writer: BinaryWriter): RecordBatch {
 
 export function chooseAppendUrgency(
   { partitions }: Tables,
+  { kind }: RecordBody,
   { outcome, effects }: ApplyResult,
   urgency: RecordUrgency,
 ): LogAppendUrgency {
+  if (kind === "attempt-messages") return effects.length === 0 ? urgency : "urgent";
   // The caller of a rejected or existing call is waiting for this outcome.
   if (urgency === "urgent" || !outcome.ok || outcome.detail?.existed !== false) return "urgent";
   // The record has only queued a call.

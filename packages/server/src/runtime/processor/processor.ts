@@ -417,7 +417,7 @@ export class PartitionProcessor {
     }
     try {
       const applied = this.#partition.apply(record);
-      const waits = chooseAppendUrgency(this.tables, applied, urgency);
+      const waits = chooseAppendUrgency(this.tables, body, applied, urgency);
       this.#batcher.add(applied, done === ignore ? undefined : done, waits);
     } catch (error) {
       // The tables may be partially updated. They are discarded with the process, as is the open batch with this record.
