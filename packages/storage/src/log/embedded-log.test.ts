@@ -162,7 +162,7 @@ describe("the embedded log", () => {
     await using log = await EmbeddedLog.open({ dir: "/log", segmentBytes: 2048, disk });
     for (const position of sequence(1, 9)) await log.append(batchOf(position, 400), position - 1);
     await log.trim(9);
-    assert.equal(disk.usedBytes(), 3 * 2048);
+    assert.equal(disk.usedBytes(), 5 * 2048);
     log.reclaimSpace();
     await log.seal();
     assert.equal(disk.usedBytes(), 2048);

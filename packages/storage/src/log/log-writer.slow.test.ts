@@ -245,6 +245,16 @@ describe("the log writer", () => {
     assert.ok(headersOf(disk).every(({ isReused }) => isReused));
   });
 
+  it("reuses every segment if each checkpoint releases four", () => {
+    const { disk, writer } = openLog();
+    for (let count = 1; count <= 40; count++) {
+      append(writer, 7000);
+      while (writer.prepare());
+      if (count > 12) assert.equal(headersOf(disk).at(-1)?.isReused, true, `segment ${count}`);
+      if (count % 4 === 0) writer.trim(writer.tail);
+    }
+  });
+
   it("does not mistake old data in a reused file for a batch, damage or a torn tail", () => {
     for (let seed = 1; seed <= 40; seed++) {
       const { disk, options, writer } = openLog(8192, seed);
@@ -313,7 +323,7 @@ describe("the log writer", () => {
     const { disk, writer } = openLog();
     for (let count = 1; count <= 60; count++) append(writer, 1000);
     writer.trim(writer.tail);
-    assert.equal(disk.usedBytes(), 3 * 8192);
+    assert.equal(disk.usedBytes(), 9 * 8192);
     writer.shrink();
     assert.equal(disk.usedBytes(), 2 * 8192);
     writer.shrink();
@@ -387,7 +397,7 @@ describe("the log writer", () => {
     // Fill enough of the segment that the next one would be prepared.
     append(writer, 6600);
     writer.trim(writer.tail);
-    assert.equal(disk.usedBytes(), 3 * 8192);
+    assert.equal(disk.usedBytes(), 9 * 8192);
     writer.reclaimSpace();
     writer.prepare();
     assert.equal(disk.usedBytes(), 8192);

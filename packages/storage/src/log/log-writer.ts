@@ -33,11 +33,10 @@ const FILL_UNTIL = 7 / 8;
 const FILL_SLICE_BYTES = 1024 * 1024;
 
 /**
- * The maximum number of files kept for future segments, including the zero-filled one. With two spares and one checkpoint
- * per segment, a spare is always ready when a segment fills up. The log then cycles through three files and writes no more
- * zeros.
+ * The maximum number of files kept for future segments, including the zero-filled one. By default, back-pressure
+ * limits the log to about this many segments. A busy log therefore cycles through the same files and writes no more zeros.
  */
-const SPARES_MAX = 2;
+const SPARES_MAX = 8;
 const NO_SPACE = Symbol("no space");
 
 /**

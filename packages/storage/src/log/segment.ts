@@ -24,7 +24,8 @@ export const SEGMENT_HEADER_BYTES: number = FRAME_ALIGNMENT;
 
 /** The minimum segment size: a header, one small frame and the space reserved for a seal. */
 export const SEGMENT_BYTES_MIN: number = SEGMENT_HEADER_BYTES + FRAME_ALIGNMENT + SEAL_FRAME_BYTES;
-export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
+/** Half of the log that triggers a checkpoint. With larger segments, more zeros are written before the first one is reused. */
+export const SEGMENT_BYTES_DEFAULT: number = 16 * 1024 * 1024;
 
 /**
  * The size of the first segment that is created when the log is opened. It is small because startup waits for it to be
